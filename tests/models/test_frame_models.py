@@ -4,12 +4,13 @@ import pytest
 import timm
 import torch
 from helpers.short_resnet import shorten_resnet
+from safetensors.torch import save_file
 
 from crossfade.errors import UserError
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
 from crossfade.models.frame import FRAME_MODELS, FrameModelConfig, build_frame_model, deeplab_v2
 from crossfade.models.frame.deeplab_v2 import DeepLabV2, DeepLabV2Config
-from crossfade.models.frame.encoder_weights import packaged_weights
+from crossfade.models.frame.encoder_weights import PACKAGED, packaged_weights
 from crossfade.models.frame.own import LOADED
 from crossfade.models.temporal import TemporalModuleConfig, build_temporal_module
 from crossfade.models.temporal.score_fusion import ScoreFusion, ScoreFusionConfig
@@ -177,6 +178,22 @@ def test_packaged_weights_fit_the_encoder():
     loaded = network.state_dict()["encoder.body.conv_stem.weight"]
     assert torch.equal(loaded, weights["conv_stem.weight"])
     assert sum(p.numel() for p in network.parameters()) < 3.5e6
+
+
+def test_without_the_package_weights_come_from_the_hub_and_need_no_connection_once_cached(tmp_path, monkeypatch):
+    weights = {name: value.contiguous() + 1 for name, value in packaged_weights("tf_efficientnet_lite0").items()}
+    monkeypatch.setitem(PACKAGED, "tf_efficientnet_lite0", "not_installed")
+    monkeypatch.setattr("huggingface_hub.constants.HF_HUB_OFFLINE", True)
+    monkeypatch.setattr("huggingface_hub.constants.HF_HUB_CACHE", str(tmp_path))
+    with pytest.raises(UserError, match=r"cannot be downloaded .* or pip install not-installed"):
+        build_frame_model(FrameModelConfig(kind="deeplab"), 11)
+    cached, commit = tmp_path / "models--timm--tf_efficientnet_lite0.in1k", "0" * 40
+    for folder in ("refs", f"snapshots/{commit}"):
+        (cached / folder).mkdir(parents=True)
+    (cached / "refs/main").write_text(commit)
+    save_file(weights, cached / f"snapshots/{commit}/model.safetensors")
+    network = build_frame_model(FrameModelConfig(kind="deeplab"), 11)
+    assert torch.equal(network.state_dict()["encoder.body.conv_stem.weight"], weights["conv_stem.weight"])
 
 
 @pytest.mark.parametrize("kind", ["segformer", "daformer"])

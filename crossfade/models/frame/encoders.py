@@ -14,7 +14,7 @@ import torch
 from torch import Tensor, nn
 from torch.nn.utils import parametrize
 
-from crossfade.errors import UserError, first_line
+from crossfade.errors import DownloadError, UserError, first_line
 from crossfade.models.config import EncoderArguments
 from crossfade.models.frame.base import Edits, FrameModel, check_edits
 from crossfade.models.frame.encoder_weights import MIT, PACKAGED, hub_weights, load_file, packaged_weights
@@ -176,13 +176,17 @@ def create_body(name: str, output_stride: int, pretrained: bool, weights: str | 
         options["output_stride"] = output_stride
     try:
         body = timm.create_model(MIT.get(name, name), pretrained=pretrained and known is None, **options)
-    except (RuntimeError, OSError, ValueError, TypeError, AssertionError) as error:
-        package = PACKAGED.get(name, "").replace("_", "-")
-        offline = f"pip install {package}" if package else "choose tf_efficientnet_lite0"
+    except OSError as error:
+        package = f"pip install {PACKAGED[name].replace('_', '-')}" if name in PACKAGED else "set encoder_weights"
+        raise DownloadError(
+            f"the weights of encoder '{name}' cannot be downloaded from huggingface.co: run this once where there is a "
+            f"connection and copy the cache (HF_HOME, by default ~/.cache/huggingface) to this machine, or {package}"
+        ) from error
+    except (RuntimeError, ValueError, TypeError, AssertionError) as error:
         raise UserError(
             f"encoder '{name}' with output_stride {output_stride} cannot be built ({first_line(error)}): every "
-            "encoder supports output_stride 32, convolutional ones also 8 and 16, some also 4 and 2; if its weights "
-            f"cannot be downloaded, set pretrained: false or {offline}"
+            "encoder supports output_stride 32, convolutional ones also 8 and 16, some also 4 and 2; if it has no "
+            "published weights, set pretrained: false"
         ) from error
     if weights is not None:
         load_file(body, name, Path(weights), **options)
