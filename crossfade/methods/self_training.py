@@ -35,6 +35,7 @@ class SelfTrainingConfig(SelfTrainingMethodConfig, WeightingConfig):
         classes: How many source classes are pasted; "half" of those in the frame; 0: target frames stay as they are.
         source_weight: Weight of the supervised source term; 0: no forward of the source alone.
         target_weight: Weight of the mixed term.
+        dice_weight: Weight of the Dice loss of the mixed frames, which keeps thin and rare things; 0: none.
         mix_photometric: Strong color changes of the mixed frames.
     """
 
@@ -42,6 +43,7 @@ class SelfTrainingConfig(SelfTrainingMethodConfig, WeightingConfig):
     classes: NonNegativeInt | Literal["half"] = "half"
     source_weight: NonNegativeFloat = 1.0
     target_weight: PositiveFloat = 1.0
+    dice_weight: NonNegativeFloat = 0.0
     mix_photometric: PhotometricConfig = PhotometricConfig(blur=0.5)
 
 
@@ -69,5 +71,7 @@ class SelfTraining(SelfTrainingMethod):
             terms = {name: p.source_weight * term for name, term in supervised.items()}
         name = "target" if p.classes == 0 else "mixed"
         mixed = self.class_mixed(batch, p.classes)
-        more, shown = self.mixed_terms(name, mixed, batch.target.names, p.mix_photometric, p.target_weight)
+        more, shown = self.mixed_terms(
+            name, mixed, batch.target.names, p.mix_photometric, p.target_weight, p.dice_weight
+        )
         return terms | more, self.figures(batch, name, {name: shown})

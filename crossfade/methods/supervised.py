@@ -32,6 +32,7 @@ class SupervisedConfig(MethodConfig):
         ema_decay: Decay of a moving average of the weights, which is deployed in place of the last ones; 0: off. Single
             checkpoints differ by two points of mIoU from one hundred steps to the next; their average does not.
         aux_weight: Weight of the auxiliary head's cross-entropy, where the network has one.
+        dice_weight: Weight of the Dice loss, which keeps thin and rare things; 0: none.
         denominator: Denominator of the mean: the pixels with a label ("valid"), or "all" (published for DTERN, TMANet).
     """
 
@@ -44,6 +45,7 @@ class SupervisedConfig(MethodConfig):
     class_balance: float = Field(default=0.5, ge=0.0, le=1.0)
     ema_decay: float = Field(default=0.0, ge=0.0, lt=1.0)
     aux_weight: NonNegativeFloat = 0.1
+    dice_weight: NonNegativeFloat = 0.0
     denominator: Denominator = "valid"
 
     @field_validator("batch_norm")
@@ -106,7 +108,15 @@ class Supervised(Method):
             clip = with_target_style(clip, target.now, p.target_style)
         clip = photometric(clip, p.photometric)
         weights = self.true_weight(clip.labels_now)
-        _, terms = supervised_terms(self.network, clip, "supervised", p.aux_weight, weights, denominator=p.denominator)
+        _, terms = supervised_terms(
+            self.network,
+            clip,
+            "supervised",
+            p.aux_weight,
+            weights,
+            denominator=p.denominator,
+            dice_weight=p.dice_weight,
+        )
         return StepOutput(terms)
 
     def after_step(self, step: int) -> None:

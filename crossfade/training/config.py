@@ -20,6 +20,8 @@ class TrainingConfig(Section):
         crop: (height, width) of the random window of every clip that a step trains on; None: whole frames. The model
             is evaluated on whole frames in any case. Windows of larger frames cost as much as whole small frames, and
             gained up to three points of mIoU on real video.
+        balanced_crop: whether windows lie around each class of a frame equally often, and so mostly where its small
+            things are. It needs labels, true ones or those that a teacher wrote before the training.
         precision: "fp32" or "bf16" (automatic mixed precision).
         deterministic: whether torch uses deterministic algorithms only (slower on a GPU, and not available there for
             the methods `etc` and `davss` and the network `psp`).
@@ -30,6 +32,7 @@ class TrainingConfig(Section):
     batch: PositiveInt = 4
     accumulate: PositiveInt = 1
     crop: tuple[PositiveInt, PositiveInt] | None = None
+    balanced_crop: bool = False
     precision: Literal["fp32", "bf16"] = "fp32"
     deterministic: bool = False
     optimizer: OptimizerConfig = OptimizerConfig()

@@ -189,8 +189,8 @@ class _Training:
         draw = every > 0 and (step + 1) % every == 0 and self.is_main
         for part in range(passes):
             self._seed_generators(step * passes + part)
-            source, _ = crop_randomly(next(sources, None), self.config.crop)
-            target, windows = crop_randomly(next(targets, None), self.config.crop)
+            source, _ = crop_randomly(next(sources, None), self.config.crop, self.config.balanced_crop)
+            target, windows = crop_randomly(next(targets, None), self.config.crop, self.config.balanced_crop)
             with torch.autocast(self.accelerator.device.type, torch.bfloat16, self.config.precision == "bf16"):
                 output = self.method.step(step, self.total, source, target, draw=draw and part + 1 == passes)
                 loss = torch.stack([term.float() for term in output.terms.values()]).sum()

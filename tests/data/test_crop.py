@@ -41,3 +41,22 @@ def test_a_window_of_the_frames_size_changes_nothing(clip):
 def test_a_window_larger_than_the_frames_is_one_sentence(clip):
     with pytest.raises(UserError, match=r"crop \[16, 20\] is larger than the frames \[12, 20\]"):
         draw_windows(clip, (16, 20))
+
+
+def test_balanced_windows_show_a_small_thing_as_often_as_a_large_one():
+    labels = torch.zeros(200, 1, 64, 96, dtype=torch.long)
+    labels[..., 4:12, 80:88], labels[..., 40:, :], labels[0] = 1, 255, 255
+    clips = Clip(torch.zeros(200, 1, 3, 64, 96), labels, {}, ("a",) * 200)
+    torch.manual_seed(0)
+    plain, balanced = (crop(clips, draw_windows(clips, (16, 16), each)).labels.flatten(1) for each in (False, True))
+    assert (plain == 1).any(1).sum() < 25
+    assert 80 < (balanced == 1).any(1).sum() < 130
+    assert (balanced[1:] != 255).any(1).all()
+
+
+def test_without_labels_balanced_windows_are_any_windows(clip):
+    unlabeled, drawn = Clip(clip.frames, None, {}, clip.names), []
+    for balanced in (False, True):
+        torch.manual_seed(0)
+        drawn.append(crop(unlabeled, draw_windows(unlabeled, (6, 10), balanced)).frames)
+    assert torch.equal(*drawn)

@@ -5,10 +5,15 @@ from typing import NamedTuple
 import torch
 from torch import Tensor
 
-from crossfade.data.clip import Clip
+from crossfade.data.clip import IGNORE, Clip
 from crossfade.data.transforms.geometric import valid_inside
 from crossfade.errors import UserError
 from crossfade.optical_flow.field import OpticalFlow
+
+SPECK = 0.002
+"""Share of a frame below which a class draws fewer windows to itself, so that a few wrong pixels draw hardly any."""
+GRID = 4
+"""Distance of the pixels around which a window may be drawn."""
 
 
 class Windows(NamedTuple):
@@ -25,16 +30,32 @@ class Windows(NamedTuple):
         return torch.stack([image[..., top : top + height, left : left + width] for image, top, left in places])
 
 
-def draw_windows(clip: Clip, size: tuple[int, int]) -> Windows:
-    """Draw a window of `size` = (h, w) for each clip from torch's global generator; UserError if frames are smaller."""
+def draw_windows(clip: Clip, size: tuple[int, int], balanced: bool = False) -> Windows:
+    """Draw a window of `size` = (h, w) for each clip from torch's global generator; UserError if frames are smaller.
+
+    If `balanced` and the clip has labels, each window contains a pixel of a random class of its frame.
+    """
     batch, (rows, columns), (height, width) = len(clip.names), clip.frames.shape[-2:], size
     if height > rows or width > columns:
         raise UserError(
             f"the training's crop {list(size)} is larger than the frames {[rows, columns]}: choose a smaller one, or a "
             "larger size for the domain pair"
         )
+    if balanced and clip.labels is not None:
+        row, column = torch.tensor([_pixel_of_any_class(labels) for labels in clip.labels_now]).T
+        top, left = row - torch.randint(height, (batch,)), column - torch.randint(width, (batch,))
+        return Windows(top.clamp(0, rows - height), left.clamp(0, columns - width), size)
     top = torch.randint(rows - height + 1, (batch,))
     return Windows(top, torch.randint(columns - width + 1, (batch,)), size)
+
+
+def _pixel_of_any_class(labels: Tensor) -> tuple[int, int]:
+    """Row and column of a random pixel of labels (H, W), whose classes are equally probable."""
+    ids = labels[::GRID, ::GRID].cpu()
+    weights = 1 / torch.bincount(ids.flatten(), minlength=IGNORE + 1).clamp(min=SPECK * ids.numel())
+    weights[IGNORE] = 1e-12  # not 0, because a frame may have no other pixel
+    row, column = divmod(int(torch.multinomial(weights[ids].flatten(), 1)), ids.shape[1])
+    return GRID * row, GRID * column
 
 
 def crop(clip: Clip, windows: Windows) -> Clip:
@@ -47,9 +68,11 @@ def crop(clip: Clip, windows: Windows) -> Clip:
     return Clip(windows.cut(clip.frames), labels, optical_flow, clip.names)
 
 
-def crop_randomly(clip: Clip | None, size: tuple[int, int] | None) -> tuple[Clip | None, Windows | None]:
+def crop_randomly(
+    clip: Clip | None, size: tuple[int, int] | None, balanced: bool = False
+) -> tuple[Clip | None, Windows | None]:
     """Cut each clip to a random window of `size` and return the windows; without a size, nothing is changed."""
     if clip is None or size is None:
         return clip, None
-    windows = draw_windows(clip, size)
+    windows = draw_windows(clip, size, balanced)
     return crop(clip, windows), windows

@@ -9,6 +9,7 @@ from torch import Tensor
 from crossfade.data.clip import Clip, ClipNeeds
 from crossfade.errors import error_context
 from crossfade.losses.cross_entropy import Denominator, cross_entropy
+from crossfade.losses.dice import dice_loss
 from crossfade.models.batch_norm import batch_norms
 from crossfade.models.frame.base import Edits, FrameOutput, upsample
 from crossfade.models.temporal.base import Reading, Slot
@@ -190,6 +191,7 @@ def supervised_terms(
     weights: Tensor | None = None,
     factor: float = 1.0,
     denominator: Denominator = "valid",
+    dice_weight: float = 0.0,
 ) -> tuple[VideoOutput, dict[str, Tensor]]:
     """Cross-entropy of the newest frame as term `name` and, if the head has auxiliary logits, as `name`_aux.
 
@@ -201,8 +203,9 @@ def supervised_terms(
         name: Name of the term.
         aux_weight: Weight of the auxiliary logits relative to the main ones; 0: none.
         weights: (B, H, W) weights of the pixels.
-        factor: Factor of both terms.
+        factor: Factor of all terms.
         denominator: See `cross_entropy`.
+        dice_weight: Weight of the term `name`_dice, in which all pixels weigh the same; 0: none.
     """
 
     def mean(logits: Tensor) -> Tensor:
@@ -215,6 +218,8 @@ def supervised_terms(
     terms = {name: factor * (loss / total if total > 1 else loss)}
     if output.now.aux is not None and aux_weight > 0:
         terms[f"{name}_aux"] = factor * aux_weight * mean(output.now.aux)
+    if dice_weight > 0:
+        terms[f"{name}_dice"] = factor * dice_weight * dice_loss(output.logits, clip.labels_now)
     return output, terms
 
 

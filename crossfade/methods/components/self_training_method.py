@@ -240,12 +240,20 @@ class SelfTrainingMethod(Method, ABC):
         return compose(base, [Layer(source.frames, source.labels, mask, source.optical_flow, weight)])
 
     def mixed_terms(
-        self, name: str, mixed: Mixed, names: tuple[str, ...], colors: PhotometricConfig, factor: float
+        self,
+        name: str,
+        mixed: Mixed,
+        names: tuple[str, ...],
+        colors: PhotometricConfig,
+        factor: float,
+        dice_weight: float = 0.0,
     ) -> tuple[Terms, tuple[Tensor, Tensor]]:
         """Cross-entropy of mixed clips under strong color changes, and what the network saw of them, for `figures`."""
         frames = photometric_frames(mixed.frames, colors)
         clip, weight = Clip(frames, mixed.labels, mixed.optical_flow, names), mixed.weight[:, -1]
-        _, terms = supervised_terms(self.network, clip, name, self.config.aux_weight, weight, factor)
+        _, terms = supervised_terms(
+            self.network, clip, name, self.config.aux_weight, weight, factor, dice_weight=dice_weight
+        )
         return terms, (frames, mixed.labels)
 
     def masked_terms(self, target: Clip, batch: LabeledBatch) -> Terms:
