@@ -39,13 +39,15 @@ lint: $(READY)   ## check style and types
 docs: $(READY)   ## build the documentation site: site/index.html
 	NO_MKDOCS_2_WARNING=1 mkdocs build --strict --quiet
 
-model: $(READY)   ## train the models that come with crossfade again, for six hours
+model: $(READY)   ## train the models that come with crossfade again, for seven hours
 	crossfade use street_model && crossfade train --pair street_model --recipe calibrated
 	crossfade export artifacts/models/street_model/calibrated/seed-0 --format half --out $(SHIPPED)/street-lite0
 	crossfade use street_model_large && crossfade train --pair street_model_large --recipe averaged
 	crossfade export artifacts/models/street_model_large/averaged/seed-0 --format half --out $(SHIPPED)/street-lite0
 	crossfade use street_model_dinov2 && crossfade train --pair street_model_dinov2 --recipe source_only
 	crossfade export artifacts/pretrained/street_model_dinov2/seed-0/dinov2 --format head --out $(SHIPPED)/street-dinov2
+	crossfade use street_model_dinov2_base && crossfade train --pair street_model_dinov2_base --recipe source_only
+	crossfade export artifacts/pretrained/street_model_dinov2_base/seed-0/dinov2 --format head --out $(SHIPPED)/street-dinov2-base
 
 bench: $(READY)   ## run every benchmark, print one table
 	python -m benchmarks.run

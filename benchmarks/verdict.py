@@ -23,12 +23,13 @@ from scipy.stats import spearmanr
 from sklearn.linear_model import LinearRegression
 
 from benchmarks.panel import TABLE, Row, gain, read
-from crossfade.adaptation.adapt import RECIPES
 from crossfade.adaptation.verdict import CLEAR, FILE, REASONS, WITH_REFERENCE, Estimator, counted, decide
 from crossfade.io.files import write_json
 from crossfade.report.figures import GRAY, PALETTE, new_figure, save_figure
 
 REFERENCE_TABLE = TABLE.with_name("reference.csv")
+ROUNDS = ("self_training", "second_round")
+"""The recipes of the tables that resemble the training of `crossfade adapt`."""
 ENOUGH = 0.9
 """Smallest share of right verdicts."""
 LARGEST = 10.0
@@ -118,12 +119,14 @@ def line(name: str, rows: Sequence[Row], deployed: Sequence[bool]) -> str:
     return f"| {name} | {np.mean(right):.0%} | {np.mean(results):+.1f} | {min(results):+.1f} |"
 
 
-def of_adapt(rows: Sequence[Row], deployed: Sequence[bool], estimates: Sequence[float]) -> tuple[list[Row], list[bool]]:
-    """What ``crossfade adapt`` decides: once for each target, on the round with the highest estimated gain."""
+def of_targets(
+    rows: Sequence[Row], deployed: Sequence[bool], estimates: Sequence[float]
+) -> tuple[list[Row], list[bool]]:
+    """One decision for each target, on the round with the highest estimated gain."""
     best: dict[tuple[str, str, str], tuple[float, Row, bool]] = {}
     for row, choice, estimate in zip(rows, deployed, estimates, strict=True):
         target = row["model"], row["pair"], row["seed"]
-        if row["recipe"] in RECIPES and (target not in best or estimate > best[target][0]):
+        if row["recipe"] in ROUNDS and (target not in best or estimate > best[target][0]):
             best[target] = estimate, row, choice
     return [row for _, row, _ in best.values()], [choice for _, _, choice in best.values()]
 
@@ -161,11 +164,11 @@ def main(arguments: Sequence[str] | None = None) -> int:
     print(f"{len(rows)} adaptations to {len({row['pair'] for row in rows})} targets, {harmful} of them harmful\n")
     print("| decision | right | mean gain | worst case |\n|---|---:|---:|---:|")
     print(line("the verdict", counted, deployed))
-    print(line("the same, as `crossfade adapt` decides", *of_adapt(counted, deployed, estimates)))
+    print(line("the same, once for each target", *of_targets(counted, deployed, estimates)))
     print(line("always the adapted model", counted, [True] * len(counted)))
     print(line("the more certain model", counted, [float(row["entropy"]) < 0 for row in counted]))
     print(line("the verdict with a third model, other adaptations", seen, seen_deployed))
-    print(line("the same, as `crossfade adapt` decides", *of_adapt(seen, seen_deployed, seen_estimates)))
+    print(line("the same, once for each target", *of_targets(seen, seen_deployed, seen_estimates)))
     print(line("always the adapted model there", seen, [True] * len(seen)))
     print("\n| target, with a third model | models | Spearman's ρ |\n|---|---:|---:|")
     for target, count, correlation in orders(seen, seen_estimates):

@@ -99,7 +99,7 @@ def load_model(
     Args:
         model: a model folder (`artifacts/models/street/stcl/seed-0`, also one that an earlier version of crossfade
             wrote), or a name that `crossfade models` lists: those of models trained in the current folder's project
-            (`street/stcl/seed-0`), those that come with crossfade (`street-lite0`, `street-dinov2`), and
+            (`street/stcl/seed-0`), those that come with crossfade (`street-lite0`, `street-dinov2`, …), and
             `tiny-random`. Or a model of your own: a folder or a repository at huggingface.co of transformers or
             segmentation_models_pytorch, or any module that maps images (B, 3, H, W) to logits (B, K, h, w).
         classes: the names of the classes; this and the following are for a model of your own that does not say them.

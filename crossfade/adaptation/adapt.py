@@ -1,7 +1,7 @@
 """Adapt a model to videos of the user, without labels (`crossfade adapt`).
 
-A larger model labels some of their frames, and the start model learns from these labels in two rounds of the experiment
-`footage`. The better result replaces the start model only if the verdict is for it (`crossfade.adaptation.verdict`).
+A larger model labels some of their frames, and the start model learns from these labels, as in the experiment
+`footage`. The result replaces the start model only if the verdict is for it (`crossfade.adaptation.verdict`).
 The work is done in a project inside the result's folder, so that an interrupted adaptation resumes where it stopped.
 """
 
@@ -47,11 +47,10 @@ from crossfade.models.checkpoint_io import (
     load_model,
     read_description,
 )
-from crossfade.models.factory import build_video_network
 from crossfade.models.frame.base import FrameModel
 from crossfade.models.frame.own import OwnModel
 from crossfade.models.own import CONFIG, save_own_model, trained_own_model, write_start
-from crossfade.models.shipped import model_path
+from crossfade.models.shipped import SMALLER, model_path, shipped_models
 from crossfade.models.temporal.schedule import KeyFrames
 from crossfade.models.video_network import VideoNetwork
 from crossfade.pipeline.domain_pair import DomainPair, indexed_pair
@@ -68,22 +67,26 @@ from crossfade.training.trainer import Trainer
 _log = logging.getLogger(__name__)
 
 EXPERIMENT, PAIR, DATA_SET, NETWORK = "footage", "street_footage", "footage", "street"
-RECIPES = ("self_training", "second_round")
-"""The rounds. The second one starts from the first one's model. Not `adabn_half`, because the verdict has missed the
-harm that it did to one target."""
+RECIPE = "self_training"
+"""Not `adabn_half`, because the verdict has missed the harm that it did to one target, and not `second_round`, whose
+labels are nearly the same."""
+RECIPES = (RECIPE,)
+"""The keys of `Adapted.verdicts`."""
 WORK = ".work"
 """The project inside the result's folder."""
 LARGEST_CROP = 384 * 768
 """Pixels of the windows that a network for larger frames trains on."""
-OWN_STEPS = 400
-"""Steps of a round, if there is time, for a model of one's own, which has more to learn than one that comes with
-crossfade."""
-TEACHER_HEIGHT = 480
-"""Pixels to which frames are enlarged at least for the larger model, whose patches are 16 pixels wide."""
-FEWEST, TIMED = 20, 8
-"""Steps below which a round hardly changes the model, and how many are timed; the first few take longer."""
+OTHER_OPTIMIZER = {"lr": 6e-4, "head_multiplier": 1.0}
+"""For other start models than that of the experiment, whose higher rates were chosen for it alone."""
+OWN_STEPS = 1600
+"""Steps, if there is time, for a model of one's own, which has more to learn than one that comes with crossfade."""
+TEACHER_PIXELS = 480 * 640, 512 * 1024
+"""The smallest and the largest frames of the teacher: its patches are 16 pixels wide, and its time grows with the
+square of their number."""
+FEWEST, TIMED = 20, 12
+"""Steps below which a training hardly changes the model, and how many are timed; the first few take longer."""
 USUAL = 3.0
-"""Minutes for which the experiment's number of steps is meant; in more of them, a round has more steps."""
+"""Minutes for which the experiment's number of steps is meant; in more of them, a training has more steps."""
 
 
 @dataclass(frozen=True)
@@ -91,10 +94,10 @@ class Adapted:
     """The result of an adaptation.
 
     Attributes:
-        model: the model folder; it holds the adapted model, or the start model if no adapted one is better.
+        model: the model folder; it holds the adapted model if that is better, or else the start model.
         page: index.html, with the reasons, the video and the classes' shares.
         video: the first video before and after the adaptation, side by side.
-        recipe: the recipe of the adapted model that promises most.
+        recipe: the recipe of the adapted model.
         deployed: whether `model` holds it.
         verdicts: recipe → how its model compares with the start model.
         shares: class → its share of the pixels of the first video before and after, in [0, 1].
@@ -174,31 +177,31 @@ def adapt_footage(
     prepare_pair(workspace, params, PAIR, workers, runtime.device)
     pair = indexed_pair(workspace, params, PAIR)
 
-    # Labels by the larger model, and the rounds that learn from them.
-    steps, rounds = _within(minutes, workspace, pair, params, seed, runtime)
-    params = footage_params(patterns, name, steps)
+    # Labels by the larger model, and the training on them.
+    params = footage_params(patterns, name, _within(minutes, workspace, pair, params, seed, runtime))
     start = train_run(Run.pretraining(pair, params, NETWORK, seed), runtime, keep=True)
-    adapted = {name: train_run(Run.adaptation(pair, params, name, seed), runtime, keep=True) for name in rounds}
+    adapted = train_run(Run.adaptation(pair, params, RECIPE, seed), runtime, keep=True)
 
-    # The verdict: which model the folder gets.
+    # The verdict: which model the folder gets. Each reads frames of its own size.
     device = choose_device(runtime.device)
-    before, after = load_model(start), {recipe: load_model(folder) for recipe, folder in adapted.items()}
+    before, after = load_model(start), load_model(adapted)
+    before = replace(before, size=fitted_size(before.size, tuple(read_description(origin)["size"])))
     frames = comparison_frames(pair, device, start=before.network.to(device))
-    seen = view(before.network, frames)
-    verdicts = {recipe: decide(evidence(seen, view(m.network.to(device), frames))) for recipe, m in after.items()}
-    best = max(verdicts, key=lambda recipe: verdicts[recipe].gain)
-    deployed = verdicts[best].deploy or force
+    views = [view(each.network.to(device), frames.resized(each.size)) for each in (before, after)]
+    verdicts = {RECIPE: decide(evidence(*views))}
+    deployed = verdicts[RECIPE].deploy or force
+    kept = after if deployed else before
     if isinstance(model, Model) and isinstance(model.network.frame, OwnModel):
-        loaded = _write_own_model(out, trained_own_model(model, (after[best] if deployed else before).network))
+        loaded = _write_own_model(out, trained_own_model(model, kept.network))
     else:
-        loaded = _write_model(out, adapted[best] if deployed else start, paths if deployed else [], origin)
+        loaded = _write_model(out, adapted if deployed else start, kept.size, paths if deployed else [], origin)
 
     # The page.
-    shown = write_before_after(paths[0], before, after[best], out / "before_after.mp4", runtime.device)
-    result = Adapted(out, out / "index.html", shown.video, best, deployed, verdicts, shown.shares, loaded)
+    shown = write_before_after(paths[0], before, after, out / "before_after.mp4", runtime.device)
+    result = Adapted(out, out / "index.html", shown.video, RECIPE, deployed, verdicts, shown.shares, loaded)
     title = paths[0].name + (f" and {len(paths) - 1} more" if len(paths) > 1 else "")
     footage = read_json(workspace.data(DATA_SET) / SELECTION)["sentences"]
-    text = adaptation_page(title, result.summary, verdicts, shown, footage, _taught(pair.label_space, adapted[best]))
+    text = adaptation_page(title, result.summary, verdicts, shown, footage, _taught(pair.label_space, adapted))
     with atomic_path(result.page) as temporary:
         temporary.write_text(text, encoding="utf-8")
     return result
@@ -206,15 +209,17 @@ def adapt_footage(
 
 def _taught(space: LabelSpace, adapted: Path) -> str:
     """The sentence on what has labeled the frames that an adapted model learned from."""
-    if "teacher" not in read_run(adapted)["pretrained"]:  # it could not be downloaded
+    names = {read_description(folder)["weights"]["sha256"]: name for name, folder in shipped_models().items()}
+    teacher = names.get(read_run(adapted)["pretrained"].get("teacher"))
+    if teacher is None:  # it could not be downloaded
         return "The start model itself has labeled the frames that the adapted one learned from."
     known = space.table(LABELS)
     own = [name for k, name in enumerate(space.classes) if k not in known]
     if not own:
-        return f"{THIRD_MODEL} has labeled the frames that the adapted model learned from."
+        return f"{teacher} has labeled the frames that the adapted model learned from."
     others = [name for name in space.classes if name not in own]
     return (
-        f"{THIRD_MODEL} has labeled {', '.join(others)}, and the comparison counts these classes alone. The start "
+        f"{teacher} has labeled {', '.join(others)}, and the comparison counts these classes alone. The start "
         f"model itself has labeled {', '.join(own)}."
     )
 
@@ -234,16 +239,17 @@ def footage_params(videos: Sequence[str], model: str | None, steps: int | None =
     Args:
         videos: files, patterns or folders.
         model: the start model, see `model_folder`; None: that of the experiment.
-        steps: of a round, with more labeled frames where there are more; None: as many as the experiment has.
+        steps: of the training, with more labeled frames where there are more; None: as many as the experiment has.
 
     Raises:
         UserError: a video cannot be read, there is no such model, or it knows nothing of streets.
     """
     raw: dict[str, Any] = parse(experiment_text(EXPERIMENT))
-    network = None if model is None else _start_from(raw, model_folder(model).absolute())
+    usual = model is None or model == raw["networks"][NETWORK]["start"]
+    network = None if usual else _start_from(raw, model_folder(str(model)).absolute())
     if steps is not None:
-        offline = raw["recipes"][RECIPES[0]]["method"]["teacher"]["offline"]
-        offline["frames"] = round(offline["frames"] * max(1.0, steps / raw["adaptation"]["steps"]))
+        offline = raw["recipes"][RECIPE]["method"]["teacher"]["offline"]
+        offline["frames"] = round(offline["frames"] * max(1.0, steps / raw["adaptation"]["steps"]) ** 0.5)
         raw["adaptation"]["steps"] = steps
     ((height, width),) = (source.size for source in open_videos(videos, most=1)[0].values())
     pair, source = raw["pairs"][PAIR], raw["data_sets"][raw["pairs"][PAIR]["source"]]
@@ -253,7 +259,8 @@ def footage_params(videos: Sequence[str], model: str | None, steps: int | None =
     source["splits"] = {"train": {"videos": COMPARED, "frames": frames}}  # for the verdict; no recipe reads the source
     if network is None or not network.uses_optical_flow:
         raw["optical_flow"][DATA_SET] = {"estimator": "none"}
-    raw["data_sets"][DATA_SET]["validation"] = 0.01  # a single clip, because nothing reads them here
+    raw["data_sets"][DATA_SET]["validation"] = 0.01  # a single clip
+    pair["adapt_on"] = ["train", "val"]  # that one too, because nothing is scored here
     section = raw["data_sets"][DATA_SET] | {"videos": list(videos)}
     paths = {DATA_SET: {"videos": list(videos), "found": listing(section)}}
     return check_params(yaml.safe_dump(raw, sort_keys=False), paths)
@@ -261,9 +268,9 @@ def footage_params(videos: Sequence[str], model: str | None, steps: int | None =
 
 def _start_from(raw: dict[str, Any], folder: Path) -> VideoNetwork:
     """Let the experiment start from another model, with its classes and its size, and return the model's network."""
-    if folder == model_path(THIRD_MODEL).absolute():
+    if folder in (model_path(name).absolute() for name in (THIRD_MODEL, *SMALLER)):
         raise UserError(
-            f"{THIRD_MODEL} labels the videos that others learn from, so it cannot be adapted: use it as it is"
+            f"{folder.name} labels the videos that others learn from, so it cannot be adapted: use it as it is"
         )
     model = load_model(folder)
     if isinstance(model.network.temporal.schedule, KeyFrames):
@@ -277,13 +284,14 @@ def _start_from(raw: dict[str, Any], folder: Path) -> VideoNetwork:
     pair["size"] = raw["data_sets"][pair["source"]]["size"] = model.size
     share = min(0.75, (LARGEST_CROP / math.prod(model.size)) ** 0.5)
     training["crop"] = [int(side * share) for side in model.size]
-    training["optimizer"]["frozen_stride"] = _frozen_stride(model.network.frame)
+    training["optimizer"] |= OTHER_OPTIMIZER | {"frozen_stride": _frozen_stride(model.network.frame)}
     if any(isinstance(layer, nn.LayerNorm) for layer in model.network.frame.modules()):
         training["optimizer"]["encoder_multiplier"] = 0.1  # usual for transformers
     if isinstance(model.network.frame, OwnModel):
         training["steps"] = max(training["steps"], OWN_STEPS)
-    offline = raw["recipes"][RECIPES[0]]["method"]["teacher"]["offline"]
-    offline["scales"] = [min(4.0, max(offline["scales"][0], TEACHER_HEIGHT / model.size[0]))]
+    offline = raw["recipes"][RECIPE]["method"]["teacher"]["offline"]
+    least, most = ((pixels / math.prod(model.size)) ** 0.5 for pixels in TEACHER_PIXELS)
+    offline["scales"] = [max(0.25, min(4.0, most, max(1.0, least)))]
     raw["data_sets"][DATA_SET]["height"] = max(model.size[0], FootageConfig.model_fields["height"].default)
     return model.network
 
@@ -317,35 +325,31 @@ def _frozen_stride(frame: FrameModel) -> int:
     return 0
 
 
-def _within(
-    minutes: float, workspace: Workspace, pair: DomainPair, params: Params, seed: int, runtime: Runtime
-) -> tuple[int, Sequence[str]]:
-    """The number of steps of a round, and the rounds, whose steps together take at most `minutes`.
-
-    Both are saved, so that a resumed adaptation has the same ones.
-    """
+def _within(minutes: float, workspace: Workspace, pair: DomainPair, params: Params, seed: int, runtime: Runtime) -> int:
+    """The number of steps that take at most `minutes`; it is saved, so that a resumed adaptation has the same."""
     note = workspace.checkpoints("steps") / "minutes.json"
     inputs = {"minutes": minutes, "seed": seed, "params": json.loads(params.model_dump_json())}
     if note.is_file() and (known := read_json(note))["inputs"] == inputs:
-        return int(known["steps"]), known.get("rounds", RECIPES)
+        return int(known["steps"])
     seconds = _seconds_per_step(pair, params, seed, runtime)
     fitting = int(60 * minutes / seconds)
-    rounds = RECIPES if fitting >= FEWEST * len(RECIPES) else RECIPES[:1]
-    steps = min(round(params.adaptation.steps * max(1.0, minutes / USUAL)), max(1, fitting // len(rounds)))
+    steps = min(round(params.adaptation.steps * max(1.0, minutes / USUAL)), max(1, fitting))
     if fitting < FEWEST:
         _log.warning(
             "%d training steps fit into %g min, and fewer than %d hardly change the model: allow %.1f min or more",
             steps, minutes, FEWEST, FEWEST * seconds / 60,
         )  # fmt: skip
-    write_json(note, {"inputs": inputs, "steps": steps, "rounds": rounds})
-    return steps, rounds
+    write_json(note, {"inputs": inputs, "steps": steps})
+    return steps
 
 
 def _seconds_per_step(pair: DomainPair, params: Params, seed: int, runtime: Runtime) -> float:
-    """The time of a step on the source alone, which trains on as many frames as a step of the rounds."""
+    """The time of a step on the source alone, which trains on as many frames as a step of the recipe."""
     config = params.adaptation.model_copy(update={"steps": TIMED})
-    network = build_video_network(params.networks[NETWORK].model.untrained(), len(pair.classes))
-    method, watch = build_method(params.pretraining.method, network, pair.classes), _Stopwatch()
+    network = Run.pretraining(pair, params, NETWORK, seed).built_network()
+    recipe = params.recipes[RECIPE].method.model_dump()
+    alike = {key: recipe[key] for key in ("batch_norm", "dice_weight")} | {"photometric": recipe["mix_photometric"]}
+    method, watch = build_method("supervised", network, pair.classes, **alike), _Stopwatch()
     Trainer(config, replace(runtime, log_every=1), watch).fit(method, pair, seed)
     return min(end - start for start, end in pairwise(watch.times))  # without what the first step does beside
 
@@ -377,7 +381,7 @@ def _copy(files: Iterable[Path], out: Path) -> None:
             shutil.copyfile(file, temporary)
 
 
-def _write_model(out: Path, folder: Path, videos: Sequence[Path], origin: Path) -> Model:
+def _write_model(out: Path, folder: Path, size: tuple[int, int], videos: Sequence[Path], origin: Path) -> Model:
     """Make `out` a model folder with the content of another one, and a card that tells where the model comes from.
 
     There are `videos` if it was adapted to them; `origin` is the folder of the start model, whose training data and
@@ -395,5 +399,5 @@ def _write_model(out: Path, folder: Path, videos: Sequence[Path], origin: Path) 
         notes |= {"licenses": known | {DATA_SET: "the license of your videos"}, "trained_on": facts}
     else:
         notes |= {name: start[name] for name in ("trained_on", "checkpoint", "imported") if name in start}
-    annotate_model(out, **notes)
+    annotate_model(out, size=list(size), **notes)
     return load_model(out)

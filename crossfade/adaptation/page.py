@@ -109,7 +109,7 @@ def _candidates(verdicts: Mapping[str, Verdict], taught: str) -> Table:
     rows = [Row([*map(Cell, (name, v.words, v.points, "; ".join(v.reasons)))]) for name, v in verdicts.items()]
     return Table(
         title="Why",
-        caption="The adapted models, compared with the start model on frames without labels",
+        caption="The adapted model, compared with the start model on frames without labels",
         columns=[Column("recipe", True), Column("answer", True), Column("estimated gain, points"), Column("why", True)],
         rows=rows,
         notes=[

@@ -89,6 +89,12 @@ class ComparisonFrames:
     labels: Tensor
     reference: Tensor | None = None
 
+    def resized(self, size: tuple[int, int]) -> "ComparisonFrames":
+        """The same for a model that reads frames of another size (h, w)."""
+        reference = None if self.reference is None else resized_labels(self.reference, size)
+        target, source = upsample(self.target, size), upsample(self.source, size)
+        return ComparisonFrames(target, source, resized_labels(self.labels, size), reference)
+
     @torch.inference_mode()
     def seen_by(self, network: VideoNetwork, start: VideoNetwork | None = None) -> Self:
         """The same frames with a third model's labels, to compare the two models with.

@@ -30,11 +30,13 @@ from crossfade.data.manifest_io import hash_files
 from crossfade.data.spacing import spread_evenly
 from crossfade.errors import DownloadError, UserError
 from crossfade.inference.averaging import ONCE, AveragedStream, AveragingConfig
+from crossfade.inference.edges import snapped_to_edges
 from crossfade.inference.stream import frame_logits
 from crossfade.io.files import DAMAGED_ZIP, atomic_path, expanded, write_png
 from crossfade.methods.components.ema_teacher import OfflineConfig, TeacherSource
 from crossfade.models.checkpoint_io import load_model
 from crossfade.models.frame.base import best_classes
+from crossfade.models.shipped import SMALLER, model_path
 from crossfade.models.starting_weights import class_merging, with_classes
 from crossfade.models.video_network import VideoNetwork
 from crossfade.optical_flow.field import OpticalFlow
@@ -122,6 +124,9 @@ def load_teacher(pair: DomainPair, source: TeacherSource | None, model_folder: P
     except DownloadError as error:
         if not source.optional:
             raise
+        if smaller := SMALLER.get(str(source.folder)):
+            _log.warning("trying '%s' in place of '%s', because %s", smaller, source.folder, error)
+            return load_teacher(pair, source.model_copy(update={"folder": smaller}), model_path(smaller))
         _log.warning("the start model labels the target without '%s', because %s", source.folder, error)
         return None
     sha256 = str(model.description["weights"]["sha256"])
@@ -231,13 +236,15 @@ def labeled_offline(
         sample = [places[k] for k in spread_evenly(chosen, PRIOR_FRAMES)]
         prior = spatial_prior(networks[-1], domain, sample) ** config.spatial_prior
     averaging = AveragingConfig(flip=config.flip, scales=config.scales)
-    surfaces = [k for k, name in enumerate(domain.label_space.classes) if name in SURFACES]
+    surfaces = [k for k, name in enumerate(domain.label_space.classes) if name.lower() in SURFACES]
     with ProgressBar(title, len(files), completed=len(files) - len(missing), shown=bool(title and missing)) as bar:
         for k in missing:
-            scores = probabilities(kept or network, domain, places[k], averaging) * prior
-            if start is not None:
-                own = probabilities(start, domain, places[k], MIRRORED)
-                scores = joint_scores(scores, own, config.start_weight, network.frame.unknown)
+            scores = probabilities(kept or network, domain, places[k], averaging)
+            if config.edges:
+                _, frame = frame_to_tensor(domain.image(*places[k]), domain.size)
+                scores = snapped_to_edges(scores, frame[0].contiguous().to(scores.device), config.edges)
+            own = None if start is None else probabilities(start, domain, places[k], MIRRORED)
+            scores = _with_opinions(scores, prior, own, config, surfaces, network.frame.unknown)
             labels = best_classes(scores[None])[0].to("cpu", torch.uint8).numpy()
             labels = without_islands(labels, surfaces, config.islands)
             write_png(files[k], _whole_frame(labels, domain, places[k]))
@@ -246,6 +253,24 @@ def labeled_offline(
         each.train(was_training)
     images = {video.frames[frame].image: files[k] for k in chosen for video, frame in [places[k]]}
     return with_label_images(domain, images, domain.label_space.name)
+
+
+def _with_opinions(
+    scores: Tensor,
+    prior: Tensor,
+    own: Tensor | None,
+    config: OfflineConfig,
+    surfaces: list[int],
+    unknown: Sequence[int],
+) -> Tensor:
+    """A teacher's scores after the spatial prior and the start model (`own`, see `joint_scores`) have had their say."""
+    weight = config.start_weight
+    if config.surfaces_only:
+        known = [k for k in surfaces if k not in unknown]
+        scores, weight = weighed_among(scores, prior if own is None else prior * own**weight, known), 0.0
+    else:
+        scores = scores * prior
+    return scores if own is None else joint_scores(scores, own, weight, unknown)
 
 
 def spatial_prior(network: VideoNetwork, domain: Domain, places: Sequence[Place]) -> Tensor:
@@ -267,6 +292,13 @@ def probabilities(
     stream = AveragedStream(network.stream, averaging)
     _, frame = frame_to_tensor(domain.image(*place), domain.size)
     return frame_logits(stream, frame, None, next(stream.network.parameters()).device)[0].exp()
+
+
+def weighed_among(scores: Tensor, factors: Tensor, classes: list[int]) -> Tensor:
+    """Scores (K, H, W) in which some classes share their sum anew, by `factors`; the others keep their scores."""
+    weighed, result = (scores * factors)[classes], scores.clone()
+    result[classes] = weighed / weighed.sum(0).clamp(min=torch.finfo(scores.dtype).tiny) * scores[classes].sum(0)
+    return result
 
 
 def joint_scores(scores: Tensor, own: Tensor, weight: float, unknown: Sequence[int] = ()) -> Tensor:

@@ -36,8 +36,8 @@ def small_experiment(name):
 
 
 def small_teacher(folder):
-    """The small model that comes with crossfade, in place of the large one."""
-    return load_model(model_path("street-lite0") if folder == model_path("street-dinov2") else folder)
+    """The small model that comes with crossfade, in place of the large ones."""
+    return load_model(model_path("street-lite0") if folder.name.startswith("street-dinov2") else folder)
 
 
 @pytest.fixture
@@ -72,7 +72,7 @@ def test_a_model_of_transformers_is_adapted_by_the_command(place):
     assert changed(mine.network.state_dict(), adapted.network.state_dict())
     assert {path.name for path in place.glob("mine/*")} < {path.name for path in place.glob("adapted/*")}
     text = (place / "adapted/index.html").read_text()
-    assert "street-dinov2 has labeled Road, car, tree, and the comparison counts these classes alone." in text
+    assert "street-lite0 has labeled Road, car, tree, and the comparison counts these classes alone." in text
     assert "The start model itself has labeled lane marking." in text
 
 

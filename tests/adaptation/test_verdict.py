@@ -88,6 +88,16 @@ def test_a_small_gain_is_not_called_no_difference():
     assert decide(found | {"change": 0.001}).reasons == ("the two models hardly differ",)
 
 
+def test_models_of_two_sizes_are_compared_on_the_same_frames(start, frames):
+    seen = frames.seen_by(start)
+    larger = seen.resized(tuple(2 * side for side in frames.target.shape[-2:]))
+    assert torch.equal(larger.reference[:, ::2, ::2], seen.reference)
+    assert torch.equal(larger.labels[:, ::2, ::2], seen.labels)
+    small, large = view(start, seen), view(start, larger)
+    assert large.labels.numel() == 4 * small.labels.numel()
+    assert evidence(small, large)["change"] == 0  # the stripes are the same
+
+
 def test_with_a_third_model_the_one_that_agrees_with_it_is_better(start, frames):
     """Even if the adapted model makes more errors on labeled frames."""
     adapted = copy.deepcopy(start)

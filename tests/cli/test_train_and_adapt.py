@@ -22,9 +22,10 @@ from crossfade.data.label_space import load_label_space
 from crossfade.data.video.reader import open_frames
 from crossfade.data.video.writer import FAST_CODEC, VideoWriter
 from crossfade.errors import UserError
-from crossfade.models.checkpoint_io import load_model, save_model
+from crossfade.models.checkpoint_io import annotate_model, load_model, read_description, save_model
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
 from crossfade.models.frame import FrameModelConfig
+from crossfade.models.shipped import model_path
 from crossfade.pipeline import teachers
 from crossfade.pipeline.workspace import Workspace
 from crossfade.training.config import Runtime
@@ -35,6 +36,11 @@ ADAPT = ["adapt", "drive.mp4", "--out", "adapted", "--device", "cpu", "--workers
 
 load_once = cache(load_model)
 """The larger model that labels the videos takes seconds to load."""
+
+
+def small_description(folder):
+    """As if the start model had been made for tiny frames."""
+    return read_description(folder) | {"size": [36, 48]}
 
 
 def small_experiment(name):
@@ -60,6 +66,7 @@ def place(tmp_path_factory):
     with pytest.MonkeyPatch.context() as patch:
         patch.chdir(folder)
         patch.setattr(adapt, "experiment_text", small_experiment)
+        patch.setattr(adapt, "read_description", small_description)
         patch.setattr(adapt, "COMPARED", 4)
         patch.setattr(adapt, "TIMED", 2)
         patch.setattr(teachers, "load_model", load_once)
@@ -73,6 +80,7 @@ def out(place, monkeypatch):
     """The result, in the folder from which it was made. The third model is left out."""
     monkeypatch.chdir(place)
     monkeypatch.setattr(adapt, "experiment_text", small_experiment)
+    monkeypatch.setattr(adapt, "read_description", small_description)
     monkeypatch.setattr(adapt, "COMPARED", 4)
     monkeypatch.setattr(adapt, "TIMED", 2)
     monkeypatch.setattr(page, "BROWSER_CODEC", FAST_CODEC)
@@ -87,13 +95,14 @@ def times(folder):
 
 def test_adapt_writes_a_model_and_resumes(out, capsys):
     trained = times(out / ".work")
-    assert len(trained) == 3  # the start model and the two that compete
+    assert len(trained) == 2  # the start model and the adapted one
     assert main([*ADAPT, "--force"]) == 0
     assert times(out / ".work") == trained  # nothing was trained again
     assert "crossfade predict VIDEO --model adapted" in capsys.readouterr().out
     page = (out / "index.html").read_text()
     assert "kept as requested" in page or "better than the one it started from, by an estimated +" in page
     assert "read 36 frames of 1 video," in page
+    assert "street-dinov2-base has labeled the frames" in page
     assert "data:video/mp4" in page
     model = load_model(out)
     assert (model.label_space, model.size, model.checkpoint["which"]) == ("cityscapes19", (48, 64), "step 4")
@@ -115,10 +124,11 @@ def test_the_start_model_is_kept_unless_an_adapted_one_is_better(out, monkeypatc
     ) in capsys.readouterr().out
     start = Workspace(out / ".work").pretrained("street_footage", "street", 0)
     assert load_model(out).description["weights"] == load_model(start).description["weights"]
+    assert load_model(out).size == (36, 48)  # its own, not that of the training
 
 
 def test_training_takes_at_most_the_given_minutes(out, capsys, caplog):
-    """By way of examples/adapt_footage.py. Where two rounds do not fit, one does, however short."""
+    """By way of examples/adapt_footage.py."""
     other = shutil.copytree(out, out.with_name("out"))  # the data are there, the models have another number of steps
     example = runpy.run_path(str(ROOT / "examples/adapt_footage.py"))
     example["main"]("out", "0.0001", "drive.mp4")
@@ -127,20 +137,19 @@ def test_training_takes_at_most_the_given_minutes(out, capsys, caplog):
     assert load_model(trained).checkpoint["which"] == "step 1"
     assert "1 training steps fit into 0.0001 min, and fewer than 20 hardly change the model: allow" in caplog.text
     note = json.loads((other / ".work/artifacts/checkpoints/steps/minutes.json").read_text())
-    assert (note["steps"], note["rounds"]) == (1, ["self_training"])
+    assert note["steps"] == 1
     page = (other / "index.html").read_text()
     assert "self_training" in page
-    assert "second_round" not in page
 
 
 def test_more_minutes_bring_more_steps_and_more_labeled_frames(out, monkeypatch):
     monkeypatch.setattr(adapt, "_seconds_per_step", lambda *_: 0.001)
     params, rest = adapt.footage_params(["drive.mp4"], None), (1, Runtime(device="cpu"))
-    steps = {minutes: adapt._within(minutes, Workspace("steps"), None, params, *rest)[0] for minutes in (1.0, 3.0, 9.0)}
-    assert steps == {1.0: 4, 3.0: 4, 9.0: 12}
-    longer = adapt.footage_params(["drive.mp4"], None, steps[9.0])
+    steps = {minutes: adapt._within(minutes, Workspace("steps"), None, params, *rest) for minutes in (1.0, 3.0, 12.0)}
+    assert steps == {1.0: 4, 3.0: 4, 12.0: 16}
+    longer = adapt.footage_params(["drive.mp4"], None, steps[12.0])
     frames = [each.recipes["self_training"].method.offline.frames for each in (params, longer)]
-    assert frames[1] == 3 * frames[0]
+    assert frames[1] == 2 * frames[0]
 
 
 def test_the_start_model_gives_its_classes_and_its_size(out, monkeypatch):
@@ -156,6 +165,13 @@ def test_the_start_model_gives_its_classes_and_its_size(out, monkeypatch):
     assert params.adaptation.optimizer.frozen_stride == 4  # the experiment has 8, which this network does not have
     assert params.networks["street"].model.temporal.kind == "fusion"
     assert params.data_sets[pair.source].splits["train"].frames == 2  # which a network with a memory reads
+
+
+@pytest.mark.parametrize(("size", "scale"), [((240, 320), 2.0), ((512, 768), 1.0), ((1024, 2048), 0.5)])
+def test_the_teacher_reads_frames_neither_too_small_nor_too_large(out, tmp_path, size, scale):
+    annotate_model(shutil.copytree(model_path("street-lite0"), tmp_path / "mine"), size=size)
+    params = adapt.footage_params(["drive.mp4"], str(tmp_path / "mine"))
+    assert params.recipes["self_training"].method.offline.scales == (scale,)
 
 
 def test_a_model_with_key_frames_is_refused(out):
@@ -193,6 +209,7 @@ def test_adapt_refuses_unusable_inputs(tmp_path, capsys):
         ([drive, "--out", tmp_path / "new", "--model", tmp_path / "mine"], "is not a model folder"),
         ([drive, "--out", tmp_path / "mine", "--model", tmp_path / "mine"], "--model and --out are the same folder"),
         ([drive, "--out", tmp_path / "new", "--model", "street-dinov2"], "labels the videos that others learn from"),
+        ([drive, "--out", tmp_path / "new", "--model", "street-dinov2-base"], "street-dinov2-base labels the videos"),
     ):
         assert main(["adapt", *map(str, words)]) == 2
         message = capsys.readouterr().err.strip()

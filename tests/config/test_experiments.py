@@ -162,7 +162,7 @@ def test_the_long_street_experiments_differ_in_their_recipes_only():
 
 
 def test_an_experiment_of_an_earlier_version_may_be_replaced():
-    text = experiment_text("footage").replace("steps: 240", "steps: 120").replace(", class_balance: 0.5", "")  # 0.1.0
+    text = experiment_text("panel").replace("24, class_balance: 0.5", "24")  # 0.1.0
     check_replaceable(text, "street")
     with pytest.raises(UserError, match="has been edited"):
-        check_replaceable(text.replace("steps: 120", "steps: 121"), "street")
+        check_replaceable(text.replace("steps: 60", "steps: 61"), "street")

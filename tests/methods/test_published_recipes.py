@@ -95,6 +95,8 @@ def test_every_recipe_has_the_losses_that_it_had(experiment, trained):
             expected_terms = (TERMS | (PANEL if experiment == "panel" else {}))[recipe]
             if config.name == "self_training" and config.classes == 0:
                 expected_terms = WHOLE
+            if getattr(setting(params, recipe)[1], "dice_weight", 0) > 0:
+                beside |= {"target_dice" if config.name == "self_training" else "supervised_dice"}
             assert terms == expected_terms | beside, recipe
 
 

@@ -14,6 +14,7 @@ from crossfade.models.shipped import shipped_models
 SHA256 = {
     "street-lite0": "bf8870903d17dc4be914ed0d85175ecc1873707490b41da2e07d827109f9ee9c",
     "street-dinov2": "adce87263f0e1a4268f61d0d2228dd92172c11577e43372d2a6913f3a861cfda",
+    "street-dinov2-base": "9365af9d23030c0e3ccd84730478ea16927c9c316f8559181510abb3c1c07ce6",
 }
 
 

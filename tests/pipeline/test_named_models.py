@@ -37,7 +37,13 @@ def workspace(tmp_path):
 
 
 def test_trained_models_are_found_by_name_and_by_folder(workspace):
-    assert list(named_models(workspace)) == ["street/stcl/seed-0", "street-dinov2", "street-lite0", "tiny-random"]
+    assert list(named_models(workspace)) == [
+        "street/stcl/seed-0",
+        "street-dinov2",
+        "street-dinov2-base",
+        "street-lite0",
+        "tiny-random",
+    ]
     folder = workspace.model("street", "stcl", 0)
     assert model_folder("street/stcl/seed-0", workspace) == folder
     assert load_named_model("street/stcl/seed-0", workspace).size == (64, 96)

@@ -82,6 +82,30 @@ def test_the_start_model_has_a_say_beside_another_teacher(target, network, tmp_p
     assert {asked: len(averaging.forms) for asked, averaging in read} == {teacher: 1, network: 2}
 
 
+@pytest.mark.parametrize(("surfaces_only", "expected"), [(False, {"pavement"}), (True, {"pavement", "pole"})])
+def test_the_start_model_may_choose_among_surfaces_alone(
+    target, network, tmp_path, monkeypatch, surfaces_only, expected
+):
+    """It sees pavement everywhere, where the teacher sees road and a pole."""
+    names = target.label_space.classes
+    own, taught = torch.full((2, len(names), *target.size), 1e-3)
+    own[names.index("pavement")], taught[names.index("pavement")] = 0.99, 0.3
+    taught[names.index("road"), :, 8:] = taught[names.index("pole"), :, :8] = 0.69
+    monkeypatch.setattr(teachers, "probabilities", lambda asked, *_: (own if asked is network else taught).clone())
+    config = OfflineConfig(start_weight=0.5, surfaces_only=surfaces_only, frames=1)
+    labeled = labeled_offline(copy.deepcopy(network), target, config, tmp_path, start=network)
+    assert {names[k] for k in ClipDataset(labeled, labels=True)[0].labels_now.unique()} == expected
+
+
+def test_labels_that_move_to_edges_lose_their_specks(target, network, tmp_path, monkeypatch):
+    specks = torch.zeros(target.size)
+    specks[4::8, 4::8] = 0.6
+    monkeypatch.setattr(teachers, "probabilities", lambda *_: torch.stack([1 - specks, specks]))
+    for edges in (0, 5):
+        labeled = labeled_offline(network, target, PLAIN.model_copy(update={"edges": edges}), tmp_path / str(edges))
+        assert ClipDataset(labeled, labels=True)[0].labels_now.any() == (edges == 0)
+
+
 def test_the_start_model_labels_classes_that_the_teacher_does_not_know():
     own = torch.tensor([0.6, 0.3, 0.1]).view(3, 1, 1)
     for scores, expected in (

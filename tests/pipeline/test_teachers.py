@@ -98,6 +98,20 @@ def test_without_an_optional_teacher_the_start_model_labels(project, monkeypatch
     assert "teacher" not in read_run(folder)["pretrained"]
 
 
+def test_a_smaller_teacher_that_is_at_hand_replaces_one_that_cannot_be_downloaded(project, monkeypatch, caplog):
+    def load(folder):
+        if folder != model_path("street-dinov2"):
+            raise DownloadError("its weights cannot be downloaded")
+        return load_model(model_path("street-lite0"))
+
+    monkeypatch.setattr(teachers, "load_model", load)
+    workspace, params = project
+    source = params.recipe("by_optional").method.other_teacher.model_copy(update={"folder": "street-dinov2-base"})
+    teacher = load_teacher(DomainPair.open(workspace, "town", params), source, model_path(source.folder))
+    assert teacher.sha256 == weights(model_path("street-lite0"))
+    assert "trying 'street-dinov2' in place of 'street-dinov2-base', because its weights" in caplog.text
+
+
 def test_the_labels_of_another_model_are_counted(project, monkeypatch):
     monkeypatch.setenv("CROSSFADE_TRACKING", "off")
     workspace, params = project

@@ -27,8 +27,8 @@ class TeacherSource(Section):
             the label images in `folder`.
         folder: of a model, or the name of a model that comes with crossfade; or of label images. Relative to the
             project.
-        optional: where the model in `folder` has to be downloaded and cannot be, the model that training starts from
-            labels alone, and a warning says so.
+        optional: where the model in `folder` has to be downloaded and cannot be, a smaller form of it that is at hand
+            labels, or else the model that training starts from alone; a warning says so.
         table: name of the table of the ids in the label images; None: the ids are those of the pair's classes.
     """
 
@@ -79,6 +79,9 @@ class OfflineConfig(Section):
             teacher are multiplied; 0: the teacher labels alone.
         spatial_prior: Power of the prior: how much more frequent a class is around a pixel's place than elsewhere in
             the target; 0: no prior.
+        surfaces_only: The start model and the prior only choose among surfaces (see `islands`). They know the road from
+            the sidewalk, but would erase the signs and poles that a better teacher finds.
+        edges: Rounds in which the teacher's borders move to the edges of the frame; 0: they stay.
         islands: The largest share of a frame's pixels that a region of one surface (road, building, sky, vegetation and
             the like) may have to take the class of another surface that surrounds it; 0: none does.
         frames: The largest number of frames that are labeled, spread evenly; only these are trained on.
@@ -90,6 +93,8 @@ class OfflineConfig(Section):
     flip: bool = True
     start_weight: float = Field(default=0.0, ge=0.0, le=4.0)
     spatial_prior: float = Field(default=0.5, ge=0.0, le=1.0)
+    surfaces_only: bool = False
+    edges: int = Field(default=0, ge=0, le=50)
     islands: float = Field(default=0.03, ge=0.0, le=1.0)
     frames: PositiveInt = 200
     class_balance: float = Field(default=0.0, ge=0.0, le=1.0)

@@ -6,6 +6,8 @@ from crossfade.io.files import expanded
 from crossfade.models.own import is_own, own_model_folder
 
 FOLDER = Path(__file__).parent
+SMALLER = {"street-dinov2-base": "street-dinov2"}
+"""A teacher → the one that takes its place where it cannot be downloaded."""
 
 
 def shipped_models() -> dict[str, Path]:

@@ -1,0 +1,43 @@
+"""Move the borders between classes to the edges of the frame.
+
+A transformer sees patches of 16 pixels, so its borders are blurred. Each pixel therefore takes the probabilities of
+nearby pixels of its color, as in pixel-adaptive mask refinement (Araslanov & Roth, CVPR 2020).
+"""
+
+from itertools import product
+
+import torch
+import torch.nn.functional as F
+from torch import Tensor
+
+DISTANCES, AT_PIXELS = (1, 4, 8), 480 * 640
+"""How far neighbors are from a pixel, in each of eight directions, in a frame of so many pixels."""
+TOLERANCE = 0.15
+"""Difference in color at which a neighbor counts 1 / e, in standard deviations of all neighbors."""
+NOISE = 1e-3
+"""Difference in color that is tolerated even where all neighbors are alike."""
+
+
+def snapped_to_edges(probabilities: Tensor, frame: Tensor, rounds: int) -> Tensor:
+    """Probabilities (K, H, W) after `rounds` averages over neighbors that look alike in a frame (3, H, W) in [0, 1]."""
+    colors = _neighbors(frame)
+    mean = sum(colors, torch.zeros_like(frame)) / len(colors)
+    variance = sum(((color - mean).square() for color in colors), torch.zeros_like(frame)) / len(colors)
+    tolerated = NOISE + TOLERANCE * variance.sqrt()
+    weights = torch.stack([-((color - frame).abs() / tolerated).mean(0) for color in colors]).softmax(0)
+    for _ in range(rounds):
+        total = probabilities.new_zeros(probabilities.shape)
+        for weight, neighbor in zip(weights, _neighbors(probabilities), strict=True):
+            total.addcmul_(weight, neighbor)
+        probabilities = total
+    return probabilities
+
+
+def _neighbors(maps: Tensor) -> list[Tensor]:
+    """Views of maps (C, H, W), each shifted by the way to one neighbor."""
+    height, width = maps.shape[-2:]
+    distances = [max(1, round(distance * (height * width / AT_PIXELS) ** 0.5)) for distance in DISTANCES]
+    far = max(distances)
+    padded = F.pad(maps, (far,) * 4, mode="replicate")
+    corners = [(far + y * d, far + x * d) for d in distances for y, x in product((-1, 0, 1), repeat=2) if y or x]
+    return [padded[:, top : top + height, left : left + width] for top, left in corners]
