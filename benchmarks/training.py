@@ -3,13 +3,13 @@
 A step is everything from the clips to the changed weights of student and teacher.
 """
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import Any
 
 import torch
 from torch import Tensor, nn
 
-from benchmarks.measure import compared, cost
+from benchmarks.measure import compared, cost, in_turns
 from crossfade.config.experiments import experiment_text
 from crossfade.config.schema import check_params
 from crossfade.data.clip import Clip, ClipNeeds
@@ -39,6 +39,9 @@ DEFAULT = FrameModelConfig(kind="deeplab", pretrained=False)
 STREET = check_params(experiment_text("street"))
 """The parameters of the built-in pair, which are those in params.yaml."""
 
+CYCLE = 4
+"""Steps of the built-in pair's recipes that are measured together, because STCL reads clips in one of them."""
+
 Step = Callable[[], object]
 
 
@@ -48,19 +51,30 @@ def rows() -> list[dict[str, Any]]:
     base = costs["self_training"]
     named = {name: f"{name} ({METHODS[name]}), batch 4 + 4, 256x192" for name in METHODS}
     five = "STCL as published: five graphs"
-    published = cost(_published_stcl, _network_of("stcl"))
-    plain = cost(_step, "self_training", "none", _network_of("self_training"))
     return [
         *(compared(named[name], costs[name], "self_training, per frame", base, "s/step") for name in METHODS),
         compared(named["stcl"], costs["stcl"], five, cost(_published_stcl, DEFAULT), "s/step"),
-        compared("stcl as in params.yaml", cost(_shipped, "stcl"), f"{five}, same network", published, "s/step"),
-        compared(
-            "self_training as in params.yaml",
-            cost(_shipped, "self_training"),
-            "self_training, same network",
-            plain,
-            "s/step",
-        ),
+        *built_in_rows(),
+    ]
+
+
+def built_in_rows() -> list[dict[str, Any]]:
+    """Time of a step of the built-in pair's recipes, against other forms of their methods on the same network."""
+    stcl, every, published, self_training, plain = in_turns(
+        _shipped("stcl"),
+        _shipped("stcl", {"clips_every": 1}),
+        _published_stcl(_network_of("stcl")),
+        _shipped("self_training"),
+        _step("self_training", "none", _network_of("self_training")),
+        times=5,
+    )
+    return [
+        {"what": f"{name} as in params.yaml", "value": ours, "unit": "s/step", "against": than, "ratio": other / ours}
+        for name, ours, than, other in (
+            ("stcl", stcl / CYCLE, "STCL as published: five graphs", published),
+            ("stcl", stcl / CYCLE, "the same with clips_every: 1", every / CYCLE),
+            ("self_training", self_training / CYCLE, "self_training with its defaults", plain),
+        )
     ]
 
 
@@ -69,12 +83,12 @@ def _step(name: str, temporal: str, frame: FrameModelConfig = DEFAULT) -> Step:
     return _work(_method(name, temporal, {}, frame), OptimizerConfig())
 
 
-def _shipped(recipe: str) -> Step:
-    """Prepare a training step of a recipe of the built-in pair, with its network."""
+def _shipped(recipe: str, changed: dict[str, Any] | None = None) -> Step:
+    """Prepare `CYCLE` training steps of a recipe of the built-in pair, with its network."""
     config = STREET.recipe(recipe)
-    options = config.method.model_dump(exclude_unset=True)
+    options = config.method.model_dump(exclude_unset=True) | (changed or {})
     method = _method(options.pop("name"), config.temporal or "none", options, _network_of(recipe))
-    return _work(method, STREET.training_of(recipe).optimizer)
+    return _work(method, STREET.training_of(recipe).optimizer, range(4, 4 + CYCLE))
 
 
 def _network_of(recipe: str) -> FrameModelConfig:
@@ -83,10 +97,10 @@ def _network_of(recipe: str) -> FrameModelConfig:
     return frame
 
 
-def _work(method: Method, config: OptimizerConfig) -> Step:
+def _work(method: Method, config: OptimizerConfig, steps: Sequence[int] = (5,)) -> Step:
     source, target = _clip(method.source_needs), _clip(method.target_needs)
     optimizer = build_optimizer(method.network, config)
-    return lambda: _update(method, optimizer, method.step(5, 10, source, target).terms)
+    return lambda: [_update(method, optimizer, method.step(step, 10, source, target).terms) for step in steps]
 
 
 def _published_stcl(frame: FrameModelConfig) -> Step:

@@ -6,13 +6,19 @@ import pytest
 from helpers.measured import allocating, failing
 
 from benchmarks import gpu, panel, training, verdict
-from benchmarks.measure import cost
+from benchmarks.measure import cost, in_turns
 
 
 def test_peak_memory_is_that_of_the_calls_alone():
     measured = cost(allocating, 64)
     assert 60 < measured.peak < 75
     assert 0 < measured.seconds < 5
+
+
+def test_functions_take_turns():
+    called = []
+    assert len(in_turns(lambda: called.append("a"), lambda: called.append("b"), times=2)) == 2
+    assert called == ["a", "b"] * 3
 
 
 def test_a_failure_in_the_process_ends_the_benchmark():
@@ -24,6 +30,7 @@ def test_both_forms_of_an_stcl_step_run(monkeypatch):
     monkeypatch.setattr(training, "SIZE", (64, 96))
     training._step("stcl", "fusion")()
     training._shipped("stcl")()
+    assert training.STREET.recipe("stcl").method.clips_every == training.CYCLE
     training._published_stcl(training.DEFAULT)()  # checks itself that the unused maps are there
 
 

@@ -16,6 +16,7 @@ FORMER = frozenset(
         "c13a30e056111853540126506fab5325b3d9e7125686a1b230385d8d20885be0",  # footage_source_free, 0.1.0
         "64c3848ef9eedb0989d302f24cf56c8eb431427dc324d64292fff49e4ce8aced",  # panel, 0.1.0
         "59a7943ce71b560ec515e2adf98827ff68e08a76ec7905b297ad75c5250a8b44",  # street, 0.1.0
+        "1b52a9351de2d032c536c1e9db4148f3467a7f5ff35ba57b445ab1a54f35a7d7",  # street, without clips_every
         "6b98fe6ad7e987a9c7a439f648a0f4361b3cfdbb1d6455e2a8a3514535cfd2dc",  # street_camvid, 0.1.0
         "74c1c0d71df61fe861c414e9d6efb624aed10b6c2cfbcf8b8e5879d26f406044",  # street_model, 0.1.0
         "dd4ba774e8efaa027fd4669aa22ce6b8fb7ee0d0e30d9d9c3c79a200291efae7",  # street_model_dinov2, 0.1.0

@@ -20,7 +20,7 @@ from dataclasses import replace
 from typing import Any, Literal, Self, final
 
 import torch
-from pydantic import Field, NonNegativeFloat, model_validator
+from pydantic import Field, NonNegativeFloat, PositiveInt, model_validator
 from torch import Tensor
 
 from crossfade.data.clip import IGNORE, Clip, ClipNeeds
@@ -79,6 +79,8 @@ class STCLConfig(PseudoLabelMethodConfig, MICPartsConfig):
             0: off.
         augment: What has strong color changes: "mix": both fused domains; "base": the target frames alone, before
             patches are pasted onto them; "legacy_wrap": the same with the published range bug, see `wrapped`.
+        clips_every: Every so many steps learn from clips, the others from their newest frames alone, as at the start of
+            a video. These have the same terms, and half the forward passes with `temporal: fusion`.
     """
 
     name: Literal["stcl"] = "stcl"
@@ -92,6 +94,16 @@ class STCLConfig(PseudoLabelMethodConfig, MICPartsConfig):
     target_weight: NonNegativeFloat = 1.0
     color_transfer_probability: float = Field(default=0.5, ge=0.0, le=1.0)
     augment: Literal["mix", "base", "legacy_wrap"] = "mix"
+    clips_every: PositiveInt = 1
+
+    @model_validator(mode="after")
+    def _single_frames_suffice(self) -> Self:
+        if self.clips_every > 1 and (self.mixing.templates != "batch" or self.labels.over_optical_flow != "now"):
+            raise ValueError(
+                "with clips_every above 1, most steps read single frames: set mixing.templates: batch and "
+                "labels.over_optical_flow: now, or clips_every: 1"
+            )
+        return self
 
     @model_validator(mode="after")
     def _source_is_read(self) -> Self:
@@ -155,6 +167,10 @@ class STCL(PseudoLabelMethod):
         if self.frozen is not None:
             copy_statistics(self.frozen, self.teacher.network)
 
+    def frames_read(self, step: int, clip: Clip) -> Clip:
+        """The newest frame alone, except in the steps of `clips_every`."""
+        return newest(clip, 1) if step % self.config.clips_every else clip
+
     def labeler(self, step: int, total: int) -> VideoNetwork:
         """The teacher, the frozen start model, or the student."""
         p = self.config.labels
@@ -164,7 +180,7 @@ class STCL(PseudoLabelMethod):
 
     def label(self, step: int, total: int, target: Clip) -> PseudoLabels:
         """Pseudo labels of as many frames as are mixed."""
-        return self.labels_by(self.labeler(step, total), target, self.network.past + 1)
+        return self.labels_by(self.labeler(step, total), target, min(self.network.past + 1, target.length))
 
     def student_terms(self, batch: LabeledBatch) -> tuple[Terms, Figures]:
         """All terms of a step; the fused domains' are absent in the first one with `templates: previous`."""

@@ -19,6 +19,8 @@ from crossfade.methods.components.pseudo_labels import (
 )
 from crossfade.optical_flow.field import OpticalFlow
 
+pytestmark = pytest.mark.usefixtures("toy_convolutions")
+
 
 def stcl(temporal="fusion", names=CLASSES, frame=ToyFrame, **raw):
     torch.manual_seed(0)
@@ -71,6 +73,7 @@ SWITCHES = [
     {"augment": "legacy_wrap"},
     {"self_training": 1.0, "target_weight": 0.2},
     {"source_weight": 0.0},
+    {"clips_every": 2, "self_training": 1.0, "masked": {}, "feature_blend": ALWAYS, "mixing": {"tail_mask": "sum"}},
     {
         "color_transfer_probability": 0.0,
         "batch_norm": {"student": "fixed"},
@@ -94,6 +97,7 @@ MEMORY = [
     {"alignment": {"kind": "prototype"}},
     {"mixing": {"templates": "previous", **SURE}, "masked": {}},
     {"alignment": {"spans": [2]}, "augment": "legacy_wrap"},
+    {"clips_every": 2, "alignment": {"kind": "prototype", "spans": [2]}},
 ]
 
 
@@ -101,6 +105,26 @@ MEMORY = [
 @pytest.mark.parametrize("switch", MEMORY, ids=str)
 def test_options_run_with_several_frames_of_memory(switch, temporal):
     steps(stcl(temporal, frame=FineFrame, **switch))
+
+
+def test_steps_between_those_with_clips_have_the_same_terms_and_half_the_frames():
+    method, read, found = stcl(clips_every=3), [], []
+    for network in (method.network, method.teacher.network):
+        network.frame.register_forward_pre_hook(lambda _, given: read.append(len(given[0])))
+    for step in range(4):
+        read.clear()
+        method.network.zero_grad()
+        terms = method.step(step, 4, toy_clip(method.source_needs), toy_clip(method.target_needs, seed=1)).terms
+        torch.stack(list(terms.values())).sum().backward()
+        found.append((sum(read), method.network.temporal.sf_layer.weight.grad is not None))
+        assert set(terms) == {"source", "source_aux", "source_fused", "target_fused", "alignment_mmd"}
+    assert found == [(20, True), (8, False), (8, False), (20, True)]
+
+
+@pytest.mark.parametrize("other", [{"mixing": {"templates": "previous"}}, {"labels": {"over_optical_flow": "warped"}}])
+def test_options_that_need_a_clip_in_every_step_are_refused_without(other):
+    with pytest.raises((UserError, ValidationError), match="or clips_every: 1"):
+        stcl(clips_every=2, **other)
 
 
 def test_fusion_without_validity_is_refused_unless_patches_may_be_fused():

@@ -106,7 +106,7 @@ class CategoryAlignment:
         belongs to it. The second span reads `clean`, the target in its own colors, with its pseudo labels (B, H, W).
         """
         pairs = [self.pair(output, shown)] if 1 in self.spans else []
-        if 2 in self.spans:
+        if 2 in self.spans and clean.length > 1:
             last = clean.length - 1
             now = self.network.frame(clean.now)
             with torch.no_grad():
@@ -115,8 +115,8 @@ class CategoryAlignment:
         return View(pairs or [Pair(shown.labels_now, output.now)], trusted=False)
 
     def pair(self, output: VideoOutput, shown: Clip) -> Pair:
-        """The newest frame of a clip with the one before it; the frame alone for a per-frame network."""
-        if self.network.past == 0:
+        """The newest frame of a clip with the one before it; the frame alone if the network reads no other."""
+        if self.network.past == 0 or shown.length == 1:
             return Pair(shown.labels_now, output.now)
         last = shown.length - 1
         before = frame_before(self.network, output, shown.frames)

@@ -35,9 +35,9 @@ def check_features(network: VideoNetwork, option: str) -> None:
 
 
 def newest(clip: Clip, count: int) -> Clip:
-    """The newest `count` frames of a clip, with the optical flow between them by their new positions."""
+    """The newest `count` frames of a clip, or all that it has, with their optical flow by their new positions."""
     spare = clip.length - count
-    if spare == 0:
+    if spare <= 0:
         return clip
     return replace(
         clip,

@@ -178,6 +178,7 @@ class SelfTrainingMethod(Method, ABC):
         """Augment, label the target, and compute the student's terms."""
         assert target is not None
         p = self.config
+        source, target = source and self.frames_read(step, source), self.frames_read(step, target)
         source = source and geometric(source, p.source_geometric)
         placement = draw_placement(target, p.target_geometric)
         target = transform(target, *placement)
@@ -198,6 +199,10 @@ class SelfTrainingMethod(Method, ABC):
             scalars["lowest_class_share"] = self.monitor.lowest
         record = PseudoLabelRecord(target.names, labels, confidence, placement, pseudo.own, pseudo.warped)
         return StepOutput(terms, scalars, figures, record)
+
+    def frames_read(self, step: int, clip: Clip) -> Clip:
+        """The frames of a clip that a step reads; by default all."""
+        return clip
 
     def _given(self, target: Clip) -> PseudoLabels:
         """The labels that a clip brings, written before the training; they are certain."""
