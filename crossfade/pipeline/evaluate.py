@@ -2,7 +2,7 @@
 
 import hashlib
 import math
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -12,9 +12,10 @@ import torch
 
 from crossfade.config.schema import Params
 from crossfade.data.dataset import Domain, frame_to_tensor, resize_labels
+from crossfade.data.manifest import Frame
 from crossfade.data.spacing import spread_evenly
 from crossfade.device import choose_device
-from crossfade.errors import UserError
+from crossfade.errors import UserError, check_compare_extra
 from crossfade.evaluation.evaluator import Options, evaluate
 from crossfade.evaluation.keyframes import with_distances
 from crossfade.evaluation.labeled_frames import LabeledFrames, find_labeled_frames
@@ -40,6 +41,8 @@ SCORES = ("miou", "temporal_consistency")
 """Metrics for `dvc metrics show`, whose table has a column for each; the others are in the metrics file."""
 FRAMES = 48
 """Frames of each domain in which the domain gap is measured; two networks take seconds for them."""
+BATCH_PIXELS = 2**17
+"""Pixels of the frames that a network reads at once for it."""
 MIN_PIXELS = 4
 """A class with fewer pixels in a frame, on the embedding's grid, has no vector there."""
 
@@ -54,6 +57,7 @@ def score(
 
     Strips and video also show the pretrained network of the same seed as "source_only".
     """
+    check_compare_extra("scoring a recipe")
     folder = workspace.model(pair_name, recipe, seed)
     metrics_file, pictures = workspace.metrics(pair_name, recipe, seed), workspace.evaluation(pair_name, recipe, seed)
     if (folder / LEFT_OUT).is_file():
@@ -224,22 +228,34 @@ def category_features(
     vectors, classes, groups = [np.zeros((0, 0), np.float32)], [np.zeros(0, np.int64)], []
     chosen = spread_evenly(known, frames)
     few = len({video for video, _ in chosen}) < FOLDS
-    for place, (video, frame) in enumerate(chosen):
+    outputs = _embedded(network, domain, [frame for _, frame in chosen], device)
+    for place, ((video, frame), (embedding, logits)) in enumerate(zip(chosen, outputs, strict=True)):
         group = place * FOLDS // len(chosen) if few else video
-        _, image = frame_to_tensor(domain.manifest.image(frame.image), domain.size)
-        output = network.frame(image.to(device))
-        embedding = output.embedding if output.embedding.shape[1] else output.logits
         grid = (embedding.shape[-2], embedding.shape[-1])
         if labels:
             assert frame.label is not None
             ids = torch.from_numpy(resize_labels(domain.label(frame.label), grid).astype(np.int64))[None].to(device)
         else:
-            ids = best_classes(network.enlarged(output.logits, grid))
+            ids = best_classes(network.enlarged(logits, grid))
         means, present = class_centroids(embedding, ids, network.frame.num_classes, min_pixels=MIN_PIXELS)
         vectors.append(means[present].cpu().numpy())
         classes.append(present.nonzero().flatten().cpu().numpy())
         groups += [group] * int(present.sum())
     return CategoryFeatures(np.concatenate(vectors[1:] or vectors), np.concatenate(classes), np.array(groups, np.int64))
+
+
+def _embedded(
+    network: VideoNetwork, domain: Domain, frames: Sequence[Frame], device: torch.device | str
+) -> Iterator[tuple[torch.Tensor, torch.Tensor]]:
+    """Embedding (1, D, h, w) and logits (1, K, h', w') of each frame; small frames are faster several at a time."""
+    batch = max(1, BATCH_PIXELS // math.prod(domain.size))
+    for first in range(0, len(frames), batch):
+        images = [
+            frame_to_tensor(domain.manifest.image(f.image), domain.size)[1] for f in frames[first : first + batch]
+        ]
+        output = network.frame(torch.cat(images).to(device))
+        embedding = output.embedding if output.embedding.shape[1] else output.logits
+        yield from zip(embedding.split(1), output.logits.split(1), strict=True)
 
 
 def _record(tracker: Tracker, result: Evaluation, pictures: Path) -> None:

@@ -3,6 +3,7 @@
 import json
 import runpy
 import shutil
+import sys
 from functools import cache, partial
 from pathlib import Path
 
@@ -32,7 +33,8 @@ from crossfade.training.config import Runtime
 
 ROOT = Path(__file__).resolve().parents[2]
 ADAPT = ["adapt", "drive.mp4", "--out", "adapted", "--device", "cpu", "--workers", "1"]
-
+EXTRAS = ("sklearn", "scipy", "matplotlib", "dvc", "prefect", "mlflow")
+"""What a plain installation lacks, with which a model is adapted all the same."""
 
 load_once = cache(load_model)
 """The larger model that labels the videos takes seconds to load."""
@@ -71,6 +73,8 @@ def place(tmp_path_factory):
         patch.setattr(adapt, "TIMED", 2)
         patch.setattr(teachers, "load_model", load_once)
         patch.setattr(verdict, "THIRD_HEIGHT", 112)  # quicker
+        for name in {*EXTRAS, *(name for name in sys.modules if name.partition(".")[0] in EXTRAS)}:
+            patch.setitem(sys.modules, name, None)
         assert main(ADAPT) == 0
     return folder
 
@@ -194,6 +198,23 @@ def test_footage_is_refused_before_a_town_is_rendered(place, tmp_path, monkeypat
     assert "short.mp4 is too short: 6 frames without a cut are needed" in messages
     assert "nothing moves in" in messages
     assert not list(tmp_path.rglob("street_varied"))
+
+
+@pytest.mark.parametrize(
+    ("words", "what"),
+    [
+        (["evaluate", "tiny-random", "--beside", "tiny-random", "--pair", "street"], "--beside"),
+        (["compare", "--pair", "street"], "the report of a pair"),
+    ],
+)
+def test_what_a_plain_installation_cannot_do_names_its_extra_at_once(words, what, tmp_path, monkeypatch, capsys):
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "params.yaml").write_text(yaml.safe_dump(PARAMS))
+    monkeypatch.setitem(sys.modules, "scipy", None)
+    assert main(words) == 2
+    assert (
+        f"{what} needs scikit-learn, SciPy and Matplotlib: pip install 'crossfade[compare]'" in capsys.readouterr().err
+    )
 
 
 def test_adapt_refuses_unusable_inputs(tmp_path, capsys):
