@@ -1,5 +1,7 @@
 """The main table of the report on the terminal."""
 
+import io
+
 from rich import box
 from rich.console import Console
 from rich.markup import escape
@@ -37,6 +39,13 @@ def print_table(comparison: Comparison, console: Console | None = None) -> None:
     console.width = known
     for line in _lines(comparison):
         console.print(line, highlight=False, markup=False)
+
+
+def table_text(comparison: Comparison) -> str:
+    """What `print_table` prints on a terminal of 80 columns without colors."""
+    text = io.StringIO()
+    print_table(comparison, Console(file=text, width=80, color_system=None, force_jupyter=False))
+    return "".join(f"{line.rstrip()}\n" for line in text.getvalue().splitlines())
 
 
 def _draw(table: Table, shown: list[int]) -> RichTable:

@@ -21,10 +21,11 @@ from crossfade.report.figures import gap_figure, read_clouds, save_figure, write
 from crossfade.report.markdown import markdown
 from crossfade.report.page import PictureRow, Pictures, page
 from crossfade.report.tables import checkpoint_text
+from crossfade.report.terminal import table_text
 
 
 def write_report(comparison: Comparison, evaluations: Path, folder: Path, label_space: LabelSpace) -> None:
-    """Write comparison.md, comparison.csv, figures/, strips/, videos/ and index.html of a pair.
+    """Write comparison.md, .csv and .txt, figures/, strips/, videos/ and index.html of a pair.
 
     The folder appears whole or not at all, and replaces an earlier one. `evaluations` contains <recipe>/seed-<n>/, as
     `Evaluation.save` writes them.
@@ -45,6 +46,7 @@ def write_report(comparison: Comparison, evaluations: Path, folder: Path, label_
         linked = [(f"figures/{name}", caption) for name, caption in figures if not name.startswith("confusion-")]
         (temporary / "comparison.md").write_text(markdown(comparison, [*linked, *strips]), encoding="utf-8")
         (temporary / "comparison.csv").write_text(csv_text(comparison), encoding="utf-8")
+        (temporary / "comparison.txt").write_text(table_text(comparison), encoding="utf-8")
         pictures = Pictures({name: temporary / "figures" / name for name, _ in figures}, rows, videos, colors)
         (temporary / "index.html").write_text(page(comparison, pictures), encoding="utf-8")
 

@@ -113,6 +113,7 @@ def test_the_report_has_all_its_files(tmp_path):
     names = {str(p.relative_to(folder)) for p in folder.rglob("*") if p.is_file()}
     assert {"comparison.md", "comparison.csv", "index.html", "figures/miou.png", "figures/classes.png"} <= names
     assert {"figures/consistency.png", "figures/confusion-stcl.png", "strips/00.png", "videos/stcl.mp4"} <= names
+    assert re.search(r"\n stcl +46.0 ± 1.4 ", (folder / "comparison.txt").read_text("utf-8"))
     text = (folder / "comparison.md").read_text()
     assert "the evaluation clip was seen unlabeled" in text
     assert "| stcl | **46.0 ± 1.4** | +14.0 ± 1.4 | 60 ± 1 % |" in text
