@@ -16,12 +16,14 @@ from typing import Any
 from flows import INTERRUPTED, alone, at_least, check_writable, complete
 from tasks.engines import EngineError, choose
 from tasks.graph import GraphError, is_done, read_graph, update_versions
+from tasks.timeline import Timeline
 
 
-def _nothing_to_do(targets: tuple[str, ...]) -> bool:
+def _nothing_to_do(targets: tuple[str, ...], expect: str | None) -> bool:
     """Whether every stage is up to date; says so. It takes seconds, and a flow without work most of a minute."""
     update_versions()  # reports mistakes in params.yaml, and finds that files of the user's data have changed
     names = [stage.name for stage in read_graph(targets)]
+    Timeline(names, expect)  # reports a wrong file before a server is started
     if not names or not is_done(*names):
         return False
     print(f"{len(names)} stages are up to date")
@@ -42,6 +44,7 @@ def main() -> None:
         "--no-shared-disk", dest="shared_disk", action="store_false",
         help="each machine of the Ray cluster has a clone of the project: results travel through DVC's remote",
     )  # fmt: skip
+    parser.add_argument("--expect", metavar="FILE", help="timeline of an earlier run, by which to tell the time left")
     parser.add_argument("--launch", help=argparse.SUPPRESS)
     options = parser.parse_args()
     if vars(options).pop("launch") is not None:  # its present form is `--on`, and `crossfade run` knows which
@@ -49,17 +52,17 @@ def main() -> None:
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))  # so that the server below is stopped in any case
     check_writable()
     try:  # report an error before a server is started
-        choose(options.on, options.workers, options.gpus, options.threads, options.shared_disk)
-        if _nothing_to_do(tuple(options.targets)):
+        engine = choose(options.on, options.workers, options.gpus, options.threads, options.shared_disk)
+        if _nothing_to_do(tuple(options.targets), options.expect):
             return
     except EngineError as error:
         parser.exit(2, f"error: {error}\n")
     except GraphError as error:
         hint = ": type git init, then start again" if "not a git repository" in str(error) else ""
         parser.exit(2, f"error: {error}{hint}\n")
-    from flows.benchmark import benchmark  # this file once more, beyond what ends the program below
+    with alone(), engine.prepared():  # which it does while Prefect starts
+        from flows.benchmark import benchmark  # this file once more, beyond what ends the program below
 
-    with alone():
         complete(lambda: benchmark(**vars(options) | {"targets": tuple(options.targets)}, return_state=True))
 
 
@@ -72,7 +75,7 @@ from prefect.client.schemas.objects import State
 from prefect.futures import PrefectFuture, wait
 from prefect.states import Completed, Failed
 
-from tasks.publish import publish
+from tasks.publish import load_mlflow, publish
 from tasks.stage import run_stage
 
 
@@ -84,6 +87,7 @@ def benchmark(
     gpus: int | None = None,
     threads: int | None = None,
     shared_disk: bool = True,
+    expect: str | None = None,
 ) -> State[Any]:
     """Run one Prefect task for each DVC stage. Tasks that wait occupy a thread only.
 
@@ -95,6 +99,7 @@ def benchmark(
         threads: CPU threads for each stage on this machine; None = its share of the cores, see `Threads`.
         shared_disk: whether all machines of a Ray cluster work in one folder; otherwise each has a clone of it, and
             results travel through DVC's remote.
+        expect: a copy of .prefect/timeline.csv of an earlier run of the same stages; the log then has the time left.
     """
     runs: dict[str, PrefectFuture[Any]] = {}
     try:
@@ -102,21 +107,26 @@ def benchmark(
         update_versions()  # also where a deployment or another flow calls this one
         stages = read_graph(tuple(targets))
         engine.check(stages)
+        timeline = Timeline([stage.name for stage in stages], expect)
     except (GraphError, EngineError) as error:
         return Failed(message=str(error))
-    try:
-        for stage in stages:
-            after = [runs[name] for name in stage.after]
-            runs[stage.name] = run_stage.submit(stage=stage, engine=engine, wait_for=after, return_state=False)
-        wait(list(runs.values()))
-    except KeyboardInterrupt:
-        logging.getLogger("prefect.task_runs").setLevel(logging.CRITICAL)  # each would report its end as an error
-        engine.stop()
-        wait(list(runs.values()))
-        return Failed(name="Interrupted", message=INTERRUPTED)
-    except BaseException:
-        engine.stop()
-        raise
+    with engine.prepared():
+        try:
+            for stage in stages:
+                after = [runs[name] for name in stage.after]
+                runs[stage.name] = run_stage.submit(stage, engine, timeline, wait_for=after, return_state=False)
+            wait(list(runs.values())[:-1])
+            load_mlflow()
+            wait(list(runs.values()))
+        except KeyboardInterrupt:
+            logging.getLogger("prefect.task_runs").setLevel(logging.CRITICAL)  # each would report its end as an error
+            engine.stop()
+            wait(list(runs.values()))
+            return Failed(name="Interrupted", message=INTERRUPTED)
+        except BaseException:
+            engine.stop()
+            raise
+    timeline.save()
     states = {name: str(run.state.name) for name, run in runs.items()}
     publish(states)
     unfinished = [f"{name} ({state})" for name, state in states.items() if state != "Completed"]

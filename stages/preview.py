@@ -9,7 +9,7 @@ from tempfile import TemporaryDirectory
 from crossfade.pipeline.workspace import Workspace
 from stages import run
 
-FRAMES, SIZE = 24, (288, 384)
+FRAMES, SIZE = 16, (288, 384)
 """Rendering larger frames takes longer than all the rest."""
 
 

@@ -5,6 +5,7 @@ import re
 import sys
 from abc import ABC, abstractmethod
 from collections.abc import Iterator, Sequence
+from contextlib import AbstractContextManager, nullcontext
 from pathlib import Path
 
 from tasks.graph import Stage
@@ -26,6 +27,10 @@ class EngineError(Exception):
 
 class Engine(ABC):
     """Runs stages. The flow calls `run` in one thread for each stage whose needs are done."""
+
+    def prepared(self) -> AbstractContextManager[None]:
+        """A context in which stages start sooner; it may be entered long before the first one, and more than once."""
+        return nullcontext()
 
     @abstractmethod
     def check(self, stages: Sequence[Stage]) -> None:

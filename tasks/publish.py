@@ -4,6 +4,8 @@ import csv
 import json
 import os
 from collections.abc import Mapping
+from importlib import import_module
+from importlib.util import find_spec
 from pathlib import Path
 
 from prefect import get_run_logger, task
@@ -43,10 +45,22 @@ def publish(states: Mapping[str, str], reports: Path = Path("artifacts/reports")
             get_run_logger().info("runs of %s by mIoU: %s%s", path.parent.name, link, hint)
 
 
+def load_mlflow() -> None:
+    """Import what `publish` will need. That takes seconds, which the last stage of a run leaves a core free for."""
+    if _tracking_uri() is not None and find_spec("mlflow"):
+        import_module("mlflow")
+
+
+def _tracking_uri() -> str | None:
+    """Where the project's runs are; None if it has recorded none."""
+    uri = os.environ.get("MLFLOW_TRACKING_URI", DEFAULT_URI)
+    return None if uri == DEFAULT_URI and not Path("mlflow.db").is_file() else uri
+
+
 def _runs(pair: str) -> str | None:
     """The address of a pair's runs in MLflow; None if there are none, or no answer."""
-    uri = os.environ.get("MLFLOW_TRACKING_URI", DEFAULT_URI)
-    if uri == DEFAULT_URI and not Path("mlflow.db").is_file():
+    uri = _tracking_uri()
+    if uri is None:
         return None
     from mlflow import MlflowClient
 

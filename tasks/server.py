@@ -142,8 +142,9 @@ class _Server:
             self._process.kill()
 
     def _start(self) -> subprocess.Popen[bytes]:
-        with self.log.open("a") as output:
-            return subprocess.Popen(self._command, stdout=output, stderr=subprocess.STDOUT, start_new_session=True)
+        variables = {"PREFECT_SERVER_REGISTER_BLOCKS_ON_START": "false", **os.environ}  # takes seconds; none is used
+        with self.log.open("a") as log:
+            return subprocess.Popen(self._command, env=variables, stdout=log, stderr=log, start_new_session=True)
 
     def _restart(self) -> None:
         for _ in range(RESTARTS):

@@ -9,6 +9,7 @@ from prefect.states import Completed, Failed
 
 from tasks.engine import Engine, EngineError
 from tasks.graph import Stage, is_done
+from tasks.timeline import Timeline
 
 RETRIES = 1
 """How often a stage is tried again; a training that was killed then resumes from its last checkpoint."""
@@ -35,25 +36,31 @@ def _worth_retrying(_task: Any, run: Any, state: State[Any]) -> bool:
     retry_condition_fn=_worth_retrying,
     cache_policy=NO_CACHE,
 )
-def run_stage(stage: Stage, engine: Engine) -> State[Any]:
-    """Bring one stage up to date.
+def run_stage(stage: Stage, engine: Engine, timeline: Timeline | None = None) -> State[Any]:
+    """Bring one stage up to date, and note that in the timeline of its run.
 
     Returns:
         Completed if dvc.lock records the stage as it is now, whatever the exit status of a process on another machine
         is; otherwise Failed with the last lines that the stage printed.
     """
+    timeline = timeline or Timeline([stage.name])
     if is_done(stage.name):
+        timeline.skip()
         return Completed(message=f"{stage.name} was up to date")
     log = get_run_logger()
     lines: list[str] = []
     try:
         for line in engine.run(stage):
+            timeline.begin(stage.name)
             if line.strip() and not line.startswith(HINTS):
                 lines = [*lines[-200:], line]
                 log.info(line)
     except EngineError as error:
         return Failed(name=REFUSED, message=str(error))
-    return Completed(message=stage.name) if is_done(stage.name) else Failed(message=_failure(stage.name, lines))
+    if not is_done(stage.name):
+        return Failed(message=_failure(stage.name, lines))
+    log.info(timeline.end(stage.name))
+    return Completed(message=stage.name)
 
 
 def _failure(name: str, lines: list[str]) -> str:

@@ -6,21 +6,21 @@ import signal
 import subprocess
 import sys
 import threading
-from collections import Counter
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
-from typing import final
+from typing import ClassVar, final
 
 from tasks.engine import Engine, EngineError, environment
 from tasks.graph import REPRO, Stage
+from tasks.warm import warm_python
 
 GRACE = 10.0
 """Seconds that an interrupted stage may take to end by itself."""
 
 GATHERING = 2.0
 """Seconds in which Prefect starts the tasks of all stages that wait for the same ones; the first to come is not the
-most urgent one."""
+most urgent one. A stage that is up to date never comes."""
 
 CPU_LIMIT = Path("/sys/fs/cgroup/cpu.max")
 """The limit of this container: microseconds of computing per period, or "max", and the period."""
@@ -34,6 +34,9 @@ class Threads(Engine):
     graph. Experiments list their simplest recipes first, so the longest trainings begin early, and no core is left
     without work while the last of them ends.
     """
+
+    _warm: ClassVar[Path | None] = None
+    """The folder of the warm `python`, of which a process needs only one."""
 
     def __init__(
         self, workers: int | None = None, gpus: Sequence[str] | None = None, threads: int | None = None
@@ -53,10 +56,24 @@ class Threads(Engine):
         self._threads, self._share = threads, max(1, self._cores // self._workers)
         self._change = threading.Condition()
         self._urgency: dict[str, tuple[int, int]] = {}
-        self._compete: set[str] = set()  # stages that become ready together with more than can run at once
+        self._rivals: dict[str, set[str]] = {}  # of stages that become ready together with more than can run at once
+        self._come: set[str] = set()
         self._waiting: dict[str, int] = {}  # the GPUs that each stage waits for
         self._running: set[int] = set()
         self._stopped = False
+
+    @contextmanager
+    def prepared(self) -> Iterator[None]:
+        """Keep a warm `python` for the project's stages, unless they use GPUs, which a forked process cannot."""
+        if self._warm is not None or self._total or not Path("stages").is_dir():
+            yield
+            return
+        hidden = {"CUDA_VISIBLE_DEVICES": ""} if self._hidden else {}
+        with warm_python(environment(self._cores) | hidden) as Threads._warm:
+            try:
+                yield
+            finally:
+                Threads._warm = None
 
     def check(self, stages: Sequence[Stage]) -> None:
         """Accept all stages: one that asks for more GPUs than there are gets all of them."""
@@ -65,8 +82,10 @@ class Threads(Engine):
             for name in stage.after:
                 following[name] = max(following[name], following[stage.name] + 1)
         self._urgency = {name: (row, k) for k, (name, row) in enumerate(following.items())}
-        together = Counter(frozenset(stage.after) for stage in stages)
-        self._compete = {stage.name for stage in stages if together[frozenset(stage.after)] > self._workers}
+        together: dict[frozenset[str], set[str]] = {}
+        for stage in stages:
+            together.setdefault(frozenset(stage.after), set()).add(stage.name)
+        self._rivals = {name: names for names in together.values() if len(names) > self._workers for name in names}
 
     def run(self, stage: Stage) -> Iterator[str]:
         """See Engine."""
@@ -76,7 +95,12 @@ class Threads(Engine):
                 given["OMP_NUM_THREADS"] = str(self._threads)
             share = max(self._share, self._cores * len(gpus or ()) // max(self._total, 1))  # GPUs wait for slow readers
             threads = self._threads or (self._cores if stage.alone else share)
-            yield from self.call([*REPRO, stage.name], environment(threads) | given)
+            python, *words = REPRO
+            variables = environment(threads) | given
+            if self._warm is not None:
+                python = str(self._warm / "python")
+                variables["PATH"] = f"{self._warm}{os.pathsep}{variables['PATH']}"
+            yield from self.call([python, *words, stage.name], variables)
 
     @contextmanager
     def _hold(self, stage: str, gpus: int) -> Iterator[list[str] | None]:
@@ -88,8 +112,9 @@ class Threads(Engine):
         wanted = min(gpus, self._total)
         with self._change:
             self._waiting[stage] = wanted
-            if stage in self._compete:
-                self._change.wait_for(lambda: self._stopped, GATHERING)
+            self._come.add(stage)
+            self._change.notify_all()
+            self._change.wait_for(lambda: self._stopped or self._rivals.get(stage, set()) <= self._come, GATHERING)
             self._change.wait_for(lambda: self._workers > 0 and stage == self._next())
             del self._waiting[stage]
             self._workers -= 1

@@ -5,14 +5,16 @@ import os
 import sys
 import typing
 from collections.abc import Iterator
+from functools import cache
 from pathlib import Path
 
 import pytest
-from helpers import warm_python
 
 from crossfade.cli.command import collect_garbage_rarely
+from tasks.warm import PACKAGES, warm_python
 
 SLOWEST = (
+    *("test_system_calls", "test_files"),  # they fork, which takes longer the more memory a process has gathered
     "test_smallest",
     "test_browser",
     "test_from_weights",
@@ -24,7 +26,6 @@ SLOWEST = (
     "test_dry_run",
     "test_own_models",
     "test_street_varied",
-    "test_system_calls",
     "test_trainer",
 )
 """The files that take longest, in this order."""
@@ -57,11 +58,42 @@ def quick() -> Iterator[None]:
         yield
 
 
+@pytest.fixture(scope="session", autouse=True)
+def small_videos_once():
+    """Many projects of tests have the same small data sets. Tests of the renderer call it themselves."""
+    from crossfade.datasets.street import dataset
+
+    render, kept = dataset.render_video, cache(lambda *video: tuple(render(*video)))
+
+    def video(seed, look, frames, size, *rest):
+        return (kept if frames * size[0] * size[1] < 100_000 else render)(seed, look, frames, size, *rest)
+
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(dataset, "render_video", video)
+        yield
+
+
 @pytest.fixture(scope="session")
-def warm_path(tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
-    """A $PATH with a `python` that starts modules quickly, see there."""
-    with warm_python.commands(tmp_path_factory.mktemp("bin")) as folder:
-        yield f"{folder}{os.pathsep}{os.environ['PATH']}"
+def warm(quick):
+    """The `python` of the flows, with which `python -m MODULE` need not import torch; its folder is for $PATH."""
+    variables = {name: value for name, value in os.environ.items() if name != "PYTHONPATH"}
+    with warm_python(variables, (*PACKAGES, "dvc"), ("PYTEST_", "PYTHONPATH", "MLFLOW_")) as folder:
+        yield folder / "python"
+
+
+@pytest.fixture
+def warm_path(warm, monkeypatch):
+    """Let the commands of stages find that `python`."""
+    monkeypatch.setenv(
+        "PATH", os.pathsep.join([str(warm.parent), str(Path(sys.executable).parent), os.environ["PATH"]])
+    )
+    return os.environ["PATH"]
+
+
+@pytest.fixture
+def toy_convolutions(monkeypatch):
+    """Do without oneDNN, which takes longer to prepare a convolution of a toy network than torch to compute it."""
+    monkeypatch.setattr("torch.backends.mkldnn.enabled", False)
 
 
 @pytest.fixture(scope="module")

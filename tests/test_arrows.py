@@ -69,9 +69,10 @@ OUTSIDE = {
     "prefect": ("flows", "tasks"),
     "dvc": ("tasks", "stages"),
     "mlflow": ("crossfade/tracking/", "tasks"),
-    "torch": ("crossfade", "stages", "tests", "benchmarks"),
+    "torch": ("crossfade", "stages", "tests", "benchmarks", "tasks/warm_server.py"),
 }
-"""Which files may import a library; `flows` and `tasks` run where torch is not installed."""
+"""Which files may import a library; `flows` and `tasks` run where torch is not installed. The warm server is a program
+of its own, without which stages start cold."""
 
 
 def python_files(*folders):

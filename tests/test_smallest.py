@@ -109,7 +109,7 @@ def call(folder, *command, status=0, **settings):
     return done.stdout + done.stderr
 
 
-def kill_repro(folder, when, together=False, command=("dvc", "repro")):
+def kill_repro(folder, when, together=False, command=("dvc", "repro"), **settings):
     """Run `dvc repro`, kill it as soon as `when()` holds, and wait until no process works in the clone.
 
     Args:
@@ -117,14 +117,16 @@ def kill_repro(folder, when, together=False, command=("dvc", "repro")):
         when: the condition.
         together: whether the running stage is killed in the same moment; otherwise it learns that DVC has ended.
         command: run instead of `dvc repro`.
+        settings: environment variables.
 
     Returns:
         The exit status, negative for a killed process, and what was printed.
     """
     log = folder / "repro.log"
     with log.open("w") as output:
+        variables = environment(folder, **settings)
         repro = subprocess.Popen(
-            command, cwd=folder, env=environment(folder), stdout=output, stderr=output, start_new_session=True
+            command, cwd=folder, env=variables, stdout=output, stderr=output, start_new_session=True
         )
         while repro.poll() is None and not when():
             time.sleep(0.01)
@@ -173,7 +175,7 @@ def test_the_whole_graph(clone, warm_path):
     write(clone, PARAMS | {"continued": []})
     python("dvc", "repro", "index@street")
     finished = "artifacts/checkpoints/pretrain/*/*/*/finished-*.json"
-    kill_repro(clone, lambda: [*clone.glob(finished)])  # DVC has not recorded the model yet
+    kill_repro(clone, lambda: [*clone.glob(finished)], PATH=warm_path)  # DVC has not recorded the model yet
     assert "resumed at step 12 of 12" in python("dvc", "repro", "evaluate@street-stcl-0")
     metrics = json.loads((clone / "artifacts/metrics/street/stcl/seed-0.json").read_text())
     needed = {"miou", "iou", "pixel_accuracy", "temporal_consistency", "frames_per_second", "checkpoint"}

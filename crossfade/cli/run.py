@@ -33,6 +33,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         action="store_true",
         help="each machine of the Ray cluster has a clone of the project; results travel through DVC's remote",
     )
+    parser.add_argument("--expect", metavar="FILE", help="timeline of an earlier run, by which to tell the time left")
     parser.add_argument("--launch", dest="on", type=present_launch, help=argparse.SUPPRESS)
 
 
@@ -50,7 +51,7 @@ def flow_command(options: argparse.Namespace) -> list[str]:
     missing = [name for name in ("dvc", "prefect", "mlflow") if importlib.util.find_spec(name) is None]
     if missing:
         raise UserError(f"`crossfade run` needs {', '.join(missing)}: pip install 'crossfade[pipeline]'")
-    values = {name: vars(options)[name] for name in ("on", "workers", "gpus", "threads")}
+    values = {name: vars(options)[name] for name in ("on", "workers", "gpus", "threads", "expect")}
     given = [f"--{name}={value}" for name, value in values.items() if value is not None]
     given += ["--no-shared-disk"] if options.no_shared_disk else []
     return [sys.executable, "-m", "flows.benchmark", *given, "--", *options.targets]

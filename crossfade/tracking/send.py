@@ -20,6 +20,7 @@ from typing import Any, Literal, final
 
 from crossfade.errors import OutputFormatter, first_line
 from crossfade.io.environment import connect_directly_to_this_machine
+from crossfade.io.lease import has_ended
 from crossfade.tracking.database import create_database
 from crossfade.tracking.entries import SEND, is_there
 from crossfade.tracking.spool import SPOOLS, Spool, left_behind
@@ -165,11 +166,11 @@ def main() -> None:
     The process that records the run writes to this one's standard input when the run ends.
     """
     spool = Spool(Path(sys.argv[1]))
-    recorder = int(spool.path.stem.split("-")[1])
+    recorder = spool.path.stem.rpartition("-")[0]
 
     def wait_for_end(seconds: float) -> bool:
         ended = bool(select([sys.stdin], [], [], seconds)[0])
-        if os.getppid() != recorder:  # it was killed: the next stage sends the rest
+        if has_ended(recorder):  # it was killed: the next stage sends the rest
             sys.exit()
         return ended
 

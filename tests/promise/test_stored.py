@@ -90,12 +90,12 @@ def test_shards_are_used(project, capsys):
 
 
 def stages_that_run():
-    command = ["dvc", "repro", "evaluate@street-stcl-0"]
+    command = ["python", "-m", "dvc", "repro", "evaluate@street-stcl-0"]
     printed = subprocess.run(command, capture_output=True, text=True, check=True).stdout
     return [line for line in printed.splitlines() if line.startswith("Running stage")]
 
 
-def test_dvc_repeats_no_training_before_and_after_an_update_of_the_project(project, capsys):
+def test_dvc_repeats_no_training_before_and_after_an_update_of_the_project(project, capsys, warm_path):
     assert stages_that_run() in ([], ["Running stage 'versions':"])
     assert main(["update"]) == 0
     said = capsys.readouterr().out.splitlines()[-1]

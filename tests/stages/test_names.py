@@ -3,22 +3,18 @@
 import os
 import shutil
 import subprocess
-import sys
 from pathlib import Path
 
 import pytest
 import yaml
 
 ROOT = Path(__file__).resolve().parents[2]
-BIN = Path(sys.executable).parent
 NAMES = ("a;touch X;#", "$(touch X)", "`touch X`", "a'\ntouch X\n'", "--help")
 
 
 def dvc(folder, *words):
-    environment = {**os.environ, "PYTHONPATH": str(ROOT), "PATH": f"{BIN}{os.pathsep}{os.environ['PATH']}"}
-    return subprocess.run(
-        [BIN / "dvc", *words], cwd=folder, env=environment, capture_output=True, text=True, check=False
-    )
+    environment = {**os.environ, "PYTHONPATH": str(ROOT)}
+    return subprocess.run(["dvc", *words], cwd=folder, env=environment, capture_output=True, text=True, check=False)
 
 
 @pytest.fixture
@@ -42,7 +38,7 @@ def write(folder, name):
     (folder / "params.yaml").write_text(yaml.safe_dump(raw), "utf-8")
 
 
-def test_dvc_repro_stops_at_a_name_that_is_a_command(project):
+def test_dvc_repro_stops_at_a_name_that_is_a_command(project, warm_path):
     write(project, NAMES[0])
     done = dvc(project, "repro")
     assert done.returncode

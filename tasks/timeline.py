@@ -1,0 +1,84 @@
+"""When the stages of a run began and ended, and how long the run will still take."""
+
+import csv
+import io
+import math
+import threading
+import time
+from collections.abc import Collection
+from datetime import timedelta
+from pathlib import Path
+from typing import final
+
+from tasks.graph import GraphError
+from tasks.repro import replace_text
+
+TIMELINE = Path(".prefect/timeline.csv")
+"""The stages that the last run has run: name, start and end in seconds since the run began."""
+
+TRUST = 30.0
+"""Seconds of the earlier run that count as repeated at its pace, so that the first short stage decides little."""
+
+
+@final
+class Timeline:
+    """Notes when stages run, from any thread."""
+
+    def __init__(self, stages: Collection[str], earlier: str | None = None) -> None:
+        """Begin to count seconds; `earlier` is a copy of the `TIMELINE` of a run of the same stages.
+
+        Raises:
+            GraphError: it is no such file, or lacks one of the stages.
+        """
+        self._total, self._skipped = len(stages), 0
+        self._ends = [] if earlier is None else [0.0, *sorted(_ends(Path(earlier), stages))]
+        self._begun: dict[str, float] = {}
+        self._ended: dict[str, float] = {}
+        self._lock, self._start = threading.Lock(), time.monotonic()
+
+    def skip(self) -> None:
+        """Note that a stage was up to date."""
+        with self._lock:
+            self._skipped += 1
+
+    def begin(self, stage: str) -> None:
+        """Note that a stage is at work; only the first call for it counts."""
+        self._begun.setdefault(stage, time.monotonic() - self._start)
+
+    def end(self, stage: str) -> str:
+        """Note that a stage is done; returns a sentence on how far the run is."""
+        with self._lock:
+            self.begin(stage)
+            now = self._ended[stage] = time.monotonic() - self._start
+            done = self._skipped + len(self._ended)
+            sentence = f"{done} of {self._total} stages are done"
+            if not self._ends or done == self._total:
+                return sentence
+            pace = (now + TRUST) / (self._ends[done] - self._ends[self._skipped] + TRUST)
+            left = 5 * math.ceil(pace * (self._ends[-1] - self._ends[done]) / 5)
+            return f"{sentence}, about {timedelta(seconds=left)} left"
+
+    def save(self) -> None:
+        """Write `TIMELINE`, if a stage has run."""
+        if self._ended:
+            text = io.StringIO()
+            rows = [(name, f"{self._begun[name]:.1f}", f"{end:.1f}") for name, end in self._ended.items()]
+            csv.writer(text, lineterminator="\n").writerows([("stage", "start", "end"), *rows])
+            TIMELINE.parent.mkdir(exist_ok=True)
+            replace_text(TIMELINE, text.getvalue())
+
+
+def _ends(file: Path, stages: Collection[str]) -> list[float]:
+    """When these stages ended, by a timeline."""
+    advice = f"name a copy of {TIMELINE} of a run of the same stages, or leave the option out"
+    try:
+        with file.open(newline="", encoding="utf-8-sig") as rows:
+            known = {row["stage"]: float(row["end"]) for row in csv.DictReader(rows)}
+    except OSError as error:
+        raise GraphError(f"--expect {file} cannot be read ({error.strerror}): {advice}") from error
+    except (KeyError, TypeError, ValueError, csv.Error) as error:
+        raise GraphError(f"--expect {file} is no timeline: {advice}") from error
+    for name in stages:
+        if not 0 <= known.get(name, math.nan) < 1e8:
+            raise GraphError(f"--expect {file} does not say when {name} ended: {advice}")
+    return [known[name] for name in stages]

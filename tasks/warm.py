@@ -1,0 +1,66 @@
+"""A `python` for the stages on this machine that has loaded torch and the other large libraries already.
+
+Each stage, and each process that sends a run to MLflow, would else spend seconds on the same imports. The commands of
+dvc.yaml stay as they are: this `python` comes first in their $PATH, and is the real one for all other programs.
+"""
+
+import shlex
+import socket
+import subprocess
+import sys
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from pathlib import Path
+from tempfile import TemporaryDirectory
+
+PACKAGES = ("stages", "tasks", "crossfade")
+"""`python -m MODULE` is warm for the modules of these."""
+
+LONGEST_ADDRESS = 107
+"""Bytes in the path of a socket, see unix(7)."""
+
+SCRIPT = """#!/bin/sh
+case "$1 $2" in {modules}) exec {python} -IS {client} {address} "$@" ;; esac
+exec {python} "$@"
+"""
+
+
+@contextmanager
+def warm_python(
+    variables: Mapping[str, str], packages: Sequence[str] = PACKAGES, harmless: Sequence[str] = ()
+) -> Iterator[Path | None]:
+    """Start loading the libraries, and yield at once the folder of a `python` that works inside the `with` block.
+
+    Args:
+        variables: the environment of the programs that it will run.
+        packages: whose modules it runs warm.
+        harmless: beginnings of further variables that may differ from these; a program with others starts cold.
+
+    Yields:
+        None where there can be none: on other systems than Linux, or in a folder for temporary files with a long path.
+    """
+    with TemporaryDirectory(prefix="crossfade-", ignore_cleanup_errors=True) as name:  # only this user may enter it
+        folder = Path(name)
+        address, python = folder / "socket", folder / "python"
+        if sys.platform != "linux" or len(bytes(address)) > LONGEST_ADDRESS:
+            yield None
+            return
+        paths = {"python": sys.executable, "client": Path(__file__).with_name("warm_client.py"), "address": address}
+        modules = "|".join(f'"-m {package}"|"-m {package}."*' for package in packages)
+        script = SCRIPT.format(modules=modules, **{key: shlex.quote(str(path)) for key, path in paths.items()})
+        python.write_text(script, encoding="utf-8")
+        python.chmod(0o700)
+        with socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET) as listening:
+            listening.bind(str(address))
+            listening.listen()
+            program = Path(__file__).with_name("warm_server.py")
+            server = subprocess.Popen(
+                [sys.executable, "-P", program, str(listening.fileno()), folder, *harmless],
+                env=variables, pass_fds=[listening.fileno()], start_new_session=True,
+                stdin=subprocess.PIPE, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL,
+            )  # fmt: skip
+        with server:
+            try:
+                yield folder
+            finally:
+                server.kill()

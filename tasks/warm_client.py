@@ -1,0 +1,63 @@
+"""Stands in for a program that `warm_server` runs: passes signals on, and ends as the program does.
+
+``python -IS warm_client.py SOCKET -m MODULE …``. Whatever the server does not start, the real Python runs.
+"""
+
+import ctypes
+import json
+import os
+import signal
+import socket
+import sys
+from contextlib import suppress
+from pathlib import Path
+
+PR_SET_PDEATHSIG = 1
+"""Of prctl(2): the signal that a process receives when the one that started it ends."""
+
+
+def started(server: socket.socket, address: str, words: list[str]) -> bool:
+    """Ask for the program to be run with the folder, environment, input and output of this process."""
+    try:
+        server.connect(address)
+        socket.send_fds(server, [json.dumps([words, str(Path.cwd()), dict(os.environ)]).encode()], [0, 1, 2])
+        return bool(server.recv(1))
+    except OSError:  # the server has ended
+        return False
+
+
+def wait(server: socket.socket) -> int:
+    """Pass signals on until the program has ended; returns its exit status, negative if a signal ended it."""
+
+    def pass_on(number: int, _frame: object) -> None:
+        with suppress(OSError):  # it has just ended
+            server.send(bytes([number]))
+
+    for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
+        if signal.getsignal(number) is not signal.SIG_IGN:
+            signal.signal(number, pass_on)
+    with suppress(ConnectionResetError):  # tells of a signal that came too late; the status follows
+        return int(server.recv(8) or -signal.SIGKILL)
+    return int(server.recv(8) or -signal.SIGKILL)
+
+
+def main() -> None:
+    """Run the program, warm or not."""
+    _, address, *words = sys.argv
+    if signal.getsignal(signal.SIGINT) is not signal.SIG_IGN:
+        signal.signal(signal.SIGINT, signal.SIG_DFL)  # no traceback while the server is still loading
+    if "DVC_STAGE" in os.environ and words[1].startswith("stages."):  # as the stage itself would ask
+        ctypes.CDLL(None).prctl(PR_SET_PDEATHSIG, signal.SIGTERM)
+    with socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET) as server:
+        if not started(server, address, words[1:]):
+            os.execv(sys.executable, [sys.executable, *words])
+        status = wait(server)
+    if status < 0:
+        if -status != signal.SIGKILL:
+            signal.signal(-status, signal.SIG_DFL)
+        os.kill(os.getpid(), -status)
+    sys.exit(status)
+
+
+if __name__ == "__main__":
+    main()
