@@ -1,6 +1,7 @@
 """Model folders: `model.safetensors` (weights), `model.json` (rebuilds the network), `README.md` (model card)."""
 
 import hashlib
+import math
 from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path
@@ -164,7 +165,8 @@ def check_finite(weights: Mapping[str, torch.Tensor], consequence: str) -> None:
 
     The message begins with `consequence`: what is not done with such weights.
     """
-    broken = [name for name, value in weights.items() if not torch.isfinite(value).all()]
+    # A finite sum has finite terms, and takes a tenth of the time.
+    broken = [name for name, value in weights.items() if not (math.isfinite(value.sum()) or value.isfinite().all())]
     if broken:
         raise UserError(
             f"{consequence}, because {len(broken)} of {len(weights)} tensors of the network have values that are not "

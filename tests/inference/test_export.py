@@ -1,6 +1,7 @@
 """A graph that was read back gives the network's logits, over a whole video and without crossfade's schedule."""
 
 import json
+from functools import cache
 
 import pytest
 import torch
@@ -34,6 +35,16 @@ class RegisteredToy(ToyFrame):
 
     def __init__(self, config, num_classes):
         super().__init__(num_classes)
+
+
+@pytest.fixture(autouse=True, scope="module")
+def _translations_once():
+    """For every graph, torch would parse the source of all its translations to ONNX again."""
+    from torch.onnx._internal.exporter._registration import ONNXRegistry
+
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(ONNXRegistry, "from_torchlib", staticmethod(cache(ONNXRegistry.from_torchlib)))
+        yield
 
 
 @pytest.fixture(autouse=True)
