@@ -1,9 +1,12 @@
 # `make demo` and `make test` need Python >= 3.11, git and make, nothing else.
 PYTHON ?= python3
+# The build of PyTorch in a new environment: cpu, or a version of CUDA such as cu128; empty: that of PyPI.
+TORCH =
 BIN := .venv/bin
 export PATH := $(CURDIR)/$(BIN):$(PATH)
 READY := .venv/ready
 SHIPPED := crossfade/models/shipped
+REPORT := artifacts/reports/street
 
 .DEFAULT_GOAL := help
 .PHONY: help install demo camvid test crash cluster golden lint docs model bench ui clean repository
@@ -11,17 +14,20 @@ SHIPPED := crossfade/models/shipped
 help:   ## list the targets
 	@sed -n 's/^\([a-z]*\):[^#]*##/\1/p' Makefile | awk '{ name = $$1; $$1 = ""; printf "make %-8s%s\n", name, $$0 }'
 
-install: $(READY)   ## create the environment in .venv
+install: $(READY)   ## create the environment in .venv; without a GPU, make install TORCH=cpu takes far less disk
 
 demo: repository $(READY)   ## run the whole graph on the built-in domain pair, then print the comparison
 	@cmp -s params.yaml crossfade/config/experiments/street.yaml || crossfade use street
-	python -m stages.preview & crossfade run compare@street && wait && python -m stages.show
+	@nice python -m stages.preview & crossfade run compare@street --expect benchmarks/demo.csv && wait
+	@cat $(REPORT)/comparison.txt 2>/dev/null || python -m stages.show
+	@echo "Open $(REPORT)/index.html (curves: make ui), then try a video of yours: $(BIN)/crossfade adapt VIDEO --out adapted"
 
 camvid: repository $(READY)   ## run the same graph on real video: make camvid CAMVID=path/to/SegNet/CamVid
 	crossfade use street_camvid camvid="$$CAMVID" && crossfade run compare@street_camvid && python -m stages.show
 
-test: lint   ## check style and types, run the tests
-	OMP_NUM_THREADS=1 pytest -n 2 --dist loadfile --no-loadscope-reorder
+test: $(READY)   ## check style and types, run the tests
+	ruff check . && ruff format --check .
+	mypy & OMP_NUM_THREADS=1 pytest -n 2 --dist loadfile --no-loadscope-reorder; tests=$$?; wait $$! && exit $$tests
 
 crash: $(READY)   ## kill and damage whatever writes and reads, at every point, for an hour or two
 	CRASH=whole OMP_NUM_THREADS=1 pytest -n 2 --timeout 0 tests/crash
@@ -64,5 +70,7 @@ repository:
 $(READY): pyproject.toml setup.py constraints.txt
 	test -x $(BIN)/python || $(PYTHON) -m venv .venv
 	$(BIN)/python -m pip install --quiet --disable-pip-version-check uv
-	$(BIN)/uv pip install --quiet --compile-bytecode --python $(BIN)/python -c constraints.txt -e '.[pipeline,dev]'
+	$(BIN)/uv pip install --quiet --compile-bytecode --python $(BIN)/python $(TORCH:%=--torch-backend %) \
+	  -c constraints.txt -e '.[pipeline,dev]'
+	$(BIN)/python -m compileall -q crossfade stages tasks flows
 	touch $(READY)
