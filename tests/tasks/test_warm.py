@@ -9,12 +9,15 @@ import tempfile
 
 import psutil
 import pytest
+import torch
 from helpers.slow_project import wait_for
 
 from tasks import threads, warm_server
 from tasks.graph import Resources, Stage
 from tasks.threads import Threads
 from tasks.warm import warm_python
+
+pytestmark = pytest.mark.skipif(torch.accelerator.is_available(), reason="beside a GPU, all modules start cold")
 
 PROGRAM = """
 import json, os, signal, sys, time
@@ -23,6 +26,7 @@ seen = {"warm": "torch" in sys.modules, "words": sys.argv[1:], "folder": os.getc
 if seen["warm"]:
     import numpy, torch
     seen |= {"threads": torch.get_num_threads(), "drawn": numpy.random.rand()}
+signal.signal(signal.SIGHUP, signal.SIG_DFL)
 signal.signal(signal.SIGTERM, lambda *_: sys.exit("saved"))
 print(json.dumps(seen | {"device": os.environ.get("CROSSFADE_DEVICE")}), flush=True)
 exec(sys.stdin.read())
@@ -76,7 +80,12 @@ def test_other_modules_and_variables_that_libraries_have_read_get_a_new_python(w
 def waiting(command, **variables):
     """A program that waits for its input, and the process that does."""
     caller = subprocess.Popen(
-        command, env=os.environ | variables, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE
+        command,
+        env=os.environ | variables,
+        stdin=subprocess.PIPE,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.PIPE,
+        preexec_fn=lambda: signal.signal(signal.SIGHUP, signal.SIG_DFL),  # also under nohup
     )
     seen = json.loads(caller.stdout.readline())
     assert seen["warm"]
