@@ -5,7 +5,6 @@ import os
 import sys
 import typing
 from collections.abc import Iterator
-from functools import cache
 from pathlib import Path
 
 import pytest
@@ -58,21 +57,6 @@ def quick() -> Iterator[None]:
         yield
 
 
-@pytest.fixture(scope="session", autouse=True)
-def small_videos_once():
-    """Many projects of tests have the same small data sets. Tests of the renderer call it themselves."""
-    from crossfade.datasets.street import dataset
-
-    render, kept = dataset.render_video, cache(lambda *video: tuple(render(*video)))
-
-    def video(seed, look, frames, size, *rest):
-        return (kept if frames * size[0] * size[1] < 100_000 else render)(seed, look, frames, size, *rest)
-
-    with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(dataset, "render_video", video)
-        yield
-
-
 @pytest.fixture(scope="session")
 def warm(quick):
     """The `python` of the flows, with which `python -m MODULE` need not import torch; its folder is for $PATH."""
@@ -88,12 +72,6 @@ def warm_path(warm, monkeypatch):
         "PATH", os.pathsep.join([str(warm.parent), str(Path(sys.executable).parent), os.environ["PATH"]])
     )
     return os.environ["PATH"]
-
-
-@pytest.fixture
-def toy_convolutions(monkeypatch):
-    """Do without oneDNN, which takes longer to prepare a convolution of a toy network than torch to compute it."""
-    monkeypatch.setattr("torch.backends.mkldnn.enabled", False)
 
 
 @pytest.fixture(scope="module")

@@ -165,7 +165,7 @@ def check_finite(weights: Mapping[str, torch.Tensor], consequence: str) -> None:
 
     The message begins with `consequence`: what is not done with such weights.
     """
-    # A finite sum has finite terms, and takes a tenth of the time.
+    # A finite sum has finite terms, and needs no mask of the size of the weights.
     broken = [name for name, value in weights.items() if not (math.isfinite(value.sum()) or value.isfinite().all())]
     if broken:
         raise UserError(

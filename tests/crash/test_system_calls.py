@@ -14,6 +14,7 @@ import sys
 import time
 import traceback
 from collections import Counter
+from functools import cache
 from pathlib import Path
 from typing import NamedTuple
 
@@ -21,6 +22,8 @@ import pytest
 from crash.operations import OPERATIONS, tracked
 
 from crossfade.cli import command
+from crossfade.datasets.street import dataset
+from crossfade.datasets.street.render import render_video
 from crossfade.errors import UserError
 from crossfade.io import files
 
@@ -95,6 +98,14 @@ def needs_strace():
     """Skip where there is no strace, or where it may not trace."""
     if shutil.which("strace") is None or subprocess.run(["strace", "-o", os.devnull, "true"], check=False).returncode:
         pytest.skip("strace is not installed, or may not trace here")
+
+
+@pytest.fixture(scope="module", autouse=True)
+def rendered_once():
+    """Keep rendered videos in this process, so that those forked from it only write them."""
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(dataset, "render_video", cache(lambda *video: tuple(render_video(*video))))
+        yield
 
 
 @pytest.fixture(scope="module", params=OPERATIONS)

@@ -19,8 +19,6 @@ from crossfade.methods.components.pseudo_labels import (
 )
 from crossfade.optical_flow.field import OpticalFlow
 
-pytestmark = pytest.mark.usefixtures("toy_convolutions")
-
 
 def stcl(temporal="fusion", names=CLASSES, frame=ToyFrame, **raw):
     torch.manual_seed(0)

@@ -1,7 +1,5 @@
 """The models that come with crossfade are whole, small, and segment a street they have never seen."""
 
-from dataclasses import replace
-
 import numpy as np
 import pytest
 
@@ -13,7 +11,6 @@ from crossfade.io.files import sha256
 from crossfade.models.checkpoint_io import WEIGHTS, read_description
 from crossfade.models.shipped import shipped_models
 
-SIZE = (288, 384)
 SHA256 = {
     "street-lite0": "bf8870903d17dc4be914ed0d85175ecc1873707490b41da2e07d827109f9ee9c",
     "street-dinov2": "adce87263f0e1a4268f61d0d2228dd92172c11577e43372d2a6913f3a861cfda",
@@ -38,13 +35,13 @@ def test_the_card_names_what_it_never_learned(name):
 @pytest.fixture(scope="module")
 def frames():
     """A frame of each of four streets."""
-    return [next(iter(render_video((555, town), "camera", 1, SIZE, spans=()))) for town in range(4)]
+    return [next(iter(render_video((555, town), "camera", 1, (288, 384), spans=()))) for town in range(4)]
 
 
 @pytest.mark.parametrize("name", SHA256)
 def test_it_segments_an_unseen_rendered_street(name, frames):
     try:
-        model = replace(cf.load_model(name), size=SIZE)
+        model = cf.load_model(name)
     except DownloadError as error:
         pytest.skip(str(error))
     predicted = [result.labels for result in cf.predict(model, [f.image for f in frames], device="cpu")]
