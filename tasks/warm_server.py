@@ -4,7 +4,10 @@
 than in a new Python is declined, and its client starts one.
 """
 
+import atexit
+import ctypes
 import gc
+import io
 import json
 import os
 import runpy
@@ -22,7 +25,8 @@ from select import select
 LIBRARIES = (
     *("torch._dynamo", "timm", "kornia.filters", "accelerate", "av", "cv2", "pyarrow.parquet", "scipy.stats"),
     *("sklearn.linear_model", "sklearn.model_selection", "matplotlib.figure", "matplotlib.backends.backend_agg"),
-    *("dvc.cli.parser", "dvc.repo.reproduce", "dvc.repo.index", "dulwich.repo", "ruamel.yaml"),
+    *("dvc.cli.parser", "dvc.repo.reproduce", "dvc.repo.index", "dvc.repo.datasets", "dvc.repo.plots", "dvc.scm"),
+    *("dulwich.repo", "ruamel.yaml", "networkx", "tabulate"),
     *("mlflow", "mlflow.store.tracking.sqlalchemy_store"),
 )
 """Nothing of crossfade or the project: each program reads that code as it is when the program starts."""
@@ -33,7 +37,7 @@ READ_LATER = ("DVC_", "CROSSFADE_", "MLFLOW_TRACKING_URI", "OMP_NUM_THREADS", "n
 SET_BY_CROSSFADE = {"OMP_WAIT_POLICY": "passive", "MLFLOW_DISABLE_TELEMETRY": "true", "GIT_PYTHON_REFRESH": "quiet"}
 """What crossfade sets before it loads torch and MLflow, unless the user has."""
 
-OF_THE_SHELL = ("PATH", "PWD", "OLDPWD", "SHLVL", "_")
+OF_THE_SHELL = ("PATH", "PWD", "OLDPWD", "SHLVL", "_", "LINES", "COLUMNS")
 """Variables that differ in every shell."""
 
 LONGEST_REQUEST = 2**20
@@ -112,11 +116,41 @@ def watch(program: int, client: socket.socket) -> None:
         client.send(str(os.waitstatus_to_exitcode(status)).encode())
 
 
+class Program:
+    """Runs a module as `python -m` does, and ends it without taking the libraries apart, which takes a second."""
+
+    def __init__(self) -> None:
+        """Be the last one that is called at exit, after what libraries and program will have registered."""
+        self.status: int | None = None
+        self.files: list[io.BufferedIOBase] = []
+        atexit.register(self._end)
+
+    def run(self, module: str) -> None:
+        """Run it, and note how it has ended."""
+        try:
+            runpy.run_module(module, run_name="__main__", alter_sys=True)
+            self.status = 0
+        except SystemExit as end:
+            self.status = end.code or 0 if isinstance(end.code, int | None) else None
+            raise
+        finally:
+            self.files = [each for each in gc.get_objects() if type(each) in (io.BufferedWriter, io.BufferedRandom)]
+
+    def _end(self) -> None:
+        """Leave it to Python if the program has failed, or has left a file open that it writes to."""
+        with suppress(OSError, ValueError):  # Python then tries the same, and reports it
+            if self.status is not None and all(file.closed or file.fileno() <= 2 for file in self.files):
+                sys.stdout.flush()
+                sys.stderr.flush()
+                ctypes.CDLL(None).fflush(None)
+                os._exit(self.status)
+
+
 def main() -> None:
     """Serve; in the forked processes, this returns when their program has ended."""
     listening, folder = socket.socket(fileno=int(sys.argv[1])), Path(sys.argv[2])
     gc.set_threshold(50_000)  # the search for cyclic garbage takes a third of the time of imports
-    libraries = Libraries()
+    warm, libraries = Program(), Libraries()
     with next_client(listening, folder) as client:
         request, streams, _, _ = socket.recv_fds(client, LONGEST_REQUEST, 3)
         (module, *words), current, variables = json.loads(request)
@@ -137,7 +171,7 @@ def main() -> None:
     libraries.enter(variables)
     sys.path[:0] = [current, *filter(None, variables.get("PYTHONPATH", "").split(os.pathsep))]
     sys.executable, sys.argv = str(folder / "python"), ["-m", *words]
-    runpy.run_module(module, run_name="__main__", alter_sys=True)
+    warm.run(module)
 
 
 if __name__ == "__main__":

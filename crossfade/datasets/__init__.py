@@ -1,8 +1,8 @@
 """The kinds of data sets, and how each is rendered or indexed.
 
 A new kind takes one file that defines a `DatasetSpec` and one line in `_SPECS`; examples/new_dataset.py is such a
-file. Importing this package imports every kind and takes about as long as importing torch, so `import crossfade` does
-not do it.
+file. Importing this package imports every kind, so `import crossfade` does not do it. No kind imports torch, for which
+every process that renders would wait.
 """
 
 import os

@@ -20,15 +20,16 @@ import zipfile
 from contextlib import ExitStack
 from pathlib import Path
 from types import TracebackType
-from typing import Any, Protocol, final
+from typing import TYPE_CHECKING, Any, Protocol, final
 
 import numpy as np
-import torch
 from numpy.typing import NDArray
 
 from crossfade.errors import UserError
 from crossfade.io.files import DAMAGED_ZIP, MEMBER_DATE, atomic_path
-from crossfade.optical_flow.field import OpticalFlow
+
+if TYPE_CHECKING:
+    from crossfade.optical_flow.field import OpticalFlow
 
 HEADER, FORMAT = "optical_flow.json", "crossfade optical flow 1"
 EARLIER_HEADER, EARLIER_FORMAT = "motion.json", "crossfade motion 1"
@@ -161,8 +162,7 @@ class OpticalFlowWriter:
         self._pairs.add((i, j))
         height, width = self.size
         if height * width >= HALVED_FROM and height % 2 == width % 2 == 0:
-            half = OpticalFlow(torch.from_numpy(flow)[None], torch.from_numpy(valid)[None, None])
-            half = half.resized((height // 2, width // 2))
+            half = _as_tensors(flow, valid).resized((height // 2, width // 2))
             self._write(f"halves/{i}_{j}", pack(half.flow[0].numpy(), half.valid[0, 0].numpy()))
 
     def _write(self, name: str, content: bytes) -> None:
@@ -219,12 +219,11 @@ class OpticalFlowArchive:
         except DAMAGED_ZIP as error:
             raise self._damaged(error) from error
 
-    def read_tensors(self, i: int, j: int, size: tuple[int, int] | None = None) -> OpticalFlow:
+    def read_tensors(self, i: int, j: int, size: tuple[int, int] | None = None) -> "OpticalFlow":
         """Read the optical flow i→j as a batch of one, resized to `size` (H, W) if it is given; errors as in `read`."""
         size = size or self.size
         half = self._halved and all(2 * wanted <= ENLARGED * own for wanted, own in zip(size, self.size, strict=True))
-        flow, valid = self.read(i, j, half)
-        return OpticalFlow(torch.from_numpy(flow)[None], torch.from_numpy(valid)[None, None]).resized(size)
+        return _as_tensors(*self.read(i, j, half)).resized(size)
 
     def close(self) -> None:
         """Close the file; reading opens it again."""
@@ -288,3 +287,12 @@ def _pair(member: str) -> tuple[int, int]:
         return -1, -1
     i, j = name.split("_")
     return int(i), int(j)
+
+
+def _as_tensors(flow: NDArray[np.float32], valid: NDArray[np.bool_]) -> "OpticalFlow":
+    """A batch of one. torch is imported here, because every process that renders would wait seconds for it."""
+    import torch
+
+    from crossfade.optical_flow.field import OpticalFlow
+
+    return OpticalFlow(torch.from_numpy(flow)[None], torch.from_numpy(valid)[None, None])

@@ -71,6 +71,20 @@ def test_it_ends_as_the_module_does(warm, end, status, said):
     assert said in done.stderr
 
 
+LAST_WORDS = {
+    "a line without its end": "print('last', end='', file=sys.stderr)",
+    "a function for the exit": "import atexit; atexit.register(print, 'last', file=sys.stderr)",
+    "a thread": "import threading; threading.Timer(0.2, print, ['last'], {'file': sys.stderr}).start()",
+    "an open file": "sys.left = open(os.dup(2), 'w'); sys.left.write('last')",
+}
+
+
+@pytest.mark.parametrize("left", LAST_WORDS)
+def test_what_a_module_leaves_to_its_end_is_done(warm, left):
+    seen, done = run(warm, then=LAST_WORDS[left])
+    assert (seen["warm"], done.returncode, done.stderr.strip()) == (True, 0, "last")
+
+
 @pytest.mark.parametrize("other", [{"module": "look"}, {"HF_HOME": "/elsewhere"}, {"OMP_NUM_THREADS": "4,2"}], ids=str)
 def test_other_modules_and_variables_that_libraries_have_read_get_a_new_python(warm, other):
     seen, done = run(warm, then="sys.exit(3)", **other)

@@ -17,10 +17,9 @@ from pathlib import Path
 import numpy as np
 
 from crossfade.data.class_list import LISTS, read_classes
-from crossfade.data.clip import IGNORE
 from crossfade.data.folders import files_with_suffix
 from crossfade.data.images import Palette, read_label
-from crossfade.data.label_space import OWN, LabelSpace, published_table
+from crossfade.data.label_space import IGNORE, OWN, LabelSpace, published_table
 from crossfade.data.video.reader import FileFrames, FrameSource
 from crossfade.datasets.footage.config import FootageConfig, FootageLabels
 from crossfade.errors import UserError
