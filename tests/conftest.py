@@ -2,22 +2,27 @@
 
 import gc
 import os
+import shlex
 import sys
 import typing
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
 from pathlib import Path
+from tempfile import TemporaryDirectory
 
 import pytest
+from helpers.site import built_site
+from helpers.warm import warm_folder
 
-from crossfade.cli.command import collect_garbage_rarely
-from tasks.warm import PACKAGES, warm_python
+from crossfade.cli.command import collect_garbage_rarely, keep_freed_memory
 
 SLOWEST = (
     *("test_system_calls", "test_files"),  # they fork, which takes longer the more memory a process has gathered
+    "test_benchmark",
     "test_smallest",
     "test_browser",
     "test_from_weights",
-    "test_benchmark",
     "test_export",
     "test_published_recipes",
     "test_methods",
@@ -29,8 +34,30 @@ SLOWEST = (
 )
 """The files that take longest, in this order."""
 
+SHARED = pytest.StashKey[dict[str, str]]()
+"""What all workers have in common: the folders of the fixtures `warm` and `common`."""
+
 collect_garbage_rarely()  # as every command does
+keep_freed_memory()
 sys.dont_write_bytecode = False  # compile the tests and the library once, not in every process
+os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
+
+
+def pytest_xdist_setupnodes(config: pytest.Config, specs: list) -> None:
+    """Fork the workers from the warm `python`, which imports torch once, and build the site meanwhile."""
+    stack = ExitStack()
+    config.add_cleanup(stack.close)
+    folder, common = stack.enter_context(warm_folder()), stack.enter_context(TemporaryDirectory())
+    config.stash[SHARED] = {"warm": str(folder or ""), "common": common}
+    if config.args_source is config.ArgsSource.TESTPATHS and not config.option.keyword:
+        stack.enter_context(ThreadPoolExecutor()).submit(built_site, Path(common))  # `site` repeats a failure
+    if folder is not None and Path.cwd() == config.rootpath:
+        for spec in specs:
+            spec.python = spec.python or shlex.join([f"{folder}/python", "-m", "tests.helpers.warm", sys.executable])
+
+
+def pytest_configure_node(node) -> None:
+    node.workerinput |= node.config.stash[SHARED]
 
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
@@ -52,25 +79,54 @@ def quick() -> Iterator[None]:
     with pytest.MonkeyPatch.context() as patch:
         patch.setenv("CROSSFADE_TRACKING", "off")
         patch.setenv("DVC_NO_ANALYTICS", "1")
-        patch.delenv("PYTHONDONTWRITEBYTECODE", raising=False)  # see above
         patch.setattr(os, "fsync", lambda _: None)  # waits for the disk; the tests of crashes need it
         yield
 
 
+@pytest.fixture(scope="module", autouse=True)
+def tidy() -> Iterator[None]:
+    """Free what a file has left, and leave what stays out of every later search for cyclic garbage."""
+    yield
+    gc.collect()
+    gc.freeze()
+
+
+SCENES = {}
+
+
+@pytest.fixture(scope="module", autouse=True)
+def towns_once(request) -> Iterator[None]:
+    """Build the town of a video once, which takes longer than drawing it; but anew in the tests of the renderer."""
+    from crossfade.datasets.street import render
+
+    make_scene = render.make_scene
+
+    def known(*video):
+        if repr(video) not in SCENES:
+            SCENES[repr(video)] = make_scene(*video)
+        return SCENES[repr(video)]
+
+    with pytest.MonkeyPatch.context() as patch:
+        if not request.path.stem.startswith("test_street"):
+            patch.setattr(render, "make_scene", known)
+        yield
+
+
 @pytest.fixture(scope="session")
-def warm(quick):
+def warm(request):
     """The `python` of the flows, with which `python -m MODULE` need not import torch; its folder is for $PATH."""
-    variables = {name: value for name, value in os.environ.items() if name != "PYTHONPATH"}
-    with warm_python(variables, (*PACKAGES, "dvc"), ("PYTEST_", "PYTHONPATH", "MLFLOW_")) as folder:
-        yield folder / "python"
+    with ExitStack() as stack:
+        shared = getattr(request.config, "workerinput", {}).get("warm")
+        yield Path(shared or stack.enter_context(warm_folder()), "python")
 
 
 @pytest.fixture
 def warm_path(warm, monkeypatch):
-    """Let the commands of stages find that `python`."""
+    """Let commands find that `python` and its `dvc`, and the library start it."""
     monkeypatch.setenv(
         "PATH", os.pathsep.join([str(warm.parent), str(Path(sys.executable).parent), os.environ["PATH"]])
     )
+    monkeypatch.setattr(sys, "executable", str(warm))
     return os.environ["PATH"]
 
 
@@ -91,10 +147,30 @@ def hints_once() -> Iterator[None]:
 
 
 @pytest.fixture(scope="session")
-def empty_database(tmp_path_factory: pytest.TempPathFactory) -> Path:
+def common(request, tmp_path_factory) -> Path:
+    """A folder that all workers of a run share."""
+    return Path(getattr(request.config, "workerinput", {}).get("common") or tmp_path_factory.getbasetemp())
+
+
+@pytest.fixture(scope="session")
+def site(common) -> Path:
+    """The folder of the documentation site."""
+    return built_site(common)
+
+
+@pytest.fixture(scope="session")
+def report(tmp_path_factory) -> Path:
+    """The folder of the report that `toy_report.make` writes without options, two levels below its results."""
+    from helpers.toy_report import make
+
+    return make(tmp_path_factory.mktemp("report"))
+
+
+@pytest.fixture(scope="session")
+def empty_database(common: Path) -> Path:
     """A database of MLflow without runs, which takes seconds to create; to be copied."""
     from crossfade.tracking.database import create_database
 
-    path = tmp_path_factory.mktemp("database") / "mlflow.db"
+    path = common / "mlflow.db"
     create_database(f"sqlite:///{path}")
     return path

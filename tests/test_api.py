@@ -11,7 +11,7 @@ import pytest
 import torch
 import yaml
 from PIL import Image
-from test_smallest import PARAMS
+from test_smallest import SMALLEST
 
 import crossfade
 from crossfade import api
@@ -60,6 +60,11 @@ def test_import_loads_nothing_heavy():
     subprocess.run([sys.executable, "-c", program], check=True)
 
 
+def test_processes_that_render_do_without_torch():
+    program = "import sys, crossfade.datasets.street.dataset; assert 'torch' not in sys.modules"
+    subprocess.run([sys.executable, "-c", program], check=True)
+
+
 def test_every_exported_name_exists_and_functions_are_documented():
     assert {*api.__all__, "__version__"} == set(crossfade.__all__)
     for name in crossfade.__all__:
@@ -80,7 +85,7 @@ def test_library_works_in_an_empty_folder_without_the_pipeline_packages(tmp_path
 def project(tmp_path_factory):
     """A folder with a params.yaml whose pair is rendered small, and nothing else."""
     folder = tmp_path_factory.mktemp("project")
-    (folder / "params.yaml").write_text(yaml.safe_dump(PARAMS, sort_keys=False))
+    (folder / "params.yaml").write_text(yaml.safe_dump(SMALLEST, sort_keys=False))
     api.DomainPair.open(api.Workspace(folder), "street")
     return folder
 

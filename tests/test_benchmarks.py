@@ -1,9 +1,11 @@
 """The measurement of time and memory, and both forms of an STCL step that are compared."""
 
 from dataclasses import replace
+from functools import partialmethod
 
 import pytest
 from helpers.measured import allocating, failing
+from torchvision.models.optical_flow import RAFT
 
 from benchmarks import gpu, panel, training, verdict
 from benchmarks.measure import cost, in_turns
@@ -38,6 +40,7 @@ def test_the_table_of_a_gpu_is_filled_on_a_cpu_too(capsys, monkeypatch):
     monkeypatch.setattr(gpu, "METHODS", {name: gpu.METHODS[name] for name in ("supervised", "stcl")})
     network = gpu.LITE0 | {"encoder": "test_efficientnet"}
     monkeypatch.setattr(gpu, "LITE0", network)
+    monkeypatch.setattr(RAFT, "forward", partialmethod(RAFT.forward, num_flow_updates=1))
     monkeypatch.setattr(gpu, "TOY", replace(gpu.TOY, networks={"tiny": network}))
     assert gpu.main(["--toy", "--device", "cpu"]) == 0
     rows = [line.split("|") for line in capsys.readouterr().out.splitlines() if line.startswith("| ")][1:]

@@ -1,7 +1,7 @@
 """The whole way of each published system: its checkpoint is imported, adapted to unlabeled video, and segments a video.
 
-Weights are random, in the published layout. MiT-B0 stands for the larger MiTs, which have the same names, and a short
-ResNet for ResNet-101, which test_published_deeplab_v2 builds whole.
+Weights are random, in the published layout. MiT-B0 stands for the larger MiTs, which have the same names, and short
+encoders for the deep ones, which the tests in pretrained/ and test_davss_module import whole.
 """
 
 import math
@@ -15,7 +15,7 @@ import torch
 import yaml
 from helpers.golden_rule import key_list, synthetic
 from helpers.published_forward import daformer_keys, deeplab_keys
-from helpers.short_resnet import shorten_resnet
+from helpers.shallow import shorten_encoders, shorten_resnet, shortened
 from safetensors.torch import load_file
 
 from crossfade.cli.main import main
@@ -50,7 +50,11 @@ SYSTEMS = {  # shapes of the checkpoint, label space, method
         {"name": "advent", "width": 8, **PUBLISHED},
     ),
     "da_vsn": (lambda: deeplab_keys("layer6", 15, fusion=True), "viper15", {"name": "da_vsn", "width": 8, **PUBLISHED}),
-    "davss": (lambda: key_list("davss"), "cityscapes19", {"name": "davss", "stage": "correction", "distance": 2}),
+    "davss": (
+        lambda: shortened("davss"),
+        "cityscapes19",
+        {"name": "davss", "stage": "correction", "distance": 2},
+    ),
     "dtern": (dtern, "cityscapes19", {"name": "self_training", **PUBLISHED}),
     "etc": (lambda: key_list("etc_psp18"), "cityscapes19", {"name": "etc"}),
     "segformer": (
@@ -60,7 +64,11 @@ SYSTEMS = {  # shapes of the checkpoint, label space, method
     ),
     "stcl": (lambda: deeplab_keys("layer7", 12, fusion=True), "synthia12", STCL),
     "stcl_vit": (stcl_vit, "synthia12", STCL),
-    "tmanet": (lambda: key_list("tmanet_cityscapes"), "cityscapes19", {"name": "self_training", **PUBLISHED}),
+    "tmanet": (
+        lambda: shortened("tmanet_cityscapes"),
+        "cityscapes19",
+        {"name": "self_training", **PUBLISHED},
+    ),
     "tps": (lambda: deeplab_keys("layer6", 12, fusion=True), "synthia12", {"name": "tps", **PUBLISHED}),
 }
 
@@ -100,15 +108,15 @@ def test_weights_of_an_encoder_are_recorded(project, monkeypatch):
     """In run.json with their hash, and in the card of the adapted model too."""
     monkeypatch.chdir(project)
     monkeypatch.setenv("CROSSFADE_DEVICE", "cpu")
-    torch.save(timm.create_model("resnet18").state_dict(), "resnet18.pth")
+    torch.save(timm.create_model("test_resnet").state_dict(), "resnet.pth")
     given = params("small", "cityscapes19", {"name": "self_training", **PUBLISHED})
-    network = {"kind": "segformer", "encoder": "resnet18", "channels": 16, "encoder_weights": "resnet18.pth"}
+    network = {"kind": "segformer", "encoder": "test_resnet", "channels": 16, "encoder_weights": "resnet.pth"}
     Path("params.yaml").write_text(yaml.safe_dump(given | {"networks": {"small": network}}))
     assert main(["train", "--pair", "cityscapes19", "--recipe", "small_adapted", "--workers", "0"]) == 0
     run = read_json(Path("artifacts/pretrained/cityscapes19/seed-0/small/run.json"))
-    assert run["pretrained"]["weights"]["sha256"] == sha256(Path("resnet18.pth"))
+    assert run["pretrained"]["weights"]["sha256"] == sha256(Path("resnet.pth"))
     card = Path("artifacts/models/cityscapes19/small_adapted/seed-0/README.md").read_text()
-    assert "| Initial weights | encoder: resnet18.pth; head: random |" in card
+    assert "| Initial weights | encoder: resnet.pth; head: random |" in card
 
 
 def random_weights(shapes):
@@ -125,7 +133,8 @@ def test_every_importer_goes_the_whole_way():
 def test_published_weights_are_imported_adapted_and_used(system, project, tmp_path, monkeypatch):
     monkeypatch.chdir(project)
     monkeypatch.setenv("CROSSFADE_DEVICE", "cpu")
-    shorten_resnet(monkeypatch)
+    shorten_resnet(monkeypatch, 1)
+    shorten_encoders(monkeypatch)
     shapes, label_space, method = SYSTEMS[system]
     torch.save({"state_dict": random_weights(shapes())}, tmp_path / "published.pth")
     imported, size = Path("imported") / system, map(str, size_for(method))

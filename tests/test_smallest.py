@@ -19,6 +19,7 @@ import yaml
 from dvc.repo import Repo
 
 import stages
+from crossfade.models.checkpoint_io import load_model
 from stages import adapt
 
 ROOT = Path(__file__).resolve().parents[1]
@@ -52,6 +53,12 @@ PARAMS = {
     ],
 }
 
+SMALLEST = PARAMS | {
+    "networks": {"tiny": PARAMS["networks"]["tiny"] | {"encoder": "test_efficientnet"}},
+    "pretraining": PARAMS["pretraining"] | {"training": {"steps": 3, "batch": 2}},
+    "adaptation": {"steps": 3, "batch": 2},
+}
+"""For tests that need no time in which to kill a training."""
 
 EDITS = [
     ("paths.yaml", "plain: {}", "plain: {}   # rendered"),
@@ -96,7 +103,7 @@ def environment(folder, **settings):
     """Environment variables with which commands use the clone's code."""
     known = {**os.environ, "PYTHONPATH": str(folder), "PATH": f"{BIN}{os.pathsep}{os.environ['PATH']}"}
     known |= {"OMP_NUM_THREADS": "1", "CROSSFADE_WORKERS": "1", "CROSSFADE_DEVICE": "cpu"}
-    for name in ("MLFLOW_TRACKING_URI", "CROSSFADE_TRACKING"):
+    for name in ("MLFLOW_TRACKING_URI", "CROSSFADE_TRACKING", "PREFECT_HOME"):
         known.pop(name, None)
     return known | settings
 
@@ -170,13 +177,12 @@ def test_every_stage_runs_one_command():
 
 
 @pytest.mark.timeout(1500)
-def test_the_whole_graph(clone, warm_path):
+def test_the_whole_graph(clone, common, warm_path):
     python = partial(call, clone, "python", "-m", PATH=warm_path)
-    write(clone, PARAMS | {"continued": []})
-    python("dvc", "repro", "index@street")
+    write(clone, SMALLEST | {"continued": []})
     finished = "artifacts/checkpoints/pretrain/*/*/*/finished-*.json"
     kill_repro(clone, lambda: [*clone.glob(finished)], PATH=warm_path)  # DVC has not recorded the model yet
-    assert "resumed at step 12 of 12" in python("dvc", "repro", "evaluate@street-stcl-0")
+    assert "resumed at step 3 of 3" in python("dvc", "repro", "evaluate@street-stcl-0")
     metrics = json.loads((clone / "artifacts/metrics/street/stcl/seed-0.json").read_text())
     needed = {"miou", "iou", "pixel_accuracy", "temporal_consistency", "frames_per_second", "checkpoint"}
     assert needed <= metrics.keys()
@@ -187,14 +193,16 @@ def test_the_whole_graph(clone, warm_path):
     assert run["mlflow_run"]
     assert run["pretrained"]["mlflow_run"]
     assert run["data"]["target"]["data_set"] == "camera"
-    assert (clone / "artifacts/models/street/stcl/seed-0/model.safetensors").stat().st_size > 1e6
+    assert load_model(clone / "artifacts/models/street/stcl/seed-0").checkpoint["which"] == "step 3"
     assert not (clone / "artifacts/checkpoints").exists() or not list((clone / "artifacts/checkpoints").rglob("*.ckpt"))
 
     # One MLflow run a recipe and seed, from adaptation through evaluation; one for the pretraining.
     assert runs(clone) == [("pretrain tiny seed-0", "FINISHED", False), ("stcl seed-0", "FINISHED", True)]
 
     # Prefect runs exactly what is missing; after that DVC finds nothing to do.
-    write(clone, PARAMS)
+    write(clone, SMALLEST)
+    if (common / "prefect").is_dir():  # the tests of flows have left a database, which takes seconds to create
+        shutil.copytree(common / "prefect", clone / ".prefect")
     flow = python("flows.benchmark", "--workers", "2")
     assert ran(flow) == {"continue@street-recipe0-0", "evaluate_continued@street-recipe0-0", "compare@street"}
     assert "Traceback" not in flow
@@ -206,11 +214,11 @@ def test_the_whole_graph(clone, warm_path):
     assert "http://" not in page.replace("http://www.w3.org", "")
 
     # A changed number reruns exactly what depends on it.
-    edited = json.loads(json.dumps(PARAMS))
+    edited = json.loads(json.dumps(SMALLEST))
     edited["continued"][0]["method"]["source_weight"] = 0.5
     write(clone, edited)
     assert changed(clone) == {"continue@street-recipe0-0", "compare@street"}  # the evaluation follows a new model
-    write(clone, PARAMS)
+    write(clone, SMALLEST)
 
     # Edits that change no result repeat nothing, in whatever way the project is run.
     for name, old, new in EDITS:
@@ -226,7 +234,7 @@ def test_the_whole_graph(clone, warm_path):
     assert changed(clone) == set()
 
     # What is trained without DVC is up to date for DVC as well.
-    edited = json.loads(json.dumps(PARAMS))
+    edited = json.loads(json.dumps(SMALLEST))
     edited["recipes"]["stcl"]["training"] = {"steps": 2}
     write(clone, edited)
     assert "adapt@street-stcl-0" in changed(clone)

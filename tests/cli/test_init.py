@@ -14,7 +14,6 @@ from crossfade.cli.main import main
 from crossfade.config.experiments import experiment_text
 
 ROOT = Path(__file__).resolve().parents[2]
-BIN = Path(sys.executable).parent
 FILES = {
     "params.yaml", "paths.yaml", "dvc.yaml", "prefect.yaml", ".gitignore", ".dvcignore", ".dvc/config",
     "flows/benchmark.py", "tasks/graph.py", "stages/adapt.py", "artifacts/versions.json",
@@ -23,8 +22,7 @@ FILES = {
 
 
 def call(folder, *command, path):
-    environment = {name: value for name, value in os.environ.items() if name != "PYTHONPATH"}
-    environment |= {"PYTHONPATH": str(path), "PATH": f"{BIN}{os.pathsep}{os.environ['PATH']}"}
+    environment = os.environ | {"PYTHONPATH": str(path)}
     done = subprocess.run(command, cwd=folder, env=environment, capture_output=True, text=True, check=False)
     assert done.returncode == 0, f"{command}\n{done.stdout[-2000:]}\n{done.stderr[-2000:]}"
     return done.stdout
@@ -88,7 +86,7 @@ def test_the_wheel_installs_crossfade_alone_and_whole(wheel):
 
 
 @pytest.mark.timeout(300)
-def test_a_project_from_the_wheel_works_without_the_source(wheel, tmp_path):
+def test_a_project_from_the_wheel_works_without_the_source(wheel, tmp_path, warm_path):
     installed = tmp_path / "installed"
     pip = [sys.executable, "-m", "pip", "install", "-q", "--no-deps", "--no-compile", "--no-index", "--target"]
     call(tmp_path, *pip, str(installed), str(wheel), path="")
@@ -97,8 +95,8 @@ def test_a_project_from_the_wheel_works_without_the_source(wheel, tmp_path):
     call(tmp_path, sys.executable, "-m", "crossfade.cli.main", "init", "project", path=installed)
     project = tmp_path / "project"
     assert files_below(project) >= FILES
-    stages = call(project, BIN / "dvc", "stage", "list", "--name-only", path=installed)
+    stages = call(project, "dvc", "stage", "list", "--name-only", path=installed)
     assert {"versions", "download@street_plain", "adapt@street-stcl-0", "compare@street"} <= set(stages.split())
-    call(project, BIN / "dvc", "repro", "versions", path=installed)  # runs a stage of the project with the library
-    status = call(project, BIN / "dvc", "status", "versions", path=installed)
+    call(project, "dvc", "repro", "versions", path=installed)  # runs a stage of the project with the library
+    status = call(project, "dvc", "status", "versions", path=installed)
     assert status.split() == ["versions:", "always", "changed"]

@@ -11,8 +11,8 @@ import cv2
 import numpy as np
 import pytest
 import yaml
-from helpers.short_resnet import shorten_resnet
-from test_smallest import PARAMS
+from helpers.shallow import shorten_resnet
+from test_smallest import SMALLEST
 
 from crossfade.adaptation import adapt, page, verdict
 from crossfade.adaptation.verdict import Verdict, comparison_frames
@@ -159,7 +159,7 @@ def test_more_minutes_bring_more_steps_and_more_labeled_frames(out, monkeypatch)
 def test_the_start_model_gives_its_classes_and_its_size(out, monkeypatch):
     """Here one with 11 classes, for small frames."""
     space, size = load_label_space("camvid11"), (96, 128)
-    shorten_resnet(monkeypatch)
+    shorten_resnet(monkeypatch, 1)
     config = VideoNetworkConfig(frame=FrameModelConfig(kind="deeplab_v2", pretrained=False), temporal="fusion")
     save_model(out.with_name("mine"), build_video_network(config, 11), config, space, size)
     params = adapt.footage_params([str(out.with_name("drive.mp4"))], "mine")
@@ -209,7 +209,7 @@ def test_footage_is_refused_before_a_town_is_rendered(place, tmp_path, monkeypat
 )
 def test_what_a_plain_installation_cannot_do_names_its_extra_at_once(words, what, tmp_path, monkeypatch, capsys):
     monkeypatch.chdir(tmp_path)
-    (tmp_path / "params.yaml").write_text(yaml.safe_dump(PARAMS))
+    (tmp_path / "params.yaml").write_text(yaml.safe_dump(SMALLEST))
     monkeypatch.setitem(sys.modules, "scipy", None)
     assert main(words) == 2
     assert (
@@ -241,8 +241,7 @@ def test_adapt_refuses_unusable_inputs(tmp_path, capsys):
 
 def test_train_prepares_pretrains_and_keeps_what_is_current(tmp_path, monkeypatch, capsys):
     monkeypatch.chdir(tmp_path)
-    params = PARAMS | {"adaptation": {"steps": 2, "batch": 2}}
-    params["pretraining"] = PARAMS["pretraining"] | {"training": {"steps": 2, "batch": 2}}
+    params = SMALLEST | {"adaptation": {"steps": 2, "batch": 2}}
     (tmp_path / "params.yaml").write_text(yaml.safe_dump(params, sort_keys=False))
     command = ["train", "--pair", "street", "--recipe", "stcl", "--device", "cpu", "--workers", "1"]
     assert main(command) == 0

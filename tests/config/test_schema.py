@@ -13,7 +13,7 @@ SHIPPED = Path(__file__).resolve().parents[2] / "crossfade/config/experiments/st
 
 
 def edited(tmp_path, change):
-    raw = yaml.safe_load(SHIPPED.read_text())
+    raw = parse(SHIPPED.read_text())
     change(raw)
     path = tmp_path / "params.yaml"
     path.write_text(yaml.safe_dump(raw))

@@ -25,8 +25,7 @@ def digest(look: str, seed: int) -> str:
 
 @pytest.mark.parametrize("look", ["plain", "camera", "varied"])
 def test_same_seed_same_video_other_seed_other_video(look: str) -> None:
-    assert digest(look, 5) == digest(look, 5)
-    assert digest(look, 5) != digest(look, 6)
+    assert digest(look, 5) == digest(look, 5) != digest(look, 6)
 
 
 def test_every_class_is_there_and_rare_ones_are_not_negligible() -> None:

@@ -9,7 +9,6 @@ from collections.abc import Iterator
 from http.server import SimpleHTTPRequestHandler, ThreadingHTTPServer
 
 import pytest
-from helpers.toy_report import make
 
 playwright = pytest.importorskip("playwright.sync_api")
 axe = pytest.importorskip("axe_core_python.sync_playwright")
@@ -111,15 +110,20 @@ class _Silent(SimpleHTTPRequestHandler):
         """Requests are not printed."""
 
 
+def empty_index(site) -> str:
+    """For tests that search nothing: every page works through the whole index, which takes seconds."""
+    return json.dumps(json.loads((site / "search/search_index.json").read_text()) | {"docs": []})
+
+
 @pytest.mark.parametrize("name", PAGES)
 def test_a_page_of_the_site(visit, address, site, name):
-    index = json.loads((site / "search/search_index.json").read_text()) | {"docs": []}
-    visit.page.route("**/search_index.json", lambda route: route.fulfill(json=index))  # every page reads all of it
+    visit.page.route("**/search_index.json", lambda route: route.fulfill(body=empty_index(site)))
     visit.open(address + name)
     visit.check()
 
 
 def test_pages_open_from_the_file_system(visit, site):
+    visit.page.route("**/search_index.js", lambda route: route.fulfill(body=f"var __index = {empty_index(site)}"))
     visit.open((site / "index.html").as_uri())
     visit.page.click(".md-content >> text=First run")
     assert visit.page.inner_text("h1").startswith("First run")
@@ -134,10 +138,10 @@ def test_search_finds_a_page(visit, address, site, served):
     assert visit.foreign == []
 
 
-@pytest.fixture(scope="module")
-def report(tmp_path_factory) -> str:
+@pytest.fixture
+def report(report) -> str:
     """The address of a report, made from small results."""
-    return (make(tmp_path_factory.mktemp("report")) / "index.html").as_uri()
+    return (report / "index.html").as_uri()
 
 
 @pytest.mark.parametrize("scheme", ["light", "dark"])

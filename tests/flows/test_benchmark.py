@@ -21,7 +21,7 @@ from prefect.settings import PREFECT_API_URL, temporary_settings
 
 import flows.benchmark
 from tasks.engine import NO_HTTPX, environment
-from tasks.graph import read_graph
+from tasks.graph import REPRO, read_graph
 from tasks.server import THIS_MACHINE, ask_no_proxy_for
 from tasks.stage import run_stage
 from tasks.threads import Threads
@@ -99,7 +99,7 @@ def refused(monkeypatch, capsys):
 
 
 @pytest.fixture(scope="module")
-def first(project):
+def first(project, common):
     """Run without $HOME and by a user who is not in /etc/passwd, as in many containers, if that can be had here."""
     unnamed = ["unshare", "--user", "--map-user=54321", "env", "-u", "HOME", "-u", "USER", "-u", "LOGNAME"]
     if not shutil.which("unshare") or subprocess.run([*unnamed, "true"], capture_output=True, check=False).returncode:
@@ -107,7 +107,9 @@ def first(project):
     proxy = dict.fromkeys(("http_proxy", "HTTP_PROXY", "https_proxy"), "http://127.0.0.1:9")
     proxy["ALL_PROXY"] = "socks5://127.0.0.1:9"
     command = [*unnamed, sys.executable, "-m", "flows.benchmark", "--workers", "4", "--gpus", "2"]
-    return call(project, *command, CUDA_VISIBLE_DEVICES="5,7", **proxy)
+    done = call(project, *command, CUDA_VISIBLE_DEVICES="5,7", **proxy)
+    shutil.copytree(project / ".prefect", common / "prefect.part").rename(common / "prefect")  # for test_smallest
+    return done
 
 
 def test_a_failure_stops_only_its_dependents_and_is_named(project, first):
@@ -158,8 +160,9 @@ def test_a_killed_server_is_started_again_and_ctrl_c_ends_in_one_sentence(tmp_pa
     assert [line.split()[0] for line in slow_project.records(project, "long")] == ["started", "stopped"]
 
 
-def test_the_next_run_runs_only_what_is_missing(project, first, monkeypatch):
+def test_the_next_run_runs_only_what_is_missing(project, first, monkeypatch, warm):
     monkeypatch.chdir(project)
+    monkeypatch.setattr("tasks.threads.REPRO", (warm, *REPRO[1:]))
     monkeypatch.setenv("PATH", f"{BIN}{os.pathsep}{os.environ['PATH']}")
     monkeypatch.setenv("PYTHONPATH", str(ROOT))  # of the stages, which start in the project
     monkeypatch.delenv("OMP_NUM_THREADS", raising=False)
@@ -169,7 +172,7 @@ def test_the_next_run_runs_only_what_is_missing(project, first, monkeypatch):
     assert not [state.message for state in states.values() if not state.is_completed()]
     ran = {name for name, state in states.items() if "was up to date" not in state.message}
     assert ran == {"rain", "rainbow", "gold"}
-    assert "Data and pipelines are up to date." in call(project, "dvc", "repro").stdout
+    assert "Data and pipelines are up to date." in call(project, warm.with_name("dvc"), "repro").stdout
     monkeypatch.setattr("sys.argv", ["benchmark"])
     monkeypatch.setattr(flows.benchmark.signal, "signal", lambda *_: None)
     monkeypatch.setattr(flows.benchmark, "alone", lambda: pytest.fail("Prefect is started for nothing"))

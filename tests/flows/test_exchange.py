@@ -21,11 +21,11 @@ GRAPH = """
 """
 
 
-def call(*command):
-    subprocess.run(command, env=settings(), check=True, capture_output=True)
+def test_a_stage_runs_in_another_clone(tmp_path, monkeypatch, warm):
+    def call(program, *words):
+        command = [warm.with_name("dvc") if Path(program).name == "dvc" else warm, *words]
+        subprocess.run(command, env=settings(), check=True, capture_output=True)
 
-
-def test_a_stage_runs_in_another_clone(tmp_path, monkeypatch):
     head, node = tmp_path / "head", tmp_path / "node"
     head.mkdir()
     create(head, GRAPH)

@@ -151,7 +151,7 @@ def main(folder, out, pause=0.0, accumulate=2):
 def start(folder, out, **environment):
     """Start `main` in a process of its own, which is forked from one that has imported torch."""
     fresh = multiprocessing.get_context("forkserver")
-    fresh.set_forkserver_preload(["crossfade.training.trainer", "torch._dynamo"])
+    fresh.set_forkserver_preload(["crossfade.pipeline.train", "accelerate", "torch._dynamo"])
     process = fresh.Process(target=_main_with, args=(folder, out, environment))
     process.start()
     return process

@@ -2,6 +2,7 @@
 
 import pytest
 import torch
+from helpers.shallow import shorten_encoders
 from helpers.toy_network import CLASSES, toy_clip, toy_video
 from torch import nn
 
@@ -111,7 +112,8 @@ def test_blended_statistics_contain_the_given_share_of_the_source(name):
 
 
 @pytest.mark.parametrize("kind", ["psp", "deeplab_xception", "hrda"])
-def test_networks_that_pool_a_frame_need_two_clips_per_batch(kind):
+def test_networks_that_pool_a_frame_need_two_clips_per_batch(kind, monkeypatch):
+    shorten_encoders(monkeypatch)
     inner = {"inner": {"kind": "psp", "encoder": "resnet18"}} if kind == "hrda" else {}
     net = build_frame_model(FrameModelConfig(kind=kind, pretrained=False, **inner), 3).eval()
     image = torch.rand(1, 3, 64, 64)

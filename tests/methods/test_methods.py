@@ -21,8 +21,8 @@ TEMPORAL_KINDS = ("none", "fusion", "tmanet", "dtern", "davss")
 REFUSES = {(name, "davss") for name, method in METHODS.items() if not method.trains_key_frames}
 REFUSES |= {("davss", kind) for kind in TEMPORAL_KINDS if kind != "davss"}
 REFUSES |= {("quadmix", kind) for kind in ("fusion", "tmanet", "dtern")}
-STEPS = 30
-"""In which the loss of every method decreases."""
+STEPS = 12
+"""In which the loss of every method decreases, if all of them read and change one batch in the same way."""
 TRAINED = [name for name, method in METHODS.items() if method.trains]
 
 
@@ -39,11 +39,12 @@ def endless(method, side):
         yield clips(method, seed)[side]
 
 
-def train(method, optimizer, first, last, total=6):
+def train(method, optimizer, first, last, total=6, alike=False):
     losses = []
     for step in range(first, last):
-        torch.manual_seed(step)
-        output = method.step(step, total, *clips(method, step))
+        seed = 0 if alike else step
+        torch.manual_seed(seed)
+        output = method.step(step, total, *clips(method, seed))
         loss = torch.stack(list(output.terms.values())).sum()
         optimizer.zero_grad()
         loss.backward()
@@ -53,18 +54,23 @@ def train(method, optimizer, first, last, total=6):
     return losses
 
 
+def accepted(name, temporal):
+    """The kind of temporal module, or another one where the method refuses it."""
+    return next(kind for kind in (temporal, *TEMPORAL_KINDS) if (name, kind) not in REFUSES)
+
+
 def build(name, temporal="fusion", **raw):
-    accepted = next(kind for kind in (temporal, *TEMPORAL_KINDS) if (name, kind) not in REFUSES)
     torch.manual_seed(0)
-    return build_method(name, toy_video(accepted), CLASSES, **(SMALL.get(name, {}) | raw))
+    return build_method(name, toy_video(accepted(name, temporal)), CLASSES, **(SMALL.get(name, {}) | raw))
 
 
 def optimizer_of(method):
     return torch.optim.SGD(method.network.parameters(), lr=0.05, momentum=0.9)
 
 
-@pytest.mark.parametrize("temporal", ["none", "fusion"])
-@pytest.mark.parametrize("name", TRAINED)
+@pytest.mark.parametrize(
+    ("name", "temporal"), sorted({(name, accepted(name, kind)) for name in TRAINED for kind in ("none", "fusion")})
+)
 def test_loss_decreases_and_terms_are_scalars(name, temporal):
     method = build(name, temporal)
     method.prepare(endless(method, 0), endless(method, 1))
@@ -72,8 +78,8 @@ def test_loss_decreases_and_terms_are_scalars(name, temporal):
     output = method.step(0, STEPS, *clips(method), draw=True)
     assert all(term.ndim == 0 and term.requires_grad for term in output.terms.values())
     assert all(figure.dtype.name == "uint8" and figure.shape[-1] == 3 for figure in output.figures.values())
-    losses = train(method, optimizer_of(method), 0, STEPS, total=STEPS)
-    assert sum(losses[-5:]) < sum(losses[:5])
+    losses = train(method, optimizer_of(method), 0, STEPS, total=STEPS, alike=True)
+    assert sum(losses[-3:]) < 0.95 * sum(losses[:3])
 
 
 @pytest.mark.parametrize(

@@ -2,6 +2,7 @@
 
 import pytest
 import torch
+from helpers.shallow import shorten_encoders
 
 from crossfade.errors import UserError
 from crossfade.models.frame import FrameModelConfig, build_frame_model
@@ -18,6 +19,11 @@ ANY_SIZE = [
     "mvitv2_tiny",
     "pvt_v2_b0",
 ]
+
+
+@pytest.fixture(autouse=True)
+def _shallow(monkeypatch):
+    shorten_encoders(monkeypatch)
 
 
 def network(encoder):

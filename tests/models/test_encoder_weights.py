@@ -5,7 +5,7 @@ import timm
 import torch
 from helpers.golden_rule import key_list, synthetic
 from helpers.published_forward import deeplab_keys
-from helpers.short_resnet import shorten_resnet
+from helpers.shallow import shorten_resnet
 from safetensors.torch import save_file
 
 from crossfade.errors import UserError

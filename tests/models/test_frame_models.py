@@ -3,11 +3,11 @@
 import pytest
 import timm
 import torch
-from helpers.short_resnet import shorten_resnet
+from helpers.shallow import shorten_encoders, shorten_resnet
 from safetensors.torch import save_file
 
 from crossfade.errors import UserError
-from crossfade.models.factory import VideoNetworkConfig, build_video_network
+from crossfade.models.factory import VideoNetworkConfig, WithoutInitialization, build_video_network
 from crossfade.models.frame import FRAME_MODELS, FrameModelConfig, build_frame_model, deeplab_v2
 from crossfade.models.frame.deeplab_v2 import DeepLabV2, DeepLabV2Config
 from crossfade.models.frame.encoder_weights import PACKAGED, packaged_weights
@@ -86,6 +86,7 @@ def named(request):
     module = torch.nn.Sequential(torch.nn.Conv2d(3, 8, 3, 2, 1), torch.nn.ReLU(), torch.nn.Conv2d(8, 5, 1))
     with pytest.MonkeyPatch.context() as patch:
         shorten_resnet(patch)
+        shorten_encoders(patch)
         patch.setitem(LOADED, "small", module)
         network = build_frame_model(FrameModelConfig(kind=request.param, **SMALL[request.param]), 5)
     return request.param, network
@@ -95,7 +96,8 @@ def named(request):
 def test_align_corners_is_taken_from_the_configuration(kind):
     for asked in ({}, {"align_corners": True}):
         config = VideoNetworkConfig(frame=FrameModelConfig(kind=kind, **SMALL[kind], **asked))
-        assert build_video_network(config, 5).align_corners == bool(asked)
+        with torch.device("meta"), WithoutInitialization():
+            assert build_video_network(config, 5).align_corners == bool(asked)
 
 
 @pytest.mark.parametrize("size", [(64, 96), (65, 97)])
@@ -134,9 +136,8 @@ def test_edits_reach_the_logits_and_gradients_reach_the_edit(named):
         offset = torch.zeros((), requires_grad=True)
         edited = network(image, {stride: lambda f, offset=offset: f * 0.5 + offset}).logits
         assert not torch.equal(plain, edited), stride
-        edited.sum().backward()
-        assert offset.grad is not None
-        assert offset.grad.abs() > 0
+        (gradient,) = torch.autograd.grad(edited.sum(), offset)
+        assert gradient.abs() > 0
     with pytest.raises(ValueError, match="no stride"):
         network(image, {3: lambda f: f})
 
@@ -207,7 +208,8 @@ def test_transformer_heads_accept_other_encoders(kind):
 
 def test_mit_has_the_published_number_of_parameters():
     for name, millions in {"mit_b0": 3.32, "mit_b1": 13.15, "mit_b2": 24.20}.items():
-        network = build_frame_model(FrameModelConfig(kind="segformer", encoder=name), 5)
+        with torch.device("meta"), WithoutInitialization():
+            network = build_frame_model(FrameModelConfig(kind="segformer", encoder=name), 5)
         assert sum(p.numel() for p in network.encoder.parameters()) / 1e6 == pytest.approx(millions, abs=0.005)
 
 
@@ -264,6 +266,7 @@ def test_unsupported_output_stride_is_explained():
 
 @pytest.mark.parametrize("kind", ["deeplab_v2", "psp"])
 def test_auxiliary_heads_run_in_training_only(kind, monkeypatch):
+    shorten_resnet(monkeypatch)
     torch.manual_seed(0)
     network = build_frame_model(FrameModelConfig(kind=kind, **SMALL[kind]), 5)
     head = network.layer5 if kind == "deeplab_v2" else network.aux

@@ -5,6 +5,7 @@ import copy
 import pytest
 import torch
 import torch.nn.functional as F
+from helpers.shallow import shorten_encoders
 
 from crossfade.data.label_space import load_label_space
 from crossfade.errors import UserError
@@ -15,6 +16,11 @@ from crossfade.training.optim import OptimizerConfig, build_optimizer
 
 VITS = ["vit_small_patch14_dinov2", "vit_small_patch16_dinov3", "vit_tiny_patch16_224"]
 SIZE = (64, 96)
+
+
+@pytest.fixture(autouse=True)
+def _shallow(monkeypatch):
+    shorten_encoders(monkeypatch)
 
 
 def config(encoder, **options):

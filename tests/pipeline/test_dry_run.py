@@ -1,17 +1,20 @@
 """The dry run finds what would stop a training, and nothing in what is shipped."""
 
+from functools import cache
+
 import pytest
 import yaml
 
 from crossfade.config.experiments import experiment_names, experiment_text
 from crossfade.config.schema import Params, check_params
+from crossfade.methods.components.ema_teacher import frozen_copy
 from crossfade.models.factory import build_video_network
-from crossfade.pipeline.doctor import dry_run
+from crossfade.pipeline.doctor import _build, dry_run
 
 
 @pytest.fixture(autouse=True, scope="module")
 def _built_once():
-    """Recipes share their networks, which have no weights here and which methods do not change."""
+    """Experiments share recipes, and these their networks and teachers, which have no weights that could change."""
     known = {}
 
     def shared(model, classes):
@@ -20,8 +23,15 @@ def _built_once():
             known[key] = build_video_network(model, classes)
         return known[key]
 
+    def built(*recipe):
+        if repr(recipe) not in known:
+            known[repr(recipe)] = _build(*recipe)
+        return known[repr(recipe)]
+
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr("crossfade.pipeline.doctor.build_video_network", shared)
+        patch.setattr("crossfade.methods.components.ema_teacher.frozen_copy", cache(frozen_copy))
+        patch.setattr("crossfade.pipeline.doctor._build", built)
         yield
 
 

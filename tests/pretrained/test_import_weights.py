@@ -6,6 +6,7 @@ import pytest
 import torch
 from helpers.golden_rule import synthetic
 from helpers.published_forward import deeplab_keys
+from helpers.shallow import shorten_resnet
 
 from crossfade.cli.main import main
 from crossfade.errors import UserError
@@ -100,7 +101,9 @@ class Strange:
         return (pickle.loads, (b"",))
 
 
-def test_label_space_follows_from_the_number_of_classes(tps, tmp_path):
+def test_label_space_follows_from_the_number_of_classes(tps, tmp_path, monkeypatch):
+    shorten_resnet(monkeypatch, 1)
+    tps = {key: tps[key] for key in deeplab_keys("layer6", 12, fusion=True)}
     torch.save(tps, tmp_path / "tps.pth")
     with pytest.raises(UserError, match=r"has 12 classes, but label space 'viper15' has 15"):
         import_weights("tps", tmp_path / "tps.pth", tmp_path / "model", "viper15")

@@ -4,6 +4,7 @@ import csv
 import json
 import os
 import re
+import shutil
 import statistics
 import subprocess
 import sys
@@ -141,8 +142,8 @@ def test_different_versions_of_the_code_are_noted(tmp_path):
     assert "trained by different versions of the code: stcl, oracle (new); adabn (old)" in note
 
 
-def test_the_csv_has_every_number(tmp_path):
-    rows = list(csv.DictReader((make(tmp_path) / "comparison.csv").open()))
+def test_the_csv_has_every_number(report):
+    rows = list(csv.DictReader((report / "comparison.csv").open()))
     assert len(rows) == 8
     row = next(r for r in rows if r["recipe"] == "stcl" and r["seed"] == "1")
     assert float(row["miou"]) == 0.47
@@ -163,8 +164,8 @@ def test_the_result_sentence_admits_that_no_recipe_helps(tmp_path):
     assert result_sentence(read_results("toy", found)) == "No recipe is above source_only (50.0 mIoU)."
 
 
-def test_a_failed_report_keeps_the_earlier_one(tmp_path):
-    folder = make(tmp_path)
+def test_a_failed_report_keeps_the_earlier_one(tmp_path, report):
+    folder = shutil.copytree(report.parents[1], tmp_path, dirs_exist_ok=True) / "reports" / "toy"
     before = (folder / "index.html").read_bytes()
     (tmp_path / "evaluations" / "toy" / "stcl" / "seed-0" / "confusion.csv").unlink()
     space = LabelSpace("toy3", CLASSES, COLORS, {})
@@ -206,7 +207,7 @@ def test_a_missing_folder_is_reported(tmp_path):
         read_results("toy", tmp_path / "nowhere")
 
 
-def test_published_numbers_are_shown_beside_the_measured_ones(tmp_path):
+def test_published_numbers_are_shown_beside_the_measured_ones(tmp_path, report):
     folder = make(tmp_path, published=PUBLISHED)
     text = (folder / "comparison.md").read_text()
     assert "| recipe | mIoU % | published | gain |" in text
@@ -228,7 +229,7 @@ def test_published_numbers_are_shown_beside_the_measured_ones(tmp_path):
     console = Console(record=True, width=120)
     print_table(read_results("toy", tmp_path / "metrics" / "toy", published=PUBLISHED), console)
     assert "published, not run here: DA-VSN 49.5" in console.export_text()
-    assert "published and measured" not in (make(tmp_path / "without") / "comparison.md").read_text().lower()
+    assert "published and measured" not in (report / "comparison.md").read_text().lower()
 
 
 def test_without_labels_the_report_shows_label_free_scores(tmp_path):

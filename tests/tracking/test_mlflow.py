@@ -130,10 +130,10 @@ time.sleep(60)
 
 
 @pytest.mark.parametrize("listens", [False, True], ids=["down", "silent"])
-def test_a_server_that_does_not_answer_costs_one_warning_and_no_entry(listens, monkeypatch, capfd, warm):
-    monkeypatch.setattr(sys, "executable", str(warm))
+def test_a_server_that_does_not_answer_costs_one_warning_and_no_entry(listens, monkeypatch, capfd, warm_path):
     monkeypatch.setattr(mlflow_tracker, "PATIENCE", 2.0)
     monkeypatch.setenv("MLFLOW_HTTP_REQUEST_TIMEOUT", "1")
+    monkeypatch.setenv("MLFLOW_HTTP_REQUEST_MAX_RETRIES", "0")
     with socket.socket() as server:
         server.bind(("127.0.0.1", 0))
         if listens:
