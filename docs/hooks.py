@@ -1,5 +1,6 @@
 """Hooks of mkdocs: pages that are made from a file of the project or from the parser, so that nothing is said twice."""
 
+import gc
 import os
 import re
 from pathlib import Path
@@ -9,6 +10,8 @@ PROJECT = Path(__file__).parents[1]
 COMMAND_LINE = "<!-- command line -->"
 FILE = re.compile(r"<!-- (\w+\.md) -->")
 OUTSIDE = re.compile(r"\[([^\]]+)\]\((?:LICENSE|CITATION\.cff)\)")
+
+gc.set_threshold(50_000)  # the search for cyclic garbage would slow the build down
 
 
 def on_page_markdown(markdown: str, page: Any, **_: Any) -> str:

@@ -7,6 +7,7 @@ do. ``PREFECT_HOME=.prefect prefect server start`` shows past runs and their art
 # ruff: noqa: E402
 
 import argparse
+import gc
 import logging
 import os
 import signal
@@ -67,6 +68,7 @@ def main() -> None:
 
 
 if __name__ == "__main__":  # Prefect, which the rest of this file needs, is loaded only if a stage has to run
+    gc.set_threshold(50_000)  # the search for cyclic garbage would slow that down
     main()
     raise SystemExit
 

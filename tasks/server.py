@@ -28,6 +28,9 @@ _log = logging.getLogger(__name__)
 
 THIS_MACHINE = ("localhost", "127.0.0.1", "::1")
 
+PREFECT = (sys.executable, "-Pc", "import gc; gc.set_threshold(50_000); from prefect.cli import app; app()")
+"""The command `prefect`, which starts sooner if it searches for cyclic garbage rarely."""
+
 START_UP = 300.0
 """Seconds that a server may take to start."""
 
@@ -109,9 +112,8 @@ class _Server:
         """
         log.write_bytes(b"")
         port = _free_port()
-        prefect = str(Path(sys.executable).with_name("prefect"))
         self.address, self.log = f"http://127.0.0.1:{port}/api", log
-        self._command = ended_with_this([prefect, "server", "start", "--host", "127.0.0.1", "--port", str(port)])
+        self._command = ended_with_this([*PREFECT, "server", "start", "--host", "127.0.0.1", "--port", str(port)])
         self._process, self._stopped = self._start(), False
 
     def wait(self) -> None:

@@ -16,6 +16,7 @@ import signal
 import socket
 import sys
 import threading
+import weakref
 from contextlib import suppress
 from importlib import import_module
 from importlib.util import find_spec
@@ -51,6 +52,7 @@ class Libraries:
         self.given = dict(os.environ)
         os.environ.pop("OMP_NUM_THREADS", None)
         os.environ.update(SET_BY_CROSSFADE | dict(os.environ))
+        os.environ.setdefault("OPENBLAS_THREAD_TIMEOUT", "4")  # else its idle threads spin in every forked process
         import torch
         from threadpoolctl import ThreadpoolController
 
@@ -62,6 +64,8 @@ class Libraries:
             if find_spec(name.partition(".")[0]):
                 import_module(name)
         self.pools = ThreadpoolController()
+        for finalizer in weakref.finalize._registry:  # type: ignore[attr-defined]
+            finalizer.atexit = False  # what was set up here is not for a forked process to clean up
         gc.freeze()
 
     def suit(self, variables: dict[str, str], harmless: list[str]) -> bool:
