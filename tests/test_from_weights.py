@@ -4,7 +4,6 @@ Weights are random, in the published layout. MiT-B0 stands for the larger MiTs, 
 encoders for the deep ones, which the tests in pretrained/ and test_davss_module import whole.
 """
 
-import math
 from pathlib import Path
 
 import cv2
@@ -13,7 +12,7 @@ import pytest
 import timm
 import torch
 import yaml
-from helpers.golden_rule import key_list, synthetic
+from helpers.golden_rule import key_list, random_weights
 from helpers.published_forward import daformer_keys, deeplab_keys
 from helpers.shallow import shorten_encoders, shorten_resnet, shortened
 from safetensors.torch import load_file
@@ -117,12 +116,6 @@ def test_weights_of_an_encoder_are_recorded(project, monkeypatch):
     assert run["pretrained"]["weights"]["sha256"] == sha256(Path("resnet.pth"))
     card = Path("artifacts/models/cityscapes19/small_adapted/seed-0/README.md").read_text()
     assert "| Initial weights | encoder: resnet.pth; head: random |" in card
-
-
-def random_weights(shapes):
-    """As `synthetic`, with large tensors from torch, which draws them faster."""
-    small = synthetic({key: shape for key, shape in shapes.items() if len(shape) <= 1})
-    return {k: small[k] if k in small else torch.randn(*s) / math.prod(s[1:]) ** 0.5 for k, s in shapes.items()}
 
 
 def test_every_importer_goes_the_whole_way():

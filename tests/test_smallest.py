@@ -136,7 +136,7 @@ def kill_repro(folder, when, together=False, command=("dvc", "repro"), **setting
             command, cwd=folder, env=variables, stdout=output, stderr=output, start_new_session=True
         )
         while repro.poll() is None and not when():
-            time.sleep(0.01)
+            time.sleep(0.02)
         if repro.poll() is None:
             os.killpg(repro.pid, signal.SIGKILL) if together else repro.kill()
         repro.wait()

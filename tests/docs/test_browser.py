@@ -54,6 +54,15 @@ class Visit:
         page.on("pageerror", lambda error: self.errors.append(str(error)))
         page.on("request", lambda request: self._asked(request.url))
 
+    def reset(self) -> None:
+        """Leave the page, and forget what happened there."""
+        self.page.goto("about:blank")
+        self.page.unroute_all()
+        self.page.emulate_media(color_scheme=os.environ.get("SCHEME", "light"))
+        self.page.set_viewport_size({"width": 1280, "height": 900})
+        self.errors.clear()
+        self.foreign.clear()
+
     def _asked(self, url: str) -> None:
         if not url.startswith(("file:", "data:", "blob:", "http://127.0.0.1:")):
             self.foreign.append(url)
@@ -80,19 +89,20 @@ class Visit:
 
 
 @pytest.fixture(scope="module")
-def browser() -> Iterator[object]:
+def tab() -> Iterator[Visit]:
+    """One for all tests, because a new one compiles the scripts of the theme and of axe again."""
     with playwright.sync_playwright() as driver:
         started = driver.chromium.launch(executable_path=CHROMIUM, args=["--no-sandbox", "--disable-gpu"])
-        yield started
+        page = started.new_page()
+        page.set_default_timeout(30_000)
+        yield Visit(page)
         started.close()
 
 
 @pytest.fixture
-def visit(browser) -> Iterator[Visit]:
-    page = browser.new_page(viewport={"width": 1280, "height": 900}, color_scheme=os.environ.get("SCHEME", "light"))
-    page.set_default_timeout(30_000)
-    yield Visit(page)
-    page.close()
+def visit(tab) -> Visit:
+    tab.reset()
+    return tab
 
 
 @pytest.fixture(scope="module")

@@ -7,6 +7,7 @@ list is a JSON of name → shape.
 import json
 import math
 import zlib
+from functools import partial
 from pathlib import Path
 
 import numpy as np
@@ -23,6 +24,13 @@ def key_list(name):
 def synthetic(shapes):
     """A checkpoint of these shapes; each tensor is a function of its key alone."""
     return {key: torch.from_numpy(np.asarray(_tensor(key, tuple(shape)))) for key, shape in shapes.items()}
+
+
+def random_weights(shapes):
+    """As `synthetic` where no golden numbers depend on it: torch draws the large tensors, and faster."""
+    small = synthetic({key: shape for key, shape in shapes.items() if len(shape) <= 1})
+    draw = partial(torch.randn, generator=torch.Generator().manual_seed(0))
+    return {k: small[k] if k in small else draw(*s).div_(math.prod(s[1:]) ** 0.5) for k, s in shapes.items()}
 
 
 def normal(seed, *shape):

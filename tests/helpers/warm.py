@@ -23,7 +23,6 @@ def warm_folder() -> Iterator[Path | None]:
         if folder is not None:
             (folder / "dvc").write_text('#!/bin/sh\nexec "${0%/*}/python" -m dvc "$@"\n')
             (folder / "dvc").chmod(0o700)
-            (folder / "prefect").symlink_to(Path(sys.executable).with_name("prefect"))  # flows look beside `python`
         yield folder
 
 

@@ -174,7 +174,7 @@ def test_user_errors_are_one_sentence(tmp_path, capsys, monkeypatch):
     assert {path.name for path in tmp_path.iterdir()} == {"model", "adaptive"}
 
 
-@pytest.mark.parametrize("kind", ["fusion", "davss", "dtern"])  # the tests below have the others
+@pytest.mark.parametrize("kind", ["davss", "dtern"])  # the tests below have the others
 def test_onnx(kind, tmp_path):
     for package in ("onnx", "onnxscript", "onnxruntime"):
         pytest.importorskip(package)

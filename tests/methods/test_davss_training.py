@@ -126,7 +126,7 @@ def test_light_weight_adds_a_loss_on_every_pixel():
     assert gradients[1] > gradients[0]
 
 
-def panning(method, shift=4, size=(64, 96), seed=0):
+def panning(method, shift=4, size=(64, 64), seed=0):
     """A textured plane that moves to the left: now(x) = past(x + shift)."""
     needs = method.target_needs
     torch.manual_seed(seed)

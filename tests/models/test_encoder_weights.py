@@ -3,9 +3,9 @@
 import pytest
 import timm
 import torch
-from helpers.golden_rule import key_list, synthetic
+from helpers.golden_rule import key_list, random_weights
 from helpers.published_forward import deeplab_keys
-from helpers.shallow import shorten_resnet
+from helpers.shallow import shorten_encoders, shorten_resnet
 from safetensors.torch import save_file
 
 from crossfade.errors import UserError
@@ -25,7 +25,7 @@ def same(ours, theirs):
 
 def test_a_published_mit(tmp_path):
     """DTERN's checkpoint contains a MiT under the names of SegFormer's file, whose classifier is left out."""
-    state = synthetic(key_list("dtern_b0"))
+    state = random_weights(key_list("dtern_b0"))
     inside = {key.removeprefix("backbone."): x for key, x in state.items() if key.startswith("backbone.")}
     torch.save(
         inside | {"head.weight": torch.zeros(1000, 256), "head.bias": torch.zeros(1000)}, tmp_path / "mit_b0.pth"
@@ -36,7 +36,7 @@ def test_a_published_mit(tmp_path):
 
 def test_caffes_resnet_101(tmp_path, monkeypatch):
     shorten_resnet(monkeypatch)
-    raw = synthetic({key: x for key, x in deeplab_keys("layer6", 19, fusion=False).items() if "layer6" not in key})
+    raw = random_weights({key: x for key, x in deeplab_keys("layer6", 19, fusion=False).items() if "layer6" not in key})
     published = {f"Scale.{key}": x for key, x in raw.items() if not key.endswith("num_batches_tracked")}
     file = tmp_path / "DeepLab_resnet_pretrained_imagenet.pth"
     torch.save(published, file)
@@ -64,7 +64,8 @@ def test_a_local_file_of_any_timm_model(tmp_path, name):
     torch.testing.assert_close(ours, deepest, rtol=1e-4, atol=1e-4)
 
 
-def test_dinov2_in_the_form_of_its_authors(tmp_path):
+def test_dinov2_in_the_form_of_its_authors(tmp_path, monkeypatch):
+    shorten_encoders(monkeypatch)
     name = "vit_small_patch14_dinov2"
     state = timm.create_model(name, num_classes=0).state_dict()
     torch.save(state | {"mask_token": torch.zeros(1, 384)}, tmp_path / "dinov2_vits14_pretrain.pth")

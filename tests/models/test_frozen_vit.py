@@ -1,4 +1,5 @@
-"""A head on a fixed transformer: what learns, weights from huggingface.co, model folders without the encoder."""
+"""A head on a fixed transformer: what learns, weights from helpers.shallow import shorten_encoders
+from huggingface.co, model folders without the encoder."""
 
 from unittest.mock import Mock
 
@@ -6,6 +7,7 @@ import pytest
 import timm
 import torch
 import torch.nn.functional as F
+from helpers.shallow import shorten_encoders
 from huggingface_hub.errors import LocalEntryNotFoundError
 from safetensors.torch import save_file
 
@@ -47,7 +49,9 @@ def published(state):
 def dinov2(tmp_path_factory):
     """A file with random weights for DINOv2, and the same with timm's names."""
     torch.manual_seed(0)
-    state = timm.create_model(ENCODER, num_classes=0).state_dict()
+    with pytest.MonkeyPatch.context() as patch:
+        shorten_encoders(patch)
+        state = timm.create_model(ENCODER, num_classes=0).state_dict()
     file = tmp_path_factory.mktemp("hub") / "model.safetensors"
     save_file(published(state), file)
     return file, state
@@ -57,6 +61,7 @@ def dinov2(tmp_path_factory):
 def hub(dinov2, monkeypatch):
     """A hub with random weights for DINOv2, which are returned with timm's names."""
     file, state = dinov2
+    shorten_encoders(monkeypatch)
     monkeypatch.setattr(encoder_weights, "_downloaded", lambda *_, **__: file)
     monkeypatch.setitem(
         encoder_weights.HUB, ENCODER, encoder_weights.Published("facebook/dinov2-small", weights_hash(file))

@@ -4,7 +4,7 @@ import pickle
 
 import pytest
 import torch
-from helpers.golden_rule import synthetic
+from helpers.golden_rule import random_weights
 from helpers.published_forward import deeplab_keys
 from helpers.shallow import shorten_resnet
 
@@ -18,7 +18,7 @@ from crossfade.pretrained.convert import converted, import_weights
 
 @pytest.fixture(scope="module")
 def tps():
-    return synthetic(deeplab_keys("layer6", 12, fusion=True))
+    return random_weights(deeplab_keys("layer6", 12, fusion=True))
 
 
 @pytest.fixture(scope="module")

@@ -2,7 +2,7 @@
 
 import pytest
 import torch
-from helpers.golden_rule import normal, synthetic, uniform
+from helpers.golden_rule import normal, random_weights, uniform
 from helpers.published_forward import deeplab_keys, fused, main_logits, pushed, resampled, summed, trunk
 
 from crossfade.optical_flow.field import OpticalFlow
@@ -24,7 +24,7 @@ SIZE, GRID = (24, 216), (4, 28)
 def trunks():
     """The weights that all have in common, two frames, and what layers 3 and 4 make of them."""
     shapes = deeplab_keys("layer6", 1, fusion=False)
-    state = synthetic({key: shape for key, shape in shapes.items() if not key.startswith(("layer5", "layer6"))})
+    state = random_weights({key: shape for key, shape in shapes.items() if not key.startswith(("layer5", "layer6"))})
     frames = torch.stack([uniform(seed, 3, *SIZE) for seed in (1, 2)], 0)[None]
     with torch.no_grad():
         return state, frames, [trunk(state, frames[:, t]) for t in (0, 1)]
@@ -41,7 +41,7 @@ def test_published_outputs(trunks, system):
     shared, frames, maps = trunks
     head, classes, bring = SYSTEMS[system]
     shapes = deeplab_keys(head, classes, fusion=bring is not None)
-    state = shared | synthetic({key: shape for key, shape in shapes.items() if key not in shared})
+    state = shared | random_weights({key: shape for key, shape in shapes.items() if key not in shared})
     assert len(state) == len(shapes) == TENSORS[system]
     network = converted(IMPORTERS[system], state, "file").network
     flow = 2 * normal(9, 1, 2, *GRID)

@@ -2,7 +2,7 @@
 
 import pytest
 import torch
-from helpers.golden_rule import key_list, normal, synthetic
+from helpers.golden_rule import key_list, normal, random_weights
 from helpers.published_forward import block
 
 from crossfade.models.checkpoint_io import load_model
@@ -12,7 +12,7 @@ from crossfade.pretrained.convert import converted, import_weights
 
 def test_tmanet_of_camvid_reads_four_frames_and_has_a_void_class(tmp_path):
     keys = key_list("tmanet_camvid")
-    state = synthetic(keys)
+    state = random_weights(keys)
     assert len(state) == 466
     torch.save({"state_dict": state}, tmp_path / "tmanet.pth")
     import_weights("tmanet", tmp_path / "tmanet.pth", tmp_path / "model")
