@@ -124,7 +124,7 @@ class Program:
     """Runs a module as `python -m` does, and ends it without taking the libraries apart, which takes a second."""
 
     def __init__(self) -> None:
-        """Be the last one that is called at exit, after what libraries and program will have registered."""
+        """Register for the exit before any library does, and so be called last."""
         self.status: int | None = None
         self.files: list[io.BufferedIOBase] = []
         atexit.register(self._end)
@@ -135,7 +135,7 @@ class Program:
             runpy.run_module(module, run_name="__main__", alter_sys=True)
             self.status = 0
         except SystemExit as end:
-            self.status = end.code or 0 if isinstance(end.code, int | None) else None
+            self.status = (end.code or 0) if isinstance(end.code, int | None) else None
             raise
         finally:
             self.files = [each for each in gc.get_objects() if type(each) in (io.BufferedWriter, io.BufferedRandom)]

@@ -1,4 +1,4 @@
-"""The order of the tests, and what all share. Being here, it also lets every folder import the helpers beside it."""
+"""How the tests start, their order, and what all share. Being here, it lets every folder import the helpers."""
 
 import gc
 import os
@@ -36,6 +36,9 @@ SLOWEST = (
 
 SHARED = pytest.StashKey[dict[str, str]]()
 """What all workers have in common: the folders of the fixtures `warm` and `common`."""
+
+SCENES = {}
+"""Towns that were built, see `towns_once`."""
 
 collect_garbage_rarely()  # as every command does
 keep_freed_memory()
@@ -89,9 +92,6 @@ def tidy() -> Iterator[None]:
     yield
     gc.collect()
     gc.freeze()
-
-
-SCENES = {}
 
 
 @pytest.fixture(scope="module", autouse=True)

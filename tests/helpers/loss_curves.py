@@ -68,9 +68,8 @@ def train(
     optimization: OptimizerConfig,
     temporal: TemporalModuleConfig,
     batch: int,
-    last: int = STEPS,
 ) -> tuple[list[float], set[str]]:
-    """Train a method on random clips, up to the `last` step.
+    """Train a method on random clips.
 
     Returns:
         The loss of every step, and the names of its terms.
@@ -84,7 +83,7 @@ def train(
     if config.offline:
         target = replace(target, labels=True)
     optimizer, losses, terms = build_optimizer(method.network, optimization), [], {}
-    for step in range(1, last + 1):
+    for step in range(1, STEPS + 1):
         torch.manual_seed(step)
         set_learning_rate(optimizer, optimization, step, STEPS + 1)
         optimizer.zero_grad()

@@ -67,14 +67,13 @@ PARTS = {
 
 @pytest.fixture(scope="module")
 def trained():
-    """Trains with a setting, and begins again with the same result; experiments share what they have in common."""
+    """Trains with a setting, twice with the same result; experiments share what they have in common."""
     known = {}
 
     def result(*setting):
         if repr(setting) not in known:
             known[repr(setting)] = train(*setting)
-            losses, _ = train(*setting, last=2)  # the second one follows from a whole step
-            assert losses == known[repr(setting)][0][:2]
+            assert train(*setting) == known[repr(setting)]
         return known[repr(setting)]
 
     return result

@@ -1,5 +1,4 @@
-"""A head on a fixed transformer: what learns, weights from helpers.shallow import shorten_encoders
-from huggingface.co, model folders without the encoder."""
+"""A head on a fixed transformer: what learns, weights from huggingface.co, model folders without the encoder."""
 
 from unittest.mock import Mock
 
