@@ -1,7 +1,6 @@
 """Clips and their neighbors, the order of batches, and reading without labels."""
 
 import gc
-import multiprocessing
 import tracemalloc
 from dataclasses import replace
 from itertools import islice
@@ -131,9 +130,7 @@ def test_batches_do_not_depend_on_workers_or_first_step(domain):
 
 
 @pytest.mark.parametrize("workers", [0, 1])
-def test_errors_of_worker_processes_keep_their_message(domain, workers, monkeypatch):
-    forked = multiprocessing.get_context("fork")  # the test above starts new ones, which takes seconds
-    monkeypatch.setattr(torch.multiprocessing, "get_context", lambda _: forked)
+def test_errors_of_worker_processes_keep_their_message(domain, workers):
     dataset = ClipDataset(domain, **PAIR)
     image = domain.manifest.root / domain.videos[0].frames[0].image
     image.write_bytes(image.read_bytes()[:100])

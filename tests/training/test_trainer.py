@@ -97,7 +97,8 @@ def test_a_request_to_stop_saves_the_running_step(whole, tmp_path, monkeypatch, 
     same(whole["network"], resumed["network"])
 
 
-def test_processes_that_read_ahead_leave_requests_to_stop_to_the_training():
+def test_processes_that_read_ahead_leave_requests_to_stop_to_the_training(monkeypatch):
+    monkeypatch.setattr("cv2.setNumThreads", lambda _: None)  # a forked process would wait for the threads of this one
     process = os.fork()
     if not process:
         try:
