@@ -142,10 +142,10 @@ class Program:
 
     def _end(self) -> None:
         """Leave it to Python if the program has failed, or has left a file open that it writes to."""
-        with suppress(OSError, ValueError):  # Python then tries the same, and reports it
-            if self.status is not None and all(file.closed or file.fileno() <= 2 for file in self.files):
-                sys.stdout.flush()
-                sys.stderr.flush()
+        with suppress(AttributeError, OSError, ValueError):  # streams that are gone or broken: Python deals with them
+            if self.status is not None and all(file.closed or file is sys.stdout.buffer for file in self.files):
+                for stream in filter(None, (sys.stdout, sys.stderr, sys.__stdout__, sys.__stderr__)):
+                    stream.flush()
                 ctypes.CDLL(None).fflush(None)
                 os._exit(self.status)
 

@@ -44,7 +44,6 @@ def test_it_segments_an_unseen_rendered_street(name, frames):
         model = cf.load_model(name)
     except DownloadError as error:
         pytest.skip(str(error))
-    frames = frames[:1] if "dinov2" in name else frames  # each takes them seconds
     predicted = [result.labels for result in cf.predict(model, [f.image for f in frames], device="cpu")]
     right = np.mean([(labels == frame.labels).mean() for labels, frame in zip(predicted, frames, strict=True)])
     assert right > 0.75

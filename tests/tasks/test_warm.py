@@ -72,10 +72,11 @@ def test_it_ends_as_the_module_does(warm, end, status, said):
 
 
 LAST_WORDS = {
-    "a line without its end": "print('last', end='', file=sys.stderr)",
+    "a line without its end": "sys.stdout = open(2, 'w', closefd=False); print('last', end='')",
     "a function for the exit": "import atexit; atexit.register(print, 'last', file=sys.stderr)",
     "a thread": "import threading; threading.Timer(0.2, print, ['last'], {'file': sys.stderr}).start()",
     "an open file": "sys.left = open(os.dup(2), 'w'); sys.left.write('last')",
+    "a stream of its own": "sys.left = open(2, 'w', closefd=False); sys.left.write('last')",
 }
 
 
