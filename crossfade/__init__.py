@@ -7,7 +7,7 @@ import os
 from importlib import import_module
 from typing import TYPE_CHECKING, Any
 
-from crossfade.renamed import accept_earlier_modules
+from crossfade.legacy.importing import accept_earlier_programs
 
 if TYPE_CHECKING:
     from crossfade.api import (
@@ -37,7 +37,7 @@ __version__ = "0.1.0"
 # another process on the machine a step takes several times as long.
 os.environ.setdefault("OMP_WAIT_POLICY", "passive")
 
-accept_earlier_modules(__path__)
+accept_earlier_programs(__path__)
 
 __all__ = [
     "DATASETS",

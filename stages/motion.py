@@ -1,6 +1,6 @@
 """The earlier name of `stages.optical_flow`."""
 
-from crossfade.renamed import warn_once
+from crossfade.legacy.renamed import warn_once
 from stages import run
 from stages.optical_flow import main
 

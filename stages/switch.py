@@ -7,7 +7,7 @@ from crossfade.config.experiments import experiment_text
 from crossfade.config.load import parse, read_text
 from crossfade.config.schema import FILE, check_params
 from crossfade.errors import UserError, unknown_name
-from crossfade.renamed import warn_once
+from crossfade.legacy.renamed import warn_once
 from stages import run
 
 EXPERIMENTS = {"street_footage": "footage"}

@@ -7,7 +7,7 @@ import pytest
 
 ROOT = Path(__file__).resolve().parents[1]
 
-_BOTTOM = {"errors", "renamed", "io", "device", "progress", "validation", "registry", "versions"}
+_BOTTOM = {"errors", "legacy", "io", "device", "progress", "validation", "registry", "versions"}
 _DATA = {*_BOTTOM, "optical_flow", "data", "visualization"}
 _PARTS = {*_DATA, "datasets", "models", "losses", "metrics"}
 _METHODS = {*_PARTS, "methods", "pretrained"}
@@ -24,7 +24,7 @@ _PIPELINE = {*_USES, *_CONFIG_FILES, "config.schema", "config.project", "config.
 
 ALLOWED = {
     "errors": set(),
-    "renamed": {"errors"},
+    "legacy": {"errors"},
     "io": {"errors"},
     "device": {"errors"},
     "progress": {"errors"},
@@ -41,8 +41,8 @@ ALLOWED = {
     "methods": {*_DATA, "losses", "models"},
     "pretrained": {*_DATA, "models"},
     "config.copies": set(),
-    "config.load": {"errors", "renamed", "io"},
-    "config.paths": {"errors", "renamed", "io", "config.copies", "config.load"},
+    "config.load": {"errors", "legacy", "io"},
+    "config.paths": {"errors", "legacy", "io", "config.copies", "config.load"},
     "config.experiments": {"errors", "io", "config.load"},
     "config.published": {"errors", "validation", "config.load"},
     "config.extensions": {"errors"},
@@ -58,12 +58,13 @@ ALLOWED = {
     "pipeline": {*_USES, *_CONFIG_FILES, "config.schema"},
     "adaptation": {*_PIPELINE, "config.experiments"},
     "api": {*_PIPELINE, "adaptation"},
-    "": {"api", "renamed"},
+    "": {"api", "legacy"},
     "cli": {*_PIPELINE, "adaptation", "api", ""},
+    "legacy.kept": {*_PIPELINE, "adaptation", "api"},
 }
 """From the bottom to the top: each package or module of crossfade, and what it may import besides itself. Modules of
-`config` count each for itself, because only its schema knows other packages. "" is
-crossfade/__init__.py."""
+`config` count each for itself, because only its schema knows other packages. "" is crossfade/__init__.py. Nothing
+imports `legacy.kept`: it is loaded when an earlier program asks for it."""
 
 OUTSIDE = {
     "prefect": ("flows", "tasks"),
@@ -96,7 +97,7 @@ def listed(module):
     parts = module.split(".")[1:]
     if not parts or not any((ROOT / "crossfade").glob(f"{parts[0]}*")):
         return ""  # a name that crossfade/__init__.py defines
-    if parts[0] == "config" and ".".join(parts[:2]) in ALLOWED:
+    if parts[0] in ("config", "legacy") and ".".join(parts[:2]) in ALLOWED:
         return ".".join(parts[:2])
     return parts[0] if parts[0] in ALLOWED else None
 

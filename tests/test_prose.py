@@ -13,8 +13,8 @@ FOLDERS = ("crossfade", "stages", "tasks", "flows", "benchmarks", "examples", "d
 KINDS = {".py", ".md", ".yaml", ".yml", ".toml", ".ipynb", ".j2", ".html"}
 EXEMPT = {
     "tests/test_prose.py",
-    "crossfade/renamed.py",
-    "tests/test_renamed.py",
+    "crossfade/legacy/renamed.py",
+    "tests/legacy/test_renamed.py",
     "tests/models/test_earlier_folders.py",
 }  # name old spellings
 

@@ -9,7 +9,7 @@ from typing import Any, NoReturn, final
 
 from crossfade.cli import command
 from crossfade.errors import UserError, unknown_name
-from crossfade.renamed import present_words
+from crossfade.legacy.renamed import present_words
 
 
 @dataclass(frozen=True)

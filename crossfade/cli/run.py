@@ -7,7 +7,7 @@ import sys
 from pathlib import Path
 
 from crossfade.errors import UserError
-from crossfade.renamed import present_launch, present_target
+from crossfade.legacy.renamed import present_launch, present_target
 
 FLOW = Path("flows/benchmark.py")
 

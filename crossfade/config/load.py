@@ -13,7 +13,7 @@ import yaml
 from crossfade.errors import UserError
 from crossfade.io.files import atomic_path
 from crossfade.io.text import decoded
-from crossfade.renamed import KEYS, LEFT_OUT, warn_once
+from crossfade.legacy.renamed import KEYS, LEFT_OUT, warn_once
 
 FILE = Path("params.yaml")
 

@@ -14,7 +14,7 @@ from crossfade.config.copies import originals
 from crossfade.config.load import parse, read_text
 from crossfade.errors import UserError, unknown_key
 from crossfade.io.files import atomic_path
-from crossfade.renamed import warn_once
+from crossfade.legacy.renamed import warn_once
 
 FILE = Path("paths.yaml")
 FOLDER_KEYS = ("root", "archives", "fetch")

@@ -33,6 +33,7 @@ from crossfade.data.label_space import LabelSpace, label_space_names, load_label
 from crossfade.datasets import DATASETS, check_places, data_set_spec
 from crossfade.errors import UserError, error_context, unknown_key, unknown_name
 from crossfade.evaluation.config import EvaluationConfig
+from crossfade.legacy.renamed import present_params
 from crossfade.methods import METHODS, MethodConfig, reads_too_much, trains_no_key_frames
 from crossfade.models import FRAME_MODELS, TEMPORAL_MODULES
 from crossfade.models.checkpoint_io import read_description
@@ -42,7 +43,6 @@ from crossfade.models.shipped import model_path
 from crossfade.models.temporal import TemporalModuleConfig
 from crossfade.models.temporal.base import TemporalModule
 from crossfade.optical_flow.config import OpticalFlowConfig
-from crossfade.renamed import present_params
 from crossfade.training.config import TrainingConfig
 from crossfade.validation import validated
 

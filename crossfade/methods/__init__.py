@@ -5,10 +5,10 @@ from typing import Any
 
 from crossfade.data.clip import ClipNeeds
 from crossfade.errors import UserError, unknown_name
+from crossfade.legacy.renamed import present_options
 from crossfade.methods.base import Method, MethodConfig, StepOutput
 from crossfade.models.video_network import VideoNetwork
 from crossfade.registry import load_classes
-from crossfade.renamed import present_options
 
 _CLASSES = {
     "supervised": "supervised.Supervised",

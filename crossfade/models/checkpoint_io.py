@@ -16,17 +16,17 @@ from safetensors.torch import load, save
 from crossfade.data.label_space import LabelSpace
 from crossfade.errors import UserError
 from crossfade.io.files import atomic_path, read_json, sha256, write_json
+from crossfade.legacy.renamed import upgraded_description, upgraded_weights
 from crossfade.models.factory import VideoNetworkConfig, WithoutInitialization, build_video_network
 from crossfade.models.model_card import model_card
 from crossfade.models.video_network import VideoNetwork
-from crossfade.renamed import upgraded_description, upgraded_weights
 from crossfade.validation import validated
 
 WEIGHTS, DESCRIPTION, CARD = "model.safetensors", "model.json", "README.md"
 ENCODER = ("frame.encoder.", "frame.inner.encoder.")
 """How the names of an encoder's tensors begin."""
 FORMAT = 2
-"""Version of model.json; folders without one are upgraded when they are read (`crossfade.renamed`)."""
+"""Version of model.json; folders without one are upgraded when they are read (`crossfade.legacy.renamed`)."""
 
 _Byte = Annotated[int, Field(ge=0, le=255)]
 

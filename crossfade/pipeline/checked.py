@@ -19,8 +19,8 @@ from crossfade.config.paths import NO_SOURCE
 from crossfade.data.files import file_states
 from crossfade.errors import UserError
 from crossfade.io.files import atomic_path, expanded
+from crossfade.legacy.renamed import warn_once
 from crossfade.pipeline.workspace import Workspace
-from crossfade.renamed import warn_once
 
 if TYPE_CHECKING:
     from crossfade.config.schema import Params

@@ -9,7 +9,7 @@ from crossfade.cli import labels as labels_verb
 from crossfade.cli import predict as predict_verb
 from crossfade.cli import use as use_verb
 from crossfade.cli.main import VERBS, main
-from crossfade.renamed import warn_once
+from crossfade.legacy.renamed import warn_once
 
 SCREEN = 24
 

@@ -5,7 +5,7 @@ import yaml
 
 from crossfade.config.paths import add_missing, read_paths, with_path, write_paths
 from crossfade.errors import UserError
-from crossfade.renamed import warn_once
+from crossfade.legacy.renamed import warn_once
 
 FIELDS = ["kind", "root", "archives", "fetch", "layout"]
 

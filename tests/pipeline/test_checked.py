@@ -8,10 +8,10 @@ import yaml
 from helpers.toy_towns import TOWNS
 
 from crossfade.errors import UserError
+from crossfade.legacy.renamed import warn_once
 from crossfade.pipeline import versions
 from crossfade.pipeline.checked import check
 from crossfade.pipeline.workspace import Workspace
-from crossfade.renamed import warn_once
 
 PARAMS = TOWNS | {
     "pairs": {"own": TOWNS["pairs"]["town"] | {"target": "footage"}},

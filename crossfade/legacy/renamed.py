@@ -1,113 +1,19 @@
-"""Names that have changed. An earlier one keeps working, and says the present one.
+"""Names in files and on command lines that have changed. An earlier one keeps working, and says the present one.
 
-The tables come first: modules, keys of params.yaml and of models, options of methods, commands. Whatever reads a name
-that may be an earlier one asks a function below them.
+The tables come first: keys of params.yaml and of models, options of methods, commands. Whatever reads a name that
+may be an earlier one asks a function below them.
 """
 
 import json
 import logging
 import os
 import shlex
-import sys
-import warnings
 from argparse import ArgumentTypeError
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from functools import cache
-from importlib import import_module
-from importlib.abc import Loader, MetaPathFinder
-from importlib.machinery import ModuleSpec
-from importlib.util import spec_from_loader
-from types import ModuleType
 from typing import Any, TypeVar
 
 from crossfade.errors import UserError, error_context
-
-MODULES = {
-    "config.checks": "config.schema",
-    "config.registry": "registry",
-    "config.validation": "validation",
-    "data.joined": "data.dataset",
-    "data.transforms.color_transfer": "data.transforms.target_style",
-    "data.transforms.fourier": "data.transforms.target_style",
-    "data.transforms.legacy_wrap": "data.transforms.photometric",
-    "data.transforms.mixing": "methods.components.mixing",
-    "datasets.street.blocks": "datasets.street.town",
-    "datasets.street.buses": "datasets.street.vehicles",
-    "datasets.street.cars": "datasets.street.vehicles",
-    "datasets.street.contact": "datasets.street.geometry",
-    "datasets.street.copies": "datasets.street.geometry",
-    "datasets.street.curbside": "datasets.street.town",
-    "datasets.street.exact_flow": "datasets.street.view",
-    "datasets.street.furniture": "datasets.street.buildings",
-    "datasets.street.ground_materials": "datasets.street.materials",
-    "datasets.street.instance_texture": "datasets.street.shading",
-    "datasets.street.instances": "datasets.street.plan",
-    "datasets.street.route": "datasets.street.ground",
-    "datasets.street.shadows": "datasets.street.shading",
-    "datasets.street.surface": "datasets.street.texture",
-    "datasets.street.varied": "datasets.street.looks",
-    "datasets.street.vehicle_materials": "datasets.street.materials",
-    "datasets.street.wall_materials": "datasets.street.materials",
-    "evaluation.class_features": "pipeline.evaluate",
-    "evaluation.evidence": "adaptation.verdict",
-    "evaluation.reference_flow": "evaluation.evaluator",
-    "evaluation.samples": "evaluation.result",
-    "evaluation.verdict": "adaptation.verdict",
-    "inference.kept": "pipeline.teachers",
-    "inference.windows": "inference.averaging",
-    "methods.components.batch_norm": "models.batch_norm",
-    "methods.components.class_mix": "methods.components.mixing",
-    "methods.components.conv_lstm": "methods.etc",
-    "methods.components.discriminator": "methods.components.adversarial",
-    "methods.components.feature_distance": "methods.components.mic_parts",
-    "methods.components.feature_mixing": "methods.components.cross_domain_mixing",
-    "methods.components.fused_domains": "methods.components.cross_domain_mixing",
-    "methods.components.label_combination": "methods.components.pseudo_labels",
-    "methods.components.masked_consistency": "methods.components.mic_parts",
-    "methods.components.pseudo_labeler": "methods.components.pseudo_labels",
-    "methods.components.rare_class_bank": "methods.components.cross_domain_mixing",
-    "methods.components.rare_class_sampling": "methods.components.mic_parts",
-    "metrics.keyframe_distance": "evaluation.keyframes",
-    "models.class_conversion": "models.starting_weights",
-    "models.frame.adapters": "models.frame.encoders",
-    "models.frame.hourglass": "models.frame.correction",
-    "models.frame.hub_weights": "models.frame.encoder_weights",
-    "models.legacy": "renamed",
-    "models.temporal.distortion": "models.temporal.davss",
-    "models.temporal.exemplars": "models.temporal.dtern",
-    "models.temporal.flownet_s": "models.frame.correction",
-    "optical_flow.consistency_check": "optical_flow.warp",
-    "optical_flow.splat": "optical_flow.warp",
-    "pipeline.adapt_footage": "adaptation.adapt",
-    "pipeline.comparison_frames": "adaptation.verdict",
-    "pipeline.dry_run": "pipeline.doctor",
-    "pipeline.footage_params": "adaptation.adapt",
-    "pipeline.islands": "pipeline.teachers",
-    "pipeline.offline_labels": "pipeline.teachers",
-    "pipeline.optical_flow": "data",
-    "pipeline.optical_flow.estimate": "data.estimate_optical_flow",
-    "pipeline.optical_flow.published": "data.published_optical_flow",
-    "pipeline.optical_flow.published_names": "data.published_optical_flow",
-    "pipeline.promote": "adaptation.promote",
-    "pipeline.starting_weights": "models.starting_weights",
-    "pipeline.steps": "pipeline.train",
-    "pretrained.advent": "pretrained.deeplab_v2",
-    "pretrained.da_vsn": "pretrained.deeplab_v2",
-    "pretrained.dtern": "pretrained.mit",
-    "pretrained.segformer": "pretrained.mit",
-    "pretrained.stcl": "pretrained.deeplab_v2",
-    "pretrained.stcl_vit": "pretrained.mit",
-    "pretrained.tps": "pretrained.deeplab_v2",
-    "report.adaptation_page": "adaptation.page",
-    "report.csv_file": "report.write",
-    "report.domain_gap_figure": "report.figures",
-    "report.model_selection": "report.details",
-    "report.sentences": "report.tables",
-    "training.probe": "training.diagnosis",
-    "training.pseudo_label_monitor": "training.diagnosis",
-    "training.requirements": "training.domains",
-}
-"""Modules of `crossfade` by their earlier names."""
 
 KEYS = {
     "colour_transfer": "color_transfer",
@@ -388,38 +294,3 @@ def _holder(options: dict[str, Any], option: str) -> tuple[dict[str, Any], str]:
 def _yaml(value: Any) -> str:
     """A value as it is written in params.yaml."""
     return value if isinstance(value, str) else json.dumps(value, default=str)
-
-
-_LISTED = "crossfade: earlier names of modules"
-"""An entry of the package's path by which tools that list modules find them."""
-
-
-class _Earlier(MetaPathFinder, Loader):
-    """Gives the present module for an earlier name."""
-
-    def __init__(self, entry: str = _LISTED) -> None:
-        if entry != _LISTED:
-            raise ImportError
-
-    def find_spec(self, name: str, path: object = None, target: object = None) -> ModuleSpec | None:
-        return spec_from_loader(name, self) if name.removeprefix("crossfade.") in MODULES else None
-
-    def create_module(self, spec: ModuleSpec) -> ModuleType:
-        """An empty module; `exec_module` puts the present one in its place."""
-        return ModuleType(spec.name)
-
-    def exec_module(self, module: ModuleType) -> None:
-        present = f"crossfade.{MODULES[module.__name__.removeprefix('crossfade.')]}"
-        warnings.warn(f"{module.__name__} is called {present}", DeprecationWarning, stacklevel=2)
-        sys.modules[module.__name__] = import_module(present)
-
-    def iter_modules(self, prefix: str = "") -> Iterator[tuple[str, bool]]:
-        """All earlier names, for `pkgutil`."""
-        return ((prefix + name, False) for name in MODULES)
-
-
-def accept_earlier_modules(package_path: list[str]) -> None:
-    """Let modules be imported and listed by their earlier names."""
-    sys.meta_path.append(_Earlier())
-    sys.path_hooks.append(_Earlier)
-    package_path.append(_LISTED)

@@ -8,8 +8,7 @@ import yaml
 from crossfade.config.experiments import experiment_text
 from crossfade.config.schema import check_params
 from crossfade.errors import UserError
-from crossfade.methods import METHODS, method_config
-from crossfade.renamed import (
+from crossfade.legacy.renamed import (
     CONSTANTS,
     KEYS,
     OPTIONS,
@@ -19,6 +18,7 @@ from crossfade.renamed import (
     present_words,
     warn_once,
 )
+from crossfade.methods import METHODS, method_config
 
 
 @pytest.fixture(autouse=True)

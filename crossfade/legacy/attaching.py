@@ -1,0 +1,117 @@
+"""Give a module that has just been loaded the earlier names, members, calls and results that the tables list."""
+
+import inspect
+from collections.abc import Callable, Mapping
+from functools import wraps
+from types import ModuleType
+from typing import Any
+
+from crossfade.legacy.entries import Kept
+from crossfade.legacy.modules import present_module
+from crossfade.legacy.names import CALLS, MEMBERS, NAMES, RESULTS
+
+Function = Callable[..., Any]
+
+_ANY_ARGUMENTS = inspect.signature(lambda *arguments, **named: None)
+
+
+def attach(module: ModuleType) -> None:
+    """Add all that the tables list for a module. None of the earlier code is loaded before it is used."""
+    if names := _entries(NAMES, module):
+        _add_names(module, names)
+    for path, kept in _entries(MEMBERS, module).items():
+        setattr(*_holder(module, path), _member(f"{module.__name__}.{path}", kept))
+    for table, wrap in ((RESULTS, _with_both_results), (CALLS, _with_both_calls)):
+        for path, kept in _entries(table, module).items():
+            holder, name = _holder(module, path)
+            today = inspect.getattr_static(holder, name)
+            if isinstance(today, classmethod | staticmethod):
+                setattr(holder, name, type(today)(wrap(today.__func__, kept)))
+            else:
+                setattr(holder, name, wrap(today, kept))
+
+
+def forms(function: Function) -> list[Function]:
+    """The functions whose arguments a function or method accepts: today's, and the earlier one if there is one."""
+    known = getattr(function, "__dict__", {})
+    if "_kept" not in known:
+        return [function]
+    return [*([known["_today"]] if "_today" in known else []), known["_kept"].load()]
+
+
+def _entries(table: Mapping[str, Kept], module: ModuleType) -> dict[str, Kept]:
+    """The entries of a table that belong to a module, by what follows the colon."""
+    keys = ((*key.split(":"), kept) for key, kept in table.items())
+    return {path: kept for home, path, kept in keys if f"crossfade.{present_module(home)}" == module.__name__}
+
+
+def _holder(module: ModuleType, path: str) -> tuple[Any, str]:
+    """The module or class that holds "name" or "Class.member", and the last name."""
+    kind, _, name = path.rpartition(".")
+    return (getattr(module, kind) if kind else module), name
+
+
+def _add_names(module: ModuleType, names: Mapping[str, Kept]) -> None:
+    """Answer for the names that a module lacks (PEP 562)."""
+    own = vars(module).get("__getattr__")
+
+    def earlier(name: str) -> Any:
+        if name in names:
+            names[name].warn(f"{module.__name__}.{name}")
+            return names[name].load()
+        if name == "__all__":  # `import *` gave an earlier program these names too
+            return [*(each for each in vars(module) if not each.startswith("_")), *names]
+        if own is not None:
+            return own(name)
+        raise AttributeError(f"module '{module.__name__}' has no attribute '{name}'")
+
+    vars(module)["__getattr__"] = earlier
+
+
+def _member(subject: str, kept: Kept) -> Any:
+    """A method or property that loads its code when it is used."""
+
+    def member(*arguments: Any, **named: Any) -> Any:
+        kept.warn(subject)
+        return kept.load()(*arguments, **named)
+
+    member.__name__, member.__doc__ = subject.rpartition(".")[2], "Kept for earlier programs."
+    vars(member)["_kept"] = kept
+    return {"method": member, "classmethod": classmethod(member), "property": property(member)}[kept.kind]
+
+
+def _with_both_calls(today: Function, kept: Kept) -> Function:
+    """A function that passes a call on to today's code or to the earlier one, by its arguments."""
+    signature = inspect.signature(today)
+    subject = f"This call of {today.__module__}.{today.__qualname__.removesuffix('.__init__')}"
+
+    @wraps(today)
+    def either(*arguments: Any, **named: Any) -> Any:
+        given = _bound(signature, arguments, named)
+        meant = given is None or (kept.when is not None and kept.when(given))
+        # A call that fits neither goes to today's function, so that the error names today's arguments.
+        if meant and _bound(inspect.signature(kept.load()), arguments, named) is not None:
+            kept.warn(subject)
+            return kept.load()(*arguments, **named)
+        return today(*arguments, **named)
+
+    vars(either).update(_today=today, _kept=kept, __signature__=_ANY_ARGUMENTS)  # no one signature describes both
+    return either
+
+
+def _with_both_results(today: Function, kept: Kept) -> Function:
+    """A function whose result is today's and also has what the earlier one had."""
+
+    @wraps(today)
+    def both(*arguments: Any, **named: Any) -> Any:
+        return kept.load()(today(*arguments, **named))
+
+    return both
+
+
+def _bound(signature: inspect.Signature, arguments: tuple[Any, ...], named: dict[str, Any]) -> dict[str, Any] | None:
+    """The arguments of a call by their names; None if they do not fit."""
+    try:
+        return signature.bind(*arguments, **named).arguments
+    except TypeError:
+        return None

@@ -1,0 +1,104 @@
+"""The modules that earlier programs import. All names are below `crossfade`."""
+
+from crossfade.legacy.entries import Kept
+
+MODULES = {
+    "config.checks": "config.schema",
+    "config.registry": "registry",
+    "config.validation": "validation",
+    "data.joined": "data.dataset",
+    "data.transforms.color_transfer": "data.transforms.target_style",
+    "data.transforms.fourier": "data.transforms.target_style",
+    "data.transforms.legacy_wrap": "data.transforms.photometric",
+    "data.transforms.mixing": "methods.components.mixing",
+    "datasets.street.blocks": "datasets.street.town",
+    "datasets.street.buses": "datasets.street.vehicles",
+    "datasets.street.cars": "datasets.street.vehicles",
+    "datasets.street.contact": "datasets.street.geometry",
+    "datasets.street.copies": "datasets.street.geometry",
+    "datasets.street.curbside": "datasets.street.town",
+    "datasets.street.exact_flow": "datasets.street.view",
+    "datasets.street.furniture": "datasets.street.buildings",
+    "datasets.street.ground_materials": "datasets.street.materials",
+    "datasets.street.instance_texture": "datasets.street.shading",
+    "datasets.street.instances": "datasets.street.plan",
+    "datasets.street.route": "datasets.street.ground",
+    "datasets.street.shadows": "datasets.street.shading",
+    "datasets.street.surface": "datasets.street.texture",
+    "datasets.street.varied": "datasets.street.looks",
+    "datasets.street.vehicle_materials": "datasets.street.materials",
+    "datasets.street.wall_materials": "datasets.street.materials",
+    "evaluation.class_features": "pipeline.evaluate",
+    "evaluation.evidence": "adaptation.verdict",
+    "evaluation.reference_flow": "evaluation.evaluator",
+    "evaluation.samples": "evaluation.result",
+    "evaluation.verdict": "adaptation.verdict",
+    "inference.kept": "pipeline.teachers",
+    "inference.windows": "inference.averaging",
+    "methods.components.batch_norm": "models.batch_norm",
+    "methods.components.class_mix": "methods.components.mixing",
+    "methods.components.conv_lstm": "methods.etc",
+    "methods.components.discriminator": "methods.components.adversarial",
+    "methods.components.feature_distance": "methods.components.mic_parts",
+    "methods.components.feature_mixing": "methods.components.cross_domain_mixing",
+    "methods.components.fused_domains": "methods.components.cross_domain_mixing",
+    "methods.components.label_combination": "methods.components.pseudo_labels",
+    "methods.components.masked_consistency": "methods.components.mic_parts",
+    "methods.components.pseudo_labeler": "methods.components.pseudo_labels",
+    "methods.components.rare_class_bank": "methods.components.cross_domain_mixing",
+    "methods.components.rare_class_sampling": "methods.components.mic_parts",
+    "metrics.keyframe_distance": "evaluation.keyframes",
+    "models.class_conversion": "models.starting_weights",
+    "models.frame.adapters": "models.frame.encoders",
+    "models.frame.hourglass": "models.frame.correction",
+    "models.frame.hub_weights": "models.frame.encoder_weights",
+    "models.legacy": "legacy.renamed",
+    "models.temporal.distortion": "models.temporal.davss",
+    "models.temporal.exemplars": "models.temporal.dtern",
+    "models.temporal.flownet_s": "models.frame.correction",
+    "optical_flow.consistency_check": "optical_flow.warp",
+    "optical_flow.splat": "optical_flow.warp",
+    "pipeline.adapt_footage": "adaptation.adapt",
+    "pipeline.comparison_frames": "adaptation.verdict",
+    "pipeline.dry_run": "pipeline.doctor",
+    "pipeline.footage_params": "adaptation.adapt",
+    "pipeline.islands": "pipeline.teachers",
+    "pipeline.offline_labels": "pipeline.teachers",
+    "pipeline.optical_flow": "data",
+    "pipeline.optical_flow.estimate": "data.estimate_optical_flow",
+    "pipeline.optical_flow.published": "data.published_optical_flow",
+    "pipeline.optical_flow.published_names": "data.published_optical_flow",
+    "pipeline.promote": "adaptation.promote",
+    "pipeline.starting_weights": "models.starting_weights",
+    "pipeline.steps": "pipeline.train",
+    "pretrained.advent": "pretrained.deeplab_v2",
+    "pretrained.da_vsn": "pretrained.deeplab_v2",
+    "pretrained.dtern": "pretrained.mit",
+    "pretrained.segformer": "pretrained.mit",
+    "pretrained.stcl": "pretrained.deeplab_v2",
+    "pretrained.stcl_vit": "pretrained.mit",
+    "pretrained.tps": "pretrained.deeplab_v2",
+    "renamed": "legacy.renamed",
+    "report.adaptation_page": "adaptation.page",
+    "report.csv_file": "report.write",
+    "report.domain_gap_figure": "report.figures",
+    "report.model_selection": "report.details",
+    "report.sentences": "report.tables",
+    "training.probe": "training.diagnosis",
+    "training.pseudo_label_monitor": "training.diagnosis",
+    "training.requirements": "training.domains",
+}
+"""Modules that have moved: the earlier name, and the later one, which may be an earlier one in its turn.
+
+Of a module that was split, this names the main part; the names that went elsewhere are in `NAMES`.
+"""
+
+REMOVED: dict[str, Kept] = {}
+"""Modules that have no successor, and the module that keeps their code."""
+
+
+def present_module(name: str) -> str:
+    """The present name of a module, however often it has moved."""
+    while name in MODULES:
+        name = MODULES[name]
+    return REMOVED[name].place if name in REMOVED else name
