@@ -37,6 +37,7 @@ from crossfade.device import choose_device
 from crossfade.errors import UserError
 from crossfade.evaluation.difference import sentence
 from crossfade.io.files import atomic_path, expanded, read_json, temporary_folder, write_json
+from crossfade.legacy.verdicts import WithSecondRound
 from crossfade.methods import build_method
 from crossfade.models.checkpoint_io import (
     CARD,
@@ -188,7 +189,7 @@ def adapt_footage(
     before = replace(before, size=fitted_size(before.size, tuple(read_description(origin)["size"])))
     frames = comparison_frames(pair, device, start=before.network.to(device))
     views = [view(each.network.to(device), frames.resized(each.size)) for each in (before, after)]
-    verdicts = {RECIPE: decide(evidence(*views))}
+    verdicts = WithSecondRound({RECIPE: decide(evidence(*views))}, pair, params, seed, runtime)
     deployed = verdicts[RECIPE].deploy or force
     kept = after if deployed else before
     if isinstance(model, Model) and isinstance(model.network.frame, OwnModel):

@@ -96,16 +96,17 @@ class ComparisonFrames:
         return ComparisonFrames(target, source, resized_labels(self.labels, size), reference)
 
     @torch.inference_mode()
-    def seen_by(self, network: VideoNetwork, start: VideoNetwork | None = None) -> Self:
+    def seen_by(self, network: VideoNetwork, start: VideoNetwork | None = None, height: int = THIRD_HEIGHT) -> Self:
         """The same frames with a third model's labels, to compare the two models with.
 
         Args:
             network: that model, in eval mode and on the frames' device, with the same classes.
             start: the model before the adaptation. Where it sees a class that the third model does not know, that one
                 has no say; None: it knows all of them.
+            height: to which frames are resized for the third model, in pixels; the aspect ratio stays.
         """
         size = self.target.shape[-2], self.target.shape[-1]
-        enlarged = THIRD_HEIGHT, round(THIRD_HEIGHT * size[1] / size[0])
+        enlarged = height, round(height * size[1] / size[0])
         labels = []
         for frame in self.target.split(1):
             seen = [_segmented(network, upsample(frame, enlarged), size)]
@@ -145,7 +146,7 @@ def comparison_frames(
     except UserError as error:
         _log.warning("models are compared without '%s', because %s", THIRD_MODEL, error)
         return frames
-    return frames.seen_by(network.to(device), start=start)
+    return frames.seen_by(network.to(device), start=start, height=THIRD_HEIGHT)
 
 
 @dataclass(frozen=True)

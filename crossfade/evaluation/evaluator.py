@@ -43,11 +43,15 @@ class Options:
     Attributes:
         strips: number of frames that become strips.
         clip_frames: number of frames of the side-by-side video.
+        reference: caption of the reference network.
+        rate: frames per second of the side-by-side video.
     """
 
     recipe: str = "prediction"
     strips: int = 4
     clip_frames: int = 24
+    reference: str = "source_only"
+    rate: float = 8.0
 
 
 def evaluate(
@@ -110,7 +114,7 @@ def evaluate(
         classes=tuple(space.classes),
         strips=pictures.strips,
         clip=pictures.clip,
-        rate=8.0,
+        rate=options.rate,
         by_frame=by_frame,
     )
 
@@ -122,7 +126,7 @@ def _sample_writer(domain: Domain, options: Options, with_reference: bool) -> Sa
     return SampleWriter(
         colors=domain.label_space.colors,
         recipe=options.recipe,
-        reference="source_only" if with_reference else None,
+        reference=options.reference if with_reference else None,
         picks=frozenset(spread_evenly(labeled or range(len(frames)), options.strips)),
         clip_frames=options.clip_frames,
         labeled=bool(labeled),

@@ -32,6 +32,14 @@ Sheet = dict[float, Tensor]
 """Class ids (1, H, W) of a labeled frame, as it is segmented at each distance from a key frame; `TRUTH` → its label."""
 
 
+class Curve(dict[int, float]):
+    """{distance from a key frame: mIoU in [0, 1]}, of the pixel counts `matrices` without the classes `leave_out`."""
+
+    def __init__(self, matrices: Mapping[int, ConfusionMatrix], leave_out: Sequence[int]) -> None:
+        super().__init__({distance: matrix.miou("either", leave_out) for distance, matrix in matrices.items()})
+        self.matrices, self.leave_out = matrices, leave_out
+
+
 def with_distances(
     result: Evaluation, network: VideoNetwork, domain: Domain, device: torch.device | str = "cpu"
 ) -> Evaluation:
@@ -106,8 +114,7 @@ def accuracy_by_distance(
     with scheduled(network, schedule):
         for video in domain.videos:
             _score_video(network, domain, video, matrices, device, sheets or {})
-    leave_out = [*map(classes.index, unscored)]
-    return {distance: matrix.miou("either", leave_out) for distance, matrix in matrices.items()}
+    return Curve(matrices, leave_out=[*map(classes.index, unscored)])
 
 
 @contextmanager

@@ -2,7 +2,7 @@
 
 import inspect
 from collections.abc import Callable, Mapping
-from functools import wraps
+from functools import partial, wraps
 from types import ModuleType
 from typing import Any
 
@@ -21,14 +21,10 @@ def attach(module: ModuleType) -> None:
         _add_names(module, names)
     for path, kept in _entries(MEMBERS, module).items():
         setattr(*_holder(module, path), _member(f"{module.__name__}.{path}", kept))
-    for table, wrap in ((RESULTS, _with_both_results), (CALLS, _with_both_calls)):
-        for path, kept in _entries(table, module).items():
-            holder, name = _holder(module, path)
-            today = inspect.getattr_static(holder, name)
-            if isinstance(today, classmethod | staticmethod):
-                setattr(holder, name, type(today)(wrap(today.__func__, kept)))
-            else:
-                setattr(holder, name, wrap(today, kept))
+    for path, kept in _entries(RESULTS, module).items():
+        _wrap(module, path, partial(_with_both_results, kept))
+    for path, kept in _entries(CALLS, module).items():
+        _wrap(module, path, partial(_with_both_calls, f"{module.__name__}.{path.removesuffix('.__init__')}", kept))
 
 
 def forms(function: Function) -> list[Function]:
@@ -49,6 +45,14 @@ def _holder(module: ModuleType, path: str) -> tuple[Any, str]:
     """The module or class that holds "name" or "Class.member", and the last name."""
     kind, _, name = path.rpartition(".")
     return (getattr(module, kind) if kind else module), name
+
+
+def _wrap(module: ModuleType, path: str, wrapper: Callable[[Function], Function]) -> None:
+    """Replace a function, or a method of any kind, by its wrapper."""
+    holder, name = _holder(module, path)
+    today = inspect.getattr_static(holder, name)
+    plain = not isinstance(today, classmethod | staticmethod)
+    setattr(holder, name, wrapper(today) if plain else type(today)(wrapper(today.__func__)))
 
 
 def _add_names(module: ModuleType, names: Mapping[str, Kept]) -> None:
@@ -80,10 +84,9 @@ def _member(subject: str, kept: Kept) -> Any:
     return {"method": member, "classmethod": classmethod(member), "property": property(member)}[kept.kind]
 
 
-def _with_both_calls(today: Function, kept: Kept) -> Function:
+def _with_both_calls(subject: str, kept: Kept, today: Function) -> Function:
     """A function that passes a call on to today's code or to the earlier one, by its arguments."""
     signature = inspect.signature(today)
-    subject = f"This call of {today.__module__}.{today.__qualname__.removesuffix('.__init__')}"
 
     @wraps(today)
     def either(*arguments: Any, **named: Any) -> Any:
@@ -91,7 +94,7 @@ def _with_both_calls(today: Function, kept: Kept) -> Function:
         meant = given is None or (kept.when is not None and kept.when(given))
         # A call that fits neither goes to today's function, so that the error names today's arguments.
         if meant and _bound(inspect.signature(kept.load()), arguments, named) is not None:
-            kept.warn(subject)
+            kept.warn(f"This call of {subject}")
             return kept.load()(*arguments, **named)
         return today(*arguments, **named)
 
@@ -99,7 +102,7 @@ def _with_both_calls(today: Function, kept: Kept) -> Function:
     return either
 
 
-def _with_both_results(today: Function, kept: Kept) -> Function:
+def _with_both_results(kept: Kept, today: Function) -> Function:
     """A function whose result is today's and also has what the earlier one had."""
 
     @wraps(today)

@@ -58,7 +58,6 @@ MODULES = {
     "models.temporal.flownet_s": "models.frame.correction",
     "optical_flow.consistency_check": "optical_flow.warp",
     "optical_flow.splat": "optical_flow.warp",
-    "pipeline.adapt_footage": "adaptation.adapt",
     "pipeline.comparison_frames": "adaptation.verdict",
     "pipeline.dry_run": "pipeline.doctor",
     "pipeline.footage_params": "adaptation.adapt",
@@ -93,8 +92,18 @@ MODULES = {
 Of a module that was split, this names the main part; the names that went elsewhere are in `NAMES`.
 """
 
-REMOVED: dict[str, Kept] = {}
-"""Modules that have no successor, and the module that keeps their code."""
+_READER = "crossfade.data.video.reader.open_frames reads videos"
+
+REMOVED = {
+    "data.video.clock": Kept("legacy.kept.clock", _READER),
+    "data.video.decoder": Kept("legacy.kept.decoder", _READER),
+    "data.video.interlacing": Kept("legacy.kept.interlacing", _READER),
+    "data.video.mp4": Kept("legacy.kept.mp4", _READER),
+    "pipeline.adapt_footage": Kept("legacy.kept.adapt_footage", "import crossfade.adaptation.adapt"),
+    "pipeline.optical_flow.score": Kept("legacy.kept.optical_flow_score"),
+    "training.placement": Kept("legacy.kept.placement", "call method.to(device)"),
+}
+"""Modules for which none of today's can stand, and the module that keeps their code."""
 
 
 def present_module(name: str) -> str:

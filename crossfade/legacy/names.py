@@ -4,19 +4,201 @@ A key is "module:name" or "module:Class.member" below `crossfade`. Its module ma
 class or function has moved to another module, the keys of its members, calls and results name that one.
 """
 
+from collections.abc import Callable, Mapping
+from numbers import Integral, Real
+from typing import Any
+
 from crossfade.legacy.entries import Kept
 
-NAMES: dict[str, Kept] = {}
+
+def _given(name: str, test: Callable[[Any], bool]) -> Callable[[Mapping[str, Any]], bool]:
+    """Picks the calls in which today's argument `name` gets a value that passes a test."""
+    return lambda given: name in given and test(given[name])
+
+
+def _is(name: str, *kinds: type) -> Callable[[Mapping[str, Any]], bool]:
+    """Picks the calls in which today's argument `name` gets a value of one of these types."""
+    return _given(name, lambda value: isinstance(value, kinds))
+
+
+def _is_not(name: str, *kinds: type) -> Callable[[Mapping[str, Any]], bool]:
+    """Picks the calls in which today's argument `name` gets a value of none of these types."""
+    return _given(name, lambda value: not isinstance(value, kinds))
+
+
+NAMES = {
+    "config.checks:check_references": Kept("legacy.kept.checks:check_references", "check_params checks references too"),
+    "config.schema:RENAMED": Kept("legacy.kept.constants:RENAMED"),
+    "data.video.reader:name_for_opencv": Kept(
+        "legacy.kept.data:name_for_opencv", "open_frames opens a file of any name"
+    ),
+    "evaluation.keyframes:IntervalPoint": Kept("legacy.kept.keyframes:IntervalPoint", "see benchmarks/key_frames.py"),
+    "evaluation.keyframes:accuracy_by_interval": Kept(
+        "legacy.kept.keyframes:accuracy_by_interval", "see benchmarks/key_frames.py"
+    ),
+    "evaluation.keyframes:key_frame_schedule": Kept(
+        "legacy.kept.keyframes:key_frame_schedule", "read network.temporal.schedule"
+    ),
+    "evaluation.reference_flow:ReferenceFlow": Kept(
+        "legacy.kept.reference_flow:ReferenceFlow", "evaluate chooses the optical flow itself"
+    ),
+    "inference.export:initial_state": Kept("legacy.kept.inference:initial_state"),
+    "inference.predict:LONG": Kept("legacy.kept.constants:LONG"),
+    "inference.predict:optical_flow_for": Kept("inference.stream:optical_flow_for"),
+    "inference.stream:predict_frame": Kept("legacy.kept.inference:predict_frame", "call frame_logits and labels_at"),
+    "methods.base:MOVED_OPTIONS": Kept("legacy.kept.constants:MOVED_OPTIONS"),
+    "methods.components.class_mix:class_mix": Kept(
+        "legacy.kept.class_mix:class_mix", "call SelfTrainingMethod.class_mixed"
+    ),
+    "methods.components.class_mix:mixed_terms": Kept(
+        "legacy.kept.class_mix:mixed_terms", "call SelfTrainingMethod.mixed_terms"
+    ),
+    "methods.components.class_mix:unmixed": Kept(
+        "legacy.kept.class_mix:unmixed", "call SelfTrainingMethod.class_mixed with 0 classes"
+    ),
+    "methods.components.feature_distance:feature_distance": Kept(
+        "legacy.kept.mic_parts:feature_distance", "build a FeatureDistance"
+    ),
+    "methods.components.fused_domains:FusedDomains": Kept(
+        "legacy.kept.fused_domains:FusedDomains", "call Patches.over"
+    ),
+    "methods.components.masked_consistency:masked_terms": Kept(
+        "legacy.kept.mic_parts:masked_terms", "call SelfTrainingMethod.masked_terms"
+    ),
+    "methods.components.pseudo_labeler:PseudoLabelMethod": Kept(
+        "methods.components.self_training_method:PseudoLabelMethod"
+    ),
+    "methods.components.pseudo_labeler:PseudoLabelMethodConfig": Kept(
+        "methods.components.self_training_method:PseudoLabelMethodConfig"
+    ),
+    "methods.components.rare_class_bank:class_ids": Kept("methods.components.mixing:class_ids"),
+    "methods.components.rare_class_sampling:source_weights": Kept(
+        "legacy.kept.mic_parts:source_weights", "call SelfTrainingMethod.sampling_weights"
+    ),
+    "methods.stcl:Seen": Kept("legacy.kept.alignment:Seen", "write tuple[VideoOutput, Clip]"),
+    "metrics.keyframe_distance:PropagationDistance": Kept(
+        "legacy.kept.keyframes:PropagationDistance", "keep a ConfusionMatrix for each distance"
+    ),
+    "metrics.pseudo_label_quality:Refinement": Kept(
+        "legacy.kept.refinement:Refinement", "the result of refinement is a mapping of counts"
+    ),
+    "pipeline.doctor:write_sheet": Kept("legacy.kept.checks:write_sheet", "give Report.sheet() to write_png"),
+    "pipeline.dry_run:build_recipe": Kept("legacy.kept.checks:build_recipe", "dry_run builds every recipe"),
+    "pipeline.optical_flow.published_names:names_both_frames": Kept("legacy.kept.data:names_both_frames"),
+    "pipeline.starting_weights:model_of_recipe": Kept(
+        "legacy.kept.recipes:model_of_recipe", "read Run.adaptation(...).model"
+    ),
+    "pipeline.teachers:OtherTeacher": Kept("pipeline.teachers:Teacher"),
+    "pipeline.teachers:other_teacher": Kept("legacy.kept.recipes:other_teacher", "read Run.adaptation(...).teacher"),
+    "pipeline.teachers:teacher_folder": Kept("legacy.kept.recipes:teacher_folder", "Run.adaptation finds the teacher"),
+    "pipeline.versions:renderer_version": Kept("legacy.kept.code_hashes:renderer_version", "call data_set_version"),
+    "report.adaptation_page:Adaptation": Kept("legacy.kept.report:Adaptation", "give its parts to adaptation_page"),
+    "tracking.provenance:code_hash": Kept(
+        "legacy.kept.code_hashes:code_hash", "results carry the numbers of crossfade.versions"
+    ),
+    "tracking.send:MAKING": Kept("tracking.database:MAKING"),
+    "tracking.send:PAUSES": Kept("legacy.kept.constants:PAUSES", "PAUSE is the longest pause"),
+}
 """Names that have left a module."""
 
-MEMBERS: dict[str, Kept] = {}
+MEMBERS = {
+    "adaptation.verdict:ComparisonFrames.of": Kept(
+        "legacy.kept.comparison_frames:of", "call comparison_frames", "classmethod"
+    ),
+    "adaptation.verdict:ComparisonFrames.to": Kept(
+        "legacy.kept.comparison_frames:to", "give the device to comparison_frames"
+    ),
+    "methods.components.adversarial:Discriminators.networks": Kept(
+        "legacy.kept.not_modules:networks", "the object is the ModuleDict itself", "property"
+    ),
+    "methods.components.cross_domain_mixing:Patches.onto": Kept("legacy.kept.fused_domains:onto", "call Patches.of"),
+    "methods.stcl:STCL.pair": Kept("legacy.kept.alignment:pair", "call aligner.pair"),
+    "methods.stcl:STCL.target_view": Kept("legacy.kept.alignment:target_view", "call aligner.target"),
+    "models.frame.encoders:Encoder.of": Kept(
+        "legacy.kept.encoder:of", "call Encoder(config, output_stride)", "classmethod"
+    ),
+    "pipeline.run:Run.train": Kept("legacy.kept.run:train", "call crossfade.pipeline.train.train"),
+    "report.tables:Table.header": Kept(
+        "legacy.kept.report:header", "read the heading of each of its columns", "property"
+    ),
+    "tracking.send:Sender.end_in_time": Kept("legacy.kept.sender:end_in_time", "give wait_for_end to the Sender"),
+    "tracking.spool:Spool.is_closed": Kept("legacy.kept.sender:is_closed"),
+}
 """Members that have left a class."""
 
-CALLS: dict[str, Kept] = {}
+CALLS = {
+    "adaptation.adapt:Adapted.__init__": Kept("legacy.kept.adapt_footage:adapted", "give loaded too"),
+    "adaptation.page:adaptation_page": Kept(
+        "legacy.kept.report:adaptation_page", "give the parts of the page one by one"
+    ),
+    "adaptation.verdict:ComparisonFrames.seen_by": Kept(
+        "legacy.kept.comparison_frames:seen_by", "give height by name", when=_is("start", Integral)
+    ),
+    "data.label_space:class_ids": Kept(
+        "legacy.kept.data:class_ids", "give a mapping from plain names to class ids", when=_is_not("names", Mapping)
+    ),
+    "data.sampler:batches": Kept("legacy.kept.data:batches", "give a StepSampler", when=_is("order", Integral)),
+    "datasets.footage.survey:Survey.__init__": Kept("legacy.kept.datasets:survey", "give motion too"),
+    "datasets.street.texture:Surface.joints": Kept(
+        "legacy.kept.datasets:joints", "without bond, rows are shifted by half a length"
+    ),
+    "evaluation.evaluator:Options.__init__": Kept(
+        "legacy.kept.argument_order:options", "give reference by name", when=_is("strips", str)
+    ),
+    "losses.distillation:self_distillation": Kept(
+        "legacy.kept.argument_order:self_distillation", "give weights by name", when=_is_not("pool", Integral)
+    ),
+    "methods.components.adversarial:Discriminators.__init__": Kept(
+        "legacy.kept.not_modules:discriminators",
+        "leave out the device, and call to(device)",
+        when=_is_not("clip_norm", Real),
+    ),
+    "methods.components.adversarial:Discriminators.load_state_dict": Kept(
+        "legacy.kept.not_modules:load_discriminators",
+        "the state is that of a module, and the optimizer has its own",
+        when=_given("state_dict", lambda state: "optimizer" in state),
+    ),
+    "methods.components.adversarial:Discriminators.update": Kept("legacy.kept.not_modules:update", "call step"),
+    "methods.components.category_alignment:CategoryAlignment.__init__": Kept(
+        "legacy.kept.alignment:category_alignment", "give the network too"
+    ),
+    "methods.components.category_alignment:CategoryAlignment.terms": Kept(
+        "legacy.kept.alignment:terms", "give the network to CategoryAlignment"
+    ),
+    "methods.components.cross_domain_mixing:Patches.__init__": Kept(
+        "legacy.kept.fused_domains:patches", "give a MixingConfig first"
+    ),
+    "methods.components.cross_domain_mixing:Patches.shared": Kept(
+        "legacy.kept.fused_domains:shared", "Patches.of gives the layers of a domain", when=_is("own", tuple, list)
+    ),
+    "methods.components.cross_domain_mixing:blend_edits": Kept(
+        "legacy.kept.fused_domains:blend_edits", "give the patches and the pseudo labels"
+    ),
+    "methods.components.pseudo_labels:ConfidenceWeighting.__init__": Kept(
+        "legacy.kept.not_modules:weighting", "leave out the device, and call to(device)"
+    ),
+    "methods.components.pseudo_labels:ConfidenceWeighting.load_state_dict": Kept(
+        "legacy.kept.not_modules:load_weighting", "the argument is called state_dict"
+    ),
+    "models.frame.encoders:Encoder.__init__": Kept(
+        "legacy.kept.encoder:encoder", "give EncoderArguments", when=_is("config", str)
+    ),
+    "pipeline.run:Run.__init__": Kept(
+        "legacy.kept.run:run", "call Run.pretraining or Run.adaptation", when=_is("name", tuple, list)
+    ),
+    "pipeline.run:Run.is_done": Kept("legacy.kept.run:is_done", "leave out the folder, which is Run.folder"),
+    "pretrained.base:System.__init__": Kept(
+        "legacy.kept.argument_order:system", "give prepare by name", when=_given("spelling", callable)
+    ),
+    "tracking.send:Sender.__init__": Kept("legacy.kept.sender:sender", "give wait_for_end too"),
+}
 """Functions and methods that had other arguments, and a function with these.
 
 It gets the calls that today's arguments do not fit, and those that `when` picks. That of a class is its `__init__`.
 """
 
-RESULTS: dict[str, Kept] = {}
+RESULTS = {
+    "evaluation.keyframes:accuracy_by_distance": Kept("legacy.kept.keyframes:CurveAndMetric"),
+    "metrics.pseudo_label_quality:refinement": Kept("legacy.kept.refinement:CountsAndRefinement"),
+}
 """Functions that returned another type, and a function that makes today's result serve as both."""

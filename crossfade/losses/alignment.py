@@ -74,21 +74,21 @@ def combine_spans(
     return (rows * share[:, :, None]).sum(0), present.any(0)
 
 
-def mmd(source: Tensor, target: Tensor) -> Tensor:
+def mmd(source: Tensor, target: Tensor, kernels: int = 5, factor: float = 2.0) -> Tensor:
     """Multi-kernel Gaussian MMD between the rows of two matrices (K, C), as in STCL's published code (`mmd_rbf`).
 
-    With Z the 2K stacked rows, d_ij their squared distances, b = (Σ d_ij / ((2K)² − 2K)) / 4 (detached), k_ij = the sum
-    of exp(−d_ij / (b·2^s)) over s from 0 to 4: mean over i, j of k^SS + k^TT − k^ST − k^TS. That is at least 0 up to
-    rounding, and 0 if the rows are equal or K is 0.
+    With Z the 2K stacked rows, d_ij their squared distances, b = (Σ d_ij / ((2K)² − 2K)) / factor^(kernels // 2)
+    (detached), k_ij = the sum of exp(−d_ij / (b·factor^s)) over s from 0 to kernels − 1: mean over i, j of k^SS + k^TT
+    − k^ST − k^TS. That is at least 0 up to rounding, and 0 if the rows are equal or K is 0.
     """
     k = len(source)
     if k == 0:
         return (source.sum() + target.sum()) * 0.0
     rows = torch.cat([source, target])
     distance = (rows[None] - rows[:, None]).pow(2).sum(2)
-    bandwidth = distance.detach().sum() / ((2 * k) ** 2 - 2 * k) / 4
+    bandwidth = distance.detach().sum() / ((2 * k) ** 2 - 2 * k) / factor ** (kernels // 2)
     bandwidth = bandwidth.clamp_min(1e-12)
-    kernel = torch.stack([torch.exp(-distance / (bandwidth * 2.0**s)) for s in range(5)]).sum(0)
+    kernel = torch.stack([torch.exp(-distance / (bandwidth * factor**s)) for s in range(kernels)]).sum(0)
     return (kernel[:k, :k] + kernel[k:, k:] - kernel[:k, k:] - kernel[k:, :k]).mean()
 
 

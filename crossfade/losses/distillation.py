@@ -42,24 +42,28 @@ def pair_distillation(
     return F.mse_loss(mine, theirs)
 
 
-def self_distillation(student: Sequence[Tensor], teacher: Sequence[Tensor], pool: int = 2) -> Tensor:
-    """Σ wᵢ·MSE between the student's and the teacher's affinity of each of three frames with itself; `pool` as above.
+def self_distillation(
+    student: Sequence[Tensor], teacher: Sequence[Tensor], pool: int = 2, weights: Sequence[float] = (1.0, 0.4, 0.4)
+) -> Tensor:
+    """Σ wᵢ·MSE between the student's and the teacher's affinity of each frame with itself; `pool` as above.
 
-    The newest frame comes first and has the weight 1, the others 0.4.
+    The newest frame comes first; `weights` has a wᵢ for each frame.
     """
-    maps = zip((1.0, 0.4, 0.4), (pooled(f, pool) for f in student), (pooled(f, pool) for f in teacher), strict=True)
+    maps = zip(weights, (pooled(f, pool) for f in student), (pooled(f, pool) for f in teacher), strict=True)
     return torch.stack([weight * F.mse_loss(affinity(s, s), affinity(t, t)) for weight, s, t in maps]).sum()
 
 
-def sequence_distillation(student: Sequence[Tensor], teacher: Sequence[Tensor], memory: Memory) -> Tensor:
+def sequence_distillation(
+    student: Sequence[Tensor], teacher: Sequence[Tensor], memory: Memory, pool: int = 16
+) -> Tensor:
     """MSE between the states of a ConvLSTM after the student's and after the teacher's affinities over time.
 
     The memory reads the affinity of each frame with itself, oldest first, as an image of one channel. Maps are first
-    averaged over squares of the side 16, which is halved until a map has at least 2x2 of them.
+    averaged over squares of the side `pool`, which is halved until a map has at least 2x2 of them.
     """
     states = []
     for frames in (student, teacher):
-        side = 16
+        side = pool
         while side > 1 and min(frames[0].shape[-2:]) < 2 * side:
             side //= 2
         small = [pooled(f, side) for f in frames]

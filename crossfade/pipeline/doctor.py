@@ -97,10 +97,13 @@ class Report:
         return visualization.stacked(self.rows, gap=6) if self.rows else None
 
 
-def examine(workspace: Workspace, params: Params, pair_name: str, sample: int | None = 200) -> Report:
+def examine(
+    workspace: Workspace, params: Params, pair_name: str, sample: int | None = 200, clips: int = CLIPS
+) -> Report:
     """Examine both sides of a pair, and build the networks and recipes that are trained on them.
 
-    Of each side, `sample` frames are decoded (None: all), evenly spread. An unknown pair is a UserError.
+    Of each side, `sample` frames are decoded (None: all) and `clips` clips are drawn, evenly spread. An unknown pair is
+    a UserError.
     """
     if pair_name not in params.pairs:
         raise unknown_name("pair", pair_name, params.pairs)
@@ -124,7 +127,7 @@ def examine(workspace: Workspace, params: Params, pair_name: str, sample: int | 
         _examine_frames(report, domain, labeled, sample)
         if report.errors == before:
             _examine_time(report, domain, params.optical_flow[name].max_gap)
-            report.attempt("picture", _draw, report, domain, workspace.optical_flow(name), labeled)
+            report.attempt("picture", _draw, report, domain, workspace.optical_flow(name), labeled, clips)
             whole[side] = replace(domain, splits=trained_on)
     for sentence in dry_run(params, pair_name, whole):
         report.add("recipe", sentence)
@@ -205,13 +208,13 @@ def _examine_time(report: Report, domain: Domain, max_gap: float) -> None:
         )
 
 
-def _draw(report: Report, domain: Domain, optical_flow: Path, labeled: bool) -> None:
+def _draw(report: Report, domain: Domain, optical_flow: Path, labeled: bool, clips: int) -> None:
     """Draw a few clips, and report optical flow that would fit the frames better in another convention."""
     manifest, moving = domain.manifest, []
     for video in domain.videos:
         with OpticalFlowArchive(optical_flow_file(optical_flow, video)) as archive:
             moving += [(video, i) for i, j in sorted(archive.pairs) if i - j == 1]
-    for video, i in (moving[k] for k in evenly_spaced(len(moving), CLIPS)):
+    for video, i in (moving[k] for k in evenly_spaced(len(moving), clips)):
         with OpticalFlowArchive(optical_flow_file(optical_flow, video)) as archive:
             moved = archive.read_tensors(i, i - 1).resized(video.size)
         now, before = (manifest.image(video.frames[k].image) for k in (i, i - 1))

@@ -26,7 +26,10 @@ LARGEST_DIFFERENCE = 12.0
 
 
 def extract_frames(
-    source: FrameSource, wanted: Collection[int], path: Path, transform: Callable[[np.ndarray], np.ndarray]
+    source: FrameSource,
+    wanted: Collection[int],
+    path: Path,
+    transform: Callable[[np.ndarray], np.ndarray] = lambda image: image,
 ) -> set[int]:
     """Write the wanted frames of a video into a zip file as "000123.jpg", in one pass and with one frame in memory.
 

@@ -194,10 +194,12 @@ def tube(
     return loft([a[..., None, :] + first, b[..., None, :] + last], material, color, label, caps)
 
 
-def ball(center: ArrayLike, radii: ArrayLike, material: int, color: ArrayLike, label: int) -> Mesh:
-    """An ellipsoid of few faces: four rings of six corners."""
-    polar = np.linspace(0.12, np.pi - 0.12, 4)
-    angle = np.arange(6) * 2 * np.pi / 6
+def ball(
+    center: ArrayLike, radii: ArrayLike, material: int, color: ArrayLike, label: int, rings: int = 4, sides: int = 6
+) -> Mesh:
+    """An ellipsoid of few faces: `rings` rings of `sides` corners."""
+    polar = np.linspace(0.12, np.pi - 0.12, rings)
+    angle = np.arange(sides) * 2 * np.pi / sides
     radius, height = np.sin(polar)[:, None], np.cos(polar)[:, None]
     unit = np.stack(np.broadcast_arrays(radius * np.cos(angle), radius * np.sin(angle), height), -1)
     return loft(unit * np.asarray(radii) + np.asarray(center), material, color, label)

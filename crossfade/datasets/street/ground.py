@@ -83,6 +83,7 @@ def strip(
     color: Color,
     label: int,
     pieces: int = 1,
+    seed: int = 0,
 ) -> Mesh:
     """A ribbon of ground between two distances from the center line, facing up (or, if upright, the road).
 
@@ -100,7 +101,7 @@ def strip(
     if upright:
         middle = flat.mean(1)
         facing = route.place(middle[:, 0], 0, middle[:, 2]) - points.mean(1)
-    return quads(points, material, color, label, texture, facing)
+    return quads(points, material, color, label, texture, facing, seed)
 
 
 def cross_curb(route: Route, s: float, across: tuple[float, float], color: Color, ahead: bool) -> Mesh:

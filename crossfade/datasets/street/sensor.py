@@ -52,19 +52,19 @@ def blur(image: Image, sigma: float) -> Image:
     return np.float32(middle) * image + np.float32(side) * (padded[:, :-2] + padded[:, 2:])
 
 
-def smear(image: Image, flow: Array, shutter: float) -> Image:
+def smear(image: Image, flow: Array, shutter: float, taps: int = TAPS) -> Image:
     """Motion blur: the mean over the optical flow during the exposure; `flow` (2, H, W) to the next frame, pixels."""
     if shutter <= 0:
         return image
     height, width = image.shape[:2]
     y, x = np.mgrid[:height, :width].astype(np.float32)
     flat, total = image.reshape(-1, 3), image.copy()
-    for k in range(1, TAPS):
-        part = np.float32(shutter * (k / (TAPS - 1) - 0.5))
+    for k in range(1, taps):
+        part = np.float32(shutter * (k / (taps - 1) - 0.5))
         column = np.clip(np.rint(x + part * flow[0]), 0, width - 1).astype(np.int32)
         row = np.clip(np.rint(y + part * flow[1]), 0, height - 1).astype(np.int32)
         total += flat.take(row * width + column, axis=0)
-    return total / np.float32(TAPS)
+    return total / np.float32(taps)
 
 
 def _blocks(plane: Image) -> Image:

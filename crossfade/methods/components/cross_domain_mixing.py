@@ -277,17 +277,24 @@ class LongTailBank:
     """
 
     def __init__(
-        self, num_classes: int, listed: Sequence[int], min_pixels: int, class_pixels: Mapping[int, int] | None = None
+        self,
+        num_classes: int,
+        listed: Sequence[int],
+        min_pixels: int,
+        class_pixels: Mapping[int, int] | None = None,
+        below: float = RARE_BELOW,
+        capacity: int = TAIL_CAPACITY,
     ) -> None:
         """Create an empty bank.
 
         Args:
             num_classes: K.
-            listed: Ids of the rare classes; empty: those below `RARE_BELOW`.
+            listed: Ids of the rare classes; empty: those with a share of the pixels under `below`.
             min_pixels: Pixels of a class that a frame needs to be kept for it.
             class_pixels: The same for single classes, by id.
+            capacity: Frames kept for each class.
         """
-        self.num_classes, self.listed = num_classes, tuple(listed)
+        self.num_classes, self.listed, self.below, self.capacity = num_classes, tuple(listed), below, capacity
         self.min_pixels = dict.fromkeys(range(num_classes), min_pixels) | dict(class_pixels or {})
         self.counts = torch.zeros(num_classes, dtype=torch.float64)
         self.patches: dict[int, list[tuple[Tensor, Tensor]]] = {}
@@ -298,7 +305,7 @@ class LongTailBank:
         if self.listed:
             rare[list(self.listed)] = True
             return rare
-        return (self.counts > 0) & (self.counts < RARE_BELOW * self.counts.sum())
+        return (self.counts > 0) & (self.counts < self.below * self.counts.sum())
 
     @torch.no_grad()
     def update(self, images: Tensor, labels: Tensor) -> None:
@@ -315,7 +322,7 @@ class LongTailBank:
                 image = (images[b].clamp(0, 1) * 255).round().to(torch.uint8).cpu()
                 ring = self.patches.setdefault(k, [])
                 ring.append((image, (labels[b] == k).cpu()))
-                del ring[:-TAIL_CAPACITY]
+                del ring[: -self.capacity]
 
     def draw(self, batch: int, count: int) -> list[tuple[Tensor, Tensor, Tensor]]:
         """Draw `count` random patches for each of `batch` samples, each with its own classes, without replacement.

@@ -1,0 +1,37 @@
+"""The module `pipeline.adapt_footage` of release 0.1.0, in which two recipes competed."""
+
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Any
+
+from crossfade.adaptation import adapt
+from crossfade.adaptation.adapt import WORK, Adapted, adapt_footage
+from crossfade.adaptation.page import HIGHEST_RATE
+from crossfade.adaptation.verdict import Verdict
+from crossfade.legacy.verdicts import SECOND_ROUND
+from crossfade.models.checkpoint_io import is_whole, load_model
+
+__all__ = ["HIGHEST_RATE", "RECIPES", "WORK", "Adapted", "adapt_footage"]
+
+RECIPES = ("self_training", SECOND_ROUND)
+"""The recipes that `Adapted.verdicts` answers for."""
+
+
+def adapted(
+    self: Adapted,
+    model: Path,
+    page: Path,
+    video: Path,
+    recipe: str,
+    deployed: bool,
+    verdicts: Mapping[str, Verdict],
+    shares: Mapping[str, tuple[float, float]],
+) -> None:
+    """A result without `loaded`: that is the model of the folder, or None if there is none, which was allowed."""
+    loaded: Any = load_model(Path(model)) if is_whole(Path(model)) else None
+    Adapted.__init__(self, model, page, video, recipe, deployed, verdicts, shares, loaded)
+
+
+def __getattr__(name: str) -> Any:
+    """All else is that of today's module, for which this name has stood."""
+    return getattr(adapt, name)

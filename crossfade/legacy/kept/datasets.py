@@ -1,0 +1,24 @@
+"""Calls of release 0.1.0 into the data sets: the survey of footage, and a texture of the renderer."""
+
+import numpy as np
+
+from crossfade.datasets.footage.survey import Survey
+from crossfade.datasets.street.texture import Floats, Surface, hashed
+
+
+def survey(self: Survey, indices: np.ndarray, times: np.ndarray, change: np.ndarray) -> None:
+    """A survey in which the mean change of the frames says whether something moves."""
+    Survey.__init__(self, indices, times, change, motion=change)
+
+
+def joints(
+    self: Surface, u: Floats, v: Floats, size: tuple[float, float], width: float, amount: float, bond: float = 0.0
+) -> None:
+    """Dark joints of slabs or bricks; each row is shifted by `bond` of a length against the previous one."""
+    row = np.floor(v / size[1])
+    across = (u + row * (bond * size[0])) / size[0]
+    du, dv = (across - np.rint(across)) * size[0], (v / size[1] - np.rint(v / size[1])) * size[1]
+    cover = np.maximum(self.line(du, width), self.line(dv, width))
+    stone = hashed(np.floor(across).astype(np.int32), row.astype(np.int32), 3) - np.float32(0.5)
+    fade = np.clip(1.5 - self.footprint / size[1], 0, 1)
+    self.tint((1 - amount * self.contrast * cover) * (1 + 0.3 * self.contrast * stone * fade))

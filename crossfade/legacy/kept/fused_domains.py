@@ -1,0 +1,143 @@
+"""The fused domains of STCL as in release 0.1.0, whose patches did not know the options of the mixing."""
+
+from dataclasses import replace
+from typing import Literal, final
+
+import torch
+import torch.nn.functional as F
+from torch import Tensor
+
+from crossfade.data.clip import Clip
+from crossfade.methods.components.cross_domain_mixing import (
+    SHALLOW_STRIDE,
+    BlendConfig,
+    Direction,
+    MixingConfig,
+    Patches,
+)
+from crossfade.methods.components.forward import enlarged_cross_entropy, fuse, run
+from crossfade.methods.components.mixing import Layer, Mixed, class_mask, compose
+from crossfade.methods.components.pseudo_labels import PseudoLabels
+from crossfade.models.frame.base import Edits
+from crossfade.models.video_network import VideoNetwork, VideoOutput
+
+
+def patches(self: Patches, source: Layer, still: list[Layer], target: Layer, target_classes: Tensor) -> None:
+    """Patches with the usual options; `onto` and `shared` get the directions as an argument."""
+    Patches.__init__(self, MixingConfig(), source, still, target, target_classes)
+
+
+def onto(self: Patches, domain: Literal["S", "T"], directions: tuple[Direction, ...]) -> list[Layer]:
+    """The layers of a fused domain, bottom to top."""
+    return replace(self, config=MixingConfig(directions=directions)).of(domain)
+
+
+def shared(self: Patches, directions: tuple[Direction, ...]) -> list[Layer]:
+    """The layers that both fused domains have, bottom to top."""
+    others = {id(layer) for layer in onto(self, "T", directions)}
+    return [layer for layer in onto(self, "S", directions) if id(layer) in others]
+
+
+def blend_edits(config: BlendConfig, features: dict[int, Tensor], union: Tensor) -> Edits:
+    """The edit of T~'s encoder that blends S~'s features in, with gradients to both.
+
+    The published code blends on a grid of a quarter of the frame and resizes back; this one uses the stage's own grid.
+
+    Args:
+        config: Level (not "off") and weight.
+        features: S~'s encoder features, by stride.
+        union: (B, 1, H, W) float in [0, 1], the union of the patches that both fused domains have.
+    """
+    shallow = SHALLOW_STRIDE if SHALLOW_STRIDE in features else min(s for s in features if s > 1)
+    stride = shallow if config.level == "shallow" else max(features)
+
+    def blended(own: Tensor) -> Tensor:
+        mask = F.interpolate(union, own.shape[-2:], mode="nearest-exact").to(own.dtype) * config.weight
+        return own + mask * (features[stride].to(own.dtype) - own)
+
+    return {stride: blended}
+
+
+@final
+class FusedDomains:
+    """S~ and T~, with the patches of one step."""
+
+    def __init__(
+        self,
+        network: VideoNetwork,
+        mixing: MixingConfig,
+        blend: BlendConfig | None,
+        patches: Patches,
+        pseudo: PseudoLabels,
+    ) -> None:
+        """Store the parts of a step.
+
+        Args:
+            network: The student, in train mode.
+            mixing: Which patches are pasted onto which domain.
+            blend: How S~'s features are blended into T~'s; None: not at all.
+            patches: The patches.
+            pseudo: Pseudo labels of the step's own target clips.
+        """
+        self.network, self.mixing, self.blend = network, mixing, blend
+        self.patches, self.pseudo = patches, pseudo
+
+    def mix(self, base: Clip, domain: Literal["S", "T"], weight: Tensor | None) -> Mixed:
+        """Paste the patches over a clip.
+
+        Args:
+            base: A clip with labels, true or pseudo.
+            domain: "S": S~, over a source clip; "T": T~, over a target clip.
+            weight: (B, H, W) weights of the clip's own pixels; None: 1.
+        """
+        m = self.mixing
+        assert base.labels is not None
+        spread = None if weight is None else weight[:, None].expand(-1, base.length, -1, -1)
+        everywhere = torch.ones_like(base.labels, dtype=torch.bool)
+        lowest = Layer(base.frames, base.labels, everywhere, base.optical_flow, spread)
+        layers = onto(self.patches, domain, m.directions)
+        return compose(lowest, layers, m.mix_optical_flow, m.optical_flow_mask, m.check_origin)
+
+    def cross_entropy(
+        self, frames: Tensor, mixed: Mixed, source_output: VideoOutput | None = None
+    ) -> tuple[VideoOutput, Tensor]:
+        """Run the student on a fused domain.
+
+        Args:
+            frames: (B, T, 3, H, W), the mixed frames after their color changes.
+            mixed: The fused domain.
+            source_output: The output for S~, whose features are blended in; None: no blend.
+
+        Returns:
+            The output, and the weighted cross-entropy of the newest frame.
+        """
+        edits = self._edits(source_output)
+        output = run(self.network, frames, mixed.optical_flow, edits)
+        logits = self._logits(output, frames.shape[1] - 1, mixed)
+        loss = enlarged_cross_entropy(self.network, logits, mixed.labels[:, -1], mixed.weight[:, -1])
+        return output, loss
+
+    def _logits(self, output: VideoOutput, last: int, mixed: Mixed) -> Tensor:
+        """The fused logits, under the still patches' rule."""
+        if self.mixing.tail_mask != "sum" or not self.patches.still or -1 not in output.past:
+            return output.logits
+        optical_flow = mixed.optical_flow[last, last - 1]
+        return fuse(self.network, output.now, output.past[-1], optical_flow, self.patches.still_sum())
+
+    def _edits(self, source_output: VideoOutput | None) -> Edits | None:
+        """The blend of S~'s features into T~'s (with gradients to both)."""
+        if source_output is None or self.blend is None:
+            return None
+        return blend_edits(self.blend, source_output.now.features, self._union(self.blend))
+
+    def _union(self, blend: BlendConfig) -> Tensor:
+        """(B, 1, H, W) float, the union of the newest frame's patches that both fused domains have."""
+        patches, m = self.patches, self.mixing
+        union = torch.zeros_like(patches.source.mask[:, -1])
+        for layer in shared(patches, m.directions):
+            mask = layer.mask[:, -1]
+            if layer is patches.target and blend.mask == "current":
+                sure = self.pseudo.confidence[:, -1] > m.target_threshold
+                mask = class_mask(self.pseudo.labels[:, -1], patches.target_classes) & sure
+            union = union | mask
+        return union[:, None].float()

@@ -1,0 +1,49 @@
+"""The content of the page of an adaptation, and the headings of a table, as in release 0.1.0."""
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+
+from crossfade.adaptation import page
+from crossfade.adaptation.verdict import Verdict
+from crossfade.report.page import PictureRow
+from crossfade.report.tables import Table
+
+
+@dataclass(frozen=True)
+class Adaptation:
+    """What the page shows.
+
+    Attributes:
+        title: heading.
+        result: which model the folder contains, in a sentence.
+        verdicts: recipe → how its model compares with the start model.
+        video: the mp4 of the first video before and after.
+        differences: frames on which the start model and the adapted one differ most.
+        colors: {class name: (r, g, b)}.
+        shares: class name → its share of the first video's pixels before and after, in [0, 1].
+        footage: sentences on what was read and left out.
+    """
+
+    title: str
+    result: str
+    verdicts: Mapping[str, Verdict]
+    video: Path
+    differences: Sequence[PictureRow]
+    colors: Mapping[str, tuple[int, int, int]]
+    shares: Mapping[str, tuple[float, float]]
+    footage: Sequence[str]
+
+
+def adaptation_page(adaptation: Adaptation) -> str:
+    """The whole page as HTML, with everything inside."""
+    a = adaptation
+    shown = page.BeforeAfter(a.video, a.differences, a.shares, a.colors)
+    return page.adaptation_page(
+        a.title, a.result, a.verdicts, shown, a.footage, taught="The start model is the one before the adaptation."
+    )
+
+
+def header(self: Table) -> list[str]:
+    """The headings of its columns."""
+    return [column.heading for column in self.columns]
