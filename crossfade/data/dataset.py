@@ -30,6 +30,9 @@ DISTORTED = 1.2
 STRETCHED = 1.4
 """Value of `stretch` from which the user is warned; video of 16:9 that is resized to 4:3 has 1.33."""
 
+Place = tuple[Video, int]
+"""A video and the position of a frame in it."""
+
 
 @dataclass(frozen=True)
 class Domain:
@@ -90,6 +93,10 @@ class Domain:
         # Mapping after resizing gives the same result for fewer pixels.
         raw = resize_labels(self.manifest.label(ref), self.size) if shard is None else read_label(*shard)
         return self._mapped(raw, ref)
+
+    def at(self, size: tuple[int, int]) -> "Domain":
+        """The same domain with frames of another size (H, W), which its shards do not have."""
+        return self if size == self.size else replace(self, size=size, shards=None)
 
     def without_shards(self) -> "Domain":
         """The same domain without its shards."""

@@ -26,6 +26,7 @@ from torch import Tensor
 from crossfade.data.clip import IGNORE, Clip, ClipNeeds
 from crossfade.data.transforms.photometric import as_input, photometric_frames, wrapped
 from crossfade.data.transforms.target_style import transfer_color
+from crossfade.losses.dice import dice_loss
 from crossfade.methods.components.category_alignment import AlignmentConfig, CategoryAlignment
 from crossfade.methods.components.cross_domain_mixing import (
     BlendConfig,
@@ -81,6 +82,10 @@ class STCLConfig(PseudoLabelMethodConfig, MICPartsConfig):
             patches are pasted onto them; "legacy_wrap": the same with the published range bug, see `wrapped`.
         clips_every: Every so many steps learn from clips, the others from their newest frames alone, as at the start of
             a video. These have the same terms, and half the forward passes with `temporal: fusion`.
+        alternate: S~ and T~ take turns, so that a step has the forward pass of only one of them. With `source_weight:
+            0`, the categories are aligned in the steps of S~.
+        dice_weight: Weight of the Dice loss beside the cross-entropy of S~, T~ and the pure target, which keeps thin
+            and rare things; 0: none.
     """
 
     name: Literal["stcl"] = "stcl"
@@ -95,6 +100,8 @@ class STCLConfig(PseudoLabelMethodConfig, MICPartsConfig):
     color_transfer_probability: float = Field(default=0.5, ge=0.0, le=1.0)
     augment: Literal["mix", "base", "legacy_wrap"] = "mix"
     clips_every: PositiveInt = 1
+    alternate: bool = False
+    dice_weight: NonNegativeFloat = 0.0
 
     @model_validator(mode="after")
     def _single_frames_suffice(self) -> Self:
@@ -115,6 +122,12 @@ class STCLConfig(PseudoLabelMethodConfig, MICPartsConfig):
             )
         return self
 
+    @model_validator(mode="after")
+    def _blend_has_both(self) -> Self:
+        if self.alternate and self.feature_blend.begun(1, 1):
+            raise ValueError("features are blended between S~ and T~ of one step: set feature_blend.level: 'off'")
+        return self
+
     @property
     def has_source_fused(self) -> bool:
         """Whether the student learns from S~."""
@@ -124,6 +137,12 @@ class STCLConfig(PseudoLabelMethodConfig, MICPartsConfig):
     def has_target_fused(self) -> bool:
         """Whether the student learns from T~."""
         return self.mixing.onto("T") and self.target_fused * self.target_weight > 0
+
+    def fused_domains(self, step: int) -> tuple[bool, bool]:
+        """Whether the student learns from S~ and from T~ in a step."""
+        if self.alternate and self.has_source_fused and self.has_target_fused:
+            return step % 2 == 0, step % 2 == 1
+        return self.has_source_fused, self.has_target_fused
 
 
 @final
@@ -201,28 +220,31 @@ class STCL(PseudoLabelMethod):
             seen["source"] = output, shown
 
         patches, edits = self._patches(Templates(source, target, batch.pseudo.confidence)), None
-        if patches is not None and p.has_source_fused:
+        on_source, on_target = p.fused_domains(batch.step)
+        if patches is not None and on_source:
             weight = self.true_weight(source.labels_now)
             loss, output, mixed = self._learned(patches, "S", source, weight)
             terms["source_fused"], pictures["source_fused"] = p.source_fused * loss, (mixed.frames, mixed.labels)
             seen.setdefault("source", (output, own_pixels(source, mixed)))
             if p.feature_blend.begun(batch.step, batch.total):
                 edits = blend_edits(p.feature_blend, output.now.features, patches, batch.pseudo)
-        if patches is not None and p.has_target_fused:
+        if patches is not None and on_target:
             base = target if p.augment == "mix" else replace(target, frames=self.strong(target.frames))
             loss, output, mixed = self._learned(patches, "T", base, batch.weight, edits)
             terms["target_fused"] = p.target_fused * p.target_weight * loss
             pictures["target_fused"] = mixed.frames, mixed.labels
             seen["target"] = output, own_pixels(target, mixed)
 
-        factor = p.self_training * p.target_weight
-        if factor > 0 or (p.alignment.on and "target" not in seen):
+        factor, aligned = p.self_training * p.target_weight, p.alignment.on and "source" in seen
+        if factor > 0 or (aligned and "target" not in seen):
             shown = replace(target, frames=self.strong(target.frames))
-            output, alone = supervised_terms(self.network, shown, "self_training", p.aux_weight, batch.weight, factor)
+            output, alone = supervised_terms(
+                self.network, shown, "self_training", p.aux_weight, batch.weight, factor, dice_weight=p.dice_weight
+            )
             seen["target"] = output, shown
             terms |= alone if factor > 0 else {}
 
-        view = self.aligner.target(*seen["target"], batch.target, batch.labels) if p.alignment.on else None
+        view = self.aligner.target(*seen["target"], batch.target, batch.labels) if aligned else None
         terms |= self.masked_terms(target, batch)
         if view is not None:
             terms |= self.aligner.terms(self.aligner.source(*seen["source"]), view)
@@ -253,7 +275,10 @@ class STCL(PseudoLabelMethod):
         if self.config.mixing.tail_mask == "sum" and patches.still and -1 in output.past:
             optical_flow = mixed.optical_flow[last, last - 1]
             logits = fuse(self.network, output.now, output.past[-1], optical_flow, patches.still_sum())
-        return enlarged_cross_entropy(self.network, logits, mixed.labels[:, -1], mixed.weight[:, -1]), output, mixed
+        loss = enlarged_cross_entropy(self.network, logits, mixed.labels[:, -1], mixed.weight[:, -1])
+        if self.config.dice_weight > 0:
+            loss = loss + self.config.dice_weight * dice_loss(logits, mixed.labels[:, -1])
+        return loss, output, mixed
 
     def strong(self, frames: Tensor) -> Tensor:
         """Strong color changes of frames (B, T, 3, H, W) in [0, 1]; with the published range bug, if configured."""

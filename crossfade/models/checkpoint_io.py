@@ -94,12 +94,44 @@ def save_model(
     Raises:
         UserError: weights are not finite, the folder cannot be written, or the disk is full.
     """
-    state = network.state_dict().items()  # in which two names may have the same tensor
-    tensors = {name: value.detach().cpu().clone(memory_format=torch.contiguous_format) for name, value in state}
+    _save(folder, network, config, label_space, size, notes, with_encoder=True)
+
+
+def save_head(
+    folder: Path,
+    network: VideoNetwork,
+    config: VideoNetworkConfig,
+    label_space: LabelSpace,
+    size: tuple[int, int],
+    **notes: Any,
+) -> None:
+    """As `save_model`, but without an encoder that stayed as it was published; `load_model` downloads that."""
+    _save(folder, network, config, label_space, size, notes, with_encoder=not _has_published_encoder(config))
+
+
+def _has_published_encoder(config: VideoNetworkConfig) -> bool:
+    frame, options = config.frame, config.frame.arguments
+    return bool(frame.kind == "frozen_vit" and options.get("pretrained", True) and not options.get("encoder_weights"))
+
+
+def _save(
+    folder: Path,
+    network: VideoNetwork,
+    config: VideoNetworkConfig,
+    label_space: LabelSpace,
+    size: tuple[int, int],
+    notes: Mapping[str, Any],
+    with_encoder: bool,
+) -> None:
+    tensors = {
+        name: value.detach().cpu().clone(memory_format=torch.contiguous_format)  # two names may have the same tensor
+        for name, value in network.state_dict().items()
+        if with_encoder or not name.startswith(ENCODER)
+    }
     check_finite(tensors, f"{folder} is not written")
     with atomic_path(folder / WEIGHTS) as temporary:
         temporary.write_bytes(save(tensors))
-    description = {
+    description: dict[str, Any] = {
         "format": FORMAT,
         "model": config.model_dump(),
         "label_space": label_space.name,
@@ -110,6 +142,8 @@ def save_model(
         "weights": {"file": WEIGHTS, "sha256": sha256(folder / WEIGHTS)},
         **notes,
     }
+    if not with_encoder:
+        description["weights"]["encoder"] = "published"
     _write_description(folder, description)
 
 
@@ -131,11 +165,8 @@ def halve_model(folder: Path, out: Path, with_encoder: bool = True) -> None:
     """
     check_model_folder(out)
     description = read_description(folder) | {"format": FORMAT}
-    frame = _config(folder, description).frame
-    options, published = frame.arguments, description["weights"].get("encoder")
-    if not with_encoder and not (
-        frame.kind == "frozen_vit" and options.get("pretrained", True) and options.get("encoder_weights") is None
-    ):
+    config, published = _config(folder, description), description["weights"].get("encoder")
+    if not with_encoder and not _has_published_encoder(config):
         raise UserError(f"the encoder of {folder} is not one that can be downloaded: use --format half")
     tensors = {
         name: value.half() if value.is_floating_point() else value

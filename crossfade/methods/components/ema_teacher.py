@@ -2,10 +2,10 @@
 
 import copy
 from contextlib import nullcontext
-from typing import Annotated, Any, Literal, Self, TypeVar, final
+from typing import Any, Literal, Self, TypeVar, final
 
 import torch
-from pydantic import Field, PositiveInt, model_validator
+from pydantic import Field, model_validator
 from torch import Tensor, nn
 
 from crossfade.errors import UserError
@@ -13,49 +13,11 @@ from crossfade.methods.components.batch_norm_policy import BatchNormPolicy
 from crossfade.methods.components.forward import OpticalFlowTable, run
 from crossfade.models.batch_norm import copy_statistics
 from crossfade.models.video_network import VideoNetwork
-from crossfade.validation import Section
+from crossfade.teachers.config import OfflineConfig as OfflineConfig
+from crossfade.teachers.config import TeacherKind
+from crossfade.teachers.config import TeacherSource as TeacherSource
 
 NetworkT = TypeVar("NetworkT", bound=nn.Module)
-
-
-class TeacherSource(Section):
-    """Whose predictions a student learns from.
-
-    Attributes:
-        kind: "ema": the moving average of the student; "frozen": the model that training starts from; "recipe": the
-            model of the recipe that a recipe of `continued` names as `start`; "model": that in `folder`; "labels":
-            the label images in `folder`.
-        folder: of a model, or the name of a model that comes with crossfade; or of label images. Relative to the
-            project.
-        optional: where the model in `folder` has to be downloaded and cannot be, a smaller form of it that is at hand
-            labels, or else the model that training starts from alone; a warning says so.
-        table: name of the table of the ids in the label images; None: the ids are those of the pair's classes.
-    """
-
-    kind: Literal["ema", "frozen", "recipe", "model", "labels"]
-    folder: str | None = None
-    optional: bool = False
-    table: str | None = None
-
-    @model_validator(mode="before")
-    @classmethod
-    def _from_name(cls, raw: Any) -> Any:
-        return {"kind": raw} if isinstance(raw, str) else raw
-
-    @model_validator(mode="after")
-    def _folder_where_read(self) -> Self:
-        if (self.folder is not None) != (self.kind in ("model", "labels")):
-            raise ValueError("`folder` belongs to `kind: model` and `kind: labels`, which need it")
-        if self.table is not None and self.kind != "labels":
-            raise ValueError("`table` belongs to `kind: labels`")
-        if self.optional and self.kind != "model":
-            raise ValueError("`optional` belongs to `kind: model`")
-        return self
-
-    @property
-    def is_another(self) -> bool:
-        """Whether the teacher is another model than the one that is trained."""
-        return self.kind in ("recipe", "model", "labels")
 
 
 def missing_teacher(source: TeacherSource) -> UserError:
@@ -64,46 +26,6 @@ def missing_teacher(source: TeacherSource) -> UserError:
         f"the teacher of kind '{source.kind}' is missing: train with params.yaml, or pass a network with `set_teacher` "
         "and label images as the labels of the target's clips"
     )
-
-
-class OfflineConfig(Section):
-    """How a teacher that stays as it is labels the target once, before the training.
-
-    The probabilities of a frame are averaged over several sizes and their mirror images, and multiplied by a spatial
-    prior, as in CBST-SP (Zou et al., ECCV 2018), but one that is estimated on the target itself.
-
-    Attributes:
-        scales: Factors of the frame's height and width.
-        flip: Read the mirror images too.
-        start_weight: Power of the probabilities of the model that training starts from, by which those of another
-            teacher are multiplied; 0: the teacher labels alone.
-        spatial_prior: Power of the prior: how much more frequent a class is around a pixel's place than elsewhere in
-            the target; 0: no prior.
-        surfaces_only: The start model and the prior only choose among surfaces (see `islands`). They know the road from
-            the sidewalk, but would erase the signs and poles that a better teacher finds.
-        edges: Rounds in which the teacher's borders move to the edges of the frame; 0: they stay.
-        islands: The largest share of a frame's pixels that a region of one surface (road, building, sky, vegetation and
-            the like) may have to take the class of another surface that surrounds it; 0: none does.
-        frames: The largest number of frames that are labeled, spread evenly; only these are trained on.
-        class_balance: Power of the inverse class frequency by which labeled pixels weigh; 0: all the same. It is for
-            another teacher alone, because a rare class that the start model sees wrongly would confirm itself.
-    """
-
-    scales: tuple[Annotated[float, Field(ge=0.25, le=4.0)], ...] = Field(default=(0.75, 1.0, 1.5), min_length=1)
-    flip: bool = True
-    start_weight: float = Field(default=0.0, ge=0.0, le=4.0)
-    spatial_prior: float = Field(default=0.5, ge=0.0, le=1.0)
-    surfaces_only: bool = False
-    edges: int = Field(default=0, ge=0, le=50)
-    islands: float = Field(default=0.03, ge=0.0, le=1.0)
-    frames: PositiveInt = 200
-    class_balance: float = Field(default=0.0, ge=0.0, le=1.0)
-
-    @property
-    def for_start_model(self) -> Self:
-        """The same, but with the sizes and mirror images that suit the model that training starts from."""
-        default = OfflineConfig()
-        return self.model_copy(update={"scales": default.scales, "flip": default.flip})
 
 
 class TeacherConfig(TeacherSource):
@@ -120,7 +42,7 @@ class TeacherConfig(TeacherSource):
         deploy: The network that is saved and evaluated.
     """
 
-    kind: Literal["ema", "frozen", "recipe", "model", "labels"] = "ema"
+    kind: TeacherKind = "ema"
     offline: OfflineConfig | None = None
     decay: float = Field(default=0.99, ge=0.0, le=1.0)
     ramp: bool = False
@@ -131,7 +53,7 @@ class TeacherConfig(TeacherSource):
     def _offline_where_it_stays(self) -> Self:
         if self.offline is None and self.kind == "frozen":
             raise ValueError("the start model teaches by labels that it writes before the training: add `offline: {}`")
-        if self.offline is not None and self.kind in ("ema", "labels"):
+        if self.offline is not None and self.kind in ("ema", "labels", "pseudo_labels"):
             raise ValueError(
                 f"`offline` is for teachers that stay as they are, not for `kind: {self.kind}`: try `frozen`"
             )
@@ -142,7 +64,7 @@ class TeacherConfig(TeacherSource):
     @property
     def labels_before(self) -> bool:
         """Whether the target has its labels before the first step."""
-        return self.kind == "labels" or self.offline is not None
+        return self.kind in ("labels", "pseudo_labels") or self.offline is not None
 
     def decay_at(self, step: int) -> float:
         """The decay of the update that follows step `step` (from 0)."""

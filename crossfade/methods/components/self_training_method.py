@@ -154,9 +154,10 @@ class SelfTrainingMethod(Method, ABC):
         self.teacher.other = frozen_copy(network).to(next(self.network.parameters()).device)
 
     def set_label_pixels(self, pixels: Sequence[int]) -> None:
-        """Set how frequent the classes are in labels written before the training; see `OfflineConfig.class_balance`."""
-        if self.config.offline is not None and self.config.offline.class_balance > 0:
-            self.label_weights = balanced_weights(pixels, self.config.offline.class_balance, RAREST)
+        """Set how frequent the classes are in labels written before the training; see `class_balance` of the teacher."""
+        balance = (self.config.offline or self.config.teacher).class_balance
+        if balance > 0:
+            self.label_weights = balanced_weights(pixels, balance, RAREST)
 
     def sampling_weights(self, source: Clips) -> np.ndarray | None:
         """Higher probabilities for frames that show rare classes, with `rare_classes`."""

@@ -85,6 +85,14 @@ class FrozenViT(FrameModel):
         embedding = self.enlarge(self.project(given))
         return FrameOutput(self.classifier(embedding), features, embedding)
 
+    def add_classes(self, count: int) -> None:
+        """Give the classifier so many further outputs, with random weights."""
+        known, self.num_classes = self.classifier, self.num_classes + count
+        self.classifier = nn.Conv2d(known.in_channels, self.num_classes, 1)
+        with torch.no_grad():
+            for new, old in zip(self.classifier.parameters(), known.parameters(), strict=True):
+                new[: len(old)] = old
+
     def parameter_groups(self) -> dict[str, list[nn.Parameter]]:
         """See FrameModel."""
         return encoder_groups(self, list(self.encoder.parameters()))

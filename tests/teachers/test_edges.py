@@ -3,7 +3,7 @@
 import pytest
 import torch
 
-from crossfade.inference.edges import snapped_to_edges
+from crossfade.teachers.edges import snapped_to_edges
 
 
 @pytest.mark.parametrize("contrast", [0.05, 1.0])

@@ -1,0 +1,96 @@
+"""The interface of teachers: models that label frames of the target before the student is trained.
+
+A teacher works in two stages of the pipeline, which may run on different machines. In the stage `teach`, `fit` learns
+whatever the teacher needs and writes it into a folder. In the stage `label`, `load` reads that folder, and `predict` is
+called for each chosen frame.
+"""
+
+from abc import ABC, abstractmethod
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any, ClassVar, Self
+
+import torch
+from torch import Tensor
+
+from crossfade.data.dataset import Domain, Place
+from crossfade.data.label_space import LabelSpace
+from crossfade.teachers.config import TeacherOptions
+
+
+@dataclass(frozen=True)
+class TeacherContext:
+    """Where a teacher runs.
+
+    Attributes:
+        label_space: the classes that it has to predict.
+        root: the folder that paths in its options are relative to.
+        cache: a folder for whatever only saves time; it may be removed between two calls.
+        workers: processes that may render or read data.
+    """
+
+    label_space: LabelSpace
+    root: Path
+    cache: Path
+    device: torch.device
+    workers: int = 1
+
+
+@dataclass(frozen=True)
+class TeacherData:
+    """What a teacher may learn from.
+
+    Attributes:
+        source: the labeled source, if there is one.
+        target: the target, without labels.
+        frames: the frames of the target that it is going to label.
+        labeled_target: the target with the true labels of a few frames, if there are any.
+    """
+
+    source: Domain | None
+    target: Domain
+    frames: Sequence[Place]
+    labeled_target: Domain | None = None
+
+
+Log = Callable[[Mapping[str, float], int], None]
+"""Receives scalars by name, and the step that they belong to."""
+
+
+class Teacher(ABC):
+    """Predicts class probabilities for frames of the target."""
+
+    config_class: ClassVar[type[TeacherOptions]]
+    """The pydantic model of its options."""
+
+    unknown: tuple[int, ...] = ()
+    """Ids of the classes that it does not know; the source model labels these."""
+
+    @classmethod  # noqa: B027
+    def fit(cls, config: Any, data: TeacherData, context: TeacherContext, folder: Path, seed: int, log: Log) -> None:
+        """Learn from the data and write the result into an empty folder; by default there is nothing to learn.
+
+        `config` is an instance of `config_class`, and `seed` determines everything random.
+        """
+
+    @classmethod
+    @abstractmethod
+    def load(cls, config: Any, context: TeacherContext, folder: Path) -> Self:
+        """The teacher that `fit` has written into the folder, ready to predict on `context.device`.
+
+        Raises:
+            DownloadError: its weights cannot be downloaded.
+        """
+
+    @classmethod
+    def version(cls, config: Any, root: Path) -> str:
+        """A text that changes when a file that the options name does, so that the pseudo-labels are written again."""
+        return "none"
+
+    @abstractmethod
+    def predict(self, domain: Domain, place: Place) -> Tensor:
+        """Probabilities (K, H, W) of the classes in a frame, at the domain's size.
+
+        `domain.image(*place)` is the frame; its neighbors in the video can be read in the same way.
+        """

@@ -1,0 +1,137 @@
+"""The options of teachers: which one a recipe learns from, and how its predictions become pseudo-labels."""
+
+from typing import Annotated, Any, Literal, Self
+
+from pydantic import Field, NonNegativeInt, PositiveInt, model_validator
+
+from crossfade.validation import Section
+
+TeacherKind = Literal["ema", "frozen", "recipe", "model", "labels", "pseudo_labels"]
+
+
+class TeacherSource(Section):
+    """Whose predictions a student learns from.
+
+    Attributes:
+        kind: "ema": the moving average of the student; "frozen": the model that training starts from; "recipe": the
+            model of the recipe that a recipe of `continued` names as `start`; "model": that in `folder`; "labels":
+            the label images in `folder`; "pseudo_labels": those that the entry `name` of `teachers` has written.
+        folder: of a model, or the name of a model that comes with crossfade; or of label images. Relative to the
+            project.
+        optional: where the model in `folder` has to be downloaded and cannot be, a smaller form of it that is at hand
+            labels, or else the model that training starts from alone; a warning says so.
+        table: name of the table of the ids in the label images; None: the ids are those of the pair's classes.
+        name: a key of `teachers` in params.yaml.
+        class_balance: for "pseudo_labels", the power of the inverse class frequency by which their pixels are weighted;
+            0: all the same.
+    """
+
+    kind: TeacherKind
+    folder: str | None = None
+    optional: bool = False
+    table: str | None = None
+    name: str | None = None
+    class_balance: float = Field(default=0.0, ge=0.0, le=1.0)
+
+    @model_validator(mode="before")
+    @classmethod
+    def _from_name(cls, raw: Any) -> Any:
+        return {"kind": raw} if isinstance(raw, str) else raw
+
+    @model_validator(mode="after")
+    def _folder_where_read(self) -> Self:
+        if (self.folder is not None) != (self.kind in ("model", "labels")):
+            raise ValueError("`folder` belongs to `kind: model` and `kind: labels`, which need it")
+        if self.table is not None and self.kind != "labels":
+            raise ValueError("`table` belongs to `kind: labels`")
+        if self.optional and self.kind != "model":
+            raise ValueError("`optional` belongs to `kind: model`")
+        if (self.name is not None) != (self.kind == "pseudo_labels"):
+            raise ValueError("`name` belongs to `kind: pseudo_labels`, which needs it")
+        if self.class_balance > 0 and self.kind != "pseudo_labels":
+            raise ValueError("`class_balance` belongs to `kind: pseudo_labels`, or into `offline`")
+        return self
+
+    @property
+    def is_another(self) -> bool:
+        """Whether the teacher is another model than the one that is trained."""
+        return self.kind in ("recipe", "model", "labels", "pseudo_labels")
+
+
+class RefinementConfig(Section):
+    """How a teacher's probabilities are refined before each pixel gets the most probable class.
+
+    The spatial prior is that of CBST-SP (Zou et al., ECCV 2018), but it is estimated on the target itself.
+
+    Attributes:
+        start_weight: The teacher's probabilities are multiplied by those of the source model to this power; 0: the
+            teacher labels alone.
+        spatial_prior: Power of the prior, which says how much more frequent a class is around a pixel's position than
+            elsewhere in the target; 0: no prior.
+        surfaces_only: The source model and the prior only choose among surfaces (see `islands`). They know the road
+            from the sidewalk, but would erase the signs and poles that a better teacher finds.
+        edges: Iterations in which the borders between classes move to the edges of the frame; 0: they stay.
+        islands: The largest share of a frame's pixels that a region of one surface (road, building, sky, vegetation and
+            the like) may have to take the class of another surface that surrounds it; 0: none does.
+    """
+
+    start_weight: float = Field(default=0.0, ge=0.0, le=4.0)
+    spatial_prior: float = Field(default=0.5, ge=0.0, le=1.0)
+    surfaces_only: bool = False
+    edges: int = Field(default=0, ge=0, le=50)
+    islands: float = Field(default=0.03, ge=0.0, le=1.0)
+
+
+class OfflineConfig(RefinementConfig):
+    """How a frozen teacher labels the target once, before the training; see also RefinementConfig.
+
+    Attributes:
+        scales: Factors of the frame's height and width, over which the probabilities are averaged.
+        flip: Average over the mirror images too.
+        frames: The largest number of frames that are labeled, spread evenly; only these are trained on.
+        class_balance: Power of the inverse class frequency by which labeled pixels weigh; 0: all the same. It is for
+            another teacher alone, because a rare class that the source model sees wrongly would confirm itself.
+    """
+
+    scales: tuple[Annotated[float, Field(ge=0.25, le=4.0)], ...] = Field(default=(0.75, 1.0, 1.5), min_length=1)
+    flip: bool = True
+    frames: PositiveInt = 200
+    class_balance: float = Field(default=0.0, ge=0.0, le=1.0)
+
+    @property
+    def for_start_model(self) -> Self:
+        """The same, but with the sizes and mirror images that suit the model that training starts from."""
+        default = OfflineConfig()
+        return self.model_copy(update={"scales": default.scales, "flip": default.flip})
+
+
+class TeacherOptions(Section):
+    """What every entry of `teachers` in params.yaml has; each kind of teacher adds its own options.
+
+    Attributes:
+        kind: A key of `TEACHERS`; each kind narrows its type to that one literal.
+        frames: The largest number of target frames that the teacher reads. They are chosen for their variety.
+        train_labels: How many labeled frames of the target the teacher learns from; null: none.
+        refine: How its probabilities become pseudo-labels.
+        propagate: Over how many frames before and after each labeled one the pseudo-labels are warped along optical
+            flow; 0: they are not.
+        optional: Where the teacher cannot be downloaded, a smaller form of it labels, or else the source model; a
+            warning says so.
+    """
+
+    kind: str
+    frames: PositiveInt = 40
+    train_labels: PositiveInt | None = None
+    refine: RefinementConfig = RefinementConfig()
+    propagate: NonNegativeInt = 2
+    optional: bool = False
+
+    @property
+    def title(self) -> str:
+        """What the teacher is called in messages and on pages."""
+        return self.kind
+
+    @property
+    def smaller(self) -> Self | None:
+        """The options of a teacher that can take this one's place where it cannot be downloaded."""
+        return None

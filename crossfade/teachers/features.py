@@ -1,0 +1,53 @@
+"""The features of a frozen encoder, computed once for each frame and kept on disk.
+
+The encoder is nearly all of a foundation teacher's cost. With its features cached, the head trains in seconds, and
+other seeds, other settings and the pseudo-labels need no further forward pass through it.
+"""
+
+import hashlib
+import os
+from pathlib import Path
+from typing import final
+
+import numpy as np
+import torch
+from numpy.typing import NDArray
+from torch import Tensor
+
+from crossfade.data.dataset import frame_to_tensor
+from crossfade.io.files import DAMAGED_ZIP, atomic_path, expanded
+from crossfade.models.frame.frozen_vit import FrozenViT
+
+VARIABLE = "CROSSFADE_FEATURES"
+"""The environment variable that names a folder of features which several projects or adaptations share."""
+
+
+@final
+class FeatureCache:
+    """A folder with one file for each frame that an encoder has read, named by a hash of its weights and the pixels.
+
+    The folder may be removed at any time, and damaged files in it are computed again.
+    """
+
+    def __init__(self, model: FrozenViT, folder: Path) -> None:
+        """Use the encoder of `model`, on its device; `CROSSFADE_FEATURES` takes the place of `folder`."""
+        self.model, self.folder = model, expanded(os.environ.get(VARIABLE) or folder)
+        digest = hashlib.sha256()
+        for weight in model.encoder.state_dict().values():
+            digest.update(weight.cpu().contiguous().numpy().data)
+        self._weights = digest.digest()
+
+    def of(self, image: NDArray[np.uint8]) -> Tensor:
+        """The features (C, h, w) of a frame (H, W, 3), as 16-bit floats on the CPU."""
+        digest = hashlib.sha256(self._weights + repr(image.shape).encode() + image.tobytes())
+        file = self.folder / f"{digest.hexdigest()[:32]}.npz"
+        try:
+            with np.load(file) as arrays:
+                return torch.from_numpy(arrays["features"])
+        except DAMAGED_ZIP:  # or missing
+            _, frame = frame_to_tensor(image, (image.shape[0], image.shape[1]))
+        (maps,) = self.model.encode(frame.to(self.model.mean.device)).values()
+        features = maps[0].to("cpu", torch.float16).contiguous()
+        with atomic_path(file) as temporary, temporary.open("wb") as opened:
+            np.savez(opened, features=features.numpy())
+        return features

@@ -1,0 +1,206 @@
+"""A frozen foundation encoder with a small head, trained on the pair's own source and adapted to its target.
+
+DINOv2 describes rendered and real scenes alike, so a head that has seen only the source is far better on the target
+than a network that was trained end to end. How well it generalizes depends most on the variety of the source. Where
+classes have the names of a street's, crossfade's rendered towns therefore join the source, and the head starts from
+one that was trained on hundreds of them.
+"""
+
+from collections.abc import Sequence
+from pathlib import Path
+from typing import Literal, Self, final
+
+import torch
+from pydantic import NonNegativeInt, PositiveInt
+from torch import Tensor
+
+from crossfade.data.dataset import Domain, Place, fitted_size
+from crossfade.data.label_space import load_label_space
+from crossfade.datasets.street.dataset import LABELS
+from crossfade.datasets.street.towns import rendered_towns, street_classes
+from crossfade.errors import UserError
+from crossfade.models.checkpoint_io import Model, load_model, save_head
+from crossfade.models.factory import VideoNetworkConfig, build_video_network
+from crossfade.models.frame import FrameModelConfig
+from crossfade.models.frame.base import upsample
+from crossfade.models.frame.frozen_vit import FrozenViT
+from crossfade.models.frame.merged_classes import ClassMerging, MergedClasses
+from crossfade.models.shipped import model_path
+from crossfade.models.video_network import VideoNetwork
+from crossfade.progress import ProgressBar
+from crossfade.teachers.base import Log, Teacher, TeacherContext, TeacherData
+from crossfade.teachers.config import TeacherOptions
+from crossfade.teachers.features import FeatureCache
+from crossfade.teachers.head import POOL, HeadConfig, Patches, self_train, supervise
+from crossfade.teachers.select import varied_frames
+
+ENCODERS = {f"dinov2-{size}": f"vit_{size}_patch14_dinov2" for size in ("small", "base", "large")}
+"""Short names of encoders, and their names in timm."""
+HEADS = {"dinov2-small": "street-dinov2", "dinov2-base": "street-dinov2-base"}
+"""The models that come with crossfade whose heads were trained on these encoders."""
+DROPOUT = 0.25
+"""Share of the channels of the features that dropout removes while the head is trained."""
+
+
+class FoundationOptions(TeacherOptions):
+    """Options of `kind: foundation`; see also TeacherOptions.
+
+    Attributes:
+        encoder: "dinov2-small", "dinov2-base", "dinov2-large", or the name of another plain transformer in timm.
+        pretrained: Load its published weights; without them it is random, which only tests have a use for.
+        size: [H, W] at which it reads frames, fitted to their aspect ratio. A patch covers 16 pixels.
+        source_frames: The largest number of labeled frames of the source that it reads, chosen for their variety.
+        towns: How many rendered towns join the source, if any of the classes has the name of a street's.
+        street_head: Start from the head that comes with crossfade for this encoder, on the same condition.
+        head: How the head is trained.
+    """
+
+    kind: Literal["foundation"] = "foundation"
+    encoder: str = "dinov2-base"
+    pretrained: bool = True
+    size: tuple[PositiveInt, PositiveInt] = (480, 640)
+    source_frames: PositiveInt = 16
+    towns: NonNegativeInt = 16
+    street_head: bool = True
+    head: HeadConfig = HeadConfig()
+
+    @property
+    def title(self) -> str:
+        """See TeacherOptions."""
+        return self.encoder
+
+    @property
+    def smaller(self) -> Self | None:
+        """The next smaller DINOv2, which may have been downloaded before."""
+        names = [*ENCODERS]
+        if self.encoder not in names[1:]:
+            return None
+        return self.model_copy(update={"encoder": names[names.index(self.encoder) - 1]})
+
+
+@final
+class FoundationTeacher(Teacher):
+    """A `FrozenViT` whose encoder reads each frame once. What `fit` writes is a model folder like any other."""
+
+    config_class = FoundationOptions
+
+    def __init__(self, network: VideoNetwork, size: tuple[int, int], context: TeacherContext) -> None:
+        """Move the network, which reads frames of about `size`, to the context's device."""
+        self.frame, self.size, self.device = network.to(context.device).frame, size, context.device
+        self.features = FeatureCache(_inner(network), context.cache / "features")
+        self.unknown = self.frame.unknown
+
+    @classmethod
+    def fit(
+        cls, config: FoundationOptions, data: TeacherData, context: TeacherContext, folder: Path, seed: int, log: Log
+    ) -> None:
+        """Train the head on all labeled frames, unless it knows every class already, and adapt it to the target.
+
+        Raises:
+            UserError: there is nothing that it could learn the classes from.
+        """
+        space, street = context.label_space, street_classes(context.label_space)
+        shipped = HEADS.get(config.encoder) if config.street_head and config.pretrained and any(street) else None
+        from_labels = data.source is not None or data.labeled_target is not None
+        if not (from_labels or shipped or (config.towns and any(street))):
+            raise UserError(
+                f"the teacher has no labeled frames to learn the classes {', '.join(space.classes[:5])} from: give it "
+                "a labeled source, or some labeled frames of the target"
+            )
+        torch.manual_seed(seed)
+        start = None if shipped is None else load_model(model_path(shipped))
+        described, network = _network(config, street, start, from_labels, len(space.classes))
+        teacher = cls(network, config.size, context)
+
+        source = []
+        if data.source is not None:
+            frames = varied_frames(data.source, config.source_frames, labeled=True)
+            source.append(teacher._patches(data.source, frames, "source"))
+        if config.towns and any(street):
+            towns = rendered_towns(config.towns, space, context.cache / "towns", context.workers)
+            source.append(teacher._patches(towns, varied_frames(towns, config.towns), "rendered towns"))
+        few = None
+        if data.labeled_target is not None:
+            few = teacher._patches(data.labeled_target, varied_frames(data.labeled_target, POOL, True), "labeled frames")
+        target = teacher._patches(data.target, data.frames, "target")
+
+        if start is None or (from_labels and not all(street)):
+            supervise(network.frame, [*source, *([few] if few else [])], config.head, start is None, log)
+        self_train(network.frame, source, few, target, config.head, log)
+        notes = {"trained_on": _trained_on(config, data, shipped, any(street), seed)}
+        save_head(folder, network, described, space, fitted_size(data.target.size, config.size), **notes)
+
+    @classmethod
+    def load(cls, config: FoundationOptions, context: TeacherContext, folder: Path) -> Self:
+        """See Teacher."""
+        return cls(load_model(folder, context.label_space).network, config.size, context)
+
+    @torch.no_grad()
+    def predict(self, domain: Domain, place: Place) -> Tensor:
+        """See Teacher."""
+        features = self.features.of(self._fitted(domain).image(*place)).to(self.device).float()
+        (stride,) = self.frame.channels
+        return upsample(self.frame.decode({stride: features[None]}).logits, domain.size)[0].softmax(0)
+
+    def _fitted(self, domain: Domain) -> Domain:
+        return domain.at(fitted_size(domain.size, self.size))
+
+    def _patches(self, domain: Domain, places: Sequence[Place], name: str) -> Patches:
+        """Patches of some frames of a domain, with their labels where there are any."""
+        domain, parts = self._fitted(domain), []
+        with ProgressBar(f"teacher: features of the {name}", len(places)) as bar:
+            for video, k in places:
+                labels = None if video.frames[k].label is None else domain.label_of(video, k)
+                most = max(1, (POOL if labels is not None else POOL // 4) // len(places))
+                parts.append(Patches.of_frame(self.features.of(domain.image(video, k)), labels, most))
+                bar.advance()
+        return Patches.joined(parts)
+
+
+def _network(
+    config: FoundationOptions, street: Sequence[tuple[int, ...]], start: Model | None, from_labels: bool, classes: int
+) -> tuple[VideoNetworkConfig, VideoNetwork]:
+    """The encoder with a head for the classes, of which `street` has the parts among a street's classes.
+
+    A head that starts from a street's keeps its outputs, which are merged into these classes. Each other class gets an
+    output of its own if there are labels to learn it from, and else stays unknown.
+    """
+    arguments = {"encoder": ENCODERS.get(config.encoder, config.encoder), "pretrained": config.pretrained}
+    frame = FrameModelConfig.model_validate({"kind": "frozen_vit", "dropout": DROPOUT, **arguments})
+    merging, outputs = None, len(load_label_space(LABELS).classes) if start is not None or not from_labels else 0
+    if outputs:
+        new = [k for k, parts in enumerate(street) if from_labels and not parts]
+        merged = [(outputs + new.index(k),) if k in new else parts for k, parts in enumerate(street)]
+        if merged != [(k,) for k in range(outputs)]:
+            merging = ClassMerging(classes=outputs + len(new), merged=tuple(merged))
+    described = VideoNetworkConfig(frame=frame, merging=merging)
+    if start is None:
+        network = build_video_network(described, classes).eval()
+    else:
+        network = start.network
+        inner = _inner(network)
+        inner.add_classes(0 if merging is None else merging.classes - outputs)
+        network.frame = inner if merging is None else MergedClasses(inner, merging)
+    _inner(network).normalize.requires_grad_(False)  # its gradient would cost as much as all others, and add nothing
+    return described, network
+
+
+def _inner(network: VideoNetwork) -> FrozenViT:
+    frame = network.frame.inner if isinstance(network.frame, MergedClasses) else network.frame
+    assert isinstance(frame, FrozenViT)
+    return frame
+
+
+def _trained_on(
+    config: FoundationOptions, data: TeacherData, shipped: str | None, street: bool, seed: int
+) -> dict[str, str | int]:
+    """What the model card says about the training."""
+    sources = [data.source.manifest.data_set] if data.source is not None else []
+    sources += [f"{config.towns} rendered towns"] if config.towns and street else []
+    labels = "without labels" if data.labeled_target is None else "with the labels of a few frames"
+    return {
+        **({"source": f"{' and '.join(sources)}, with labels"} if sources else {}),
+        "target": f"{data.target.manifest.data_set}, {labels}",
+        "initial_weights": f"encoder: {config.encoder}; head: {shipped or 'random'}",
+        "seed": seed,
+    }

@@ -1,0 +1,189 @@
+"""Train the head of a foundation teacher on cached features: first on labeled frames, then on the target too.
+
+The head reads each patch by itself. A batch is therefore a sample of patches of all frames, and pasting source classes
+onto a target frame, as STCL's mixing does, comes down to having patches of both domains in one batch.
+"""
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+import numpy as np
+import torch
+from numpy.typing import NDArray
+from pydantic import Field, NonNegativeFloat, NonNegativeInt, PositiveFloat, PositiveInt
+from torch import Tensor
+
+from crossfade.data.clip import IGNORE
+from crossfade.data.dataset import resize_labels
+from crossfade.losses.alignment import class_centroids, mmd
+from crossfade.losses.cross_entropy import cross_entropy
+from crossfade.models.batch_norm import batch_norms
+from crossfade.models.frame.base import FrameModel, FrameOutput
+from crossfade.teachers.base import Log
+from crossfade.validation import Section
+
+POOL = 48_000
+"""The largest number of patches of a domain that are kept in memory: 300 MB with DINOv2-base."""
+GROUPS = 8
+"""A batch is divided into so many groups of patches, in each of which dropout removes other channels."""
+ROUNDS = 2
+"""How often the head labels the target's patches during self-training."""
+CONFIDENT = 0.9
+"""Probability above which a pseudo-label is kept, even if it is among the less confident half of its class."""
+WARMUP, LOGGED = 10, 10
+"""Steps of the linear warm-up, and between two entries of the log."""
+
+
+class HeadConfig(Section):
+    """How the head is trained.
+
+    Attributes:
+        source_steps: Steps on the labeled frames, for a head that has new classes to learn.
+        target_steps: Steps of self-training, with as many labeled patches as patches of the target; 0: none.
+        batch: Patches of each domain in a step, in multiples of 8.
+        lr: Peak learning rate on the labeled frames.
+        target_lr: The same in self-training.
+        class_balance: Power of the inverse class frequency by which patches are drawn; 0: all equally often.
+        source_weight: Weight of the labeled source in self-training. Without it, the head confirms its own mistakes.
+        alignment: Weight of STCL's alignment, the MMD between the class centroids of both domains.
+    """
+
+    source_steps: NonNegativeInt = 300
+    target_steps: NonNegativeInt = 100
+    batch: PositiveInt = Field(default=256, multiple_of=GROUPS)
+    lr: PositiveFloat = 1e-3
+    target_lr: PositiveFloat = 3e-4
+    class_balance: float = Field(default=0.3, ge=0.0, le=1.0)
+    source_weight: NonNegativeFloat = 1.0
+    alignment: NonNegativeFloat = 0.0
+
+
+@dataclass(frozen=True)
+class Patches:
+    """Patches of many frames: their features (N, C), and the class ids (N, 2, 2) of their quarters; 255 = ignored."""
+
+    features: Tensor
+    labels: Tensor
+
+    @staticmethod
+    def of_frame(features: Tensor, labels: NDArray[np.uint8] | None, most: int) -> "Patches":
+        """At most `most` patches of a frame with features (C, h, w), among which those of rare classes are frequent."""
+        rows, columns = features.shape[1:]
+        quarters = torch.full((rows * columns, 2, 2), IGNORE)
+        if labels is not None:
+            grid = torch.from_numpy(resize_labels(labels, (2 * rows, 2 * columns)).astype(np.int64))
+            quarters = grid.view(rows, 2, columns, 2).transpose(1, 2).reshape(-1, 2, 2)
+        every = Patches(features.flatten(1).T, quarters)
+        return every.at(torch.multinomial(every.weights(0.5), min(most, len(quarters))))
+
+    @staticmethod
+    def joined(parts: Sequence["Patches"]) -> "Patches":
+        """All patches of several frames."""
+        return Patches(torch.cat([part.features for part in parts]), torch.cat([part.labels for part in parts]))
+
+    def at(self, indices: Tensor) -> "Patches":
+        """Some of the patches."""
+        return Patches(self.features[indices], self.labels[indices])
+
+    def weights(self, power: float) -> Tensor:
+        """(N,) how often each patch is drawn: by the inverse frequency of its classes, to a power."""
+        counts = torch.bincount(self.labels.flatten(), minlength=IGNORE + 1).clamp(min=1e-3 * self.labels.numel())
+        weights = counts**-power
+        weights[IGNORE] = 1e-12  # not 0, because there may be no other patch
+        return weights[self.labels].mean((1, 2))
+
+
+def supervise(model: FrameModel, labeled: Sequence[Patches], config: HeadConfig, new: bool, log: Log) -> None:
+    """Train the head with as many patches of each labeled domain in every step.
+
+    A `new` head estimates its batch-norm statistics; a trained one keeps those of its many training frames.
+    """
+    model.train()
+    for layer in batch_norms(model):
+        layer.train(new)
+    weights = [patches.weights(config.class_balance) for patches in labeled]
+    optimizer = _optimizer(model)
+    for step in range(config.source_steps):
+        batch = Patches.joined([_drawn(*both, config) for both in zip(labeled, weights, strict=True)])
+        terms = {"source": _loss(model, batch)[0]}
+        _update(optimizer, terms, config.lr, step, config.source_steps)
+        _report(terms, step + 1, log)
+    model.eval()
+
+
+def self_train(
+    model: FrameModel, source: Sequence[Patches], few: Patches | None, target: Patches, config: HeadConfig, log: Log
+) -> None:
+    """Train the head on its own confident pseudo-labels of the target, beside the source and `few` true labels."""
+    optimizer, steps = _optimizer(model), config.target_steps
+    labeled = {"source": Patches.joined(source)} if source and config.source_weight > 0 else {}
+    labeled |= {} if few is None else {"labeled_target": few}
+    weights = {name: patches.weights(config.class_balance) for name, patches in labeled.items()}
+    for step in range(steps):
+        if step % -(-steps // ROUNDS) == 0:
+            labeled["target"] = _pseudo_labeled(model, target)
+            weights["target"] = labeled["target"].weights(config.class_balance)
+            model.train()
+            for layer in batch_norms(model):
+                layer.eval()
+        terms, centroids = {}, {}
+        for name, patches in labeled.items():
+            terms[name], logits, labels = _loss(model, _drawn(patches, weights[name], config))
+            centroids[name] = class_centroids(logits, labels, model.num_classes) if config.alignment else None
+        if "source" in terms:
+            terms["source"] = config.source_weight * terms["source"]
+        if (ours := centroids.get("source")) and (theirs := centroids["target"]):
+            both = ours[1] & theirs[1]
+            terms["alignment_mmd"] = config.alignment * mmd(ours[0][both], theirs[0][both])
+        _update(optimizer, terms, config.target_lr, step, steps)
+        _report(terms, config.source_steps + step + 1, log)
+    model.eval()
+
+
+@torch.no_grad()
+def _pseudo_labeled(model: FrameModel, target: Patches) -> Patches:
+    """The patches with the head's own labels, as far as they are confident or in the more confident half of a class."""
+    model.eval()
+    parts = [_decoded(model, part, 1).logits[0].softmax(0).max(0) for part in target.features.split(2048)]
+    confidence, labels = (torch.cat(maps).cpu().view(-1, 2, 2) for maps in zip(*parts, strict=True))
+    for k in labels.unique().tolist():
+        own = labels == k
+        labels[own & (confidence < confidence[own].median().clamp(max=CONFIDENT))] = IGNORE
+    return Patches(target.features, labels)
+
+
+def _drawn(patches: Patches, weights: Tensor, config: HeadConfig) -> Patches:
+    """A batch of patches, drawn with these weights."""
+    return patches.at(torch.multinomial(weights, config.batch, replacement=True))
+
+
+def _decoded(model: FrameModel, features: Tensor, groups: int) -> FrameOutput:
+    """The head's output for patches (N, C), which it reads as `groups` frames that are one patch wide."""
+    (stride,) = model.channels
+    frames = features.to(next(model.parameters()).device).float().view(groups, -1, 1, features.shape[1])
+    return model.decode({stride: frames.permute(0, 3, 1, 2)})
+
+
+def _loss(model: FrameModel, batch: Patches) -> tuple[Tensor, Tensor, Tensor]:
+    """The cross-entropy of a batch, and the logits and labels that it is computed from."""
+    logits = _decoded(model, batch.features, GROUPS).logits
+    labels = batch.labels.view(GROUPS, -1, 2).to(logits.device)
+    return cross_entropy(logits, labels), logits, labels
+
+
+def _optimizer(model: FrameModel) -> torch.optim.Optimizer:
+    return torch.optim.AdamW([weight for weight in model.parameters() if weight.requires_grad], fused=True)
+
+
+def _update(optimizer: torch.optim.Optimizer, terms: dict[str, Tensor], lr: float, step: int, total: int) -> None:
+    """One step of the optimizer, whose learning rate rises during the warm-up and then falls linearly."""
+    for group in optimizer.param_groups:
+        group["lr"] = lr * min(1.0, (step + 1) / WARMUP) * (1 - step / total)
+    optimizer.zero_grad()
+    torch.stack([*terms.values()]).sum().backward()  # type: ignore[no-untyped-call]
+    optimizer.step()
+
+
+def _report(terms: dict[str, Tensor], done: int, log: Log) -> None:
+    if done % LOGGED == 0:
+        log({f"loss/{name}": float(term.detach()) for name, term in terms.items()}, done)

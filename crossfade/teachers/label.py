@@ -1,0 +1,107 @@
+"""Write pseudo-labels: a teacher labels some frames, and optical flow carries the labels to their neighbors.
+
+The labels are PNGs of class ids, named by the position of their frame among all frames of the domain. An interrupted
+call finds those that it has written.
+"""
+
+from collections.abc import Iterator, Sequence
+from pathlib import Path
+
+import numpy as np
+import torch
+from numpy.typing import NDArray
+
+from crossfade.data.clip import IGNORE
+from crossfade.data.dataset import Domain, Place, resize_labels
+from crossfade.data.manifest import Video
+from crossfade.io.files import write_png
+from crossfade.models.video_network import VideoNetwork
+from crossfade.optical_flow.warp import warp_labels
+from crossfade.progress import ProgressBar
+from crossfade.teachers.base import Teacher
+from crossfade.teachers.config import RefinementConfig
+from crossfade.teachers.images import with_label_images
+from crossfade.teachers.refine import Refiner
+
+TRACKED = 0.7
+"""Share of a frame's pixels that optical flow has to reach. With less, frames are too far apart for it to be right."""
+
+
+def write_pseudo_labels(
+    teacher: Teacher,
+    start: VideoNetwork,
+    domain: Domain,
+    places: Sequence[Place],
+    config: RefinementConfig,
+    folder: Path,
+    title: str = "",
+) -> Domain:
+    """Label some frames of a domain, and return the domain with these labels in place of its own.
+
+    Args:
+        start: the source model with the domain's classes, in eval mode; see `RefinementConfig`.
+        places: the frames.
+        folder: gets a label image for each of them; images that it has already are kept.
+        title: of the progress bar; empty: none is drawn.
+    """
+    files = _files(domain, folder)
+    wanted = {video.frames[k].image: (video, k) for video, k in places}
+    missing = {image: place for image, place in wanted.items() if not files[image].is_file()}
+    if missing:
+        refiner = Refiner(teacher, start, domain, places, config)
+        with ProgressBar(title, len(wanted), completed=len(wanted) - len(missing), shown=bool(title)) as bar:
+            for image, place in missing.items():
+                _write(files[image], refiner.labels(place), domain, place[0])
+                bar.advance()
+    return with_label_images(domain, {image: files[image] for image in wanted}, domain.label_space.name)
+
+
+def propagate_labels(labeled: Domain, reach: int, folder: Path) -> int:
+    """Warp the labels of a domain onto unlabeled frames, up to `reach` frames away; returns how many got labels.
+
+    Each frame gets those of the nearest labeled one, and 255 where the forward-backward check of the optical flow
+    fails. They are written into the folder of `write_pseudo_labels`.
+    """
+    files, written = _files(labeled, folder), 0
+    for video in labeled.videos:
+        for k, labels in _warped(labeled, video, reach):
+            _write(files[video.frames[k].image], labels, labeled, video)
+            written += 1
+    return written
+
+
+def read_pseudo_labels(domain: Domain, folder: Path) -> Domain:
+    """The domain with all labels that were written into a folder, in place of its own."""
+    images = {image: file for image, file in _files(domain, folder).items() if file.is_file()}
+    return with_label_images(domain, images, domain.label_space.name)
+
+
+def _warped(domain: Domain, video: Video, reach: int) -> Iterator[tuple[int, NDArray[np.uint8]]]:
+    """The frames of a video that its labels can be warped onto, and the warped labels."""
+    keys = [k for k, frame in enumerate(video.frames) if frame.label is not None]
+    archive = domain.archive(video) if keys and reach else None
+    if archive is None:
+        return
+    with archive:
+        for key, step in ((key, step) for key in keys for step in (-1, 1)):
+            labels = torch.from_numpy(domain.label_of(video, key).astype(np.int64))[None]
+            for k in range(key + step, key + step * (reach + 1), step):
+                if (k, k - step) not in archive.pairs or keys[int(np.abs(np.subtract(keys, k)).argmin())] != key:
+                    break
+                labels = warp_labels(labels, archive.read_tensors(k, k - step, domain.size), IGNORE)
+                if (labels != IGNORE).float().mean() < TRACKED:
+                    break
+                yield k, labels[0].to(torch.uint8).numpy()
+
+
+def _files(domain: Domain, folder: Path) -> dict[str, Path]:
+    """{ref of a frame: the file of its pseudo-labels} for all frames of a domain."""
+    frames = (frame for video in domain.videos for frame in video.frames)
+    return {frame.image: folder.absolute() / f"{k:06d}.png" for k, frame in enumerate(frames)}
+
+
+def _write(file: Path, labels: NDArray[np.uint8], domain: Domain, video: Video) -> None:
+    """Write labels, with the rows that are cut off when frames of this domain are read."""
+    if rows := domain.manifest.reading.crop_bottom:
+        labels = np.pad(resize_labels(labels, video.size), ((0, rows), (0, 0)), constant_values=IGNORE)
+    write_png(file, labels)

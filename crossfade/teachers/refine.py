@@ -1,0 +1,143 @@
+"""Turn a teacher's probabilities into pseudo-labels, with the help of the frame's edges and of the source model.
+
+What two different models agree on is right more often than what either says. Besides, classes are more probable where
+the target mostly has them, and small patches of one surface within another are mistakes.
+"""
+
+from collections.abc import Collection, Sequence
+from typing import final
+
+import cv2
+import numpy as np
+import torch
+import torch.nn.functional as F
+from numpy.typing import NDArray
+from torch import Tensor
+
+from crossfade.data.dataset import Domain, Place, frame_to_tensor
+from crossfade.data.spacing import spread_evenly
+from crossfade.inference.averaging import AveragingConfig
+from crossfade.models.frame.base import best_classes
+from crossfade.models.video_network import VideoNetwork
+from crossfade.teachers.base import Teacher
+from crossfade.teachers.config import RefinementConfig
+from crossfade.teachers.edges import snapped_to_edges
+from crossfade.teachers.model import probabilities
+
+PRIOR_FRAMES = 100
+"""The largest number of frames that the spatial prior is estimated on."""
+NEIGHBORHOOD = 8
+"""A class is counted within a height / 8 of a place, to all sides."""
+RARE = 0.01
+"""Share of the pixels that is added to every class, so that the places of a rare class count little."""
+MIRRORED = AveragingConfig(flip=True)
+"""How the source model reads a frame beside another teacher."""
+SURFACES = frozenset({"road", "sidewalk", "pavement", "building", "vegetation", "tree", "terrain", "sky"})
+"""Names of the classes that cover large connected areas. An object, such as a car, is rightly surrounded by another."""
+SURROUNDED = 0.7
+"""Share of the pixels around a region that need to be of one class."""
+
+
+@final
+class Refiner:
+    """Labels frames of a domain with a teacher, and refines what it predicts."""
+
+    def __init__(
+        self, teacher: Teacher, start: VideoNetwork, domain: Domain, places: Sequence[Place], config: RefinementConfig
+    ) -> None:
+        """Estimate the spatial prior on the frames `places`, with the source model `start`, which is in eval mode."""
+        self.teacher, self.start, self.domain, self.config = teacher, start, domain, config
+        self.surfaces = [k for k, name in enumerate(domain.label_space.classes) if name.lower() in SURFACES]
+        self.prior = torch.ones((), device=next(start.parameters()).device)
+        if config.spatial_prior > 0:
+            self.prior = spatial_prior(start, domain, spread_evenly(places, PRIOR_FRAMES)) ** config.spatial_prior
+
+    def labels(self, place: Place) -> NDArray[np.uint8]:
+        """The pseudo-labels (H, W) of a frame."""
+        config, unknown = self.config, self.teacher.unknown
+        scores = self.teacher.predict(self.domain, place).to(self.prior.device)
+        if config.edges:
+            _, frame = frame_to_tensor(self.domain.image(*place), self.domain.size)
+            scores = snapped_to_edges(scores, frame[0].contiguous().to(scores.device), config.edges)
+        weight = config.start_weight
+        own = probabilities(self.start, self.domain, place, MIRRORED) if weight > 0 or unknown else None
+        if config.surfaces_only:
+            factors = self.prior if own is None else self.prior * own**weight
+            scores, weight = weighed_among(scores, factors, [k for k in self.surfaces if k not in unknown]), 0.0
+        else:
+            scores = scores * self.prior
+        if own is not None:
+            scores = joint_scores(scores, own, weight, unknown)
+        labels = best_classes(scores[None])[0].to("cpu", torch.uint8).numpy()
+        return without_islands(labels, self.surfaces, config.islands)
+
+
+def spatial_prior(network: VideoNetwork, domain: Domain, places: Sequence[Place]) -> Tensor:
+    """How much more frequent a network finds each class around a place than in the frames as a whole, (K, H, W)."""
+    total = probabilities(network, domain, places[0])
+    for place in places[1:]:
+        total += probabilities(network, domain, place)
+    around = domain.size[0] // NEIGHBORHOOD
+    padded = F.pad((total / len(places))[None], (around,) * 4, mode="replicate")
+    side = 2 * around + 1
+    local = F.avg_pool2d(F.avg_pool2d(padded, (side, 1), stride=1), (1, side), stride=1)[0]  # quicker than at once
+    return (local + RARE) / (local.mean((1, 2), keepdim=True) + RARE)
+
+
+def weighed_among(scores: Tensor, factors: Tensor, classes: list[int]) -> Tensor:
+    """Scores (K, H, W) in which some classes share their sum anew, by `factors`; the others keep their scores."""
+    weighed, result = (scores * factors)[classes], scores.clone()
+    result[classes] = weighed / weighed.sum(0).clamp(min=torch.finfo(scores.dtype).tiny) * scores[classes].sum(0)
+    return result
+
+
+def joint_scores(scores: Tensor, own: Tensor, weight: float, unknown: Sequence[int] = ()) -> Tensor:
+    """What a teacher and the source model say together, (K, H, W).
+
+    Unknown classes keep the source model's probabilities, and so do the others where the teacher sees something that
+    none of the classes is.
+
+    Args:
+        scores: (K, H, W) of the teacher, at least 0.
+        own: (K, H, W) probabilities by the source model.
+        weight: power of `own`.
+        unknown: ids of classes that the teacher does not know, see `FrameModel`.
+    """
+    joint = scores * own**weight
+    if not unknown:
+        return joint
+    of_start = torch.zeros_like(scores[:, :1, :1]).index_fill_(0, torch.tensor(unknown, device=scores.device), 1.0)
+    tiny = torch.finfo(scores.dtype).tiny
+    nameless = (scores * of_start).sum(0) / scores.sum(0).clamp(min=tiny)
+    taught = joint * (1 - of_start) * (1 - (own * of_start).sum(0))
+    taught /= (joint * (1 - of_start)).sum(0).clamp(min=tiny)
+    return torch.where(of_start > 0, own, taught.lerp(own, nameless))
+
+
+def without_islands(labels: NDArray[np.uint8], surfaces: Collection[int], largest: float) -> NDArray[np.uint8]:
+    """Give small regions of a surface the class of another surface by which they are surrounded.
+
+    Regions of up to 3 % of the frame with 70 % of their border in one class gave the best labels of real video. With up
+    to 10 % of the frame, the labels got worse.
+
+    Args:
+        labels: (H, W) class ids.
+        surfaces: ids of the classes that are changed and may take their place.
+        largest: share of all pixels that a region may have to be changed, in [0, 1].
+    """
+    labels = labels.copy()
+    for surface in surfaces if largest > 0 else ():
+        mask = (labels == surface).astype(np.uint8)
+        count, regions, boxes, _ = cv2.connectedComponentsWithStats(mask, connectivity=4)
+        for region in range(1, count):
+            left, top, width, height, pixels = boxes[region]
+            if pixels > largest * labels.size:
+                continue
+            near = np.s_[max(top - 1, 0) : top + height + 1, max(left - 1, 0) : left + width + 1]
+            inside = (regions[near] == region).astype(np.uint8)
+            around = labels[near][cv2.dilate(inside, np.ones((3, 3), np.uint8)) > inside]
+            counts = np.bincount(around, minlength=1)
+            common = int(counts.argmax())
+            if common in surfaces and counts[common] >= SURROUNDED * len(around) > 0:
+                labels[near][inside > 0] = common
+    return labels

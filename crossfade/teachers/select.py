@@ -1,0 +1,42 @@
+"""Choose the frames that a teacher reads: as different from each other as the footage allows.
+
+Evenly spaced frames spend the teacher's time in proportion to how long the camera saw each scene, so mostly on waiting
+and on uniform roads. Frames are therefore clustered by their look, and each cluster gives its most typical frame.
+"""
+
+import cv2
+import numpy as np
+from numpy.typing import NDArray
+
+from crossfade.data.dataset import Domain, Place
+from crossfade.data.spacing import spread_evenly
+
+CANDIDATES = 12
+"""At most so many evenly spaced frames are looked at for each one that is chosen, which bounds time and memory."""
+THUMBNAIL, GRID = (128, 96), (16, 12)
+"""Width and height at which edges are found, and of the grid over which colors and edges are averaged."""
+
+
+def varied_frames(domain: Domain, count: int, labeled: bool = False) -> list[Place]:
+    """At most `count` frames of a domain, in their order; with `labeled`, among those that have a label."""
+    places = [(v, k) for v in domain.videos for k, frame in enumerate(v.frames) if frame.label or not labeled]
+    if len(places) <= count:
+        return places
+    from sklearn.cluster import KMeans  # imported here because it takes a while to load
+    from threadpoolctl import threadpool_limits
+
+    places = spread_evenly(places, CANDIDATES * count)
+    looks, first = np.unique([_look(domain.image(*place)) for place in places], axis=0, return_index=True)
+    with threadpool_limits(1):  # sums of several threads differ in their last digit, and with them the choice
+        clusters = KMeans(min(count, len(looks)), n_init=1, random_state=0).fit(looks)
+        distances = clusters.transform(looks)
+    own = clusters.labels_[:, None] == np.arange(clusters.n_clusters)
+    typical = np.where(own, distances, np.inf).argmin(0)
+    return [places[k] for k in np.unique(first[typical])]
+
+
+def _look(image: NDArray[np.uint8]) -> NDArray[np.float32]:
+    """A vector with the colors of a frame and the strength of its vertical and horizontal edges, on a coarse grid."""
+    lab = cv2.cvtColor(cv2.resize(image, THUMBNAIL, interpolation=cv2.INTER_AREA), cv2.COLOR_RGB2LAB).astype(np.float32)
+    edges = [np.abs(cv2.Sobel(lab[..., 0], cv2.CV_32F, *direction)) / 2 for direction in ((1, 0), (0, 1))]
+    return np.asarray(cv2.resize(np.dstack([lab, *edges]), GRID, interpolation=cv2.INTER_AREA).ravel(), np.float32)

@@ -1,0 +1,92 @@
+"""The two steps of every teacher, as both the stages of the pipeline and `crossfade adapt` call them."""
+
+import logging
+from pathlib import Path
+from typing import Any
+
+from crossfade.data.dataset import Domain
+from crossfade.errors import DownloadError
+from crossfade.inference.averaging import AveragingConfig
+from crossfade.io.files import read_json, write_json
+from crossfade.models.video_network import VideoNetwork
+from crossfade.teachers import TEACHERS
+from crossfade.teachers.base import Log, Teacher, TeacherContext, TeacherData
+from crossfade.teachers.config import OfflineConfig, TeacherOptions
+from crossfade.teachers.label import propagate_labels, write_pseudo_labels
+from crossfade.teachers.model import ModelTeacher
+from crossfade.teachers.select import varied_frames
+
+_log = logging.getLogger(__name__)
+
+TEACHER, LABELS = "teacher.json", "labels.json"
+"""The files that `fit_teacher` and `label_target` write last, so that a folder with one is complete."""
+ALONE = AveragingConfig(flip=OfflineConfig().flip, scales=OfflineConfig().scales)
+"""The test-time augmentation of a source model that labels without a teacher."""
+
+
+def fit_teacher(
+    config: TeacherOptions,
+    source: Domain | None,
+    target: Domain,
+    labeled_target: Domain | None,
+    context: TeacherContext,
+    folder: Path,
+    seed: int,
+    log: Log = lambda values, step: None,
+) -> None:
+    """Fit a teacher and write it into a folder; the domains are those of `TeacherData`.
+
+    teacher.json has the options of the teacher that was fitted, which are those of a smaller one, or null, if an
+    optional teacher cannot be downloaded.
+    """
+    data = TeacherData(source, target, varied_frames(target, config.frames), labeled_target)
+    tried: TeacherOptions | None = config
+    while tried is not None:
+        try:
+            TEACHERS[tried.kind].fit(tried, data, context, folder, seed, log)
+            break
+        except DownloadError as error:
+            if not config.optional:
+                raise
+            instead = "the source model labels" if tried.smaller is None else f"trying {tried.smaller.title}"
+            _log.warning("%s in place of %s, because %s", instead, tried.title, error)
+            tried = tried.smaller
+    write_json(folder / TEACHER, {"options": None if tried is None else tried.model_dump(mode="json")})
+
+
+def fitted_options(folder: Path) -> TeacherOptions | None:
+    """The options of the teacher that `fit_teacher` has written into a folder; None if it could fit none."""
+    options = read_json(folder / TEACHER)["options"]
+    return None if options is None else TEACHERS[options["kind"]].config_class.model_validate(options)
+
+
+def label_target(
+    config: TeacherOptions, fitted: Path, start: VideoNetwork, target: Domain, context: TeacherContext, folder: Path
+) -> dict[str, Any]:
+    """Write the pseudo-labels of a fitted teacher into a folder, which `read_pseudo_labels` reads.
+
+    Args:
+        fitted: the folder that `fit_teacher` has written.
+        start: the source model with the target's classes; it is moved to the context's device.
+
+    Returns:
+        The content of labels.json: the title of the "teacher", or None if the source model has labeled alone; the
+        classes that are "unknown" to it; how many "frames" it has labeled, and onto how many more the labels were
+        "propagated".
+    """
+    options, refine, start = fitted_options(fitted), config.refine, start.to(context.device).eval()
+    teacher: Teacher = ModelTeacher(start, ALONE)
+    if options is None:
+        refine = refine.model_copy(update={"start_weight": 0.0})
+    else:
+        teacher = TEACHERS[options.kind].load(options, context, fitted)
+    places = varied_frames(target, config.frames)
+    labeled = write_pseudo_labels(teacher, start, target, places, refine, folder, "pseudo-labels")
+    summary = {
+        "teacher": None if options is None else options.title,
+        "unknown": [context.label_space.classes[k] for k in teacher.unknown],
+        "frames": len(places),
+        "propagated": propagate_labels(labeled, config.propagate, folder),
+    }
+    write_json(folder / LABELS, summary)
+    return summary
