@@ -9,7 +9,6 @@ import logging
 import re
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager
-from importlib.util import find_spec
 
 
 class UserError(Exception):
@@ -51,12 +50,6 @@ def unknown_key(place: str, known: Sequence[str]) -> str:
     near = difflib.get_close_matches(place.rsplit(".", 1)[-1], known, n=1, cutoff=0.5)
     hint = f"did you mean '{near[0]}'?" if near else f"known here: {', '.join(known)}" if known else "remove it"
     return f"unknown key '{place}'; {hint}"
-
-
-def check_compare_extra(what: str) -> None:
-    """Raise a UserError if a package of the extra `compare` is missing; `what` is the work that needs them."""
-    if not all(map(find_spec, ("sklearn", "scipy", "matplotlib"))):
-        raise UserError(f"{what} needs scikit-learn, SciPy and Matplotlib: pip install 'crossfade[compare]'")
 
 
 DISK_FULL = (errno.ENOSPC, errno.EDQUOT)

@@ -5,7 +5,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
 from crossfade.cli.options import a_path, add_device
-from crossfade.errors import UserError, check_compare_extra
+from crossfade.errors import UserError
 from crossfade.io.outputs import check_file, check_folder
 
 if TYPE_CHECKING:
@@ -31,8 +31,6 @@ def main(options: argparse.Namespace) -> int:
         raise UserError("say what to score on: --frames DIR --labels DIR, or --pair with a pair of params.yaml")
     if (options.frames is None) != (options.labels is None) or (options.table is not None and options.labels is None):
         raise UserError("--frames, --labels and --table belong together: name frames, and the folder of their labels")
-    if options.beside is not None:
-        check_compare_extra("--beside")
     if options.out is not None:
         check_folder(options.out)
     if options.json is not None:

@@ -4,7 +4,6 @@ from pathlib import Path
 
 from crossfade.config.published import read_published
 from crossfade.config.schema import Params
-from crossfade.errors import check_compare_extra
 from crossfade.pipeline.workspace import Workspace
 from crossfade.report import Comparison, print_table, read_results, write_report
 
@@ -25,7 +24,6 @@ def read_comparison(workspace: Workspace, params: Params, name: str) -> Comparis
 
 def compare_pair(workspace: Workspace, params: Params, name: str) -> Path:
     """Write the report of a pair, print its table, and return the report's folder; errors as of `read_comparison`."""
-    check_compare_extra("the report of a pair")
     comparison, folder = read_comparison(workspace, params, name), workspace.report(name)
     write_report(comparison, workspace.pair_evaluations(name), folder, params.pairs[name].space)
     print_table(comparison)

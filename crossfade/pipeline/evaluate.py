@@ -15,7 +15,7 @@ from crossfade.data.dataset import Domain, frame_to_tensor, resize_labels
 from crossfade.data.manifest import Frame
 from crossfade.data.spacing import spread_evenly
 from crossfade.device import choose_device
-from crossfade.errors import UserError, check_compare_extra
+from crossfade.errors import UserError
 from crossfade.evaluation.evaluator import Options, evaluate
 from crossfade.evaluation.keyframes import with_distances
 from crossfade.evaluation.labeled_frames import LabeledFrames, find_labeled_frames
@@ -57,7 +57,6 @@ def score(
 
     Strips and video also show the pretrained network of the same seed as "source_only".
     """
-    check_compare_extra("scoring a recipe")
     folder = workspace.model(pair_name, recipe, seed)
     metrics_file, pictures = workspace.metrics(pair_name, recipe, seed), workspace.evaluation(pair_name, recipe, seed)
     if (folder / LEFT_OUT).is_file():
