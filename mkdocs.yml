@@ -93,15 +93,11 @@ nav:
       - Command line: reference/command-line.md
       - Concepts and files: reference/concepts.md
       - Public API: reference/api.md
-      - Data: reference/data.md
-      - Data sets: reference/datasets.md
-      - Optical flow: reference/optical-flow.md
-      - Models: reference/models.md
+      - Bases of extensions: reference/extensions.md
       - Losses: reference/losses.md
-      - Methods: reference/methods.md
       - Metrics: reference/metrics.md
-      - Training: reference/training.md
-      - Inference and evaluation: reference/inference.md
-      - Published weights: reference/pretrained.md
-      - Tracking, report, pipeline: reference/pipeline.md
+      - Options of experiments: reference/training.md
+      - Options of data sets: reference/datasets.md
+      - Options of networks: reference/models.md
+      - Options of methods: reference/methods.md
   - Contributing: contributing.md
