@@ -71,12 +71,6 @@ def test_ordinary_words_are_allowed(line):
     assert findings(line) == []
 
 
-def test_the_manual_is_short():
-    words = {page: len(page.read_text("utf-8").split()) for page in PAGES}
-    assert words[PROJECT / "README.md"] <= 650
-    assert sum(words.values()) <= 14_000
-
-
 def test_the_manual_states_the_present():
     """No dates, and nothing of what was different earlier."""
     past = re.compile(

@@ -37,8 +37,12 @@ def forms(function: Function) -> list[Function]:
 
 def _entries(table: Mapping[str, Kept], module: ModuleType) -> dict[str, Kept]:
     """The entries of a table that belong to a module, by what follows the colon."""
-    keys = ((*key.split(":"), kept) for key, kept in table.items())
-    return {path: kept for home, path, kept in keys if f"crossfade.{present_module(home)}" == module.__name__}
+    keys = (key.partition(":") for key in table)
+    return {
+        path: table[f"{home}:{path}"]
+        for home, _, path in keys
+        if f"crossfade.{present_module(home)}" == module.__name__
+    }
 
 
 def _holder(module: ModuleType, path: str) -> tuple[Any, str]:

@@ -23,6 +23,7 @@ from crossfade.data.label_space import load_label_space
 from crossfade.data.video.reader import open_frames
 from crossfade.data.video.writer import FAST_CODEC, VideoWriter
 from crossfade.errors import UserError
+from crossfade.legacy.kept import second_round
 from crossfade.models.checkpoint_io import annotate_model, load_model, read_description, save_model
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
 from crossfade.models.frame import FrameModelConfig
@@ -33,7 +34,7 @@ from crossfade.training.config import Runtime
 
 ROOT = Path(__file__).resolve().parents[2]
 ADAPT = ["adapt", "drive.mp4", "--out", "adapted", "--device", "cpu", "--workers", "1"]
-EXTRAS = ("sklearn", "scipy", "matplotlib", "dvc", "prefect", "mlflow")
+EXTRAS = ("dvc", "prefect", "mlflow")
 """What a plain installation lacks, with which a model is adapted all the same."""
 
 load_once = cache(load_model)
@@ -119,6 +120,21 @@ def test_adapt_writes_a_model_and_resumes(out, capsys):
     assert "Never labeled in training" in card or "Every class occurs" in card
 
 
+def test_the_second_round_is_trained_when_an_earlier_program_asks_for_its_verdict(out, tmp_path, monkeypatch):
+    monkeypatch.setattr(second_round, "comparison_frames", adapt.comparison_frames)
+    monkeypatch.chdir(shutil.copytree(out.parent, tmp_path / "copy"))
+    result = adapt.adapt_footage([str(out.parent / "drive.mp4")], Path("adapted"), 3.0, 0, Runtime(device="cpu"))
+    assert list(result.verdicts) == ["self_training"]
+    assert "second_round" in result.verdicts
+    assert len(times(Path("adapted/.work"))) == 2
+    with pytest.warns(DeprecationWarning, match="it takes another training"):
+        found = result.verdicts["second_round"]
+    assert len(times(Path("adapted/.work"))) == 3
+    assert isinstance(found, Verdict)
+    assert found is result.verdicts.get("second_round")
+    assert result.verdicts.get("third_round") is None
+
+
 def test_the_start_model_is_kept_unless_an_adapted_one_is_better(out, monkeypatch, capsys):
     monkeypatch.setattr(adapt, "decide", lambda _: Verdict("worse", -3.0, 2.0, ("classes have lost pixels",)))
     assert main(ADAPT) == 0
@@ -198,23 +214,6 @@ def test_footage_is_refused_before_a_town_is_rendered(place, tmp_path, monkeypat
     assert "short.mp4 is too short: 6 frames without a cut are needed" in messages
     assert "nothing moves in" in messages
     assert not list(tmp_path.rglob("street_varied"))
-
-
-@pytest.mark.parametrize(
-    ("words", "what"),
-    [
-        (["evaluate", "tiny-random", "--beside", "tiny-random", "--pair", "street"], "--beside"),
-        (["compare", "--pair", "street"], "the report of a pair"),
-    ],
-)
-def test_what_a_plain_installation_cannot_do_names_its_extra_at_once(words, what, tmp_path, monkeypatch, capsys):
-    monkeypatch.chdir(tmp_path)
-    (tmp_path / "params.yaml").write_text(yaml.safe_dump(SMALLEST))
-    monkeypatch.setitem(sys.modules, "scipy", None)
-    assert main(words) == 2
-    assert (
-        f"{what} needs scikit-learn, SciPy and Matplotlib: pip install 'crossfade[compare]'" in capsys.readouterr().err
-    )
 
 
 def test_adapt_refuses_unusable_inputs(tmp_path, capsys):

@@ -11,7 +11,6 @@ from crossfade.config.schema import check_params
 from crossfade.data.label_space import load_label_space
 from crossfade.data.transforms.photometric import NO_PHOTOMETRIC
 from crossfade.methods import build_method
-from crossfade.methods.components import cross_domain_mixing
 from crossfade.methods.components.cross_domain_mixing import LongTailBank
 from crossfade.methods.components.forward import fuse
 from crossfade.models.temporal import TemporalModuleConfig, build_temporal_module
@@ -85,10 +84,8 @@ def test_summed_tail_mask_replaces_the_neighbor_under_still_patches():
         torch.testing.assert_close(fused[..., rows, :], expected[..., rows, :], atol=1e-5, rtol=1e-4)
 
 
-def test_bank_keeps_the_newest_frames_of_rare_classes(monkeypatch):
-    monkeypatch.setattr(cross_domain_mixing, "RARE_BELOW", 0.1)
-    monkeypatch.setattr(cross_domain_mixing, "TAIL_CAPACITY", 2)
-    bank = LongTailBank(4, [], 3)
+def test_bank_keeps_the_newest_frames_of_rare_classes():
+    bank = LongTailBank(4, [], 3, below=0.1, capacity=2)
     for value in range(4):
         labels = torch.zeros(2, 8, 8, dtype=torch.long)
         labels[0, 0, :4] = 3

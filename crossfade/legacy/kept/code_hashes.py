@@ -1,4 +1,4 @@
-"""Hashes of source code, by which release 0.1.0 told whether a result was up to date."""
+"""Hashes of source code, by which release 0.1.0 decided whether a result was up to date."""
 
 import hashlib
 import inspect
