@@ -3,13 +3,13 @@
 import hashlib
 import math
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Annotated, Any, Self
 
 import numpy as np
 import torch
-from pydantic import BaseModel, Field, PositiveInt, model_validator
+from pydantic import BaseModel, Field, PositiveInt, StrictBool, model_validator
 from safetensors import SafetensorError
 from safetensors.torch import load, save
 
@@ -59,7 +59,7 @@ class Model:
         return (
             f"{type(getattr(frame, 'module', frame)).__name__} with {millions:.1f} million parameters\n"
             f"{len(self.classes)} classes ({self.label_space}): {names}\n"
-            f"frames of {width}x{height} pixels"
+            f"frames of {width}x{height} pixels{', steady on video' if self.steady else ''}"
         )
 
     @property
@@ -71,6 +71,15 @@ class Model:
     def checkpoint(self) -> dict[str, str]:
         """{"which": step or file of the weights, "rule": how they were chosen}; empty where that is unknown."""
         return dict(self.description.get("checkpoint", {}))
+
+    @property
+    def steady(self) -> bool:
+        """Whether its predictions for a video are blended along optical flow, which lessens flicker."""
+        return bool(self.description.get("steady", False))
+
+    def with_steady(self, steady: bool | None) -> "Model":
+        """The same model, around the same network, with `steady` on or off; None leaves it as it is."""
+        return self if steady is None else replace(self, description=self.description | {"steady": steady})
 
 
 def save_model(
@@ -89,7 +98,8 @@ def save_model(
         config: configuration of the network.
         label_space: the meaning of its classes.
         size: (H, W) in pixels to which frames are resized.
-        notes: further entries of model.json; `crossfade.models.model_card` lists those that the card shows.
+        notes: further entries of model.json; `crossfade.models.model_card` lists those that the card shows. With
+            `steady=True` the model is steady on video by default.
 
     Raises:
         UserError: weights are not finite, the folder cannot be written, or the disk is full.
@@ -277,6 +287,7 @@ class _Description(BaseModel):
     size: tuple[PositiveInt, PositiveInt]
     weights: _Weights
     checkpoint: dict[str, Any] = Field(default_factory=dict)
+    steady: StrictBool = False
     format: int = 0
 
     @model_validator(mode="after")

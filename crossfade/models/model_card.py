@@ -8,6 +8,7 @@ from crossfade.io.markdown import escape
 UNKNOWN = "not recorded"
 OWN = "own"
 """The label space of a model whose classes are those of no label space."""
+STEADY = "steady: probabilities are blended along optical flow (`--no-steady` turns that off)"
 
 
 def model_card(description: Mapping[str, Any]) -> str:
@@ -15,7 +16,7 @@ def model_card(description: Mapping[str, Any]) -> str:
 
     `description` is the content of model.json. Besides the keys that every model has, the card uses `trained_on`
     ({"source": …, "target": …, further facts by name}), `imported`, `checkpoint`, `class_pixels` (class name → number
-    of labeled pixels in training), `licenses` (data set → license) and `parameters` (their number).
+    of labeled pixels in training), `licenses` (data set → license), `parameters` (their number) and `steady`.
     """
     lines = [
         f"# {_title(description)}",
@@ -97,6 +98,7 @@ def _interface(description: Mapping[str, Any]) -> dict[str, str]:
         "Label space": "its own" if space == OWN else f"`{space}` (`crossfade labels {space}` shows it)",
         "Frame model": f"`{_call(description['model']['frame'])}`",
         "Temporal module": f"`{_call(_temporal(description))}`",
+        **({"Video": STEADY} if description.get("steady") else {}),
         "Parameters": f"{parameters:,}" if isinstance(parameters, int) else UNKNOWN,
     }
 

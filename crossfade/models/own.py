@@ -25,7 +25,7 @@ from torch import Tensor, nn
 from crossfade.data.clip import IGNORE
 from crossfade.data.label_space import LabelSpace, label_space_names, load_label_space, plain, usual_colors
 from crossfade.errors import DownloadError, UserError, first_line
-from crossfade.io.files import atomic_folder, read_json
+from crossfade.io.files import atomic_folder, read_json, write_json
 from crossfade.models.checkpoint_io import DESCRIPTION, WEIGHTS, Model, save_model
 from crossfade.models.factory import VideoNetworkConfig
 from crossfade.models.frame import FrameModelConfig
@@ -39,6 +39,9 @@ from crossfade.models.weight_files import class_names
 CONFIG = "config.json"
 """The file by which folders and repositories of both libraries are known."""
 
+SETTINGS = ".crossfade.json"
+"""What crossfade records of a model beside the files of its library, which does not read it."""
+
 MEAN, STD = (0.485, 0.456, 0.406), (0.229, 0.224, 0.225)
 """Of the colors in ImageNet, for which most models are made; assumed where nothing says it."""
 
@@ -48,8 +51,8 @@ SIZE = (512, 1024)
 TRIED = ((104, 168), (96, 160), (128, 192))
 """Sizes that tell which images a module reads: multiples of 8, 32 and 64."""
 
-NOTES = ("checkpoint", "class_pixels", "imported", "licenses", "trained_on")
-"""Entries of model.json that tell where a model comes from."""
+NOTES = ("checkpoint", "class_pixels", "imported", "licenses", "steady", "trained_on")
+"""Entries of model.json that tell where a model comes from, and how it is used."""
 
 _log = logging.getLogger(__name__)
 
@@ -88,15 +91,15 @@ def load_own_model(source: str, **given: Any) -> Model:
         DownloadError: the repository is not there, or cannot be reached.
         UserError: its library is not installed, or it does not segment images.
     """
-    config = read_json(_config_file(source))
+    config, steady = read_json(_config_file(source)), _recorded_steady(Path(source))
     if "_model_class" in config:
-        return own_model(_smp_module(source, config), **given)
+        return own_model(_smp_module(source, config), **given).with_steady(steady)
     if "model_type" in config:
         package = library("transformers")
         processor = None
         with suppress(OSError, ValueError):  # it has none
             processor = package.AutoImageProcessor.from_pretrained(source, trust_remote_code=False)
-        return own_model(_transformers_module(package, source), **{"processor": processor, **given})
+        return own_model(_transformers_module(package, source), **{"processor": processor, **given}).with_steady(steady)
     raise UserError(
         f"{source} is neither a model of transformers nor of segmentation_models_pytorch, because its {CONFIG} has no "
         "model_type and no _model_class: write it with save_pretrained"
@@ -205,12 +208,14 @@ def own_model_folder(source: str, place: Path) -> Path:
 def save_own_model(folder: Path, model: Model) -> None:
     """Write a model of one's own in the format of its library; that of any other module is its state dict.
 
-    A folder that is there is replaced.
+    A folder that is there is replaced. That a model is steady (`Model.with_steady`) is recorded in `SETTINGS`.
     """
     frame = model.network.frame
     assert isinstance(frame, OwnModel), "only models that `crossfade.models.own` made have such a format"
     module: Any = copy.deepcopy(frame.module).cpu().to(memory_format=torch.contiguous_format)  # type: ignore[call-overload]
     with atomic_folder(folder) as temporary:
+        if model.steady:
+            write_json(temporary / SETTINGS, {"steady": True})
         if frame.config.library == "module":
             state = module.state_dict().items()  # in which two names may have the same tensor
             save_file({name: value.clone() for name, value in state}, temporary / WEIGHTS)
@@ -224,6 +229,16 @@ def save_own_model(folder: Path, model: Model) -> None:
             module.save_pretrained(temporary)
             if frame.processor is not None:
                 frame.processor.save_pretrained(temporary)
+
+
+def _recorded_steady(folder: Path) -> bool | None:
+    """Whether the model in a folder of its library is steady by default; None where nothing is recorded."""
+    if not (folder / SETTINGS).is_file():
+        return None
+    settings = read_json(folder / SETTINGS)
+    if not isinstance(settings, dict) or not isinstance(settings.get("steady"), bool | None):
+        raise UserError(f'{folder / SETTINGS} is damaged: write {{"steady": true}} into it, or delete it')
+    return settings.get("steady")
 
 
 def _config_file(source: str) -> Path:
