@@ -110,7 +110,7 @@ def load_model(
 
     Returns:
         The model, on the CPU and in eval mode: `.network`, `.classes`, `.label_space` (its name), `.size` ((H, W) in
-        pixels of the frames that it was made for), `.colors`.
+        pixels of the frames that it was made for), `.colors`, `.steady` (whether it is steady on video by default).
 
     Raises:
         UserError: there is no such model, its folder is damaged, or a module does not return such logits.
@@ -138,6 +138,7 @@ def predict(
     device: str | None = None,
     flip: bool = False,
     scales: Sequence[float] = (1.0,),
+    steady: bool | None = None,
 ) -> PredictedFrame: ...
 
 
@@ -150,6 +151,7 @@ def predict(
     device: str | None = None,
     flip: bool = False,
     scales: Sequence[float] = (1.0,),
+    steady: bool | None = None,
 ) -> Generator[PredictedFrame, None, None]: ...
 
 
@@ -161,6 +163,7 @@ def predict(
     device: str | None = None,
     flip: bool = False,
     scales: Sequence[float] = (1.0,),
+    steady: bool | None = None,
 ) -> Generator[PredictedFrame, None, None] | PredictedFrame:
     """Segment a video frame by frame, or one image; memory does not grow with the length of the video.
 
@@ -172,6 +175,8 @@ def predict(
         device: a torch device such as "cuda:1"; None: a GPU if there is one.
         flip: average with the mirrored frame: often more accurate, and half as fast.
         scales: average over the frame at these sizes, as factors of its height and width.
+        steady: blend the probabilities of neighboring frames along optical flow, which lessens flicker; one image,
+            unrelated frames and the first one after a cut stay as they are. None: as `model.steady` says.
 
     Returns:
         For a video, a generator of one result for each frame, in order, at the size of the frame; for one image, its
@@ -191,7 +196,7 @@ def predict(
     """
     if not isinstance(model, Model):
         raise UserError(f"predict takes a model, not {type(model).__name__}: load it first, with crossfade.load_model")
-    averaging = validated(AveragingConfig, {"flip": flip, "scales": scales})
+    model, averaging = model.with_steady(steady), validated(AveragingConfig, {"flip": flip, "scales": scales})
     if isinstance(video, Image.Image) or (isinstance(video, np.ndarray) and video.ndim == 3):
         return next(_predicted(model, [video], device, optical_flow, averaging))
     return _predicted(model, video, device, optical_flow, averaging)
@@ -229,7 +234,9 @@ def _checked(video: Iterable[np.ndarray | Image.Image]) -> Iterator[np.ndarray]:
         yield frame.copy()
 
 
-def evaluate(model: Model | VideoNetwork, domain: Domain, *, device: str | None = None) -> Evaluation:
+def evaluate(
+    model: Model | VideoNetwork, domain: Domain, *, device: str | None = None, steady: bool | None = None
+) -> Evaluation:
     """Score a model on labeled video.
 
     Args:
@@ -237,6 +244,8 @@ def evaluate(model: Model | VideoNetwork, domain: Domain, *, device: str | None 
             device. Frames are resized to the model's size; a network reads them at the size of `domain`.
         domain: frames with labels, such as `DomainPair.evaluation`.
         device: a torch device; None: a GPU if there is one.
+        steady: as in `predict`; None: as the model says, and off for a network. Where it is on, the metrics have the
+            entry "steady".
 
     Returns:
         `.metrics` holds all numbers by name, accuracies in [0, 1] and None where nothing could be measured;
@@ -253,8 +262,8 @@ def evaluate(model: Model | VideoNetwork, domain: Domain, *, device: str | None 
     """
     chosen = choose_device(device)
     if isinstance(model, Model):
-        return score_model(model, domain, chosen)
-    return evaluator.evaluate(model, domain, device=chosen)
+        return score_model(model.with_steady(steady), domain, chosen)
+    return evaluator.evaluate(model, domain, device=chosen, steady=bool(steady))
 
 
 @dataclass(frozen=True)

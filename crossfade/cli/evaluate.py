@@ -4,7 +4,7 @@ import argparse
 from collections.abc import Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
-from crossfade.cli.options import a_path, add_device
+from crossfade.cli.options import a_path, add_device, add_steady
 from crossfade.errors import UserError, check_compare_extra
 from crossfade.io.outputs import check_file, check_folder
 
@@ -14,12 +14,13 @@ if TYPE_CHECKING:
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     """Declare the options of `crossfade evaluate`."""
-    parser.add_argument("model", metavar="MODEL", help="a model folder, or a name that `crossfade models` lists")
+    parser.add_argument("model", metavar="MODEL", help="a folder, or a name that `crossfade models` lists")
     parser.add_argument("--frames", nargs="+", metavar="PATH", help="a folder of frames, or videos, of your own")
     parser.add_argument("--labels", type=a_path, metavar="DIR", help="PNGs of class ids, each named like its frame")
     parser.add_argument("--table", help="what these ids mean, a table or a JSON file; default: what fits the model")
     parser.add_argument("--pair", help="instead of --frames: a pair of params.yaml that has been indexed")
     parser.add_argument("--beside", metavar="MODEL", help="a second model: is the first one better?")
+    add_steady(parser)
     parser.add_argument("--out", type=a_path, metavar="DIR", help="also write tables, pictures and a video")
     parser.add_argument("--json", type=a_path, metavar="FILE", help="also write all numbers")
     add_device(parser)
@@ -45,6 +46,9 @@ def main(options: argparse.Namespace) -> int:
     result, numbers = results[0], dict(results[0].metrics)
     place = options.pair or options.labels
     print("\n".join(_summary(f"{' and '.join(names)} on {place}", [one.metrics for one in results], unscored)))
+    for name, one in zip(names, results, strict=True):
+        if one.metrics.get("steady"):
+            print(f"{name} is scored steady: neighboring frames are blended; --no-steady turns that off")
     if options.beside is not None:
         found = difference(*results)
         points = f"{found.gain:+.1f} ± {found.margin:.1f} points of mIoU, from {found.units} {found.unit}"
@@ -67,7 +71,7 @@ def _on_frames(options: argparse.Namespace, names: Sequence[str]) -> "tuple[list
     from crossfade.pipeline.named_models import load_named_model
 
     models = [load_named_model(name) for name in names]
-    results, found = score_frames(models, options.frames, options.labels, options.table, options.device)
+    results, found = score_frames(models, options.frames, options.labels, options.table, options.device, options.steady)
     print(f"the ids of the labels are those of {found.table.where}; classes: {found.label_space.name}")
     return results, found.label_space.unscored
 
@@ -81,7 +85,8 @@ def _on_pair(options: argparse.Namespace, names: Sequence[str]) -> "tuple[list[E
 
     params = read_params()
     folders = [model_folder(name) for name in names]
-    results = [score_folder(Workspace(), params, options.pair, folder, options.device) for folder in folders]
+    how = (options.device, options.steady)
+    results = [score_folder(Workspace(), params, options.pair, folder, *how) for folder in folders]
     pair = params.pairs[options.pair]
     return results, () if pair.evaluation.every_class else pair.space.unscored
 

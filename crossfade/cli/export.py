@@ -56,6 +56,8 @@ def main(options: argparse.Namespace) -> int:
         model = replace(model, size=(options.size[0], options.size[1]))
     exported = export(model, options.format, options.out, options.labels)
     print(f"wrote {', '.join(map(str, exported.files))}")
+    if model.steady:
+        print("the model is steady on video, but that blending is not in the graph: it computes what --no-steady does")
     if exported.difference is None:
         print("the form of the graphs was checked; install onnxruntime to compare their output, too")
     else:

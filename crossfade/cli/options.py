@@ -60,6 +60,13 @@ def add_device(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--device", default=default, help="cpu, cuda, cuda:1; default: a GPU if any")
 
 
+def add_steady(parser: argparse.ArgumentParser) -> None:
+    """Add --steady and --no-steady, which share a line of the help; without either, `steady` is None."""
+    line = "less flicker (or --no-steady); default: as the model"
+    parser.add_argument("--steady", action="store_true", default=None, help=line)
+    parser.add_argument("--no-steady", dest="steady", action="store_false", default=None, help=argparse.SUPPRESS)
+
+
 def add_runtime(parser: argparse.ArgumentParser) -> None:
     """Add the options of a training that do not change its result."""
     add_device(parser)

@@ -3,16 +3,14 @@
 import argparse
 import sys
 
-from crossfade.cli.options import a_path, add_device, one_of
+from crossfade.cli.options import a_path, add_device, add_steady, one_of
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     """Declare the options of `crossfade predict`."""
     parser.add_argument("video", type=a_path, metavar="VIDEO", help="a video file or a folder of frames")
     parser.add_argument(
-        "--model",
-        default="street-lite0",
-        help="a folder or a name (`crossfade models`, huggingface.co, MLflow); default: street-lite0",
+        "--model", default="street-lite0", help="a folder, a name or a repository; default: street-lite0"
     )
     parser.add_argument("--out", type=a_path, required=True, metavar="OUT.mp4", help="the video to write")
     parser.add_argument("--beside", metavar="MODEL", help="a second model, shown at the lower right of a diagonal")
@@ -23,6 +21,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         metavar="FLOW",
         help="dis, farneback or none; default: dis if used",
     )
+    add_steady(parser)
     parser.add_argument("--flip", action="store_true", help="average with mirrored frames: twice the time")
     parser.add_argument(
         "--scales", type=float, nargs="+", default=[1.0], metavar="S", help="average over sizes, such as 0.75 1 1.5"
@@ -46,7 +45,7 @@ def main(options: argparse.Namespace) -> int:
 
     request = Request(
         video=options.video,
-        model=load_named_model(options.model),
+        model=load_named_model(options.model).with_steady(options.steady),
         out=options.out,
         labels=options.labels,
         optical_flow=options.optical_flow,
@@ -55,7 +54,7 @@ def main(options: argparse.Namespace) -> int:
         browser=options.browser,
         averaging=validated(AveragingConfig, {"flip": options.flip, "scales": options.scales}),
         runtime=options.runtime,
-        beside=None if options.beside is None else load_named_model(options.beside),
+        beside=None if options.beside is None else load_named_model(options.beside).with_steady(options.steady),
     )
     summary = predict_video(request, progress=not options.quiet)
     print(

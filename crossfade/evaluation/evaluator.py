@@ -19,6 +19,7 @@ from crossfade.evaluation.config import scoring_of
 from crossfade.evaluation.result import Evaluation, SampleWriter
 from crossfade.evaluation.throughput import Speed, seconds_of_optical_flow, seconds_to_decode
 from crossfade.inference.averaging import AnyStream
+from crossfade.inference.steady import SteadyStream, are_neighbors
 from crossfade.inference.stream import frame_logits, labels_at
 from crossfade.io.files import read_json
 from crossfade.metrics import METRICS, Metric, Motion, Sample
@@ -58,6 +59,7 @@ def evaluate(
     reference: VideoNetwork | None = None,
     device: torch.device | str = "cpu",
     options: Options | None = None,
+    steady: bool = False,
 ) -> Evaluation:
     """Stream every video of the domain's splits through the network, in order, and measure it.
 
@@ -71,6 +73,7 @@ def evaluate(
             classes are scored and whether networks read windows; otherwise they read whole frames.
         checkpoint: {"which": …, "rule": …}: which weights these are, and by which rule they were chosen.
         reference: a second network, shown beside the first in strips and video (source-only).
+        steady: blend the first network's probabilities along optical flow (`SteadyStream`); its time includes that.
 
     Returns:
         Numbers and pictures; nothing is written.
@@ -89,7 +92,7 @@ def evaluate(
     confusion, pictures = ConfusionMatrix(wanted), _sample_writer(domain, options, with_reference=reference is not None)
     by_frame: list[tuple[str, np.ndarray]] = []
     seconds: list[float] = []
-    for sample, elapsed in _samples(networks, domain, pictures, device):
+    for sample, elapsed in _samples(networks, domain, pictures, device, steady):
         seconds.append(elapsed)
         for metric in metrics.values():
             metric.observe(sample)
@@ -103,6 +106,7 @@ def evaluate(
         "frames_per_second": speed.rates() | {"device": device_name(device)},
         "frames": len(by_frame),
         "checkpoint": dict(checkpoint or {}),
+        **({"steady": True} if steady else {}),
     }
     return Evaluation(
         metrics={name: _as_json(metric.compute()) for name, metric in metrics.items()} | facts,
@@ -130,7 +134,7 @@ def _sample_writer(domain: Domain, options: Options, with_reference: bool) -> Sa
 
 
 def _samples(
-    networks: Sequence[VideoNetwork], domain: Domain, pictures: SampleWriter, device: torch.device | str
+    networks: Sequence[VideoNetwork], domain: Domain, pictures: SampleWriter, device: torch.device | str, steady: bool
 ) -> Iterator[tuple[Sample, float]]:
     """Stream every video through the networks, of which the second one is only for the pictures.
 
@@ -139,9 +143,13 @@ def _samples(
     source, position = _optical_flow_source(domain), 0
     for video in domain.videos:
         stream, *others = [scoring_of(domain).stream(network) for network in networks]
+        if steady:
+            stream = SteadyStream(stream)
         previous: Tensor | None = None
         frames = zip(frames_in_order(domain, video), _between_frames(domain, video, source), strict=True)
         for k, (frame, (backward, forward)) in enumerate(frames):
+            if isinstance(stream, SteadyStream) and k and not are_neighbors(frame.time - video.frames[k - 1].time):
+                stream.forget()
             start = time.perf_counter()
             logits, prediction = _predict(stream, frame, domain, device)
             seconds = time.perf_counter() - start

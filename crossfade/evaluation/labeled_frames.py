@@ -54,24 +54,27 @@ class LabeledFrames:
     table: IdTable
     label_space: LabelSpace
 
-    def domain(self, model: Model, folder: Path, device: str) -> Domain:
+    def domain(self, model: Model, folder: Path, device: str, optical_flow: str | None = None) -> Domain:
         """Write the frames that a model reads, with their labels, as a data set.
 
         Args:
             model: sets their size, as for `crossfade predict`, and whether frames before the labeled ones are read.
             folder: an empty folder, which has to exist as long as the domain is read.
+            optical_flow: an estimator. With one, frames before the labeled ones are read for every model, and temporal
+                consistency is measured along its optical flow. None: "dis" where the network uses optical flow.
 
         Raises:
             UserError: a frame or a label image cannot be read, or a label belongs to a frame that its video lacks.
         """
-        parts = range(len(self.sources))
-        videos = tuple(video for v in parts for video in self._videos(v, MEMORY if model.network.past else 0, folder))
-        manifest, optical_flow = Manifest("labeled frames", self.table.labels, folder, videos), None
-        if model.network.uses_optical_flow:
-            manifest, optical_flow = manifest.save(folder), folder / "optical_flow"
-            estimate_data_set(manifest, OpticalFlowConfig(spans=(1,)), optical_flow, device=device)
+        memory = MEMORY if model.network.past or model.steady or optical_flow else 0
+        videos = tuple(video for v in range(len(self.sources)) for video in self._videos(v, memory, folder))
+        manifest, archives = Manifest("labeled frames", self.table.labels, folder, videos), None
+        if model.network.uses_optical_flow or optical_flow:
+            manifest, archives = manifest.save(folder), folder / "optical_flow"
+            config = OpticalFlowConfig(estimator=optical_flow or "dis", spans=(1,))
+            estimate_data_set(manifest, config, archives, device=device)
         size = fitted_size(self.sources[0].size, model.size)
-        return Domain(manifest, optical_flow, self.label_space, size, (SPLIT,))
+        return Domain(manifest, archives, self.label_space, size, (SPLIT,))
 
     def _videos(self, v: int, memory: int, folder: Path) -> list[Video]:
         """The labeled frames of a source, each after up to `memory` others; no memory reaches over a gap or a cut."""

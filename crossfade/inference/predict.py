@@ -13,7 +13,7 @@ from crossfade.data.video.writer import BROWSER_CODEC, FAST_CODEC, LOWEST_RATE, 
 from crossfade.device import device_name
 from crossfade.errors import UserError
 from crossfade.inference.averaging import ONCE, AveragingConfig
-from crossfade.inference.stream import prefetched, segment
+from crossfade.inference.stream import is_steady, prefetched, segment
 from crossfade.io.files import write_png
 from crossfade.io.outputs import new_folder
 from crossfade.models.checkpoint_io import Model
@@ -108,7 +108,12 @@ def predict_video(request: Request, progress: bool = True) -> Summary:
 
 
 def _notes(request: Request, frames: FrameSource, rate: float) -> Iterator[str]:
-    """Why frames may be segmented worse than in the model's evaluation, and how the overlay differs from the video."""
+    """Whether video is steady, why it may be segmented worse than in an evaluation, and how the overlay differs."""
+    for name, model in (("the model", request.model), ("the second model", request.beside)):
+        if model is not None and is_steady(model, frames):
+            yield f"{name} is steady: neighboring frames are blended along optical flow; --no-steady turns that off"
+        elif model is not None and model.steady:
+            yield f"{name} is not steady here, because the frames of this video are too far apart in time"
     if request.model.network.uses_optical_flow and request.optical_flow == "none":
         yield "this model uses optical flow between frames; without it, results differ from those of its evaluation"
     if stretch(frames.size, request.model.size) > STRETCHED:

@@ -18,6 +18,7 @@ from crossfade.device import choose_device
 from crossfade.inference.averaging import ONCE, AnyStream, AveragedStream, AveragingConfig
 from crossfade.inference.export import runner_for
 from crossfade.inference.graphs import Graphs
+from crossfade.inference.steady import SteadyStream, are_neighbors
 from crossfade.models.checkpoint_io import Model
 from crossfade.models.frame.base import best_classes, upsample
 from crossfade.models.video_network import VideoNetwork
@@ -59,7 +60,7 @@ def segment(
     runtime: str | None = "torch",
     confidence: bool = False,
 ) -> Generator[Prediction, None, None]:
-    """Segment a video with a model; its network is moved to the device.
+    """Segment a video with a model, steady if `is_steady`; its network is moved to the device.
 
     Args:
         frames: (H, W, 3) uint8 RGB, oldest first.
@@ -79,7 +80,16 @@ def segment(
         size = fitted_size(frames.size, model.size) if averaging.scales == (1.0,) else None
         runner = runner_for(network, size, frames.count, runtime)
     between = optical_flow_for(network, optical_flow, chosen)
-    return stream(runner, frames, model.size, between, chosen, confidence=confidence, averaging=averaging)
+    steady = is_steady(model, frames)
+    return stream(
+        runner, frames, model.size, between, chosen, confidence=confidence, averaging=averaging, steady=steady
+    )
+
+
+def is_steady(model: Model, frames: Iterable[np.ndarray]) -> bool:
+    """Whether `segment` blends frames: the model is steady, and they are not known to be too far apart in time."""
+    rate = frames.rate if isinstance(frames, FrameSource) else None
+    return model.steady and (rate is None or are_neighbors(1 / rate))
 
 
 def stream(
@@ -91,6 +101,7 @@ def stream(
     ahead: int = 3,
     confidence: bool = False,
     averaging: AveragingConfig = ONCE,
+    steady: bool = False,
 ) -> Generator[Prediction, None, None]:
     """Segment every frame of a video in order.
 
@@ -102,8 +113,11 @@ def stream(
         size: (H, W) of the frames that the network was made for; see `fitted_size` for those of another aspect ratio.
         optical_flow: estimates optical flow between consecutive frames; None for a network that does not use any.
         ahead: number of frames that may wait for the network.
+        steady: blend the probabilities of neighboring frames along optical flow; see `SteadyStream`.
     """
-    state = network.stream() if averaging == ONCE else AveragedStream(network.stream, averaging)
+    state: AnyStream = network.stream() if averaging == ONCE else AveragedStream(network.stream, averaging)
+    if steady:
+        state = SteadyStream(state)
     for image, tensor, displacement in prefetched(prepared(frames, size, optical_flow), ahead):
         start = time.perf_counter()
         logits = frame_logits(state, tensor, displacement, device)

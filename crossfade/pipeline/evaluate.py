@@ -97,9 +97,16 @@ def score(
 
 
 def score_folder(
-    workspace: Workspace, params: Params, pair_name: str, folder: Path, device: str | None = None
+    workspace: Workspace,
+    params: Params,
+    pair_name: str,
+    folder: Path,
+    device: str | None = None,
+    steady: bool | None = None,
 ) -> Evaluation:
     """Evaluate any model folder, also an imported one, on a pair's evaluation split, after updating the pair.
+
+    `steady` is as in `Model.with_steady`.
 
     Raises:
         UserError: the pair does not exist, is not indexed or has no labels in that split; or the folder holds no model,
@@ -114,23 +121,32 @@ def score_folder(
             f"the split '{pair.config.evaluate_on}' of {pair.config.target} has no labels to evaluate a "
             "model with: choose another pair, or look at the model's predictions with crossfade predict"
         )
-    return score_model(model, domain, choose_device(device))
+    return score_model(model.with_steady(steady), domain, choose_device(device))
 
 
 def score_frames(
-    models: Sequence[Model], frames: Sequence[str], labels: Path, table: str | None = None, device: str | None = None
+    models: Sequence[Model],
+    frames: Sequence[str],
+    labels: Path,
+    table: str | None = None,
+    device: str | None = None,
+    steady: bool | None = None,
 ) -> tuple[list[Evaluation], LabeledFrames]:
     """Evaluate models on labeled frames of the user, each at the size at which it reads them in `crossfade predict`.
 
     All models are scored in the same classes; others than a model's own are merged from these. The other arguments and
     the errors are those of `find_labeled_frames`, whose result is returned, too.
+
+    `steady` is as in `Model.with_steady`. Where it is given, or a model is steady, temporal consistency is measured
+    for all models, because that is what the blending changes.
     """
     found, chosen = find_labeled_frames(frames, labels, table, models), choose_device(device)
+    optical_flow = "dis" if steady is not None or any(model.steady for model in models) else None
     results = []
-    for model in models:
+    for model in (given.with_steady(steady) for given in models):
         network = with_classes(model, found.label_space)
         with TemporaryDirectory() as folder:
-            domain = found.domain(model, Path(folder), str(chosen))
+            domain = found.domain(model, Path(folder), str(chosen), optical_flow)
             result = _evaluated(model, network, domain, chosen)
             sources = [(video.rpartition("-")[0], counts) for video, counts in result.by_frame]  # before they were cut
             results.append(replace(result, by_frame=sources))
@@ -158,7 +174,15 @@ def _evaluated(
     options: Options | None = None,
 ) -> Evaluation:
     """All that is measured of the network of a model, whose classes may be merged; arguments as in `evaluate`."""
-    result = evaluate(network, domain, checkpoint=model.checkpoint, reference=reference, device=device, options=options)
+    result = evaluate(
+        network,
+        domain,
+        checkpoint=model.checkpoint,
+        reference=reference,
+        device=device,
+        options=options,
+        steady=model.steady,
+    )
     return with_distances(result, network, domain, device)
 
 

@@ -1,0 +1,117 @@
+"""Steady video: blend the class probabilities of the previous frame, warped along optical flow, into the present ones.
+
+It needs no training and reads nothing but frames and logits, so it goes around the stream of any network.
+"""
+
+from typing import final
+
+import numpy as np
+import torch
+import torch.nn.functional as F
+from torch import Tensor
+
+from crossfade.inference.averaging import AnyStream, Size
+from crossfade.optical_flow.config import OpticalFlowConfig
+from crossfade.optical_flow.estimators import build_estimator
+from crossfade.optical_flow.field import OpticalFlow
+from crossfade.optical_flow.warp import warp
+
+PAST = 0.8
+"""Weight of the previous probabilities where the warped previous frame has the colors of the present one."""
+TOLERANCE = 0.1
+"""Difference in color, for RGB in [0, 1], at which that weight has fallen to 1 / e of it."""
+BRIGHT, DARK = 0.2, 0.04
+"""Between these brightnesses the tolerance shrinks in proportion, because all things look alike in the dark."""
+NEIGHBORS, CUT = 0.4, 0.5
+"""Shares of the edges that the optical flow leaves unexplained: from the first on the past counts less in the whole
+frame, and from the second on not at all."""
+LONGEST_WAIT = 15
+"""Most frames for which blending stays off after a series of cuts."""
+FLOW = OpticalFlowConfig(estimator="dis", preset="fast")
+"""Its `max_gap` is the time beyond which frames are not blended."""
+SHORTEST = 96
+"""Pixels of the shorter side below which frames are not halved for the optical flow, which needs a few scales."""
+COARSEST = 4
+"""Largest stride at which probabilities are blended: every warp blurs them by a part of a cell."""
+
+
+def are_neighbors(seconds: float) -> bool:
+    """Whether frames that are so far apart in time may be blended."""
+    return seconds <= FLOW.max_gap + 1e-6
+
+
+@final
+class SteadyStream:
+    """As `Stream`, for one video, with less flicker.
+
+    The logits of the inner stream pass unchanged at the first frame, after `forget`, at a change of size, and wherever
+    optical flow does not explain a frame by the one before: at cuts, and between unrelated photos. A series of cuts
+    means that frames are far apart in time, also those that look alike because the camera stands still for a while:
+    blending resumes once as many neighbors have followed.
+    """
+
+    def __init__(self, inner: AnyStream) -> None:
+        self.network = inner.network
+        self._inner, self._estimator = inner, build_estimator(FLOW)
+        self._previous: tuple[torch.Size, Tensor, Tensor] | None = None  # shape, small frame, probabilities
+        self._cuts = 0  # that no neighbor has made up for
+
+    def forget(self) -> None:
+        """Blend nothing into the next frame; the memory of the network's own temporal module stays."""
+        self._previous = None
+
+    def step(self, frame: Tensor, optical_flow: OpticalFlow | None) -> Tensor:
+        """Segment the next frame (1, 3, H, W); returns logits (1, K, h, w), the logarithms of blended probabilities.
+
+        The optical flow is for the network. The blending estimates its own, so that its result is the same in a
+        prediction as in an evaluation, whose optical flow may be exact.
+        """
+        logits, small = self._inner.step(frame, optical_flow), _small(frame)
+        grid = _grid(frame, logits)
+        probabilities = self.network.enlarged(logits.float(), grid).softmax(1)
+        if self._previous is not None and self._previous[0] == frame.shape:
+            _, before, past = self._previous
+            flow = torch.from_numpy(self._estimator.estimate(_image(small), _image(before)))[None].to(small.device)
+            warped, inside = warp(before, flow)
+            trust = min(1.0, (CUT - _unexplained(small, warped)) / (CUT - NEIGHBORS))
+            self._cuts = max(self._cuts - 1, 0) if trust > 0 else min(self._cuts + 1, LONGEST_WAIT)
+            if self._cuts == 0:
+                difference = F.interpolate(_difference(small, warped), grid, mode="area")
+                past, inside = warp(past, OpticalFlow(flow, inside).resized(grid).flow)
+                weight = PAST * trust * inside * (-difference.square()).exp()
+                probabilities = probabilities.lerp(past, weight)
+                logits = probabilities.clamp_min(torch.finfo(probabilities.dtype).tiny).log()
+        self._previous = frame.shape, small, probabilities
+        return logits
+
+
+def _small(frame: Tensor) -> Tensor:
+    """A frame (1, 3, H, W) at the size at which optical flow is estimated."""
+    factor = max(0.5, SHORTEST / min(frame.shape[-2:]))
+    return F.interpolate(frame, [round(side * factor) for side in frame.shape[-2:]], mode="bilinear")
+
+
+def _grid(frame: Tensor, logits: Tensor) -> Size:
+    """(h, w) at which the probabilities of a frame are blended."""
+    return max(logits.shape[-2], frame.shape[-2] // COARSEST), max(logits.shape[-1], frame.shape[-1] // COARSEST)
+
+
+def _image(frame: Tensor) -> np.ndarray:
+    """A frame (1, 3, H, W) in [0, 1] as (H, W, 3) uint8."""
+    return (frame[0] * 255).round().to("cpu", torch.uint8).permute(1, 2, 0).contiguous().numpy()
+
+
+def _difference(frame: Tensor, warped: Tensor) -> Tensor:
+    """How much the colors of two frames (1, 3, H, W) differ, in multiples of what is tolerated: (1, 1, H, W)."""
+    tolerated = frame.mean(1, keepdim=True).clamp(DARK, BRIGHT) * (TOLERANCE / BRIGHT)
+    return (frame - warped).abs().mean(1, keepdim=True) / tolerated
+
+
+def _unexplained(frame: Tensor, warped: Tensor) -> float:
+    """How much the edges of two frames (1, 3, H, W) differ: 0 if they are the same, about 0.7 if they are unrelated.
+
+    Colors would not tell a cut: two dark streets differ less in them than neighboring frames of a sunny one.
+    """
+    gray = F.avg_pool2d(torch.cat([frame, warped]).mean(1), 2)  # which averages noise away
+    edges = torch.cat([gray.diff(dim=1).flatten(1), gray.diff(dim=2).flatten(1)], dim=1)
+    return float((edges[0] - edges[1]).abs().sum() / edges.abs().sum().clamp_min(1e-6))
