@@ -193,6 +193,7 @@ class Recipe(_Section):
             those of the splits `adapt_on` other than `evaluate_on`. None: no label of the target is read, except by the
             oracle, which reads all of them.
         training: the values in which the training differs from `adaptation`.
+        steady: whether its model is steady on video by default, and is scored so; the training is the same.
     """
 
     network: str
@@ -200,6 +201,7 @@ class Recipe(_Section):
     method: AnyMethod
     train_labels: PositiveInt | None = None
     training: dict[str, Any] = Field(default_factory=dict)
+    steady: bool = False
 
 
 class Continued(Recipe):

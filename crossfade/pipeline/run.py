@@ -48,6 +48,7 @@ class Run:
         initial_weights: where the weights of the very first training come from, for the model card.
         train_labels: how many labeled frames of the target it learns from, if that is limited.
         teacher: another model that teaches, or the label images of one; None: the student itself does.
+        steady: whether its model records that it is steady on video.
     """
 
     stage: Literal["pretrain", "adapt"]
@@ -64,6 +65,7 @@ class Run:
     initial_weights: str = UNKNOWN
     train_labels: int | None = None
     teacher: Teacher | None = None
+    steady: bool = False
 
     @staticmethod
     def pretraining(pair: DomainPair, params: Params, network: str, seed: int) -> "Run":
@@ -119,7 +121,7 @@ class Run:
         initial = start.description.get("trained_on", {}).get("initial_weights", UNKNOWN)
         return Run(
             "adapt", pair, recipe_name, recipe.network, seed, model, recipe.method, training, parameters, start,
-            pretrained, initial, recipe.train_labels, teacher,
+            pretrained, initial, recipe.train_labels, teacher, recipe.steady,
         )  # fmt: skip
 
     def built_network(self) -> VideoNetwork:
@@ -220,7 +222,7 @@ class Run:
         }
         if pair.class_pixels:
             card["class_pixels"] = dict(zip(pair.classes, pair.class_pixels, strict=True))
-        return card
+        return card | ({"steady": True} if self.steady else {})
 
     def _target(self, method: Method) -> dict[str, str]:
         """The target and what was read of its labels, for the model card."""

@@ -213,7 +213,7 @@ def read_results(
         pair=pair,
         recipes=[row for row in rows if row.runs],
         left_out=[row for row in rows if not row.runs],
-        notes=[*notes, *_missing_seeds(rows), *_mixed_code(rows)],
+        notes=[*notes, *_missing_seeds(rows), *_mixed_code(rows), *_steady(rows)],
         title=title or pair,
         published=published,
     )
@@ -284,6 +284,12 @@ def _mixed_code(recipes: Sequence[Recipe]) -> list[str]:
                 "dvc repro -f."
             )
     return notes
+
+
+def _steady(recipes: Sequence[Recipe]) -> list[str]:
+    """A note on the recipes whose temporal consistency does not come from their training alone."""
+    names = [recipe.name for recipe in recipes if any(metrics.get("steady") for metrics in recipe.runs.values())]
+    return [f"Scored steady, with probabilities blended along optical flow: {', '.join(names)}."] if names else []
 
 
 def _named(names: set[str]) -> str:

@@ -21,7 +21,9 @@ from crossfade.models.factory import VideoNetworkConfig, build_video_network
 from crossfade.models.frame import FrameModelConfig
 from crossfade.pipeline.evaluate import score
 from crossfade.pipeline.index import index_pair
+from crossfade.pipeline.train import adapt, pretrain
 from crossfade.pipeline.workspace import Workspace
+from crossfade.training.config import Runtime
 
 SIZE = (32, 48)
 PAIR = {"source": "drawn", "target": "toy", "label_space": "camvid11", "size": list(SIZE), "source_split": "val"}
@@ -116,6 +118,37 @@ def test_an_imported_model_is_evaluated_at_its_own_size(project, capsys):
     wanted = found(project / "imported", size).metrics
     assert (numbers["miou"], numbers["label_free"]) == (wanted["miou"], wanted["label_free"])
     assert numbers["label_free"] != found(project / "imported").metrics["label_free"]  # at the pair's size
+
+
+def test_a_pair_is_scored_with_and_without_steady_video(project):
+    folder, numbers = trained(project / "model", steady=True), {}
+    for name, words in (("steady", []), ("plain", ["--no-steady"])):
+        assert main(["evaluate", str(folder), "--pair", "toys", "--device", "cpu", "--json", "n.json", *words]) == 0
+        numbers[name] = json.loads((project / "n.json").read_text())
+    assert numbers["plain"]["label_free"] == found(folder).metrics["label_free"] != numbers["steady"]["label_free"]
+
+
+def test_frames_that_are_far_apart_in_time_are_not_blended(project):
+    network, manifest = load_model(trained(project / "model")).network, Manifest.load(Workspace().data("toy"))
+    (video,) = manifest.videos
+    slow = replace(video, frames=tuple(replace(frame, time=float(k)) for k, frame in enumerate(video.frames)))
+    for each, same in ((video, False), (slow, True)):
+        domain = Domain(replace(manifest, videos=(each,)), None, load_label_space("camvid11"), SIZE, ("val",))
+        plain, steady = (evaluate(network, domain, steady=on).metrics["label_free"] for on in (False, True))
+        assert (plain == steady) == same
+
+
+def test_a_steady_recipe_trains_the_same_weights_and_is_scored_steady(project):
+    raw = yaml.safe_load((project / "params.yaml").read_text())
+    raw["recipes"]["steady"] = raw["recipes"]["source_only"] | {"steady": True}
+    (project / "params.yaml").write_text(yaml.safe_dump(raw))
+    place, params, runtime = Workspace(), read_params(), Runtime(device="cpu")
+    pretrain(place, params, "toys", "tiny", 0, runtime)
+    plain, steady = (load_model(adapt(place, params, "toys", name, 0, runtime)) for name in ("source_only", "steady"))
+    assert (plain.steady, steady.steady) == (False, True)
+    assert plain.description["weights"] == steady.description["weights"]
+    score(place, params, "toys", "steady", 0, "cpu")
+    assert json.loads(place.metrics("toys", "steady", 0).read_text())["steady"]
 
 
 def test_unscored_classes_are_marked(project, capsys):

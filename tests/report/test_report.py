@@ -142,6 +142,13 @@ def test_different_versions_of_the_code_are_noted(tmp_path):
     assert "trained by different versions of the code: stcl, oracle (new); adabn (old)" in note
 
 
+def test_steady_recipes_are_noted(tmp_path):
+    found, _ = write(tmp_path, pictures=False)
+    for path in (found / "stcl").glob("seed-*.json"):
+        path.write_text(json.dumps(json.loads(path.read_text()) | {"steady": True}))
+    assert read_results("toy", found).notes == ["Scored steady, with probabilities blended along optical flow: stcl."]
+
+
 def test_the_csv_has_every_number(report):
     rows = list(csv.DictReader((report / "comparison.csv").open()))
     assert len(rows) == 8
