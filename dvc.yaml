@@ -6,6 +6,9 @@
 # `meta` also says what a stage needs on a cluster: gpu, cpus, memory (GiB), hours, and whether it resumes after its time
 # limit. `Resources` in tasks/graph.py has the defaults. `local` stages read files that other machines may lack; without a
 # shared disk they run where the flow was started. A change of these repeats no stage.
+vars:
+  - teachers: {}   # for a params.yaml without that section
+
 stages:
   versions:   # what is not in params.yaml: places and content of files, the renderer, label spaces, start models
     cmd: python -m stages.versions
@@ -76,6 +79,32 @@ stages:
     outs:
       - artifacts/pretrained/${item.pair}/seed-${item.seed}/${item.network}
     meta: {gpu: 1, resumes: true}
+
+  # The next two write beside the pretrained networks, so that the recipes, which read that whole folder, follow them.
+  teach:
+    matrix: {pair: "${pairs}", teacher: "${teachers}", seed: "${seeds}"}
+    cmd: python -m stages.teach ${item}
+    params:
+      - pairs.${item.pair}
+      - teachers.${item.teacher}
+      - artifacts/versions.json: ["teachers.${item.teacher}"]   # the weights of a model that it names
+    deps:
+      - artifacts/pairs/${item.pair}
+    outs:
+      - artifacts/pretrained/${item.pair}/seed-${item.seed}/${item.teacher}.teacher
+    meta: {gpu: 1, resumes: true}   # by its cache of features
+
+  label:
+    matrix: {pair: "${pairs}", teacher: "${teachers}", network: "${networks}", seed: "${seeds}"}
+    cmd: python -m stages.label ${item}
+    params: ["pairs.${item.pair}", "teachers.${item.teacher}"]
+    deps:
+      - artifacts/pairs/${item.pair}
+      - artifacts/pretrained/${item.pair}/seed-${item.seed}/${item.teacher}.teacher
+      - artifacts/pretrained/${item.pair}/seed-${item.seed}/${item.network}
+    outs:
+      - artifacts/pretrained/${item.pair}/seed-${item.seed}/${item.teacher}.${item.network}.labels
+    meta: {gpu: 1}
 
   adapt:
     matrix: {pair: "${pairs}", recipe: "${recipes}", seed: "${seeds}"}

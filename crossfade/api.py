@@ -34,6 +34,8 @@ from crossfade.pipeline.domain_pair import DomainPair
 from crossfade.pipeline.evaluate import score_model
 from crossfade.pipeline.named_models import load_named_model
 from crossfade.pipeline.workspace import Workspace
+from crossfade.teachers import TEACHERS
+from crossfade.teachers.config import TeacherOptions
 from crossfade.training.config import Runtime, TrainingConfig
 from crossfade.training.trainer import Trainer
 from crossfade.validation import validated
@@ -46,6 +48,7 @@ __all__ = [
     "FRAME_MODELS",
     "METHODS",
     "METRICS",
+    "TEACHERS",
     "TEMPORAL_MODULES",
     "AdaptedModel",
     "DomainPair",
@@ -294,6 +297,10 @@ def adapt(
     seed: int = 0,
     device: str | None = None,
     force: bool = False,
+    steps: int | None = None,
+    teacher: str | TeacherOptions | None = None,
+    source: str | Path | None = None,
+    labels: str | Path | None = None,
 ) -> AdaptedModel[AnyModel]:
     """Adapt a model to unlabeled videos, and estimate whether that made it better.
 
@@ -307,6 +314,12 @@ def adapt(
         seed: determines everything random.
         device: a torch device; None: a GPU if there is one.
         force: keep the adapted weights even if they are not clearly better.
+        steps: the number of training steps, in place of `minutes`; the result then does not depend on the clock.
+        teacher: "dinov2-small", "dinov2-base" or "dinov2-large", the name or folder of a model, or the options of any
+            teacher; None: DINOv2-base, and DINOv2-large on a GPU.
+        source: a folder of labeled images in the model's classes, which the teacher learns from and which are mixed
+            into the training, or "none"; None: rendered towns, if they show all of these classes.
+        labels: a folder of label images for some frames of the videos.
 
     Returns:
         The model with new weights, and a report.
@@ -331,7 +344,12 @@ def adapt(
     elif any(value is not None for value in (classes, size, mean, std, processor)):
         raise UserError("classes, size, mean, std and processor are for a module: give them to crossfade.load_model")
     paths = [str(video) for video in ([videos] if isinstance(videos, str | Path) else videos)]
-    report = adapt_footage(paths, expanded(out), minutes, seed, Runtime(device=device), force=force, model=start)
+    if steps is not None and steps < 1:
+        raise UserError(f"steps is {steps}: give a number above 0, or leave it out")
+    report = adapt_footage(
+        paths, expanded(out), minutes, seed, Runtime(device=device), force=force, model=start,
+        steps=steps, teacher=teacher, source=source, labels=None if labels is None else expanded(labels),
+    )  # fmt: skip
     adapted: Any = report.loaded
     return AdaptedModel(adapted.network.frame.module if isinstance(model, nn.Module) else adapted, report)
 

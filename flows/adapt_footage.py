@@ -1,9 +1,9 @@
 """Adapt the built-in source to your own footage: ``python -m flows.adapt_footage --video 'drives/*.mp4'``.
 
 Activates the experiment `footage` (or keeps a params.yaml that has the pair `street_footage`), runs its part of the
-graph (selection of clips, optical flow, pretraining, every recipe, label-free scores, comparison with before/after
-videos) and registers the chosen recipe's model in MLflow as `street_footage@candidate`. If it is interrupted, the same
-command resumes it; afterwards `dvc repro compare@street_footage` finds nothing to do.
+graph (selection of clips, optical flow, the teacher and its pseudo-labels, every recipe, label-free scores, comparison
+with before/after videos) and registers the chosen recipe's model in MLflow as `street_footage@candidate`.
+If it is interrupted, the same command resumes it; afterwards `dvc repro compare@street_footage` finds nothing to do.
 """
 
 import argparse
@@ -23,6 +23,8 @@ from flows.benchmark import benchmark
 from tasks.register import ALIAS, register
 
 EXPERIMENT, PAIR, DATA_SET = "footage", "street_footage", "footage"
+RECIPES = ("dinov2_stcl", "self_training")
+"""Without --recipe, the model of the first of these that params.yaml has is registered."""
 
 
 @flow(name="adapt-footage", validate_parameters=False)
@@ -44,7 +46,7 @@ def main() -> None:
     """Parse the command line, activate the experiment, run the flow, and print where the results are."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--video", nargs="+", required=True, help="videos, a pattern, or a folder of frames")
-    parser.add_argument("--recipe", default="self_training", help="the recipe whose model is registered")
+    parser.add_argument("--recipe", help=f"the recipe whose model is registered (default: {RECIPES[0]})")
     parser.add_argument("--seed", type=int, default=0, help="the seed of that model (default: 0)")
     parser.add_argument("--workers", type=at_least(1), help="stages that run at once (default: one per core)")
     parser.add_argument("--gpus", type=at_least(0), help="GPUs to assign (default: all)")
@@ -54,6 +56,7 @@ def main() -> None:
     with alone():
         name = [] if PAIR in (_params().get("pairs") or {}) else [EXPERIMENT]
         _call("-m", "crossfade.cli.main", "use", *name, *(f"{DATA_SET}={video}" for video in options.video))
+        options.recipe = options.recipe or next((name for name in RECIPES if name in _params()["recipes"]), RECIPES[0])
         _check_registered(parser, options.recipe, options.seed)
         registered = complete(
             lambda: adapt_footage(options.recipe, options.seed, options.workers, options.gpus, return_state=True)

@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from crossfade.config.schema import Params
     from crossfade.training.config import Runtime
 
-NAMED = {"data_set": "data_sets", "pair": "pairs", "network": "networks", "recipe": "recipes"}
+NAMED = {"data_set": "data_sets", "pair": "pairs", "network": "networks", "recipe": "recipes", "teacher": "teachers"}
 """Options that name an entry of params.yaml, and the section of that entry."""
 
 PR_SET_PDEATHSIG = 1

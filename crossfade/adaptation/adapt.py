@@ -1,93 +1,43 @@
 """Adapt a model to videos of the user, without labels (`crossfade adapt`).
 
-A larger model labels some of their frames, and the start model learns from these labels, as in the experiment
-`footage`. The result replaces the start model only if the verdict is for it (`crossfade.adaptation.verdict`).
-The work is done in a project inside the result's folder, so that an interrupted adaptation resumes where it stopped.
+This is the recipe `dinov2_stcl` of the experiment `footage` without a project: a teacher on DINOv2 labels some frames,
+and a copy of the source model learns from them by STCL, with the source mixed in so that it does not forget. The result
+replaces the source model only if the verdict is for it (`crossfade.adaptation.verdict`).
 """
 
-import json
-import logging
-import math
+import copy
 import os
-import shutil
-import time
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
-from itertools import pairwise
 from pathlib import Path
-from typing import Any
 
-import yaml
-from torch import nn
-
-from crossfade.adaptation.page import adaptation_page, write_before_after, write_first_look
-from crossfade.adaptation.verdict import COMPARED, THIRD_MODEL, Verdict, comparison_frames, decide, evidence, view
-from crossfade.config.experiments import experiment_text
-from crossfade.config.load import parse
-from crossfade.config.schema import Params, check_params
-from crossfade.data.clip import IGNORE
-from crossfade.data.dataset import fitted_size
-from crossfade.data.label_space import OWN, LabelSpace, label_space_names, load_label_space
-from crossfade.data.synonyms import with_synonyms
-from crossfade.datasets.footage.config import FootageConfig
-from crossfade.datasets.footage.files import listing, open_videos
+from crossfade.adaptation.config import RECIPE, USUAL, AdaptConfig
+from crossfade.adaptation.page import adaptation_page, taught_by, write_before_after, write_first_look
+from crossfade.adaptation.steps import Frames, Work, fit_student, label, select_frames, steps_within, teach
+from crossfade.adaptation.verdict import Verdict, decide, evidence, frames_of, view
+from crossfade.adaptation.write import described, write_model
+from crossfade.data.dataset import Domain, fitted_size
+from crossfade.datasets.footage.files import open_videos
 from crossfade.datasets.footage.index import SELECTION
-from crossfade.datasets.street.dataset import LABELS
+from crossfade.datasets.street.towns import rendered_towns, street_classes
 from crossfade.device import choose_device
 from crossfade.errors import UserError
 from crossfade.evaluation.difference import sentence
-from crossfade.io.files import atomic_path, expanded, read_json, temporary_folder, write_json
-from crossfade.legacy.verdicts import WithSecondRound
-from crossfade.methods import build_method
-from crossfade.models.checkpoint_io import (
-    CARD,
-    DESCRIPTION,
-    WEIGHTS,
-    Model,
-    annotate_model,
-    load_model,
-    read_description,
-)
-from crossfade.models.frame.base import FrameModel
-from crossfade.models.frame.own import OwnModel
-from crossfade.models.own import CONFIG, save_own_model, trained_own_model, write_start
-from crossfade.models.shipped import SMALLER, model_path, shipped_models
-from crossfade.models.temporal.schedule import KeyFrames
-from crossfade.models.video_network import VideoNetwork
-from crossfade.pipeline.domain_pair import DomainPair, indexed_pair
-from crossfade.pipeline.named_models import load_named_model, model_folder, own_source
-from crossfade.pipeline.prepare import prepare_pair
-from crossfade.pipeline.run import Run
-from crossfade.pipeline.train import train_run
-from crossfade.pipeline.workspace import Workspace
-from crossfade.tracking.base import NoTracker
-from crossfade.tracking.provenance import read_run
+from crossfade.io.files import atomic_path, expanded, read_json
+from crossfade.legacy.verdicts import WithEarlierRecipes
+from crossfade.models.checkpoint_io import Model
+from crossfade.pipeline.named_models import load_named_model
+from crossfade.teachers.config import TeacherOptions
 from crossfade.training.config import Runtime
-from crossfade.training.trainer import Trainer
 
-_log = logging.getLogger(__name__)
-
-EXPERIMENT, PAIR, DATA_SET, NETWORK = "footage", "street_footage", "footage", "street"
-RECIPE = "self_training"
-"""Not `adabn_half`, because the verdict has missed the harm that it did to one target, and not `second_round`, whose
-labels are nearly the same."""
 RECIPES = (RECIPE,)
 """The keys of `Adapted.verdicts`."""
 WORK = ".work"
-"""The project inside the result's folder."""
-LARGEST_CROP = 384 * 768
-"""Pixels of the windows that a network for larger frames trains on."""
-OTHER_OPTIMIZER = {"lr": 6e-4, "head_multiplier": 1.0}
-"""For other start models than that of the experiment, whose higher rates were chosen for it alone."""
-OWN_STEPS = 1600
-"""Steps, if there is time, for a model of one's own, which has more to learn than one that comes with crossfade."""
-TEACHER_PIXELS = 480 * 640, 512 * 1024
-"""The smallest and the largest frames of the teacher: its patches are 16 pixels wide, and its time grows with the
-square of their number."""
-FEWEST, TIMED = 20, 12
-"""Steps below which a training hardly changes the model, and how many are timed; the first few take longer."""
-USUAL = 3.0
-"""Minutes for which the experiment's number of steps is meant; in more of them, a training has more steps."""
+"""The folder of the intermediate results, inside the result's folder."""
+USUAL_MINUTES = 3.0
+"""Minutes for which the recipe's number of steps is meant; in more of them, a training has more steps."""
+COMPARED = 12
+"""The largest number of frames of each domain that the two models are compared on."""
 
 
 @dataclass(frozen=True)
@@ -119,7 +69,7 @@ class Adapted:
         """Which model the folder holds and why, in a sentence."""
         verdict = self.verdicts[self.recipe]
         result = sentence("The adapted model", verdict.words, "the one it started from")
-        estimate = f"an estimated {verdict.points} points of mIoU"
+        estimate = f"an estimated {verdict.points} points of mIoU on this footage"
         if verdict.deploy:
             return f"{result}, by {estimate}."
         kept = "it was kept as requested" if self.deployed else "the folder holds the start model"
@@ -136,10 +86,15 @@ def adapt_footage(
     force: bool = False,
     model: str | Model | None = None,
     classes: Sequence[str] | None = None,
+    *,
+    steps: int | None = None,
+    teacher: str | TeacherOptions | None = None,
+    source: str | Path | None = None,
+    labels: Path | None = None,
 ) -> Adapted:
     """Adapt a model to videos and write it, with a page and a before/after video, to a folder.
 
-    A picture of the first frames as the start model sees them, `first_look.png`, is written before the training.
+    A picture of the first frames as the source model sees them, `first_look.png`, is written before the training.
 
     Args:
         videos: files, patterns, folders of videos or folders of frames; they need no labels.
@@ -148,257 +103,75 @@ def adapt_footage(
         seed: determines everything random.
         runtime: where and how the trainings run.
         workers: processes that render and read data; their number changes no result.
-        force: keep the adapted model even if it is not clearly better than the start model.
-        model: the start model: a name or folder as for `crossfade.load_model`, or what that returns; None:
+        force: keep the adapted model even if it is not clearly better than the source model.
+        model: the source model: a name or folder as for `crossfade.load_model`, or what that returns; None:
             `street-lite0`. A model of one's own is written in the format of its library.
         classes: the names of its classes, for the name or folder of a model of one's own that does not say them.
+        steps: the number of training steps, in place of `minutes`; the result then does not depend on the clock.
+        teacher: "dinov2-small", "dinov2-base" or "dinov2-large", the name or folder of a model, or the options of any
+            teacher; None: DINOv2-base, and DINOv2-large on a GPU.
+        source: a folder of labeled images in the model's classes, or "none"; None: rendered towns, if they show all of
+            these classes.
+        labels: a folder of label images for some frames of the videos, from which teacher and student learn.
 
     Raises:
-        UserError: a video cannot be read, `out` holds something else, there is too little footage, or the model knows
-            nothing of streets.
+        UserError: a video cannot be read, `out` holds something else, there is too little footage, or nothing can
+            teach the model's classes.
     """
     if isinstance(model, str) and expanded(model).resolve() == out.resolve():
         raise UserError("--model and --out are the same folder: choose a new --out, so that the start model is kept")
-    if isinstance(model, str) and (classes is not None or own_source(model, Workspace()) is not None):
-        model = load_named_model(model, classes=classes)
-    workspace = _open_workspace(out)
-    name = str(workspace.artifacts / "start") if isinstance(model, Model) else model
-    if isinstance(model, Model):
-        write_start(workspace.artifacts / "start", model)
-    runtime = replace(runtime, track="MLFLOW_TRACKING_URI" in os.environ)  # else a database would appear beside `out`
-
-    # The videos, as the start model sees them.
+    _check_out(out)
+    start = model if isinstance(model, Model) else load_named_model(model or USUAL, classes=classes)
     patterns = [str(expanded(video).absolute()) for video in videos]
-    paths = [*open_videos(patterns)[0]]
-    params = footage_params(patterns, name)
-    origin = model_path(str(params.networks[NETWORK].start))
-    write_first_look(paths[:4], load_model(origin), out / "first_look.png", runtime.device)
+    opened, _ = open_videos(patterns)
+    paths, shape = [*opened], next(iter(opened.values())).size
 
-    # Clips of them, and the rendered towns that the verdict needs.
-    prepare_pair(workspace, params, PAIR, workers, runtime.device)
-    pair = indexed_pair(workspace, params, PAIR)
+    config = AdaptConfig.of_recipe(patterns).on_device(choose_device(runtime.device)).for_model(start)
+    config = config.for_frames(shape).with_data(source, labels).with_teacher(teacher)
+    config = config.lengthened(minutes / USUAL_MINUTES if steps is None else steps / config.training.steps)
+    config.check_teachable()
+    runtime = replace(runtime, track="MLFLOW_TRACKING_URI" in os.environ)  # else a database would appear beside `out`
+    work = Work(out / WORK, seed, runtime, workers)
+    work.folder.mkdir(parents=True, exist_ok=True)
+    start = replace(start, network=copy.deepcopy(start.network))  # the caller's stays on its device
+    write_first_look(paths[:4], start, out / "first_look.png", runtime.device)
 
-    # Labels by the larger model, and the training on them.
-    params = footage_params(patterns, name, _within(minutes, workspace, pair, params, seed, runtime))
-    start = train_run(Run.pretraining(pair, params, NETWORK, seed), runtime, keep=True)
-    adapted = train_run(Run.adaptation(pair, params, RECIPE, seed), runtime, keep=True)
+    frames = select_frames(config, work)
+    fitted = teach(frames, config, work)
+    pseudo_labels = label(fitted, start, frames, config, work)
+    config = config.with_steps(steps or steps_within(minutes, start, frames, pseudo_labels, config, work))
+    student = fit_student(start, frames, pseudo_labels, config, work)
+    before = replace(start, size=fitted_size(shape, start.size))
+    after = replace(
+        start, network=student, size=config.size, description=described(start, paths, pseudo_labels, config, work)
+    )
+    verdict = compare(before, after, frames, pseudo_labels.target, work)
 
-    # The verdict: which model the folder gets. Each reads frames of its own size.
-    device = choose_device(runtime.device)
-    before, after = load_model(start), load_model(adapted)
-    before = replace(before, size=fitted_size(before.size, tuple(read_description(origin)["size"])))
-    frames = comparison_frames(pair, device, start=before.network.to(device))
-    views = [view(each.network.to(device), frames.resized(each.size)) for each in (before, after)]
-    verdicts = WithSecondRound({RECIPE: decide(evidence(*views))}, pair, params, seed, runtime)
-    deployed = verdicts[RECIPE].deploy or force
-    kept = after if deployed else before
-    if isinstance(model, Model) and isinstance(model.network.frame, OwnModel):
-        loaded = _write_own_model(out, trained_own_model(model, kept.network))
-    else:
-        loaded = _write_model(out, adapted if deployed else start, kept.size, paths if deployed else [], origin)
-
-    # The page.
+    deployed, verdicts = verdict.deploy or force, WithEarlierRecipes({RECIPE: verdict})
+    loaded = write_model(out, after if deployed else before, work)
     shown = write_before_after(paths[0], before, after, out / "before_after.mp4", runtime.device)
     result = Adapted(out, out / "index.html", shown.video, RECIPE, deployed, verdicts, shown.shares, loaded)
     title = paths[0].name + (f" and {len(paths) - 1} more" if len(paths) > 1 else "")
-    footage = read_json(workspace.data(DATA_SET) / SELECTION)["sentences"]
-    text = adaptation_page(title, result.summary, verdicts, shown, footage, _taught(pair.label_space, adapted))
+    footage = read_json(frames.target.manifest.root / SELECTION)["sentences"]
+    text = adaptation_page(title, result.summary, verdicts, shown, footage, taught_by(pseudo_labels.summary, config))
     with atomic_path(result.page) as temporary:
         temporary.write_text(text, encoding="utf-8")
     return result
 
 
-def _taught(space: LabelSpace, adapted: Path) -> str:
-    """The sentence on what has labeled the frames that an adapted model learned from."""
-    names = {read_description(folder)["weights"]["sha256"]: name for name, folder in shipped_models().items()}
-    teacher = names.get(read_run(adapted)["pretrained"].get("teacher"))
-    if teacher is None:  # it could not be downloaded
-        return "The start model itself has labeled the frames that the adapted one learned from."
-    known = space.table(LABELS)
-    own = [name for k, name in enumerate(space.classes) if k not in known]
-    if not own:
-        return f"{teacher} has labeled the frames that the adapted model learned from."
-    others = [name for name in space.classes if name not in own]
-    return (
-        f"{teacher} has labeled {', '.join(others)}, and the comparison counts these classes alone. The start "
-        f"model itself has labeled {', '.join(own)}."
-    )
+def compare(before: Model, after: Model, frames: Frames, pseudo_labeled: Domain, work: Work) -> Verdict:
+    """Compare two models on the clips that no training has seen, and on labeled frames; each reads its own size."""
+    device, space = choose_device(work.runtime.device), frames.target.label_space
+    labeled = frames.source or frames.labeled_target
+    if labeled is None and any(street_classes(space)):
+        labeled = rendered_towns(COMPARED, space, work.folder / "cache/towns", work.workers).at(after.size)
+    networks = [each.network.to(device) for each in (before, after)]
+    shown = frames_of(labeled or pseudo_labeled, frames.held_out, COMPARED, device, start=networks[0])
+    views = [view(network, shown.resized(each.size)) for network, each in zip(networks, (before, after), strict=True)]
+    return decide(evidence(*views))
 
 
-def _open_workspace(out: Path) -> Workspace:
-    """The project in the result's folder; raises a UserError if the folder holds something else."""
-    ours = (out / WORK).is_dir()
-    if out.exists() and not ours and (not out.is_dir() or any(out.iterdir())):
+def _check_out(out: Path) -> None:
+    """Raise a UserError if the result's folder holds something else than an earlier result."""
+    if out.exists() and not (out / WORK).is_dir() and (not out.is_dir() or any(out.iterdir())):
         raise UserError(f"{out} exists and is not the result of an earlier `crossfade adapt`: choose a new --out")
-    (out / WORK).mkdir(parents=True, exist_ok=True)
-    return Workspace(out / WORK)
-
-
-def footage_params(videos: Sequence[str], model: str | None, steps: int | None = None) -> Params:
-    """The experiment with the user's videos, in the aspect ratio of the first one.
-
-    Args:
-        videos: files, patterns or folders.
-        model: the start model, see `model_folder`; None: that of the experiment.
-        steps: of the training, with more labeled frames where there are more; None: as many as the experiment has.
-
-    Raises:
-        UserError: a video cannot be read, there is no such model, or it knows nothing of streets.
-    """
-    raw: dict[str, Any] = parse(experiment_text(EXPERIMENT))
-    usual = model is None or model == raw["networks"][NETWORK]["start"]
-    network = None if usual else _start_from(raw, model_folder(str(model)).absolute())
-    if steps is not None:
-        offline = raw["recipes"][RECIPE]["method"]["teacher"]["offline"]
-        offline["frames"] = round(offline["frames"] * max(1.0, steps / raw["adaptation"]["steps"]) ** 0.5)
-        raw["adaptation"]["steps"] = steps
-    ((height, width),) = (source.size for source in open_videos(videos, most=1)[0].values())
-    pair, source = raw["pairs"][PAIR], raw["data_sets"][raw["pairs"][PAIR]["source"]]
-    for section, key in ((pair, "size"), (source, "size"), (raw["adaptation"], "crop")):
-        section[key] = list(fitted_size((height, width), tuple(section[key])))
-    frames = 2 if network is not None and network.past > 0 else 1  # a network with a memory reads no single images
-    source["splits"] = {"train": {"videos": COMPARED, "frames": frames}}  # for the verdict; no recipe reads the source
-    if network is None or not network.uses_optical_flow:
-        raw["optical_flow"][DATA_SET] = {"estimator": "none"}
-    raw["data_sets"][DATA_SET]["validation"] = 0.01  # a single clip
-    pair["adapt_on"] = ["train", "val"]  # that one too, because nothing is scored here
-    section = raw["data_sets"][DATA_SET] | {"videos": list(videos)}
-    paths = {DATA_SET: {"videos": list(videos), "found": listing(section)}}
-    return check_params(yaml.safe_dump(raw, sort_keys=False), paths)
-
-
-def _start_from(raw: dict[str, Any], folder: Path) -> VideoNetwork:
-    """Let the experiment start from another model, with its classes and its size, and return the model's network."""
-    if folder in (model_path(name).absolute() for name in (THIRD_MODEL, *SMALLER)):
-        raise UserError(
-            f"{folder.name} labels the videos that others learn from, so it cannot be adapted: use it as it is"
-        )
-    model = load_model(folder)
-    if isinstance(model.network.temporal.schedule, KeyFrames):
-        raise UserError(
-            f"the model in {folder} segments most frames from key frames, which cannot be adapted: adapt a model "
-            "without a temporal module"
-        )
-    pair, training = raw["pairs"][PAIR], raw["adaptation"]
-    _name_classes(raw, model)
-    raw["networks"][NETWORK] = {"start": str(folder)}
-    pair["size"] = raw["data_sets"][pair["source"]]["size"] = model.size
-    share = min(0.75, (LARGEST_CROP / math.prod(model.size)) ** 0.5)
-    training["crop"] = [int(side * share) for side in model.size]
-    training["optimizer"] |= OTHER_OPTIMIZER | {"frozen_stride": _frozen_stride(model.network.frame)}
-    if any(isinstance(layer, nn.LayerNorm) for layer in model.network.frame.modules()):
-        training["optimizer"]["encoder_multiplier"] = 0.1  # usual for transformers
-    if isinstance(model.network.frame, OwnModel):
-        training["steps"] = max(training["steps"], OWN_STEPS)
-    offline = raw["recipes"][RECIPE]["method"]["teacher"]["offline"]
-    least, most = ((pixels / math.prod(model.size)) ** 0.5 for pixels in TEACHER_PIXELS)
-    offline["scales"] = [max(0.25, min(4.0, most, max(1.0, least)))]
-    raw["data_sets"][DATA_SET]["height"] = max(model.size[0], FootageConfig.model_fields["height"].default)
-    return model.network
-
-
-def _name_classes(raw: dict[str, Any], model: Model) -> None:
-    """Set the label space of the pair to the classes of a model, by their names where no label space has them."""
-    pair = raw["pairs"][PAIR]
-    if model.label_space in label_space_names() and load_label_space(model.label_space).knows(LABELS):
-        pair["label_space"] = model.label_space
-        return
-    own = with_synonyms(model.classes, model.colors.tolist())
-    if all(k == IGNORE for k in own.label_space(OWN).table(LABELS)):
-        raise UserError(
-            f"nothing in a street is called like one of the model's classes ({', '.join(model.classes[:5])}), so no "
-            "other model can teach it or tell whether it got better: give them names such as 'road' with --classes, or "
-            "in Python with classes"
-        )
-    pair["label_space"], raw["label_spaces"] = OWN, {OWN: own.model_dump(mode="json")}
-
-
-def _frozen_stride(frame: FrameModel) -> int:
-    """The highest stride up to which a part of the encoder can be frozen, of those that save time; 0: none."""
-    for stride in (8, 4):
-        frame.requires_grad_(True)
-        try:
-            frame.freeze(stride)
-        except UserError:
-            continue
-        if any(parameter.requires_grad for parameter in frame.parameter_groups()["encoder"]):
-            return stride
-    return 0
-
-
-def _within(minutes: float, workspace: Workspace, pair: DomainPair, params: Params, seed: int, runtime: Runtime) -> int:
-    """The number of steps that take at most `minutes`; it is saved, so that a resumed adaptation has the same."""
-    note = workspace.checkpoints("steps") / "minutes.json"
-    inputs = {"minutes": minutes, "seed": seed, "params": json.loads(params.model_dump_json())}
-    if note.is_file() and (known := read_json(note))["inputs"] == inputs:
-        return int(known["steps"])
-    seconds = _seconds_per_step(pair, params, seed, runtime)
-    fitting = int(60 * minutes / seconds)
-    steps = min(round(params.adaptation.steps * max(1.0, minutes / USUAL)), max(1, fitting))
-    if fitting < FEWEST:
-        _log.warning(
-            "%d training steps fit into %g min, and fewer than %d hardly change the model: allow %.1f min or more",
-            steps, minutes, FEWEST, FEWEST * seconds / 60,
-        )  # fmt: skip
-    write_json(note, {"inputs": inputs, "steps": steps})
-    return steps
-
-
-def _seconds_per_step(pair: DomainPair, params: Params, seed: int, runtime: Runtime) -> float:
-    """The time of a step on the source alone, which trains on as many frames as a step of the recipe."""
-    config = params.adaptation.model_copy(update={"steps": TIMED})
-    network = Run.pretraining(pair, params, NETWORK, seed).built_network()
-    recipe = params.recipes[RECIPE].method.model_dump()
-    alike = {key: recipe[key] for key in ("batch_norm", "dice_weight")} | {"photometric": recipe["mix_photometric"]}
-    method, watch = build_method("supervised", network, pair.classes, **alike), _Stopwatch()
-    Trainer(config, replace(runtime, log_every=1), watch).fit(method, pair, seed)
-    return min(end - start for start, end in pairwise(watch.times))  # without what the first step does beside
-
-
-class _Stopwatch(NoTracker):
-    """Keeps the times at which a training reports a step."""
-
-    def __init__(self) -> None:
-        self.times: list[float] = []
-
-    def metrics(self, values: Mapping[str, float], step: int = 0) -> None:
-        """See Tracker."""
-        self.times.append(time.perf_counter())
-
-
-def _write_own_model(out: Path, model: Model) -> Model:
-    """Write a model of one's own to `out`, in the format of its library and beside the page, and return it."""
-    with temporary_folder(out / WORK / "model") as temporary:
-        save_own_model(temporary / "model", model)
-        for name in (DESCRIPTION, CARD, CONFIG, "preprocessor_config.json", "run.json"):  # of an earlier result
-            (out / name).unlink(missing_ok=True)
-        _copy((temporary / "model").iterdir(), out)
-    return model
-
-
-def _copy(files: Iterable[Path], out: Path) -> None:
-    for file in files:
-        with atomic_path(out / file.name) as temporary:
-            shutil.copyfile(file, temporary)
-
-
-def _write_model(out: Path, folder: Path, size: tuple[int, int], videos: Sequence[Path], origin: Path) -> Model:
-    """Make `out` a model folder with the content of another one, and a card that tells where the model comes from.
-
-    There are `videos` if it was adapted to them; `origin` is the folder of the start model, whose training data and
-    licenses the card names.
-    """
-    start = read_description(origin)
-    (out / CONFIG).unlink(missing_ok=True)  # of an earlier result for a model of another library
-    _copy((folder / name for name in (WEIGHTS, "run.json", DESCRIPTION)), out)
-    notes = {name: start.get(name) for name in ("class_pixels", "licenses")}
-    if videos:
-        names = ", ".join(video.name for video in videos[:10]) + (", …" if len(videos) > 10 else "")
-        facts = dict(read_description(folder)["trained_on"]) | {"target": f"{names}, without labels"}
-        facts.pop("source", None)  # it was never read
-        known = start.get("licenses") or {"data of the start model": "not recorded"}
-        notes |= {"licenses": known | {DATA_SET: "the license of your videos"}, "trained_on": facts}
-    else:
-        notes |= {name: start[name] for name in ("trained_on", "checkpoint", "imported") if name in start}
-    annotate_model(out, size=list(size), **notes)
-    return load_model(out)

@@ -5,10 +5,12 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import islice
 from pathlib import Path
+from typing import Any
 
 import numpy as np
 
 from crossfade import visualization
+from crossfade.adaptation.config import AdaptConfig
 from crossfade.adaptation.verdict import Verdict
 from crossfade.data.video.reader import FrameSource, open_frames
 from crossfade.data.video.writer import BROWSER_CODEC, VideoWriter
@@ -90,6 +92,20 @@ def _shown_rate(source: FrameSource) -> float:
     return FOLDER_RATE if source.rate is None else min(source.rate, HIGHEST_RATE)
 
 
+def taught_by(summary: Mapping[str, Any], config: AdaptConfig) -> str:
+    """Sentences on what the student has learned from; `summary` is that of `label_target`."""
+    teacher, unknown = summary["teacher"] or "The source model itself", summary["unknown"]
+    sentences = [f"{teacher} has labeled {summary['frames']} frames"]
+    sentences[0] += (
+        f", and optical flow has carried the labels to {summary['propagated']} more." if summary["propagated"] else "."
+    )
+    if unknown:
+        sentences.append(f"It does not know {', '.join(unknown)}, which the source model has labeled.")
+    if config.source is None:
+        sentences.append("No source was mixed in, so the model may have become worse on other footage.")
+    return " ".join(sentences)
+
+
 def adaptation_page(
     title: str, result: str, verdicts: Mapping[str, Verdict], shown: BeforeAfter, footage: Sequence[str], taught: str
 ) -> str:
@@ -109,12 +125,13 @@ def _candidates(verdicts: Mapping[str, Verdict], taught: str) -> Table:
     rows = [Row([*map(Cell, (name, v.words, v.points, "; ".join(v.reasons)))]) for name, v in verdicts.items()]
     return Table(
         title="Why",
-        caption="The adapted model, compared with the start model on frames without labels",
+        caption="The adapted model, compared with the start model on frames of these videos that were not trained on",
         columns=[Column("recipe", True), Column("answer", True), Column("estimated gain, points"), Column("why", True)],
         rows=rows,
         notes=[
             "The gain in mIoU is an estimate: in nine of ten cases, the true one is within the margin. An answer that "
-            "is smaller than the margin is only probable. Read more than ten points as 'a lot'.",
+            "is smaller than the margin is only probable. Read more than ten points as 'a lot'. It says nothing "
+            "about other footage.",
             taught,
         ],
     )

@@ -21,7 +21,7 @@ import torch
 from torch import Tensor
 
 from crossfade.data.clip import IGNORE
-from crossfade.data.dataset import ClipDataset
+from crossfade.data.dataset import ClipDataset, Domain
 from crossfade.data.spacing import spread_evenly
 from crossfade.data.transforms.target_style import match_histograms
 from crossfade.errors import UserError
@@ -133,16 +133,28 @@ def comparison_frames(
     """
     if pair.source is None:
         raise UserError(f"the pair {pair.name} has no labeled source, without which two models cannot be compared")
-    labeled, unlabeled = ClipDataset(pair.source, labels=True), ClipDataset(pair.target)
-    clips = [labeled[k] for k in spread_evenly(range(len(labeled)), COMPARED)]
-    target = torch.cat([unlabeled[k].now for k in spread_evenly(range(len(unlabeled)), COMPARED)])
-    recolored = match_histograms(torch.cat([c.frames for c in clips]), target[torch.arange(len(clips)) % len(target)])
+    return frames_of(pair.source, pair.target, COMPARED, device, reference, start)
+
+
+def frames_of(
+    source: Domain,
+    target: Domain,
+    count: int,
+    device: torch.device | str = "cpu",
+    reference: bool = True,
+    start: VideoNetwork | None = None,
+) -> ComparisonFrames:
+    """As `comparison_frames`, of at most `count` frames each of a labeled and of an unlabeled domain."""
+    labeled, unlabeled = ClipDataset(source, labels=True), ClipDataset(target)
+    clips = [labeled[k] for k in spread_evenly(range(len(labeled)), count)]
+    images = torch.cat([unlabeled[k].now for k in spread_evenly(range(len(unlabeled)), count)])
+    recolored = match_histograms(torch.cat([c.frames for c in clips]), images[torch.arange(len(clips)) % len(images)])
     labels = torch.cat([clip.labels_now for clip in clips])
-    frames = ComparisonFrames(target.to(device), recolored[:, -1].to(device), labels.to(device))
+    frames = ComparisonFrames(images.to(device), recolored[:, -1].to(device), labels.to(device))
     if not reference:
         return frames
     try:
-        network = with_classes(load_model(model_path(THIRD_MODEL)), pair.label_space, partly=True)
+        network = with_classes(load_model(model_path(THIRD_MODEL)), target.label_space, partly=True)
     except UserError as error:
         _log.warning("models are compared without '%s', because %s", THIRD_MODEL, error)
         return frames

@@ -19,8 +19,12 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "--minutes",
         type=above_zero,
         default=3.0,
-        help="time for the training steps, at most; default: 3; below half a minute, two cores hardly change the model",
+        help="time for the training steps, at most; default: 3",
     )
+    parser.add_argument("--steps", type=at_least(1), help="so many training steps, however long they take")
+    parser.add_argument("--teacher", help="dinov2-small, dinov2-base, dinov2-large, or a model")
+    parser.add_argument("--source", metavar="DIR", help="labeled images to mix in, or none; default: rendered towns")
+    parser.add_argument("--labels", type=a_path, metavar="DIR", help="PNGs of class ids for some frames of the videos")
     parser.add_argument("--seed", type=at_least(0), default=0, help="determines everything random; default: 0")
     parser.add_argument("--force", action="store_true", help="keep the adapted model even if it is not better")
     add_runtime(parser)
@@ -42,6 +46,10 @@ def main(options: argparse.Namespace) -> int:
         options.force,
         options.model,
         options.classes,
+        steps=options.steps,
+        teacher=options.teacher,
+        source=options.source,
+        labels=options.labels,
     )
     print("share of the pixels of the first video, before and after:")
     rows = [(name, f"{old:6.1%}", f"{new:6.1%}") for name, (old, new) in result.shares.items() if max(old, new) >= 0.01]

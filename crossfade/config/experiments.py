@@ -21,6 +21,8 @@ FORMER = frozenset(
         "74c1c0d71df61fe861c414e9d6efb624aed10b6c2cfbcf8b8e5879d26f406044",  # street_model, 0.1.0
         "dd4ba774e8efaa027fd4669aa22ce6b8fb7ee0d0e30d9d9c3c79a200291efae7",  # street_model_dinov2, 0.1.0
         "b572e85abef295e55b9b127f8632056d6d96c53160ac62f54120c9bf396f8e22",  # street_model_large, 0.1.0
+        "a2bccce0ed8cad595fbd41891b4c498ea459118517d3a67520d9f00686c20f26",  # footage, without teachers
+        "14f685fb657ebe37651f7ba15c7337501c7d06fd356d6fa3315acef4d2674793",  # street_camvid, without teachers
     }
 )
 """Hashes of the values of experiments as earlier versions had them; whoever has one of these has edited nothing."""

@@ -5,7 +5,7 @@ Some images and labels of both sides are read before anything is written, so tha
 
 import json
 import os
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 from string import Template
@@ -29,11 +29,36 @@ from crossfade.datasets.folder.index import as_footage, find_files
 from crossfade.datasets.folder.labels import table_of
 from crossfade.datasets.footage.files import open_videos
 from crossfade.datasets.footage.labels import find_labels
+from crossfade.datasets.street.towns import street_classes, street_synonyms
 from crossfade.errors import UserError, error_context
 
 TEMPLATE = Path(__file__).with_name("own_data.yaml")
-SIZE = (192, 256)
-"""Height and width of 4:3 frames on which trainings take minutes; other frames have as many pixels."""
+SIZE = (384, 512)
+"""Height and width of 4:3 frames; other frames have as many pixels. Trainings read crops of half these sides."""
+STREET = {
+    "network": "{start: street-lite0}   # pretrained on rendered towns, which show all of your classes",
+    "method": ", batch_norm: {statistics: source, student: fixed}",
+    "steps": 60,
+    "lr": "2.0e-4",
+    "student_lr": "4.0e-4",
+    "start_share": 0.3,
+}
+"""Where the model that comes with crossfade knows every class, it is fine-tuned gently, so that it stays general."""
+OTHER = {
+    "network": """
+    kind: deeplab
+    encoder: tf_efficientnet_lite0
+    pretrained: true
+    output_stride: 32
+    skips: [16, 8, 4]
+    channels: 96""",
+    "method": "",
+    "steps": 200,
+    "lr": "1.0e-3",
+    "student_lr": "1.0e-3",
+    "start_share": 0.0,
+}
+"""Otherwise the network starts from ImageNet weights, and its student has little to keep of the source model."""
 ORACLE = """\
   oracle:              # learns from the labels of the target's split "train": the upper bound
     network: lite0
@@ -94,7 +119,10 @@ def own_experiment(source: Side, target: Side, classes: Path | None) -> tuple[st
         )
     space = read_classes(file).label_space(OWN)
     also = _also(target, space, file)
-    space = replace(space, also={**space.also, **{plain(name): space.classes.index(own) for name, own in also.items()}})
+    space = _with_names(space, also)
+    synonyms = street_synonyms(space)
+    space = _with_names(space, synonyms)
+    street = [name for name, parts in zip(space.classes, street_classes(space), strict=True) if parts]
     known = _look("source", source, space)
     if not known.labeled:
         raise UserError(f"there are no labels in {source.root}: put PNGs with the images' names there, into labels/")
@@ -102,7 +130,8 @@ def own_experiment(source: Side, target: Side, classes: Path | None) -> tuple[st
     size = fitted_size(found.size, SIZE)
     values = {
         "size": [*size],
-        "larger": [2 * side for side in size],
+        "crop": [side // 2 for side in size],
+        **(STREET if len(street) == len(space.classes) else OTHER),
         "frames": max(FRAMES[0], min(FRAMES[1], FRAMES[1] * LARGE // (found.size[0] * found.size[1]))),
         "scored": "" if "val" in found.splits else ", evaluate_on: test",
         "oracle": ORACLE if found.labeled else "",
@@ -111,10 +140,11 @@ def own_experiment(source: Side, target: Side, classes: Path | None) -> tuple[st
     }
     for name, section in sections.items():
         values[name] = "".join(f", {_flow({key: value})[1:-1]}" for key, value in section.items())
-    text = Template(TEMPLATE.read_text(encoding="utf-8")).substitute(values)
+    text = Template(TEMPLATE.read_text(encoding="utf-8")).substitute(values).replace(": \n", ":\n")
     paths: Paths = {name: {"root": str(side.root.resolve())} for name, side in (("source", source), ("target", target))}
     check_params(text, paths)
     said = [f"classes: {', '.join(space.classes)}", *(f"'{name}' counts as '{own}'" for name, own in also.items())]
+    said.append(_towns_sentence(space, street, synonyms))
     if known.absent:
         said.append(
             f"not in the labels of the source that were looked at: {', '.join(known.absent)}; where these should be, "
@@ -126,6 +156,23 @@ def own_experiment(source: Side, target: Side, classes: Path | None) -> tuple[st
             "of the source, and put these PNGs into labels/ there"
         )
     return text, paths, said
+
+
+def _with_names(space: LabelSpace, names: Mapping[str, str]) -> LabelSpace:
+    """A label space that knows its classes by further names, given as {further name: class}."""
+    return replace(space, also={**space.also, **{plain(name): space.classes.index(own) for name, own in names.items()}})
+
+
+def _towns_sentence(space: LabelSpace, street: Sequence[str], synonyms: Mapping[str, str]) -> str:
+    """What crossfade's rendered towns add to the source, given the classes that they show."""
+    if not street:
+        return "no class has the name of a street's, so the teacher learns from your source alone"
+    meant = ", ".join(f"{name} as {own}" for name, own in synonyms.items())
+    if len(street) == len(space.classes):
+        joined = "rendered towns show all classes: they join the teacher's source, and networks start from street-lite0"
+    else:
+        joined = f"rendered towns show {', '.join(street)}: they join the teacher's source"
+    return joined + (f" (they count {meant}; see `also` in params.yaml)" if meant else "")
 
 
 def _also(target: Side, space: LabelSpace, file: Path) -> dict[str, str]:

@@ -1,12 +1,12 @@
 # From your labeled images to your unlabeled ones, in your own classes.
 #
-# Written by crossfade init, small enough for a first table in about ten minutes on two CPU cores. Lines marked "for real"
-# say what to change after it. docs/own-data.md explains the keys of this file.
+# Written by crossfade init, small enough for a first table in a quarter of an hour on two CPU cores. Lines marked
+# "for real" say what to change after it. docs/own-data.md explains the keys of this file.
 
 seeds: [0]             # for real: [0, 1, 2], which shows how much a result varies
 
 pairs:
-  own: {source: source, target: target, label_space: own, size: $size$scored}   # height, width; for real: $larger
+  own: {source: source, target: target, label_space: own, size: $size$scored}   # height, width
 
 data_sets:             # paths.yaml says where they are
   source: {kind: folder, frames: 300$source}   # for real: without `frames`
@@ -17,24 +17,30 @@ optical_flow:
   target: {estimator: dis, preset: fast, spans: [1]}
 
 networks:
-  lite0:
-    kind: deeplab
-    encoder: tf_efficientnet_lite0
-    pretrained: true
-    output_stride: 32
-    skips: [16, 8, 4]
-    channels: 96
+  lite0: $network
+
+teachers:              # they label the target before a recipe is trained
+  dinov2:
+    kind: foundation   # a frozen encoder, and a head that is trained on the source and adapts to the target
+    encoder: dinov2-base   # for real: dinov2-large
+    optional: true     # where it cannot be downloaded, dinov2-small labels, or the source model alone
+    source_frames: 12  # for real: 400
+    towns: 12          # rendered ones, if classes have the names of a street's; for real: 400
+    frames: 32         # of the target, chosen for their variety; for real: 300
+    refine: {edges: 5, spatial_prior: 0.0}
 
 pretraining:           # supervised on the augmented source; its result is the row source_only
-  method: {name: supervised, domain: source}
+  method: {name: supervised, domain: source$method}
   training:
-    steps: 200         # for real: 3000
+    steps: $steps   # for real: 3000
     batch: 8
-    optimizer: {name: adamw, lr: 1.0e-3, head_multiplier: 4.0, frozen_stride: 4, weight_decay: 0.01, warmup: 20}
+    crop: $crop   # a random window of every frame; evaluation sees whole frames
+    optimizer: {name: adamw, lr: $lr, head_multiplier: 4.0, frozen_stride: 4, weight_decay: 0.01, warmup: 20}
 
 adaptation:            # the training that every recipe below uses unless it overrides it
   steps: 150           # for real: 1000
   batch: 4
+  crop: $crop
   optimizer: {name: adamw, lr: 6.0e-4, head_multiplier: 4.0, frozen_stride: 4, weight_decay: 0.01, warmup: 20}
 
 recipes:
@@ -42,6 +48,33 @@ recipes:
     network: lite0
     method: {name: supervised, domain: source}
     training: {steps: 0}
+  dinov2_stcl:         # STCL on the teacher's pseudo-labels; the source that is mixed in prevents forgetting
+    network: lite0
+    steady: true       # on video, neighboring frames are blended along optical flow
+    method:
+      name: stcl
+      teacher: {kind: pseudo_labels, name: dinov2, class_balance: 0.25, deploy: student}
+      labels: {weighting: none}
+      self_training: 1.0   # every step learns from the pure target,
+      alternate: true      # and from the two mixed domains in turns,
+      source_weight: 0.0   # but not from the pure source
+      dice_weight: 1.0
+      class_balance: 0.25
+      mixing: {long_tail: 0}
+      feature_blend: {level: "off"}
+      alignment: {spans: [1]}
+      color_transfer_probability: 0.0
+      augment: by_domain   # strong color changes of the source, mild ones of the target
+      source_geometric: {scale: [1.0, 1.0]}
+      source_photometric: {brightness: 0.6, contrast: 0.5, saturation: 0.6, gamma: 0.6, noise: 0.02}
+      mix_photometric: {brightness: 0.2, contrast: 0.2, saturation: 0.2, hue: 0.02, gamma: 0.1, grayscale: 0.0, blur: 0.0, noise: 0.0}
+      batch_norm: {statistics: source, student: fixed}
+      guards: {start_share: $start_share}   # the final weights are interpolated with the source model's
+    training:
+      steps: 300       # for real: 3000
+      batch: 2
+      balanced_crop: true
+      optimizer: {lr: $student_lr, head_multiplier: 3.0, clip_norm: 1.0}
   adabn_half:          # batch-norm statistics halfway between source and target
     network: lite0
     method: {name: adabn, batch_norm: {statistics: blend}}

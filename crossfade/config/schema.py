@@ -43,6 +43,8 @@ from crossfade.models.shipped import model_path
 from crossfade.models.temporal import TemporalModuleConfig
 from crossfade.models.temporal.base import TemporalModule
 from crossfade.optical_flow.config import OpticalFlowConfig
+from crossfade.teachers import TEACHERS
+from crossfade.teachers.config import TeacherOptions
 from crossfade.training.config import TrainingConfig
 from crossfade.validation import validated
 
@@ -77,6 +79,7 @@ def _or_extension(key: str, known: Mapping[str, Any], config: str) -> WrapValida
 if TYPE_CHECKING:
     AnyDataSet = BaseModel
     AnyMethod = MethodConfig
+    AnyTeacher = TeacherOptions
 else:
     _data_sets = reduce(or_, [spec.config for spec in DATASETS.values()])
     _methods = reduce(or_, [kind.config_class for kind in METHODS.values()])
@@ -85,6 +88,10 @@ else:
     ]
     AnyMethod = SerializeAsAny[
         Annotated[_methods, Field(discriminator="name"), _or_extension("name", METHODS, "config_class")]
+    ]
+    _teachers = reduce(or_, [kind.config_class for kind in TEACHERS.values()])
+    AnyTeacher = SerializeAsAny[
+        Annotated[_teachers, Field(discriminator="kind"), _or_extension("kind", TEACHERS, "config_class")]
     ]
 
 
@@ -242,9 +249,10 @@ class Params(_Section):
         pairs, data_sets, optical_flow, networks, recipes: by name.
         pretraining: of all networks; `adaptation`: the training of all recipes, unless they override it.
         continued: recipes that start from another one's model.
-        extensions: modules of one's own that add methods, networks, kinds of data sets or metrics, found in the
-            project's folder or among installed packages.
+        extensions: modules of one's own that add methods, networks, teachers, kinds of data sets or metrics, found
+            in the project's folder or among installed packages.
         label_spaces: classes of one's own, by names that pairs refer to.
+        teachers: models that write pseudo-labels of the target before a training, by names that recipes refer to.
     """
 
     seeds: list[Annotated[int, Field(ge=0, strict=True)]] = Field(min_length=1)
@@ -258,6 +266,7 @@ class Params(_Section):
     continued: list[Continued] = Field(default_factory=list)
     extensions: list[str] = Field(default_factory=list)
     label_spaces: dict[str, ClassList] = Field(default_factory=dict)
+    teachers: dict[str, AnyTeacher] = Field(default_factory=dict)
 
     @field_validator("seeds")
     @classmethod
@@ -420,7 +429,7 @@ def _check_references(params: Params) -> None:
 
 
 def _check_names(params: Params) -> None:
-    for section in ("pairs", "data_sets", "networks", "recipes", "label_spaces"):
+    for section in ("pairs", "data_sets", "networks", "recipes", "label_spaces", "teachers"):
         for name in params.recipe_names if section == "recipes" else getattr(params, section):
             if not NAME.fullmatch(name):
                 raise UserError(f"{section}: '{name}' cannot be a name: use letters, digits, _ and -")
@@ -429,7 +438,8 @@ def _check_names(params: Params) -> None:
             raise UserError(f"recipes: '{name}' is the name of another column of the report: choose another name")
     if "none" in params.data_sets:
         raise UserError("data_sets: 'none' stands for a missing source and cannot be a name: rename the data set")
-    for what, parts in (("recipe", set(params.recipe_names)), ("network", set(params.networks))):
+    labels = [f"{teacher}-{network}" for teacher in params.teachers for network in params.networks]
+    for what, parts in (("recipe", set(params.recipe_names)), ("network", set(params.networks)), ("teacher", labels)):
         stages = Counter(f"{pair}-{part}" for pair in params.pairs for part in parts)
         stage, count = stages.most_common(1)[0] if stages else ("", 0)
         if count > 1:
@@ -492,6 +502,9 @@ def _check_temporal(where: str, temporal: TemporalModuleConfig) -> None:
 
 def _check_recipe(params: Params, where: str, recipe: Recipe) -> None:
     _known(f"network ({where}.network)", recipe.network, params.networks)
+    teacher = recipe.method.other_teacher
+    if teacher is not None and teacher.name is not None:
+        _known(f"teacher ({where}.method.teacher.name)", teacher.name, params.teachers)
     start = params.start_of(recipe)
     if recipe.temporal is not None:
         own = TemporalModuleConfig() if start is not None else params.networks[recipe.network].temporal

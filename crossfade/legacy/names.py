@@ -27,6 +27,7 @@ def _is_not(name: str, *kinds: type) -> Callable[[Mapping[str, Any]], bool]:
 
 
 NAMES = {
+    "adaptation.adapt:footage_params": Kept("legacy.kept.footage_params:footage_params", "see AdaptConfig"),
     "config.checks:check_references": Kept("legacy.kept.checks:check_references", "check_params checks references too"),
     "config.schema:RENAMED": Kept("legacy.kept.constants:RENAMED"),
     "data.video.reader:name_for_opencv": Kept(
@@ -88,6 +89,19 @@ NAMES = {
     "pipeline.starting_weights:model_of_recipe": Kept(
         "legacy.kept.recipes:model_of_recipe", "read Run.adaptation(...).model"
     ),
+    "pipeline.teachers:MIRRORED": Kept("teachers.refine:MIRRORED"),
+    "pipeline.teachers:NEIGHBORHOOD": Kept("teachers.refine:NEIGHBORHOOD"),
+    "pipeline.teachers:PRIOR_FRAMES": Kept("teachers.refine:PRIOR_FRAMES"),
+    "pipeline.teachers:RARE": Kept("teachers.refine:RARE"),
+    "pipeline.teachers:ROUNDED": Kept("teachers.images:ROUNDED"),
+    "pipeline.teachers:SURFACES": Kept("teachers.refine:SURFACES"),
+    "pipeline.teachers:SURROUNDED": Kept("teachers.refine:SURROUNDED"),
+    "pipeline.teachers:joint_scores": Kept("teachers.refine:joint_scores"),
+    "pipeline.teachers:probabilities": Kept("teachers.model:probabilities"),
+    "pipeline.teachers:spatial_prior": Kept("teachers.refine:spatial_prior"),
+    "pipeline.teachers:weighed_among": Kept("teachers.refine:weighed_among"),
+    "pipeline.teachers:without_islands": Kept("teachers.refine:without_islands"),
+    "pipeline.teachers:Place": Kept("data.dataset:Place"),
     "pipeline.teachers:OtherTeacher": Kept("pipeline.teachers:Teacher"),
     "pipeline.teachers:other_teacher": Kept("legacy.kept.recipes:other_teacher", "read Run.adaptation(...).teacher"),
     "pipeline.teachers:teacher_folder": Kept("legacy.kept.recipes:teacher_folder", "Run.adaptation finds the teacher"),

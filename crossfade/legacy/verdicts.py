@@ -1,37 +1,25 @@
-"""`Adapted.verdicts` for programs of release 0.1.0, which also look up the recipe `second_round`."""
+"""`Adapted.verdicts` for earlier programs, which look the verdict up under the names of the recipes that ran then."""
 
-from collections.abc import Mapping
+import warnings
 from typing import Any
 
-from crossfade.legacy.entries import Kept
-
-SECOND_ROUND = "second_round"
-
-_TRAINING = Kept(
-    "legacy.kept.second_round:second_round",
-    "it takes another training, whose model is not deployed: read verdicts[result.recipe]",
-)
+EARLIER = ("self_training", "second_round")
+"""The recipes of `crossfade adapt` in release 0.1.0; the release after it had the first one."""
 
 
-class WithSecondRound(dict[str, Any]):
-    """Verdicts by recipe. The second round is trained when it is first looked up, and is never listed."""
-
-    def __init__(self, verdicts: Mapping[str, Any], *adaptation: Any) -> None:
-        """`adaptation` are the arguments of `crossfade.legacy.kept.second_round.second_round`."""
-        super().__init__(verdicts)
-        self._adaptation = adaptation
-        self._verdict: Any = None
+class WithEarlierRecipes(dict[str, Any]):
+    """The verdict on the one adapted model by its recipe. Earlier recipes stand for that model, and are not listed."""
 
     def __missing__(self, recipe: str) -> Any:
-        if recipe not in self:
+        if recipe not in EARLIER:
             raise KeyError(recipe)
-        _TRAINING.warn(f"The verdict on {SECOND_ROUND}")
-        if self._verdict is None:
-            self._verdict = _TRAINING.load()(*self._adaptation)
-        return self._verdict
+        ((present, verdict),) = self.items()
+        line = f"crossfade adapt trains {present} in place of {recipe}: read verdicts[result.recipe]"
+        warnings.warn(line, DeprecationWarning, stacklevel=2)
+        return verdict
 
     def __contains__(self, recipe: object) -> bool:
-        return super().__contains__(recipe) or (recipe == SECOND_ROUND and bool(self._adaptation))
+        return super().__contains__(recipe) or recipe in EARLIER
 
     def get(self, recipe: str, default: Any = None) -> Any:
         """See dict, which would not ask `__missing__`."""

@@ -54,6 +54,11 @@ class MethodConfig(Section):
         """How the teacher labels the target before the training, if it does."""
         return None
 
+    @property
+    def has_pseudo_labels(self) -> bool:
+        """Whether crossfade writes pseudo-labels of the target before the training."""
+        return self.offline is not None or (self.other_teacher is not None and self.other_teacher.name is not None)
+
     @model_validator(mode="before")
     @classmethod
     def _complete_sections(cls, values: Any) -> Any:

@@ -78,8 +78,9 @@ class STCLConfig(PseudoLabelMethodConfig, MICPartsConfig):
         target_weight: λ_T, a further factor of `target_fused` and `self_training`.
         color_transfer_probability: Probability that a source clip takes the histogram of a target frame (published: 1);
             0: off.
-        augment: What has strong color changes: "mix": both fused domains; "base": the target frames alone, before
-            patches are pasted onto them; "legacy_wrap": the same with the published range bug, see `wrapped`.
+        augment: What has strong color changes: "mix": both fused domains; "by_domain": the same, but those of S~ are
+            `source_photometric`; "base": the target frames alone, before patches are pasted onto them; "legacy_wrap":
+            the same with the published range bug, see `wrapped`.
         clips_every: Every so many steps learn from clips, the others from their newest frames alone, as at the start of
             a video. These have the same terms, and half the forward passes with `temporal: fusion`.
         alternate: S~ and T~ take turns, so that a step has the forward pass of only one of them. With `source_weight:
@@ -98,7 +99,7 @@ class STCLConfig(PseudoLabelMethodConfig, MICPartsConfig):
     self_training: NonNegativeFloat = 0.0
     target_weight: NonNegativeFloat = 1.0
     color_transfer_probability: float = Field(default=0.5, ge=0.0, le=1.0)
-    augment: Literal["mix", "base", "legacy_wrap"] = "mix"
+    augment: Literal["mix", "by_domain", "base", "legacy_wrap"] = "mix"
     clips_every: PositiveInt = 1
     alternate: bool = False
     dice_weight: NonNegativeFloat = 0.0
@@ -229,7 +230,7 @@ class STCL(PseudoLabelMethod):
             if p.feature_blend.begun(batch.step, batch.total):
                 edits = blend_edits(p.feature_blend, output.now.features, patches, batch.pseudo)
         if patches is not None and on_target:
-            base = target if p.augment == "mix" else replace(target, frames=self.strong(target.frames))
+            base = target if p.augment in ("mix", "by_domain") else replace(target, frames=self.strong(target.frames))
             loss, output, mixed = self._learned(patches, "T", base, batch.weight, edits)
             terms["target_fused"] = p.target_fused * p.target_weight * loss
             pictures["target_fused"] = mixed.frames, mixed.labels
@@ -268,7 +269,9 @@ class STCL(PseudoLabelMethod):
     ) -> tuple[Tensor, VideoOutput, Mixed]:
         """The student's loss on a fused domain over a clip, its output, and what it saw."""
         mixed, last = patches.over(domain, clip, weight), clip.length - 1
-        if self.config.augment == "mix":
+        if self.config.augment == "by_domain" and domain == "S":
+            mixed = replace(mixed, frames=photometric_frames(mixed.frames, self.config.source_photometric))
+        elif self.config.augment in ("mix", "by_domain"):
             mixed = replace(mixed, frames=self.strong(mixed.frames))
         output = run(self.network, mixed.frames, mixed.optical_flow, edits)
         logits = output.logits

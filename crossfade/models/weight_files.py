@@ -1,5 +1,6 @@
 """Read files of weights that others published; no code of a file is executed."""
 
+import hashlib
 import pickle
 import re
 from collections.abc import Mapping
@@ -89,6 +90,14 @@ def class_names(entries: Any) -> tuple[str, ...] | None:
             return None if numbered else tuple(names)
     inner = (class_names(entries.get(key)) for key in ("meta", "dataset_meta", "hyper_parameters"))
     return next((names for names in inner if names), None)
+
+
+def module_hash(module: torch.nn.Module) -> str:
+    """The SHA-256 of the weights and buffers of a module, wherever they are."""
+    digest = hashlib.sha256()
+    for value in module.state_dict().values():
+        digest.update(value.cpu().contiguous().reshape(-1).view(torch.uint8).numpy().data)
+    return digest.hexdigest()
 
 
 def weights_hash(file: Path) -> str:

@@ -100,6 +100,8 @@ class Run:
         folder, source = None, recipe.method.other_teacher
         if source is not None and source.kind == "recipe" and isinstance(recipe, Continued):
             folder = workspace.model(pair.name, recipe.start, seed)
+        elif source is not None and source.name is not None:
+            folder = workspace.pseudo_labels(pair.name, source.name, recipe.network, seed)
         elif source is not None and source.kind != "labels":
             folder = model_path(str(source.folder), workspace.root)
         for needed in (origin, folder):

@@ -10,17 +10,18 @@ from crossfade.data.dataset import Domain
 from crossfade.data.folders import existing_folder
 from crossfade.data.manifest_io import hash_files
 from crossfade.data.spacing import spread_evenly
-from crossfade.errors import DownloadError
+from crossfade.errors import DownloadError, UserError
 from crossfade.inference.averaging import AveragingConfig
-from crossfade.io.files import expanded
+from crossfade.io.files import expanded, read_json
 from crossfade.models.checkpoint_io import load_model
 from crossfade.models.shipped import SMALLER, model_path
 from crossfade.models.video_network import VideoNetwork
 from crossfade.pipeline.domain_pair import DomainPair
 from crossfade.teachers.config import OfflineConfig, TeacherSource
 from crossfade.teachers.images import find_label_images, with_label_images
-from crossfade.teachers.label import write_pseudo_labels
+from crossfade.teachers.label import read_pseudo_labels, write_pseudo_labels
 from crossfade.teachers.model import KeptPredictions, ModelTeacher, kept_predictions
+from crossfade.teachers.teach import LABELS
 
 _log = logging.getLogger(__name__)
 
@@ -33,18 +34,20 @@ class Teacher:
         sha256: hash of its weights or of its label images.
         kept: what the network has predicted for earlier trainings; None: nothing is kept, because another training of
             the teacher would make it useless.
+        is_another: False for pseudo-labels that the source model wrote in place of an optional teacher.
     """
 
     sha256: str
     network: VideoNetwork | None = None
     target: Domain | None = None
     kept: KeptPredictions | None = None
+    is_another: bool = True
 
 
 def load_teacher(pair: DomainPair, source: TeacherSource | None, model_folder: Path | None) -> Teacher | None:
     """Load another model that teaches; None if the student is its own teacher, or an optional one cannot be downloaded.
 
-    Label images teach where there is no `model_folder`.
+    Label images teach where there is no `model_folder`. That of the kind "pseudo_labels" is the folder of these.
 
     Raises:
         UserError: there is no such model, its classes do not correspond to those of the pair, or a label image does not
@@ -55,7 +58,15 @@ def load_teacher(pair: DomainPair, source: TeacherSource | None, model_folder: P
     if model_folder is None:
         folder = existing_folder(pair.workspace.root / expanded(str(source.folder)), "`folder` of the teacher")
         images = find_label_images(pair.target, folder)
-        return Teacher(_hash(images), target=with_label_images(pair.target, images, source.table or pair.label_space.name))
+        return Teacher(
+            _hash(images), target=with_label_images(pair.target, images, source.table or pair.label_space.name)
+        )
+    if source.kind == "pseudo_labels":
+        if not (model_folder / LABELS).is_file():
+            raise UserError(f"{model_folder} holds no pseudo-labels: run the stages `teach` and `label` first")
+        target = read_pseudo_labels(pair.target, model_folder)
+        labels = {frame.image: Path(frame.label) for video in target.videos for frame in video.frames if frame.label}
+        return Teacher(_hash(labels), target=target, is_another=read_json(model_folder / LABELS)["teacher"] is not None)
     try:
         model = load_model(model_folder)
     except DownloadError as error:

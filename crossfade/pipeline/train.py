@@ -3,22 +3,22 @@
 from dataclasses import replace
 from pathlib import Path
 
-from crossfade.config.schema import Continued, Params
+from crossfade.config.schema import Continued, Params, Recipe
 from crossfade.data.checks import count_classes
-from crossfade.data.dataset import ClipDataset, Domain
+from crossfade.data.dataset import Domain
 from crossfade.errors import UserError, unknown_name
 from crossfade.io.environment import is_on
 from crossfade.io.files import atomic_folder, write_json
 from crossfade.methods import build_method
 from crossfade.methods.base import Method
 from crossfade.methods.components.ema_teacher import OfflineConfig
-from crossfade.methods.components.self_training_method import SelfTrainingMethod
 from crossfade.models.checkpoint_io import save_model
 from crossfade.models.video_network import VideoNetwork
 from crossfade.pipeline.domain_pair import DomainPair, indexed_pair
 from crossfade.pipeline.finished import entered_into_graph, keep_until_recorded
 from crossfade.pipeline.prepare import prepare_pair
 from crossfade.pipeline.run import LeftOutError, Run
+from crossfade.pipeline.teach import label, teach
 from crossfade.pipeline.teachers import labeled_offline
 from crossfade.pipeline.workspace import LEFT_OUT, Workspace
 from crossfade.tracking.base import NoTracker, Tracker
@@ -28,7 +28,7 @@ from crossfade.training.checkpoint import fingerprint, training_inputs
 from crossfade.training.config import Runtime
 from crossfade.training.diagnosis import PseudoLabelMonitor
 from crossfade.training.distributed import make_accelerator
-from crossfade.training.domains import Domains, TrainingPair, WithFewLabels, check_source
+from crossfade.training.domains import Domains, TrainingPair, WithFewLabels, check_source, with_pseudo_labels
 from crossfade.training.mirror import mirrored
 from crossfade.training.trainer import Trainer
 
@@ -63,10 +63,22 @@ def train_recipe(
         if isinstance(chosen, Continued):  # the recipe whose model it continues or learns from
             start = params.recipes[chosen.start]
             models.append(pretrain(workspace, params, pair, start.network, seed, runtime, keep=True))
+            models += _taught(workspace, params, pair, start, seed, runtime)
             models.append(adapt(workspace, params, pair, chosen.start, seed, runtime, keep=True))
+        models += _taught(workspace, params, pair, chosen, seed, runtime)
         models.append(adapt(workspace, params, pair, recipe, seed, runtime, keep=True))
         outputs += models if seed in params.seeds else []  # the graph has no others
     return models[-1]
+
+
+def _taught(workspace: Workspace, params: Params, pair: str, recipe: Recipe, seed: int, runtime: Runtime) -> list[Path]:
+    """Fit the entry of `teachers` that a recipe names, if any, and write its pseudo-labels; returns their folders."""
+    teacher = recipe.method.other_teacher
+    if teacher is None or teacher.name is None:
+        return []
+    with make_accelerator(runtime.device).main_process_first():  # the others find its results
+        fitted = teach(workspace, params, pair, teacher.name, seed, runtime)
+        return [fitted, label(workspace, params, pair, teacher.name, recipe.network, seed, runtime)]
 
 
 def pretrain(
@@ -124,14 +136,9 @@ def train_run(run: Run, runtime: Runtime, keep: bool = False) -> Path:
     if run.method.offline is not None:
         with trainer.accelerator.local_main_process_first():  # the others find its label images
             target = _labeled_before(run, run.method.offline, method.network, trainer)
-        source = domains.source or target  # without a source, classes of target frames are pasted onto others
-        pixels = domains.class_pixels
-        if run.method.offline.class_balance > 0 or not pixels:
-            labeled = tuple(ClipDataset(target, labels=True).class_counts().sum(0).tolist())
-            if teacher is not None and isinstance(method, SelfTrainingMethod):
-                method.set_label_pixels(labeled)
-            pixels = pixels or labeled
-        domains = Domains(source, target, pixels)
+        domains = with_pseudo_labels(method, domains, target, teacher is not None)
+    elif teacher is not None and teacher.target is not None and run.method.has_pseudo_labels:
+        domains = with_pseudo_labels(method, domains, teacher.target, teacher.is_another)
     elif teacher is not None and teacher.target is not None:
         domains = Domains(domains.source, teacher.target, domains.class_pixels)
     elif teacher is not None and teacher.network is not None:

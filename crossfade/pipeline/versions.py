@@ -28,11 +28,13 @@ from crossfade.models.checkpoint_io import read_description
 from crossfade.models.shipped import model_path
 from crossfade.models.weight_files import weights_hash
 from crossfade.pipeline.workspace import Workspace
+from crossfade.teachers import TEACHERS
+from crossfade.teachers.config import TeacherOptions
 from crossfade.versions import INDEX, RELEASED_LABEL_SPACES, TRAINED_BY, TRAINING, name_of
 
 Versions = dict[str, dict[str, Any]]
-"""Section ("data_sets", "label_spaces", "networks") → name → version; for a name with dots, as DVC reads it, → rest of
-the name → version."""
+"""Section ("data_sets", "label_spaces", "networks", "teachers") → name → version; for a name with dots,
+as DVC reads it, → rest of the name → version."""
 
 
 def update_versions(workspace: Workspace) -> bool:
@@ -52,6 +54,8 @@ def update_versions(workspace: Workspace) -> bool:
         ),
         "networks": {name: _network_version(network, workspace) for name, network in params.networks.items()},
     }
+    if params.teachers:
+        now["teachers"] = {name: teacher_version(config, workspace) for name, config in params.teachers.items()}
     for folder in (workspace.data(NO_SOURCE), workspace.optical_flow(NO_SOURCE)):
         folder.mkdir(parents=True, exist_ok=True)
         if not (folder / "about.json").is_file():  # DVC warns of empty folders
@@ -63,7 +67,7 @@ def update_versions(workspace: Workspace) -> bool:
     if now != before:
         write_json(workspace.versions, now)
     return any(
-        now[section].get(name, old) != old
+        now.get(section, {}).get(name, old) != old
         and not (section == "label_spaces" and str(now[section][name]).startswith(str(old)))
         for section, known in before.items()
         for name, old in known.items()
@@ -84,6 +88,11 @@ def data_set_version(workspace: Workspace, name: str, config: BaseModel) -> str:
         return known
     content = files_version(workspace.data(name), files, known.removeprefix(head).strip() if same else None)
     return f"{head} {content}".strip()
+
+
+def teacher_version(config: TeacherOptions, workspace: Workspace) -> str:
+    """The version of trainings, and of the files that a teacher's options name."""
+    return f"{TRAINED_BY} {TEACHERS[config.kind].version(config, workspace.root)}"
 
 
 def label_space_version(space: LabelSpace) -> str:

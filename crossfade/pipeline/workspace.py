@@ -59,6 +59,14 @@ class Workspace:
         """Model folder of a network trained on the labeled source."""
         return self.artifacts / "pretrained" / pair / f"seed-{seed}" / network
 
+    def teacher(self, pair: str, teacher: str, seed: int) -> Path:
+        """Folder of a fitted teacher. It lies beside the pretrained networks, on all of which the recipes depend."""
+        return self.pretrained(pair, f"{teacher}.teacher", seed)
+
+    def pseudo_labels(self, pair: str, teacher: str, network: str, seed: int) -> Path:
+        """Folder of a teacher's pseudo-labels, refined with a pretrained network."""
+        return self.pretrained(pair, f"{teacher}.{network}.labels", seed)
+
     def model(self, pair: str, recipe: str, seed: int) -> Path:
         """Model folder of an adapted network."""
         return self.artifacts / "models" / pair / recipe / f"seed-{seed}"
@@ -89,7 +97,7 @@ class Workspace:
 
     @property
     def predictions(self) -> Path:
-        """Folder of what teachers have predicted; it only saves time, and may be removed."""
+        """Folder of the features and logits that teachers have computed; it only saves time, and may be removed."""
         return self.checkpoints("predictions")
 
     def checkpoints(self, *parts: str) -> Path:

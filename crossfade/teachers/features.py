@@ -17,6 +17,7 @@ from torch import Tensor
 from crossfade.data.dataset import frame_to_tensor
 from crossfade.io.files import DAMAGED_ZIP, atomic_path, expanded
 from crossfade.models.frame.frozen_vit import FrozenViT
+from crossfade.models.weight_files import module_hash
 
 VARIABLE = "CROSSFADE_FEATURES"
 """The environment variable that names a folder of features which several projects or adaptations share."""
@@ -32,10 +33,7 @@ class FeatureCache:
     def __init__(self, model: FrozenViT, folder: Path) -> None:
         """Use the encoder of `model`, on its device; `CROSSFADE_FEATURES` takes the place of `folder`."""
         self.model, self.folder = model, expanded(os.environ.get(VARIABLE) or folder)
-        digest = hashlib.sha256()
-        for weight in model.encoder.state_dict().values():
-            digest.update(weight.cpu().contiguous().numpy().data)
-        self._weights = digest.digest()
+        self._weights = bytes.fromhex(module_hash(model.encoder))
 
     def of(self, image: NDArray[np.uint8]) -> Tensor:
         """The features (C, h, w) of a frame (H, W, 3), as 16-bit floats on the CPU."""

@@ -121,7 +121,9 @@ class FoundationTeacher(Teacher):
             source.append(teacher._patches(towns, varied_frames(towns, config.towns), "rendered towns"))
         few = None
         if data.labeled_target is not None:
-            few = teacher._patches(data.labeled_target, varied_frames(data.labeled_target, POOL, True), "labeled frames")
+            few = teacher._patches(
+                data.labeled_target, varied_frames(data.labeled_target, POOL, True), "labeled frames"
+            )
         target = teacher._patches(data.target, data.frames, "target")
 
         if start is None or (from_labels and not all(street)):

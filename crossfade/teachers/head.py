@@ -180,7 +180,7 @@ def _update(optimizer: torch.optim.Optimizer, terms: dict[str, Tensor], lr: floa
     for group in optimizer.param_groups:
         group["lr"] = lr * min(1.0, (step + 1) / WARMUP) * (1 - step / total)
     optimizer.zero_grad()
-    torch.stack([*terms.values()]).sum().backward()  # type: ignore[no-untyped-call]
+    torch.stack([*terms.values()]).sum().backward()
     optimizer.step()
 
 

@@ -60,6 +60,12 @@ def fitted_options(folder: Path) -> TeacherOptions | None:
     return None if options is None else TEACHERS[options["kind"]].config_class.model_validate(options)
 
 
+def fitted_version(folder: Path) -> str:
+    """A text that tells the teacher in a folder from a stand-in that was fitted with the same options."""
+    options = fitted_options(folder)
+    return "none" if options is None else options.title
+
+
 def label_target(
     config: TeacherOptions, fitted: Path, start: VideoNetwork, target: Domain, context: TeacherContext, folder: Path
 ) -> dict[str, Any]:

@@ -12,7 +12,9 @@ import secrets
 import subprocess
 import sys
 import time
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from dataclasses import dataclass
 from importlib.util import find_spec
 from pathlib import Path
 from typing import Any, final
@@ -139,6 +141,30 @@ def _name(memo: Path) -> str:
         with atomic_path(memo) as temporary:
             temporary.write_text(hashlib.sha256(facts.encode()).hexdigest()[:32], encoding="utf-8")
     return memo.read_text(encoding="utf-8")
+
+
+@dataclass
+class TrackedRun:
+    """The tracker of a run, and what `Tracker.close` has called the run once it is over."""
+
+    tracker: Tracker
+    name: str | None = None
+
+
+@contextmanager
+def tracked_run(
+    experiment: str, run_name: str, track: bool, tags: Mapping[str, Any], parameters: Mapping[str, Any]
+) -> Iterator[TrackedRun]:
+    """Record a `with` block as a run, which ends as the block does; without `track`, nothing is recorded."""
+    run = TrackedRun(open_tracker(experiment, run_name) if track else NoTracker())
+    run.tracker.tags({key: str(value) for key, value in tags.items()})
+    run.tracker.parameters(parameters)
+    try:
+        yield run
+    except BaseException as error:
+        run.tracker.close("FAILED" if isinstance(error, Exception) else "KILLED")
+        raise
+    run.name = run.tracker.close()
 
 
 def open_tracker(experiment: str, run_name: str, run_id: str | None = None, memo: Path | None = None) -> Tracker:

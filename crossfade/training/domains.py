@@ -6,6 +6,7 @@ from crossfade.data.clip import ClipNeeds
 from crossfade.data.dataset import ClipDataset, Clips, Domain, JoinedClips
 from crossfade.errors import UserError
 from crossfade.methods.base import Method
+from crossfade.methods.components.self_training_method import SelfTrainingMethod
 
 FEW_SHARE = 0.25
 """Share of the few labeled target frames among the supervised frames of a training."""
@@ -53,9 +54,21 @@ def set_class_pixels(method: Method, pair: TrainingPair) -> None:
         )
 
 
+def with_pseudo_labels(method: Method, pair: TrainingPair, target: Domain, by_another: bool) -> Domains:
+    """The domains of a pair with a pseudo-labeled target, whose class frequencies the method is given.
+
+    Without a source, classes of target frames are pasted onto other target frames. Rare classes are weighted more only
+    if the labels are `by_another` model than the one that is trained, whose own mistakes would confirm themselves.
+    """
+    pixels = tuple(ClipDataset(target, labels=True).class_counts().sum(0).tolist())
+    if by_another and isinstance(method, SelfTrainingMethod):
+        method.set_label_pixels(pixels)
+    return Domains(pair.source or target, target, pair.class_pixels or pixels)
+
+
 def check_source(method: Method) -> None:
-    """Raise a UserError if a method needs a labeled source; one with offline labels mixes target frames."""
-    if method.source_needs is not None and method.config.offline is None:
+    """Raise a UserError if a method needs a labeled source; one with pseudo-labels mixes target frames."""
+    if method.source_needs is not None and not method.config.has_pseudo_labels:
         raise UserError(
             f"the method '{method.config.name}' reads a labeled source, and the pair has none: choose adabn, or "
             "self_training with `teacher: {kind: frozen, offline: {}}`, or add `train_labels`"

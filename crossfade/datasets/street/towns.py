@@ -5,7 +5,8 @@ from pathlib import Path
 
 from crossfade.data.clip import IGNORE
 from crossfade.data.dataset import Domain
-from crossfade.data.label_space import LabelSpace, load_label_space, plain
+from crossfade.data.label_space import OWN, LabelSpace, load_label_space, plain
+from crossfade.data.synonyms import REST, with_synonyms
 from crossfade.datasets.street.dataset import LABELS, SplitConfig, StreetConfig, prepare
 
 SIZE = (384, 512)
@@ -15,7 +16,9 @@ SIZE = (384, 512)
 def street_classes(space: LabelSpace) -> list[tuple[int, ...]]:
     """For each class of a label space, the ids of the renderer's classes that it consists of; none if it has none."""
     table = _table(space)
-    return [tuple(old for old, new in enumerate(table) if new == k) for k in range(len(space.classes))]
+    parts = [tuple(old for old, new in enumerate(table) if new == k) for k in range(len(space.classes))]
+    named = any(ids and not REST.fullmatch(plain(name)) for name, ids in zip(space.classes, parts, strict=True))
+    return parts if named else [()] * len(parts)  # a street that is all "background" teaches nothing
 
 
 def rendered_towns(count: int, space: LabelSpace, folder: Path, workers: int = 1) -> Domain:
@@ -23,6 +26,14 @@ def rendered_towns(count: int, space: LabelSpace, folder: Path, workers: int = 1
     splits = {"train": SplitConfig(videos=count, frames=1)}
     manifest = prepare(StreetConfig(look="varied", size=SIZE, rate=0.7, splits=splits, spans=()), folder, workers)
     return Domain(manifest, None, with_street_table(space), SIZE, ("train",))
+
+
+def street_synonyms(space: LabelSpace) -> dict[str, str]:
+    """{class of the renderer: the class of a label space that means the same under another usual name}."""
+    known = with_synonyms(space.classes, space.colors.tolist()).label_space(OWN)
+    names, parts = load_label_space(LABELS).classes, street_classes(known)
+    found = {names[old]: name for name, ids in zip(space.classes, parts, strict=True) for old in ids}
+    return {street: own for street, own in found.items() if plain(street) not in space.names}
 
 
 def with_street_table(space: LabelSpace) -> LabelSpace:

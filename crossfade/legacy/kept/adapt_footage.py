@@ -8,12 +8,12 @@ from crossfade.adaptation import adapt
 from crossfade.adaptation.adapt import WORK, Adapted, adapt_footage
 from crossfade.adaptation.page import HIGHEST_RATE
 from crossfade.adaptation.verdict import Verdict
-from crossfade.legacy.verdicts import SECOND_ROUND
+from crossfade.legacy.verdicts import EARLIER
 from crossfade.models.checkpoint_io import is_whole, load_model
 
 __all__ = ["HIGHEST_RATE", "RECIPES", "WORK", "Adapted", "adapt_footage"]
 
-RECIPES = ("self_training", SECOND_ROUND)
+RECIPES = EARLIER
 """The recipes that `Adapted.verdicts` answers for."""
 
 

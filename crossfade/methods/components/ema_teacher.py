@@ -2,7 +2,7 @@
 
 import copy
 from contextlib import nullcontext
-from typing import Any, Literal, Self, TypeVar, final
+from typing import Literal, Self, TypeVar, final
 
 import torch
 from pydantic import Field, model_validator

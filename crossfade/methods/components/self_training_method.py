@@ -154,7 +154,7 @@ class SelfTrainingMethod(Method, ABC):
         self.teacher.other = frozen_copy(network).to(next(self.network.parameters()).device)
 
     def set_label_pixels(self, pixels: Sequence[int]) -> None:
-        """Set how frequent the classes are in labels written before the training; see `class_balance` of the teacher."""
+        """Set how frequent the classes are in labels written before the training; see `class_balance`."""
         balance = (self.config.offline or self.config.teacher).class_balance
         if balance > 0:
             self.label_weights = balanced_weights(pixels, balance, RAREST)

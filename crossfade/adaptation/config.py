@@ -1,0 +1,243 @@
+"""The settings of `crossfade adapt`: the recipe of the experiment `footage`, fitted to a model, videos and a device."""
+
+import copy
+import math
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+from pathlib import Path
+from typing import Any, Self, TypeVar
+
+import torch
+from pydantic import BaseModel
+from torch import nn
+
+from crossfade.config.experiments import experiment_text
+from crossfade.config.schema import check_params
+from crossfade.data.class_list import find_classes
+from crossfade.data.dataset import fitted_size
+from crossfade.data.folders import existing_folder
+from crossfade.data.label_space import OWN, LabelSpace, label_space_names, load_label_space
+from crossfade.data.synonyms import with_synonyms
+from crossfade.datasets.folder.config import OwnFolderConfig
+from crossfade.datasets.footage.config import FootageConfig, FootageLabels
+from crossfade.datasets.street.dataset import LABELS, StreetConfig
+from crossfade.datasets.street.towns import street_classes, with_street_table
+from crossfade.errors import UserError
+from crossfade.methods.stcl import STCLConfig
+from crossfade.models.checkpoint_io import Model, read_description
+from crossfade.models.frame.base import FrameModel
+from crossfade.models.frame.frozen_vit import FrozenViT
+from crossfade.models.frame.own import OwnModel
+from crossfade.models.shipped import model_path
+from crossfade.models.temporal.schedule import KeyFrames
+from crossfade.optical_flow.config import OpticalFlowConfig
+from crossfade.pipeline.named_models import model_folder
+from crossfade.teachers.config import TeacherOptions
+from crossfade.teachers.foundation import ENCODERS, FoundationOptions
+from crossfade.teachers.model import ModelOptions
+from crossfade.training.config import TrainingConfig
+
+EXPERIMENT, PAIR, RECIPE = "footage", "street_footage", "dinov2_stcl"
+USUAL = "street-lite0"
+"""The source model of the experiment."""
+NO_SOURCE = "none"
+"""What `--source` takes for a training without any source."""
+
+LARGEST_CROP = 384 * 768
+"""Pixels of the crops that a network for larger frames trains on."""
+OTHER_OPTIMIZER = {"head_multiplier": 1.0}
+"""For other source models than that of the experiment, whose faster head was chosen for it alone."""
+OWN_STEPS = 800
+"""Steps, if there is time, for a model of another library, which has more to learn than one of crossfade's."""
+TEACHER_PIXELS = 480 * 640, 512 * 1024
+"""The smallest and the largest frames of the teacher: its patches are 16 pixels wide, and its time grows with the
+square of their number."""
+GPU_TEACHER = {"encoder": "dinov2-large", "frames": 300, "source_frames": 400}
+GPU_HEAD, GPU_TRAINING = {"source_steps": 2000, "target_steps": 400}, {"steps": 3000, "batch": 8}
+"""The budget on a GPU."""
+
+Config = TypeVar("Config", bound=BaseModel)
+
+
+@dataclass(frozen=True)
+class AdaptConfig:
+    """Everything that determines an adapted model, besides the source model and the seed.
+
+    Attributes:
+        label_space: the classes of the source model.
+        size: (H, W) at which the student reads frames.
+        footage: the videos, and which clips of them are kept.
+        optical_flow: how it is estimated within these clips.
+        source: the labeled frames that the teacher learns from and that are mixed into the student's; None: none.
+        teacher: who writes the pseudo-labels.
+        method, training: how the student learns.
+    """
+
+    label_space: LabelSpace
+    size: tuple[int, int]
+    footage: FootageConfig
+    optical_flow: OpticalFlowConfig
+    source: StreetConfig | OwnFolderConfig | None
+    teacher: TeacherOptions
+    method: STCLConfig
+    training: TrainingConfig
+
+    @classmethod
+    def of_recipe(cls, videos: Sequence[str]) -> Self:
+        """The settings of the experiment's recipe, for these videos."""
+        params = check_params(experiment_text(EXPERIMENT), {"footage": {"videos": list(videos)}})
+        pair, method = params.pairs[PAIR], params.recipes[RECIPE].method
+        footage, source = params.data_sets[pair.target], params.data_sets[pair.source]
+        assert isinstance(footage, FootageConfig)
+        assert isinstance(source, StreetConfig)
+        assert isinstance(method, STCLConfig)
+        flow, teacher = params.optical_flow[pair.target], params.teachers[str(method.teacher.name)]
+        return cls(pair.space, pair.size, footage, flow, source, teacher, method, params.training_of(RECIPE))
+
+    def on_device(self, device: torch.device) -> Self:
+        """With the larger budget of a GPU: a larger teacher, more frames and more steps."""
+        if device.type != "cuda":
+            return self
+        assert isinstance(self.source, StreetConfig)
+        head = _with(vars(self.teacher)["head"], **GPU_HEAD)
+        return replace(
+            self,
+            footage=_with(self.footage, clips=4 * self.footage.clips),
+            source=_with(self.source, splits={"train": {"videos": GPU_TEACHER["source_frames"], "frames": 1}}),
+            teacher=_with(self.teacher, head=head, **GPU_TEACHER),
+            training=_with(self.training, **GPU_TRAINING),
+        )
+
+    def for_model(self, start: Model) -> Self:
+        """With the classes, the size and the learning rates that suit a source model.
+
+        Raises:
+            UserError: the model cannot be adapted.
+        """
+        frame = start.network.frame
+        if any(isinstance(part, FrozenViT) for part in frame.modules()):
+            raise UserError(
+                "a head on a frozen transformer labels the videos that others learn from, so it cannot be adapted: use "
+                "it as it is, or name it by --teacher"
+            )
+        if isinstance(start.network.temporal.schedule, KeyFrames):
+            raise UserError(
+                "the model segments most frames from key frames, which cannot be adapted: adapt a model without a "
+                "temporal module"
+            )
+        if start.description.get("weights") == read_description(model_path(USUAL))["weights"]:
+            return self
+        optimizer = OTHER_OPTIMIZER | {"frozen_stride": frozen_stride(frame)}
+        if any(isinstance(layer, nn.LayerNorm) for layer in frame.modules()):
+            optimizer["encoder_multiplier"] = 0.1  # usual for transformers
+        share = min(0.75, (LARGEST_CROP / math.prod(start.size)) ** 0.5)
+        training = _with(
+            self.training,
+            steps=max(self.training.steps, OWN_STEPS if isinstance(frame, OwnModel) else 0),
+            crop=[int(side * share) for side in start.size],
+            optimizer=_with(self.training.optimizer, **optimizer),
+        )
+        least, most = ((pixels / math.prod(start.size)) ** 0.5 for pixels in TEACHER_PIXELS)
+        scale = min(4.0, most, max(1.0, least))
+        assert isinstance(self.source, StreetConfig)
+        frames = 2 if start.network.past else 1  # a network with a temporal module reads no single images
+        towns = {"train": _with(self.source.splits["train"], frames=frames)}
+        return replace(
+            self,
+            label_space=_label_space(start),
+            size=start.size,
+            footage=_with(self.footage, height=max(start.size[0], self.footage.height)),
+            source=_with(self.source, size=start.size if scale > 1 else self.source.size, splits=towns),
+            teacher=_with(self.teacher, size=[round(side * scale) for side in start.size]),
+            training=training,
+        )
+
+    def for_frames(self, shape: tuple[int, int]) -> Self:
+        """With sizes in the aspect ratio of frames (H, W)."""
+        size, source = fitted_size(shape, self.size), self.source
+        if isinstance(source, StreetConfig):
+            source = _with(source, size=fitted_size(shape, source.size))
+        crop = [min(both) for both in zip(fitted_size(shape, self.training.crop or size), size, strict=True)]
+        return replace(self, size=size, source=source, training=_with(self.training, crop=crop))
+
+    def with_data(self, source: str | Path | None, labels: Path | None) -> Self:
+        """With the user's labeled source (a folder, or "none") in place of the towns, and labels of some frames.
+
+        Without a choice, the towns are the source only if they show all classes of the model. They would teach it that
+        another class, such as a lane marking, is road.
+        """
+        config = self
+        if labels is not None:
+            folder = existing_folder(labels, "--labels").absolute()
+            train_labels = FootageLabels(folder=folder, table=str(find_classes(folder) or OWN))
+            config = replace(config, footage=_with(self.footage, train_labels=train_labels))
+        if source is None and all(street_classes(self.label_space)):
+            return config
+        towns = vars(self.teacher)["source_frames"]  # the teacher reads as many, and renders them itself
+        config = replace(config, source=None, teacher=_with(self.teacher, towns=towns))
+        if source is None or source == NO_SOURCE:
+            return config
+        root = existing_folder(Path(source), "--source").absolute()
+        table, frames = str(find_classes(root) or OWN), 25 * self.teacher.frames
+        return replace(config, source=OwnFolderConfig(root=root, table=table, splits={"train": 1.0}, frames=frames))
+
+    def with_teacher(self, teacher: str | TeacherOptions | None) -> Self:
+        """With another teacher: the short name of an encoder, the name or folder of a model, or any teacher's options.
+
+        Raises:
+            UserError: there is no such model.
+        """
+        if teacher is None:
+            return self
+        if teacher in ENCODERS:
+            teacher = _with(self.teacher, encoder=teacher, optional=False)
+        elif isinstance(teacher, str):
+            shared = {key: getattr(self.teacher, key) for key in ("frames", "refine", "propagate")}
+            teacher = ModelOptions(folder=str(model_folder(teacher).absolute()), **shared)
+        return replace(self, teacher=teacher)
+
+    def lengthened(self, factor: float) -> Self:
+        """With so many times the steps, if that is more; the teacher's frames grow with its square root."""
+        factor = max(1.0, factor)
+        teacher = _with(self.teacher, frames=round(self.teacher.frames * factor**0.5))
+        return replace(self, teacher=teacher).with_steps(round(self.training.steps * factor))
+
+    def with_steps(self, steps: int) -> Self:
+        """With so many training steps."""
+        return replace(self, training=_with(self.training, steps=steps))
+
+    def check_teachable(self) -> None:
+        """Raise a UserError if the teacher would have no labeled frames with any of the model's classes."""
+        has_labels = self.source is not None or self.footage.train_labels is not None
+        if isinstance(self.teacher, FoundationOptions) and not (has_labels or any(street_classes(self.label_space))):
+            raise UserError(
+                f"nothing in a street is called like one of the model's classes "
+                f"({', '.join(self.label_space.classes[:5])}), so nothing can teach it: give labeled images by "
+                "--source or --labels, or give the classes names such as 'road' by --classes"
+            )
+
+
+def _with(config: Config, **values: Any) -> Config:
+    """A validated copy of a configuration with some other values."""
+    return type(config).model_validate({key: getattr(config, key) for key in config.model_fields_set} | values)
+
+
+def _label_space(model: Model) -> LabelSpace:
+    """The classes of a model, with a table for those of the towns; by their names if no label space has them."""
+    if model.label_space in label_space_names() and load_label_space(model.label_space).knows(LABELS):
+        return load_label_space(model.label_space)
+    return with_street_table(with_synonyms(model.classes, model.colors.tolist()).label_space(OWN))
+
+
+def frozen_stride(frame: FrameModel) -> int:
+    """The highest stride up to which a part of the encoder can be frozen, of those that save time; 0: none."""
+    frame = copy.deepcopy(frame)
+    for stride in (8, 4):
+        frame.requires_grad_(True)
+        try:
+            frame.freeze(stride)
+        except UserError:
+            continue
+        if any(parameter.requires_grad for parameter in frame.parameter_groups()["encoder"]):
+            return stride
+    return 0

@@ -1,0 +1,258 @@
+"""The steps of `crossfade adapt`, on the functions that the stages of the pipeline call.
+
+Each writes a folder of its own below the result's `.work`, and is skipped when that folder is up to date, so that an
+interrupted adaptation resumes where it stopped.
+"""
+
+import copy
+import logging
+import shutil
+from collections.abc import Mapping
+from dataclasses import dataclass, replace
+from pathlib import Path
+from typing import Any, final
+
+from safetensors.torch import load_file, save_file
+
+from crossfade.adaptation.config import PAIR, RECIPE, AdaptConfig
+from crossfade.data.checks import count_classes
+from crossfade.data.dataset import Domain
+from crossfade.data.estimate_optical_flow import estimate_data_set
+from crossfade.data.manifest import Manifest
+from crossfade.data.manifest_io import read_about
+from crossfade.datasets import data_set_spec, input_states, prepare_data_set
+from crossfade.device import choose_device
+from crossfade.errors import UserError
+from crossfade.io.files import atomic_path, read_json, write_json
+from crossfade.io.steps import inputs_of, make_once
+from crossfade.methods import build_method
+from crossfade.methods.base import Method
+from crossfade.models.checkpoint_io import WEIGHTS, Model
+from crossfade.models.video_network import VideoNetwork
+from crossfade.models.weight_files import module_hash
+from crossfade.teachers import TEACHERS
+from crossfade.teachers.base import TeacherContext
+from crossfade.teachers.label import read_pseudo_labels
+from crossfade.teachers.teach import LABELS, fit_teacher, fitted_options, fitted_version, label_target
+from crossfade.tracking.base import NoTracker
+from crossfade.tracking.mlflow import tracked_run
+from crossfade.training.config import Runtime
+from crossfade.training.domains import Domains, WithFewLabels, with_pseudo_labels
+from crossfade.training.trainer import Trainer
+from crossfade.versions import TRAINED_BY, options_of, up_to_date
+
+_log = logging.getLogger(__name__)
+
+FEWEST, TIMED = 20, 8
+"""Steps below which a training hardly changes the model, and how many are timed."""
+
+
+@dataclass(frozen=True)
+class Work:
+    """Where and how the steps run: their folder, the seed, the device, and the processes that render and read data."""
+
+    folder: Path
+    seed: int
+    runtime: Runtime
+    workers: int = 1
+
+    def context(self, config: AdaptConfig) -> TeacherContext:
+        """The same for the teacher."""
+        device = choose_device(self.runtime.device)
+        return TeacherContext(config.label_space, Path(), self.folder / "cache", device, self.workers)
+
+
+@dataclass(frozen=True)
+class Frames:
+    """The data of an adaptation.
+
+    Attributes:
+        source: the labeled source, if there is one.
+        target: the clips that are trained on, without labels.
+        labeled_target: the same with the labels that the user gave, if there are any.
+        held_out: the last clips, which no training sees.
+    """
+
+    source: Domain | None
+    target: Domain
+    labeled_target: Domain | None
+    held_out: Domain
+
+    @property
+    def hashes(self) -> list[str]:
+        """The hashes of what the data sets contain."""
+        return [read_about(each.manifest.root)["content"] for each in (self.source, self.target) if each is not None]
+
+
+@dataclass(frozen=True)
+class PseudoLabels:
+    """The target with a teacher's pseudo-labels, the folder that holds them, and the summary of `label_target`."""
+
+    target: Domain
+    folder: Path
+    summary: Mapping[str, Any]
+
+
+def select_frames(config: AdaptConfig, work: Work) -> Frames:
+    """Keep clips of the videos, estimate their optical flow, and render or index the source.
+
+    Raises:
+        UserError: a video or a label cannot be read, or there is too little footage.
+    """
+    footage, flow = _prepared(config.footage, work.folder / "footage", work), work.folder / "optical_flow"
+    clips = Domain(footage, flow, config.label_space, config.size, ("train",))
+    has_labels = config.footage.train_labels is not None
+    if has_labels and not count_classes(footage, clips.splits, config.label_space).any():
+        raise UserError("no pixel in the folder of --labels has a class of the model: save PNGs of its class ids")
+    source = None
+    if config.source is not None:
+        manifest = _prepared(config.source, work.folder / "source", work)
+        source = Domain(manifest, None, config.label_space, config.size, ("train",))
+        if not count_classes(manifest, source.splits, config.label_space).any():
+            raise UserError(
+                "the folder of --source has no labels with the model's classes: put PNGs into labels/ there"
+            )
+    estimate_data_set(footage, config.optical_flow, flow, work.workers)
+    target = replace(clips, manifest=footage.with_labels_of(()))
+    return Frames(source, target, clips if has_labels else None, replace(target, splits=("val",)))
+
+
+def teach(frames: Frames, config: AdaptConfig, work: Work) -> Path:
+    """Fit the teacher to the source and the target, and return its folder."""
+    folder, teacher = work.folder / "teacher", config.teacher
+    version = TEACHERS[teacher.kind].version(teacher, Path())
+    inputs = _inputs(frames, config, work) | {"teacher": options_of(teacher), "version": version}
+
+    def fit() -> None:
+        tags, parameters = {"stage": "teach", "seed": work.seed}, {"teacher": inputs["teacher"]}
+        with tracked_run(PAIR, f"teach {teacher.title} seed-{work.seed}", work.runtime.track, tags, parameters) as run:
+            domains = frames.source, frames.target, frames.labeled_target
+            fit_teacher(teacher, *domains, work.context(config), folder, work.seed, run.tracker.metrics)
+
+    if _is_stand_in(folder, config):  # the download may work by now
+        shutil.rmtree(folder)
+    make_once(folder, inputs, fit)
+    return folder
+
+
+def label(teacher: Path, start: Model, frames: Frames, config: AdaptConfig, work: Work) -> PseudoLabels:
+    """Write the pseudo-labels of the teacher in a folder."""
+    folder, context = work.folder / "labels", work.context(config)
+    inputs = {"teacher": inputs_of(teacher), "fitted": fitted_version(teacher), "start": module_hash(start.network)}
+    options, network = config.teacher, start.network
+    make_once(folder, inputs, lambda: label_target(options, teacher, network, frames.target, context, folder))
+    return PseudoLabels(read_pseudo_labels(frames.target, folder), folder, read_json(folder / LABELS))
+
+
+def steps_within(
+    minutes: float, start: Model, frames: Frames, labels: PseudoLabels, config: AdaptConfig, work: Work
+) -> int:
+    """The configured number of steps, or as many as fit into `minutes`; a resumed adaptation gets the same number."""
+    note = work.folder / "steps.json"
+    inputs = _student_inputs(labels, config) | {"minutes": minutes}
+    if note.is_file() and up_to_date((known := read_json(note))["inputs"], inputs):
+        return int(known["steps"])
+    pace, runtime = _Pace(), replace(work.runtime, title="timing", log_every=1, figure_every=0)
+    Trainer(config.with_steps(TIMED).training, runtime, pace).fit(*_student(start, frames, labels, config))
+    fitting = int(60 * minutes / pace.seconds_per_step)
+    steps = max(1, min(config.training.steps, fitting))
+    if fitting < FEWEST:
+        _log.warning(
+            "%d training steps fit into %g min, and fewer than %d hardly change the model: allow %.1f min or more",
+            steps, minutes, FEWEST, FEWEST * pace.seconds_per_step / 60,
+        )  # fmt: skip
+    elif steps < config.training.steps:
+        _log.warning(
+            "%d of the recipe's %d steps fit into %g min; --steps sets their number",
+            steps,
+            config.training.steps,
+            minutes,
+        )
+    write_json(note, {"inputs": inputs, "steps": steps})
+    return steps
+
+
+def fit_student(start: Model, frames: Frames, labels: PseudoLabels, config: AdaptConfig, work: Work) -> VideoNetwork:
+    """Train a copy of the source model on the pseudo-labels, and return it in eval mode, on the CPU."""
+    folder, inputs = work.folder / "student", _student_inputs(labels, config)
+
+    def fit() -> None:
+        method, domains = _student(start, frames, labels, config)
+        tags = {"stage": "adapt", "recipe": RECIPE, "seed": work.seed}
+        parameters = {key: inputs[key] for key in ("method", "training")}
+        with tracked_run(PAIR, f"{RECIPE} seed-{work.seed}", work.runtime.track, tags, parameters) as run:
+            trainer = Trainer(config.training, replace(work.runtime, title="student"), run.tracker)
+            trainer.fit(method, domains, work.seed, folder / "checkpoints")
+        weights = {name: value.cpu().contiguous().clone() for name, value in method.deployed().state_dict().items()}
+        with atomic_path(folder / WEIGHTS) as temporary:
+            save_file(weights, temporary)
+        write_json(folder / "run.json", {"mlflow_run": run.name})
+
+    make_once(folder, inputs, fit)
+    shutil.rmtree(folder / "checkpoints", ignore_errors=True)  # which are gone if it was done before
+    student = copy.deepcopy(start.network).cpu()
+    student.load_state_dict(load_file(folder / WEIGHTS))
+    return student.eval()
+
+
+def _prepared(config: Any, folder: Path, work: Work) -> Manifest:
+    """Render or index a data set, unless its options and the user's files are those of the last time."""
+    files = [list(state[:3]) for state in input_states(config)]
+    inputs = {"options": options_of(config), "files": files, "version": data_set_spec(vars(config)).version}
+    make_once(folder, inputs, lambda: prepare_data_set(config, folder, work.workers))
+    return Manifest.load(folder)
+
+
+def _is_stand_in(folder: Path, config: AdaptConfig) -> bool:
+    """Whether the folder holds what took the place of a teacher that could not be downloaded."""
+    try:
+        fitted = fitted_options(folder)
+    except UserError:  # it holds no teacher
+        return False
+    return fitted is None or fitted.title != config.teacher.title
+
+
+def _inputs(frames: Frames, config: AdaptConfig, work: Work) -> dict[str, Any]:
+    """What every step after `select_frames` depends on."""
+    classes, flow = list(config.label_space.classes), options_of(config.optical_flow)
+    return {
+        "data": frames.hashes,
+        "classes": classes,
+        "size": list(config.size),
+        "optical_flow": flow,
+        "seed": work.seed,
+    }
+
+
+def _student_inputs(labels: PseudoLabels, config: AdaptConfig) -> dict[str, Any]:
+    method, training = options_of(config.method), options_of(config.training)
+    return {"labels": inputs_of(labels.folder), "method": method, "training": training, "code": TRAINED_BY}
+
+
+def _student(start: Model, frames: Frames, labels: PseudoLabels, config: AdaptConfig) -> tuple[Method, Domains]:
+    """The method around a copy of the source model, and the domains that it trains on."""
+    network = copy.deepcopy(start.network).train().requires_grad_(True)
+    method = build_method(config.method, network, config.label_space.classes)
+    supervised, few = frames.source or frames.labeled_target, frames.labeled_target
+    pixels = () if supervised is None else count_classes(supervised.manifest, supervised.splits, config.label_space)
+    source = WithFewLabels(frames.source, few) if frames.source and few else supervised
+    domains = Domains(source, frames.target, tuple(map(int, pixels)))
+    return method, with_pseudo_labels(method, domains, labels.target, labels.summary["teacher"] is not None)
+
+
+@final
+class _Pace(NoTracker):
+    """Measures the time of a step from what a trainer logs, without the first two, which take longer."""
+
+    def __init__(self) -> None:
+        self._elapsed: list[float] = []
+
+    def metrics(self, values: Mapping[str, float], step: int = 0) -> None:
+        """See Tracker."""
+        self._elapsed.append(step * values["train/seconds_per_step"])
+
+    @property
+    def seconds_per_step(self) -> float:
+        """The mean of the later half of the steps."""
+        half = len(self._elapsed) // 2
+        return (self._elapsed[-1] - self._elapsed[-1 - half]) / half

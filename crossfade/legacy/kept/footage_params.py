@@ -1,0 +1,111 @@
+"""The experiment `footage` with the user's videos, as `crossfade adapt` edited it in both releases."""
+
+import math
+from collections.abc import Sequence
+from pathlib import Path
+from typing import Any
+
+import yaml
+from torch import nn
+
+from crossfade.adaptation.config import EXPERIMENT, LARGEST_CROP, PAIR, TEACHER_PIXELS, frozen_stride
+from crossfade.adaptation.verdict import COMPARED, THIRD_MODEL
+from crossfade.config.experiments import experiment_text
+from crossfade.config.load import parse
+from crossfade.config.schema import Params, check_params
+from crossfade.data.clip import IGNORE
+from crossfade.data.dataset import fitted_size
+from crossfade.data.label_space import OWN, label_space_names, load_label_space
+from crossfade.data.synonyms import with_synonyms
+from crossfade.datasets.footage.config import FootageConfig
+from crossfade.datasets.footage.files import listing, open_videos
+from crossfade.datasets.street.dataset import LABELS
+from crossfade.errors import UserError
+from crossfade.models.checkpoint_io import Model, load_model
+from crossfade.models.frame.own import OwnModel
+from crossfade.models.shipped import SMALLER, model_path
+from crossfade.models.temporal.schedule import KeyFrames
+from crossfade.models.video_network import VideoNetwork
+from crossfade.pipeline.named_models import model_folder
+
+DATA_SET, NETWORK, RECIPE, OWN_STEPS = "footage", "street", "self_training", 1600
+OTHER_OPTIMIZER = {"lr": 6e-4, "head_multiplier": 1.0}
+
+
+def footage_params(videos: Sequence[str], model: str | None, steps: int | None = None) -> Params:
+    """The experiment with the user's videos, in the aspect ratio of the first one.
+
+    Args:
+        videos: files, patterns or folders.
+        model: the start model, see `model_folder`; None: that of the experiment.
+        steps: of the training, with more labeled frames where there are more; None: as many as the experiment has.
+
+    Raises:
+        UserError: a video cannot be read, there is no such model, or it knows nothing of streets.
+    """
+    raw: dict[str, Any] = parse(experiment_text(EXPERIMENT))
+    usual = model is None or model == raw["networks"][NETWORK]["start"]
+    network = None if usual else _start_from(raw, model_folder(str(model)).absolute())
+    if steps is not None:
+        offline = raw["recipes"][RECIPE]["method"]["teacher"]["offline"]
+        offline["frames"] = round(offline["frames"] * max(1.0, steps / raw["adaptation"]["steps"]) ** 0.5)
+        raw["adaptation"]["steps"] = steps
+    ((height, width),) = (source.size for source in open_videos(videos, most=1)[0].values())
+    pair, source = raw["pairs"][PAIR], raw["data_sets"][raw["pairs"][PAIR]["source"]]
+    for section, key in ((pair, "size"), (source, "size"), (raw["adaptation"], "crop")):
+        section[key] = list(fitted_size((height, width), tuple(section[key])))
+    frames = 2 if network is not None and network.past > 0 else 1  # a network with a memory reads no single images
+    source["splits"] = {"train": {"videos": COMPARED, "frames": frames}}  # for the verdict; no recipe reads the source
+    if network is None or not network.uses_optical_flow:
+        raw["optical_flow"][DATA_SET] = {"estimator": "none"}
+    raw["data_sets"][DATA_SET]["validation"] = 0.01  # a single clip
+    pair["adapt_on"] = ["train", "val"]  # that one too, because nothing is scored here
+    section = raw["data_sets"][DATA_SET] | {"videos": list(videos)}
+    paths = {DATA_SET: {"videos": list(videos), "found": listing(section)}}
+    return check_params(yaml.safe_dump(raw, sort_keys=False), paths)
+
+
+def _start_from(raw: dict[str, Any], folder: Path) -> VideoNetwork:
+    """Let the experiment start from another model, with its classes and its size, and return the model's network."""
+    if folder in (model_path(name).absolute() for name in (THIRD_MODEL, *SMALLER)):
+        raise UserError(
+            f"{folder.name} labels the videos that others learn from, so it cannot be adapted: use it as it is"
+        )
+    model = load_model(folder)
+    if isinstance(model.network.temporal.schedule, KeyFrames):
+        raise UserError(
+            f"the model in {folder} segments most frames from key frames, which cannot be adapted: adapt a model "
+            "without a temporal module"
+        )
+    pair, training = raw["pairs"][PAIR], raw["adaptation"]
+    _name_classes(raw, model)
+    raw["networks"][NETWORK] = {"start": str(folder)}
+    pair["size"] = raw["data_sets"][pair["source"]]["size"] = model.size
+    share = min(0.75, (LARGEST_CROP / math.prod(model.size)) ** 0.5)
+    training["crop"] = [int(side * share) for side in model.size]
+    training["optimizer"] |= OTHER_OPTIMIZER | {"frozen_stride": frozen_stride(model.network.frame)}
+    if any(isinstance(layer, nn.LayerNorm) for layer in model.network.frame.modules()):
+        training["optimizer"]["encoder_multiplier"] = 0.1  # usual for transformers
+    if isinstance(model.network.frame, OwnModel):
+        training["steps"] = max(training["steps"], OWN_STEPS)
+    offline = raw["recipes"][RECIPE]["method"]["teacher"]["offline"]
+    least, most = ((pixels / math.prod(model.size)) ** 0.5 for pixels in TEACHER_PIXELS)
+    offline["scales"] = [max(0.25, min(4.0, most, max(1.0, least)))]
+    raw["data_sets"][DATA_SET]["height"] = max(model.size[0], FootageConfig.model_fields["height"].default)
+    return model.network
+
+
+def _name_classes(raw: dict[str, Any], model: Model) -> None:
+    """Set the label space of the pair to the classes of a model, by their names where no label space has them."""
+    pair = raw["pairs"][PAIR]
+    if model.label_space in label_space_names() and load_label_space(model.label_space).knows(LABELS):
+        pair["label_space"] = model.label_space
+        return
+    own = with_synonyms(model.classes, model.colors.tolist())
+    if all(k == IGNORE for k in own.label_space(OWN).table(LABELS)):
+        raise UserError(
+            f"nothing in a street is called like one of the model's classes ({', '.join(model.classes[:5])}), so no "
+            "other model can teach it or tell whether it got better: give them names such as 'road' with --classes, or "
+            "in Python with classes"
+        )
+    pair["label_space"], raw["label_spaces"] = OWN, {OWN: own.model_dump(mode="json")}

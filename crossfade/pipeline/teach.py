@@ -1,0 +1,65 @@
+"""The stages of an entry of `teachers`: `teach` fits the teacher, and `label` writes its pseudo-labels."""
+
+from pathlib import Path
+
+from crossfade.config.schema import Params
+from crossfade.device import choose_device
+from crossfade.errors import UserError
+from crossfade.io.steps import inputs_of, make_once
+from crossfade.models.checkpoint_io import load_model
+from crossfade.pipeline.domain_pair import DomainPair, indexed_pair
+from crossfade.pipeline.versions import label_space_version, teacher_version
+from crossfade.pipeline.workspace import Workspace
+from crossfade.teachers.base import TeacherContext
+from crossfade.teachers.teach import TEACHER, fit_teacher, fitted_version, label_target
+from crossfade.tracking.mlflow import tracked_run
+from crossfade.tracking.provenance import write_run
+from crossfade.training.config import Runtime
+from crossfade.versions import options_of
+
+
+def teach(workspace: Workspace, params: Params, pair_name: str, teacher: str, seed: int, runtime: Runtime) -> Path:
+    """Fit a teacher to a pair, unless that is done, and return its folder; it is a run of its own in MLflow.
+
+    Raises:
+        UserError: the pair is not indexed, or the teacher cannot be downloaded or has nothing to learn from.
+    """
+    pair, config = indexed_pair(workspace, params, pair_name), params.teachers[teacher]
+    folder, context = workspace.teacher(pair_name, teacher, seed), _context(pair, runtime)
+    tags = {"stage": "teach", "pair": pair_name, "teacher": teacher, "seed": seed}
+    parameters = {"pair": options_of(pair.config), "teacher": options_of(config)}
+    facts = tags | {"data": pair.facts(*pair.sides), "parameters": parameters}
+
+    def fit() -> None:
+        few = None if config.train_labels is None else pair.few_labels(config.train_labels)
+        with tracked_run(pair_name, f"teach {teacher} seed-{seed}", runtime.track, tags, parameters) as run:
+            fit_teacher(config, pair.source, pair.target, few, context, folder, seed, run.tracker.metrics)
+        write_run(folder, context.device, **facts, mlflow_run=run.name)
+
+    versions = {"teacher": teacher_version(config, workspace), "label_space": label_space_version(pair.label_space)}
+    make_once(folder, facts | {"versions": versions}, fit)
+    return folder
+
+
+def label(
+    workspace: Workspace, params: Params, pair_name: str, teacher: str, network: str, seed: int, runtime: Runtime
+) -> Path:
+    """Write a teacher's pseudo-labels for the students that start from a pretrained network; returns their folder.
+
+    Raises:
+        UserError: the pair is not indexed, the teacher is not fitted, or the network is not pretrained.
+    """
+    pair, fitted = indexed_pair(workspace, params, pair_name), workspace.teacher(pair_name, teacher, seed)
+    if not (fitted / TEACHER).is_file():
+        raise UserError(f"{fitted} holds no teacher: run dvc repro teach@{pair_name}-{teacher}-{seed} first")
+    start = load_model(workspace.pretrained(pair_name, network, seed), pair.label_space)
+    folder, context = workspace.pseudo_labels(pair_name, teacher, network, seed), _context(pair, runtime)
+    inputs = {"teacher": inputs_of(fitted), "fitted": fitted_version(fitted), "start": start.description["weights"]}
+    config = params.teachers[teacher]
+    make_once(folder, inputs, lambda: label_target(config, fitted, start.network, pair.target, context, folder))
+    return folder
+
+
+def _context(pair: DomainPair, runtime: Runtime) -> TeacherContext:
+    place = pair.workspace
+    return TeacherContext(pair.label_space, place.root, place.predictions, choose_device(runtime.device))

@@ -1,0 +1,17 @@
+"""Fit a teacher to the source and the target of a pair → artifacts/pretrained/<pair>/seed-<n>/<teacher>.teacher/."""
+
+from crossfade.pipeline.teach import teach
+from crossfade.pipeline.workspace import Workspace
+from stages import arguments, load, run, runtime
+
+
+def main() -> None:
+    """`python -m stages.teach --pair NAME --teacher NAME --seed N`."""
+    options = arguments(__doc__ or "", "pair", "teacher", "seed")
+    params = load(options)
+    folder = teach(Workspace(), params, options.pair, options.teacher, options.seed, runtime(options))
+    print(f"wrote {folder}")
+
+
+if __name__ == "__main__":
+    run(main)
