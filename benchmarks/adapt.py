@@ -52,16 +52,16 @@ def main(words: Sequence[str] | None = None) -> int:
     os.environ.setdefault(VARIABLE, str(work / "features"))
     runs = {
         name: [
-            _kept(work / f"{name}-{seed}.json", partial(_adapted, name, seed, options.steps, drives, work))
+            kept(work / f"{name}-{seed}.json", partial(_adapted, name, seed, options.steps, drives, work))
             for seed in options.seeds
         ]
         for name in options.drives
     }
-    print_tables(_kept(work / "source.json", partial(_source, drives)), runs)
+    print_tables(kept(work / "source.json", partial(_source, drives)), runs)
     return 0
 
 
-def _kept(file: Path, measure: Callable[[], dict[str, Any]]) -> dict[str, Any]:
+def kept(file: Path, measure: Callable[[], dict[str, Any]]) -> dict[str, Any]:
     if not file.is_file():
         write_json(file, measure())
     return dict(read_json(file))

@@ -26,7 +26,7 @@ SLOWEST = (
     "test_export",
     "test_published_recipes",
     "test_methods",
-    "test_train_and_adapt",
+    "test_adapt",
     "test_dry_run",
     "test_own_models",
     "test_street_varied",

@@ -10,7 +10,7 @@ ROOT = Path(__file__).resolve().parents[1]
 _BOTTOM = {"errors", "legacy", "io", "device", "progress", "validation", "registry", "versions"}
 _DATA = {*_BOTTOM, "optical_flow", "data", "visualization"}
 _PARTS = {*_DATA, "datasets", "models", "losses", "metrics"}
-_METHODS = {*_PARTS, "methods", "pretrained"}
+_METHODS = {*_PARTS, "inference", "teachers", "methods", "pretrained"}
 _CONFIG_FILES = {
     "config.copies",
     "config.extensions",
@@ -19,18 +19,18 @@ _CONFIG_FILES = {
     "config.experiments",
     "config.published",
 }
-_USES = {*_METHODS, "config.published", "training", "inference", "evaluation", "tracking", "report"}
+_USES = {*_METHODS, "config.published", "training", "evaluation", "tracking", "report"}
 _PIPELINE = {*_USES, *_CONFIG_FILES, "config.schema", "config.project", "config.own_data", "pipeline"}
 
 ALLOWED = {
     "errors": set(),
     "legacy": {"errors"},
-    "io": {"errors"},
+    "versions": set(),
+    "io": {"errors", "versions"},
     "device": {"errors"},
     "progress": {"errors"},
     "validation": {"errors"},
     "registry": set(),
-    "versions": set(),
     "optical_flow": _BOTTOM,
     "data": {*_BOTTOM, "optical_flow"},
     "visualization": {"errors", "data"},
@@ -38,7 +38,9 @@ ALLOWED = {
     "losses": _DATA,
     "metrics": _DATA,
     "models": _DATA,
-    "methods": {*_DATA, "losses", "models"},
+    "inference": _PARTS,
+    "teachers": {*_PARTS, "inference"},
+    "methods": {*_DATA, "losses", "models", "teachers"},
     "pretrained": {*_DATA, "models"},
     "config.copies": set(),
     "config.load": {"errors", "legacy", "io"},
@@ -48,8 +50,7 @@ ALLOWED = {
     "config.extensions": {"errors"},
     "tracking": _BOTTOM,
     "training": {*_METHODS, "tracking"},
-    "inference": _METHODS,
-    "evaluation": {*_METHODS, "inference"},
+    "evaluation": _METHODS,
     "report": {*_METHODS, "config.published", "evaluation"},
     "config.schema": {*_METHODS, *_CONFIG_FILES, "training", "evaluation"},
     "config.project": {"errors", "io", "config.experiments"},

@@ -7,19 +7,25 @@ import shutil
 import subprocess
 from pathlib import Path
 
+import numpy as np
 import pytest
 import torch
 import yaml
+from helpers.toy_towns import SELF_TRAINING, TOWNS
 from sklearn.metrics import jaccard_score
 
 import crossfade
 from crossfade.config.extensions import _installed, import_extensions
 from crossfade.config.schema import check_params
+from crossfade.data.images import read_label
 from crossfade.errors import UserError
 from crossfade.metrics.base import Sample
+from crossfade.pipeline.train import train_recipe
+from crossfade.pipeline.workspace import Workspace
+from crossfade.training.config import Runtime
 
 ROOT = Path(__file__).resolve().parents[1]
-EXAMPLES = ["new_dataset", "new_frame_model", "new_method", "new_metric", "new_temporal_module"]
+EXAMPLES = ["new_dataset", "new_frame_model", "new_method", "new_metric", "new_teacher", "new_temporal_module"]
 METHOD = {"name": "confident_entropy", "threshold": 0.3, "class_balance": 0.0, "batch_norm": {"batches": 1}}
 PARAMS = {
     "extensions": EXAMPLES,
@@ -38,7 +44,8 @@ PARAMS = {
 def registries():
     """The registries as they were, after the test."""
     known = [
-        getattr(crossfade, name) for name in ("DATASETS", "FRAME_MODELS", "METHODS", "METRICS", "TEMPORAL_MODULES")
+        getattr(crossfade, name)
+        for name in ("DATASETS", "FRAME_MODELS", "METHODS", "METRICS", "TEACHERS", "TEMPORAL_MODULES")
     ]
     before = [dict(registry) for registry in known]
     yield
@@ -68,6 +75,20 @@ def test_a_project_with_everything_of_its_own(tmp_path, registries, warm):
     assert 0 <= numbers["frequency_weighted_iou"] <= 1
     model = json.loads((tmp_path / "artifacts/models/mine/entropy/seed-0/model.json").read_text())["model"]
     assert (model["frame"]["kind"], model["temporal"]["kind"]) == ("small_unet", "running_average")
+
+
+def test_a_teacher_of_ones_own_labels_the_target(tmp_path, registries):
+    runpy.run_path(str(ROOT / "examples/new_teacher.py"))
+    method = SELF_TRAINING | {"teacher": {"kind": "pseudo_labels", "name": "colors"}}
+    raw = {
+        "teachers": {"colors": {"kind": "nearest_color", "frames": 2}},
+        "recipes": {"a": {"network": "small", "method": method}},
+    }
+    workspace = Workspace(tmp_path)
+    train_recipe(workspace, check_params(yaml.safe_dump(TOWNS | raw)), "town", "a", 0, Runtime(device="cpu"))
+    labels = workspace.pseudo_labels("town", "colors", "small", 0)
+    assert json.loads((labels / "labels.json").read_text())["teacher"] == "nearest_color"
+    assert len(np.unique(read_label(labels, min(labels.glob("*.png")).name))) > 2
 
 
 @pytest.mark.parametrize("name", ["new_dataset", "new_frame_model", "new_temporal_module"])

@@ -121,19 +121,19 @@ def adapt_footage(
     if isinstance(model, str) and expanded(model).resolve() == out.resolve():
         raise UserError("--model and --out are the same folder: choose a new --out, so that the start model is kept")
     _check_out(out)
-    start = model if isinstance(model, Model) else load_named_model(model or USUAL, classes=classes)
+    given = model if isinstance(model, Model) else load_named_model(model or USUAL, classes=classes)
     patterns = [str(expanded(video).absolute()) for video in videos]
     opened, _ = open_videos(patterns)
     paths, shape = [*opened], next(iter(opened.values())).size
 
-    config = AdaptConfig.of_recipe(patterns).on_device(choose_device(runtime.device)).for_model(start)
-    config = config.for_frames(shape).with_data(source, labels).with_teacher(teacher)
+    config = AdaptConfig.of_recipe(patterns).on_device(choose_device(runtime.device)).for_model(given)
+    config = config.for_frames(shape).with_data(source, labels).with_teacher(teacher, out / WORK / "converted")
     config = config.lengthened(minutes / USUAL_MINUTES if steps is None else steps / config.training.steps)
     config.check_teachable()
     runtime = replace(runtime, track="MLFLOW_TRACKING_URI" in os.environ)  # else a database would appear beside `out`
     work = Work(out / WORK, seed, runtime, workers)
     work.folder.mkdir(parents=True, exist_ok=True)
-    start = replace(start, network=copy.deepcopy(start.network))  # the caller's stays on its device
+    start = replace(given, network=copy.deepcopy(given.network))  # the caller's stays on its device
     write_first_look(paths[:4], start, out / "first_look.png", runtime.device)
 
     frames = select_frames(config, work)
@@ -148,7 +148,7 @@ def adapt_footage(
     verdict = compare(before, after, frames, pseudo_labels.target, work)
 
     deployed, verdicts = verdict.deploy or force, WithEarlierRecipes({RECIPE: verdict})
-    loaded = write_model(out, after if deployed else before, work)
+    loaded = write_model(out, after if deployed else before, given, work)
     shown = write_before_after(paths[0], before, after, out / "before_after.mp4", runtime.device)
     result = Adapted(out, out / "index.html", shown.video, RECIPE, deployed, verdicts, shown.shares, loaded)
     title = paths[0].name + (f" and {len(paths) - 1} more" if len(paths) > 1 else "")

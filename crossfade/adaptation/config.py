@@ -22,7 +22,7 @@ from crossfade.datasets.folder.config import OwnFolderConfig
 from crossfade.datasets.footage.config import FootageConfig, FootageLabels
 from crossfade.datasets.street.dataset import LABELS, StreetConfig
 from crossfade.datasets.street.towns import street_classes, with_street_table
-from crossfade.errors import UserError
+from crossfade.errors import UserError, error_context
 from crossfade.methods.stcl import STCLConfig
 from crossfade.models.checkpoint_io import Model, read_description
 from crossfade.models.frame.base import FrameModel
@@ -99,13 +99,13 @@ class AdaptConfig:
         if device.type != "cuda":
             return self
         assert isinstance(self.source, StreetConfig)
-        head = _with(vars(self.teacher)["head"], **GPU_HEAD)
+        head = updated(vars(self.teacher)["head"], **GPU_HEAD)
         return replace(
             self,
-            footage=_with(self.footage, clips=4 * self.footage.clips),
-            source=_with(self.source, splits={"train": {"videos": GPU_TEACHER["source_frames"], "frames": 1}}),
-            teacher=_with(self.teacher, head=head, **GPU_TEACHER),
-            training=_with(self.training, **GPU_TRAINING),
+            footage=updated(self.footage, clips=4 * self.footage.clips),
+            source=updated(self.source, splits={"train": {"videos": GPU_TEACHER["source_frames"], "frames": 1}}),
+            teacher=updated(self.teacher, head=head, **GPU_TEACHER),
+            training=updated(self.training, **GPU_TRAINING),
         )
 
     def for_model(self, start: Model) -> Self:
@@ -125,30 +125,30 @@ class AdaptConfig:
                 "the model segments most frames from key frames, which cannot be adapted: adapt a model without a "
                 "temporal module"
             )
+        assert isinstance(self.source, StreetConfig)
+        frames = 2 if start.network.past else 1  # a network with a temporal module reads no single images
+        source = updated(self.source, splits={"train": updated(self.source.splits["train"], frames=frames)})
         if start.description.get("weights") == read_description(model_path(USUAL))["weights"]:
-            return self
+            return replace(self, source=source)
         optimizer = OTHER_OPTIMIZER | {"frozen_stride": frozen_stride(frame)}
         if any(isinstance(layer, nn.LayerNorm) for layer in frame.modules()):
             optimizer["encoder_multiplier"] = 0.1  # usual for transformers
         share = min(0.75, (LARGEST_CROP / math.prod(start.size)) ** 0.5)
-        training = _with(
+        training = updated(
             self.training,
             steps=max(self.training.steps, OWN_STEPS if isinstance(frame, OwnModel) else 0),
             crop=[int(side * share) for side in start.size],
-            optimizer=_with(self.training.optimizer, **optimizer),
+            optimizer=updated(self.training.optimizer, **optimizer),
         )
         least, most = ((pixels / math.prod(start.size)) ** 0.5 for pixels in TEACHER_PIXELS)
         scale = min(4.0, most, max(1.0, least))
-        assert isinstance(self.source, StreetConfig)
-        frames = 2 if start.network.past else 1  # a network with a temporal module reads no single images
-        towns = {"train": _with(self.source.splits["train"], frames=frames)}
         return replace(
             self,
             label_space=_label_space(start),
             size=start.size,
-            footage=_with(self.footage, height=max(start.size[0], self.footage.height)),
-            source=_with(self.source, size=start.size if scale > 1 else self.source.size, splits=towns),
-            teacher=_with(self.teacher, size=[round(side * scale) for side in start.size]),
+            footage=updated(self.footage, height=max(start.size[0], self.footage.height)),
+            source=updated(source, size=min(start.size, source.size, key=math.prod)),
+            teacher=updated(self.teacher, size=[round(side * scale) for side in start.size]),
             training=training,
         )
 
@@ -156,9 +156,9 @@ class AdaptConfig:
         """With sizes in the aspect ratio of frames (H, W)."""
         size, source = fitted_size(shape, self.size), self.source
         if isinstance(source, StreetConfig):
-            source = _with(source, size=fitted_size(shape, source.size))
+            source = updated(source, size=fitted_size(shape, source.size))
         crop = [min(both) for both in zip(fitted_size(shape, self.training.crop or size), size, strict=True)]
-        return replace(self, size=size, source=source, training=_with(self.training, crop=crop))
+        return replace(self, size=size, source=source, training=updated(self.training, crop=crop))
 
     def with_data(self, source: str | Path | None, labels: Path | None) -> Self:
         """With the user's labeled source (a folder, or "none") in place of the towns, and labels of some frames.
@@ -170,19 +170,21 @@ class AdaptConfig:
         if labels is not None:
             folder = existing_folder(labels, "--labels").absolute()
             train_labels = FootageLabels(folder=folder, table=str(find_classes(folder) or OWN))
-            config = replace(config, footage=_with(self.footage, train_labels=train_labels))
+            config = replace(config, footage=updated(self.footage, train_labels=train_labels))
         if source is None and all(street_classes(self.label_space)):
             return config
         towns = vars(self.teacher)["source_frames"]  # the teacher reads as many, and renders them itself
-        config = replace(config, source=None, teacher=_with(self.teacher, towns=towns))
+        config = replace(config, source=None, teacher=updated(self.teacher, towns=towns))
         if source is None or source == NO_SOURCE:
             return config
         root = existing_folder(Path(source), "--source").absolute()
         table, frames = str(find_classes(root) or OWN), 25 * self.teacher.frames
         return replace(config, source=OwnFolderConfig(root=root, table=table, splits={"train": 1.0}, frames=frames))
 
-    def with_teacher(self, teacher: str | TeacherOptions | None) -> Self:
+    def with_teacher(self, teacher: str | TeacherOptions | None, copies: Path) -> Self:
         """With another teacher: the short name of an encoder, the name or folder of a model, or any teacher's options.
+
+        A model of another library is converted into the folder `copies`.
 
         Raises:
             UserError: there is no such model.
@@ -190,21 +192,22 @@ class AdaptConfig:
         if teacher is None:
             return self
         if teacher in ENCODERS:
-            teacher = _with(self.teacher, encoder=teacher, optional=False)
+            teacher = updated(self.teacher, encoder=teacher, optional=False)
         elif isinstance(teacher, str):
             shared = {key: getattr(self.teacher, key) for key in ("frames", "refine", "propagate")}
-            teacher = ModelOptions(folder=str(model_folder(teacher).absolute()), **shared)
+            with error_context(f"--teacher, if it is none of {', '.join(ENCODERS)}"):
+                teacher = ModelOptions(folder=str(model_folder(teacher, copies=copies).absolute()), **shared)
         return replace(self, teacher=teacher)
 
     def lengthened(self, factor: float) -> Self:
         """With so many times the steps, if that is more; the teacher's frames grow with its square root."""
         factor = max(1.0, factor)
-        teacher = _with(self.teacher, frames=round(self.teacher.frames * factor**0.5))
+        teacher = updated(self.teacher, frames=round(self.teacher.frames * factor**0.5))
         return replace(self, teacher=teacher).with_steps(round(self.training.steps * factor))
 
     def with_steps(self, steps: int) -> Self:
         """With so many training steps."""
-        return replace(self, training=_with(self.training, steps=steps))
+        return replace(self, training=updated(self.training, steps=steps))
 
     def check_teachable(self) -> None:
         """Raise a UserError if the teacher would have no labeled frames with any of the model's classes."""
@@ -217,7 +220,7 @@ class AdaptConfig:
             )
 
 
-def _with(config: Config, **values: Any) -> Config:
+def updated(config: Config, **values: Any) -> Config:
     """A validated copy of a configuration with some other values."""
     return type(config).model_validate({key: getattr(config, key) for key in config.model_fields_set} | values)
 

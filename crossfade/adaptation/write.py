@@ -13,7 +13,7 @@ from crossfade.device import choose_device
 from crossfade.io.files import atomic_path, temporary_folder
 from crossfade.models.checkpoint_io import CARD, DESCRIPTION, Model, load_model, save_model
 from crossfade.models.frame.own import OwnModel
-from crossfade.models.own import CONFIG, NOTES, SETTINGS, save_own_model
+from crossfade.models.own import CONFIG, NOTES, SETTINGS, save_own_model, trained_own_model
 from crossfade.tracking.provenance import read_run, write_run
 from crossfade.versions import options_of
 
@@ -21,12 +21,13 @@ EARLIER = (DESCRIPTION, CARD, CONFIG, SETTINGS, "preprocessor_config.json", "run
 """Files of an earlier result that one in another format would not replace."""
 
 
-def write_model(out: Path, model: Model, work: Work) -> Model:
-    """Write a model into `out`, beside the page, and return it as `crossfade.load_model` would."""
+def write_model(out: Path, model: Model, given: Model, work: Work) -> Model:
+    """Write a model into `out`, beside the page, and return it; one of another library is a copy of the `given` one."""
     is_own = isinstance(model.network.frame, OwnModel)
     with temporary_folder(work.folder / "model") as temporary:
         folder = temporary / "model"
         if is_own:
+            model = trained_own_model(given, model.network).with_steady(model.steady)
             save_own_model(folder, model)
         else:
             space = LabelSpace(model.label_space, model.classes, model.colors, {})

@@ -3,58 +3,28 @@
 import copy
 import doctest
 
-import cv2
-import numpy as np
 import pytest
 import torch
-import yaml
 from helpers.library_models import save_library_model
+from helpers.small_adaptation import make_small, write_pan
 from torch import nn
 
 import crossfade as cf
 from crossfade import api
-from crossfade.adaptation import adapt, page, verdict
 from crossfade.cli.main import main
-from crossfade.config.experiments import experiment_text
-from crossfade.config.load import parse
-from crossfade.data.video.writer import FAST_CODEC, VideoWriter
 from crossfade.errors import UserError
-from crossfade.models.checkpoint_io import load_model
-from crossfade.models.shipped import model_path
-from crossfade.pipeline import teachers
 
 NAMES = ("Road", "car", "tree", "lane marking")
 SIZE = (48, 64)
 ADAPT = ["adapt", "drive.mp4", "--out", "adapted", "--device", "cpu", "--workers", "1", "--model"]
 
 
-def small_experiment(name):
-    raw = parse(experiment_text(name))
-    raw["adaptation"] |= {"steps": 4, "batch": 2}
-    raw["recipes"]["self_training"]["method"]["teacher"]["offline"]["frames"] = 3
-    return yaml.safe_dump(raw)
-
-
-def small_teacher(folder):
-    """The small model that comes with crossfade, in place of the large ones."""
-    return load_model(model_path("street-lite0") if folder.name.startswith("street-dinov2") else folder)
-
-
 @pytest.fixture
 def place(tmp_path, monkeypatch):
-    """A folder with drive.mp4, two seconds of a pan over a picture of its own."""
-    wide = np.random.default_rng(0).integers(0, 255, (5, 24), np.uint8)
-    wide = cv2.resize(wide, (96 * 6, 72), interpolation=cv2.INTER_CUBIC)
-    with VideoWriter(tmp_path / "drive.mp4", 12.0) as writer:
-        for t in range(24):
-            writer.add(np.repeat(wide[:, 3 * t : 3 * t + 96, None], 3, 2))
+    """A folder with drive.mp4, two seconds long."""
+    write_pan(tmp_path / "drive.mp4", 24)
     monkeypatch.chdir(tmp_path)
-    for name, value in (("experiment_text", small_experiment), ("COMPARED", 2), ("TIMED", 2), ("OWN_STEPS", 4)):
-        monkeypatch.setattr(adapt, name, value)
-    monkeypatch.setattr(page, "BROWSER_CODEC", FAST_CODEC)
-    monkeypatch.setattr(verdict, "THIRD_HEIGHT", 48)
-    for module in (teachers, verdict):
-        monkeypatch.setattr(module, "load_model", small_teacher)
+    make_small(monkeypatch)
     return tmp_path
 
 
@@ -72,8 +42,9 @@ def test_a_model_of_transformers_is_adapted_by_the_command(place):
     assert changed(mine.network.state_dict(), adapted.network.state_dict())
     assert {path.name for path in place.glob("mine/*")} < {path.name for path in place.glob("adapted/*")}
     text = (place / "adapted/index.html").read_text()
-    assert "street-lite0 has labeled Road, car, tree, and the comparison counts these classes alone." in text
-    assert "The start model itself has labeled lane marking." in text
+    assert "It does not know lane marking, which the source model has labeled." in text
+    assert "No source was mixed in" in text  # the towns would teach it that lane markings are road
+    assert adapted.steady
 
 
 def test_a_model_of_smp_stays_as_it_is_and_keeps_its_library(place, capsys):

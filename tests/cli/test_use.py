@@ -1,5 +1,6 @@
 """`crossfade use` copies an experiment to params.yaml, writes paths.yaml, and loses nothing that a user edited."""
 
+import re
 import shutil
 from pathlib import Path
 
@@ -166,7 +167,8 @@ def test_footage_is_recorded_with_what_was_found(project):
 
 def test_changed_labels_of_footage_are_noticed(project):
     labels = "{kind: footage, labels: {folder: labels, table: table.json}}"
-    text = experiment_text("footage").replace("footage: {kind: footage}", f"footage: {labels}")
+    text = experiment_text("footage")
+    text = re.sub(r"footage: \{kind: footage.*", f"footage: {labels}", text)
     (project / "params.yaml").write_text(text)
     (project / "1.mp4").write_bytes(b"one")
     (project / "labels").mkdir()

@@ -32,7 +32,8 @@ def first_pair(params: Params) -> Pair:
 @pytest.mark.parametrize("name", experiment_names())
 def test_an_experiment_is_complete_and_valid(name):
     params = experiment(name)
-    assert [*parse(experiment_text(name)), "extensions", "label_spaces"] == list(Params.model_fields)
+    sections = [section for section in parse(experiment_text(name)) if section != "teachers"]
+    assert [*sections, "extensions", "label_spaces", "teachers"] == list(Params.model_fields)
     pairs = params.pairs.values()
     assert name == "panel" or list(params.pairs) == [{"footage": "street_footage"}.get(name, name)]
     sides = {side for pair in pairs for side in pair.data_sets}

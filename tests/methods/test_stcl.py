@@ -40,7 +40,22 @@ def steps(method, count=2, batch=2, total=10):
 SURE = {"target_threshold": 0.0}
 ALWAYS = {"start": 0.0}
 
+
+def test_fused_domains_take_turns_and_classes_are_aligned_where_the_source_is_read():
+    options = {"self_training": 1.0, "source_weight": 0.0, "feature_blend": {"level": "off"}, "aux_weight": 0.0}
+    terms = [set(steps(stcl(alternate=True, **options), count).terms) for count in (1, 2)]
+    assert terms == [{"source_fused", "self_training", "alignment_mmd"}, {"target_fused", "self_training"}]
+    with pytest.raises((UserError, ValidationError), match="features are blended between S~ and T~ of one step"):
+        stcl(alternate=True)
+
+
+def test_the_dice_loss_adds_to_both_fused_domains():
+    plain, more = (steps(stcl(dice_weight=weight), 1).terms for weight in (0.0, 1.0))
+    assert all(0 < more[name] - plain[name] <= 1 for name in ("source_fused", "target_fused"))
+
+
 SWITCHES = [
+    {"augment": "by_domain"},
     {"mixing": {"directions": ["S->S", "T->S"]}},
     {"mixing": {"directions": ["S->T", "T->T"]}},
     {"mixing": {"directions": ["S->S", "T->T"], **SURE}},

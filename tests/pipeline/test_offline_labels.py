@@ -16,12 +16,15 @@ from crossfade.data.manifest import Reading
 from crossfade.methods.components.ema_teacher import OfflineConfig
 from crossfade.models.checkpoint_io import load_model
 from crossfade.models.video_network import Stream
-from crossfade.pipeline import teachers, train
+from crossfade.pipeline import train
 from crossfade.pipeline.domain_pair import DomainPair
 from crossfade.pipeline.prepare import prepare_pair
-from crossfade.pipeline.teachers import KeptPredictions, joint_scores, labeled_offline, spatial_prior
+from crossfade.pipeline.teachers import labeled_offline
 from crossfade.pipeline.train import train_recipe
 from crossfade.pipeline.workspace import Workspace
+from crossfade.teachers import label, model, refine
+from crossfade.teachers.model import KeptPredictions
+from crossfade.teachers.refine import joint_scores, spatial_prior
 from crossfade.training.config import Runtime
 
 OFFLINE = SELF_TRAINING | {"teacher": {"kind": "frozen", "offline": {}}, "source_weight": 0.0}
@@ -51,6 +54,12 @@ def network(project):
     return load_model(project[0].pretrained("town", "small", 0)).network
 
 
+def predicting(monkeypatch, probabilities):
+    """Let a function stand in for the teacher's network and for the source model."""
+    for module in (model, refine):
+        monkeypatch.setattr(module, "probabilities", probabilities)
+
+
 def test_labels_are_the_networks_own(target, network, tmp_path):
     """With one size and no prior, they are the mean of a frame and its mirror image."""
     labeled = ClipDataset(labeled_offline(network, target, PLAIN, tmp_path), labels=True)
@@ -72,7 +81,7 @@ def test_the_start_model_has_a_say_beside_another_teacher(target, network, tmp_p
         read.append((asked, averaging))
         return left.clone() if asked is network else left.flip(0) ** 2
 
-    monkeypatch.setattr(teachers, "probabilities", probabilities)
+    predicting(monkeypatch, probabilities)
     teacher = copy.deepcopy(network)
     for weight, expected in ((1.0, 1), (3.0, 0)):  # 0.4² · 0.6 < 0.6² · 0.4, but 0.4² · 0.6³ > 0.6² · 0.4³
         config = PLAIN.model_copy(update={"start_weight": weight, "flip": False, "frames": 1})
@@ -91,7 +100,7 @@ def test_the_start_model_may_choose_among_surfaces_alone(
     own, taught = torch.full((2, len(names), *target.size), 1e-3)
     own[names.index("pavement")], taught[names.index("pavement")] = 0.99, 0.3
     taught[names.index("road"), :, 8:] = taught[names.index("pole"), :, :8] = 0.69
-    monkeypatch.setattr(teachers, "probabilities", lambda asked, *_: (own if asked is network else taught).clone())
+    predicting(monkeypatch, lambda asked, *_: (own if asked is network else taught).clone())
     config = OfflineConfig(start_weight=0.5, surfaces_only=surfaces_only, frames=1)
     labeled = labeled_offline(copy.deepcopy(network), target, config, tmp_path, start=network)
     assert {names[k] for k in ClipDataset(labeled, labels=True)[0].labels_now.unique()} == expected
@@ -100,7 +109,7 @@ def test_the_start_model_may_choose_among_surfaces_alone(
 def test_labels_that_move_to_edges_lose_their_specks(target, network, tmp_path, monkeypatch):
     specks = torch.zeros(target.size)
     specks[4::8, 4::8] = 0.6
-    monkeypatch.setattr(teachers, "probabilities", lambda *_: torch.stack([1 - specks, specks]))
+    predicting(monkeypatch, lambda *_: torch.stack([1 - specks, specks]))
     for edges in (0, 5):
         labeled = labeled_offline(network, target, PLAIN.model_copy(update={"edges": edges}), tmp_path / str(edges))
         assert ClipDataset(labeled, labels=True)[0].labels_now.any() == (edges == 0)
@@ -120,7 +129,7 @@ def test_a_limited_number_of_frames_is_labeled_once(target, network, tmp_path, m
     config = OfflineConfig(frames=3)
     labeled = ClipDataset(labeled_offline(network, target, config, tmp_path), labels=True)
     assert len(labeled) == len(list(tmp_path.iterdir())) == 3
-    monkeypatch.setattr(teachers, "probabilities", lambda *_: pytest.fail("a frame was labeled again"))
+    predicting(monkeypatch, lambda *_: pytest.fail("a frame was labeled again"))
     labeled_offline(network, target, config, tmp_path)
 
 
@@ -128,7 +137,7 @@ def test_the_prior_favors_a_class_where_it_mostly_is(target, network, monkeypatc
     left = torch.zeros(2, *target.size)
     left[0, :, : target.size[1] // 2] = 1.0
     left[1] = 1.0 - left[0]
-    monkeypatch.setattr(teachers, "probabilities", lambda *_: left.clone())
+    predicting(monkeypatch, lambda *_: left.clone())
     prior = spatial_prior(network, target, [(target.videos[0], 0)] * 2)
     assert prior.shape == left.shape
     assert prior[0, :, 0].min() > 1.9
@@ -162,7 +171,7 @@ def test_an_interrupted_training_finds_its_labels_again(project, monkeypatch):
     folder = workspace.checkpoints("adapt", "town", "second", "seed-0")
     assert len(list(folder.glob("labels-*/*.png"))) == 6
     with monkeypatch.context() as patch:
-        patch.setattr(teachers, "write_png", lambda *_: pytest.fail("a frame was labeled again"))
+        patch.setattr(label, "write_png", lambda *_: pytest.fail("a frame was labeled again"))
         train_recipe(workspace, params, "town", "second", 0, Runtime(device="cpu"))
     assert not folder.exists()
 

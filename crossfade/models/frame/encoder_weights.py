@@ -120,6 +120,9 @@ HUB = {
     "vit_base_patch14_dinov2": Published(
         "facebook/dinov2-base", "d73036b56966966d07975d696bde331762f37297e2f095de8cea0040c3aa0841"
     ),
+    "vit_large_patch14_dinov2": Published(
+        "facebook/dinov2-large", "399fba97a95f22c36834418bc69373364a99af3a1153da1c0fb31db567c92e23"
+    ),
 }
 """Name of the timm model → its weights (Apache-2.0; Oquab et al., TMLR 2024)."""
 

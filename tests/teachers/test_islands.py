@@ -2,7 +2,7 @@
 
 import numpy as np
 
-from crossfade.pipeline.teachers import without_islands
+from crossfade.teachers.refine import without_islands
 
 ROAD, SIDEWALK, CAR = 0, 1, 2
 

@@ -1,0 +1,294 @@
+"""`crossfade adapt` in its smallest form: results, reuse of finished work, budgets, and the user's own data."""
+
+import json
+import runpy
+import shutil
+import sys
+from dataclasses import replace
+from pathlib import Path
+
+import cv2
+import numpy as np
+import pytest
+import torch
+from helpers.shallow import shorten_resnet
+from helpers.small_adaptation import make_small, small_experiment, write_pan
+
+import crossfade as cf
+from crossfade.adaptation import adapt, steps
+from crossfade.adaptation.config import AdaptConfig
+from crossfade.adaptation.verdict import Verdict
+from crossfade.cli.main import main
+from crossfade.config.schema import check_params
+from crossfade.data.label_space import load_label_space
+from crossfade.data.video.reader import open_frames
+from crossfade.data.video.writer import VideoWriter
+from crossfade.errors import DownloadError, UserError
+from crossfade.models.checkpoint_io import load_model, save_model
+from crossfade.models.factory import VideoNetworkConfig, build_video_network
+from crossfade.models.frame import FrameModelConfig
+from crossfade.models.weight_files import module_hash
+from crossfade.pipeline.train import train_recipe
+from crossfade.pipeline.workspace import Workspace
+from crossfade.teachers.foundation import FoundationTeacher
+from crossfade.training.config import Runtime
+
+ROOT = Path(__file__).resolve().parents[2]
+ADAPT = ["adapt", "drive.mp4", "--out", "adapted", "--device", "cpu", "--workers", "1"]
+EXTRAS = ("dvc", "prefect", "mlflow")
+"""What a plain installation lacks, with which a model is adapted all the same."""
+
+
+@pytest.fixture(scope="module")
+def place(tmp_path_factory):
+    """A folder with drive.mp4, three seconds long, and a model adapted to it."""
+    folder = tmp_path_factory.mktemp("place")
+    write_pan(folder / "drive.mp4", 36)
+    with pytest.MonkeyPatch.context() as patch:
+        patch.chdir(folder)
+        make_small(patch)
+        for name in {*EXTRAS, *(name for name in sys.modules if name.partition(".")[0] in EXTRAS)}:
+            patch.setitem(sys.modules, name, None)
+        assert main([*ADAPT, "--force"]) == 0
+    return folder
+
+
+@pytest.fixture
+def out(place, tmp_path, monkeypatch):
+    """A copy of the result, in the current folder, beside a link to the video."""
+    monkeypatch.chdir(tmp_path)
+    make_small(monkeypatch)
+    monkeypatch.setattr(sys.modules[__name__], "ADAPT", ["adapt", str(place / "drive.mp4"), *ADAPT[2:]])
+    Path("drive.mp4").symlink_to(place / "drive.mp4")
+    return shutil.copytree(place / "adapted", tmp_path / "adapted")
+
+
+def times(out):
+    """When each step has last finished."""
+    return {path.parent.name: path.stat().st_mtime_ns for path in out.glob(".work/*/inputs.json")}
+
+
+def repeated(out, *words):
+    """The steps that run again with further options."""
+    before = times(out)
+    assert main([*ADAPT, "--force", *words]) == 0
+    return {name for name, time in times(out).items() if before.get(name) != time}
+
+
+def weights(folder):
+    return module_hash(load_model(folder).network)
+
+
+def test_adapt_writes_a_model_and_resumes(out, capsys):
+    assert set(times(out)) == {"footage", "source", "teacher", "labels", "student"}
+    assert repeated(out) == set()
+    assert "crossfade predict VIDEO --model adapted" in capsys.readouterr().out
+    page = (out / "index.html").read_text()
+    assert "kept as requested" in page or "better than the one it started from, by an estimated +" in page
+    assert "read 36 frames of 1 video," in page
+    assert "test_vit has labeled 4 frames, and optical flow has carried the labels to" in page
+    assert "data:video/mp4" in page
+    model = load_model(out)
+    assert (model.label_space, model.size, model.checkpoint["which"]) == ("cityscapes19", (48, 64), "step 4")
+    assert model.steady
+    video = open_frames(out / "before_after.mp4")
+    assert len(list(video)) == 24  # three seconds
+    assert video.rate == pytest.approx(8.0)
+    card = (out / "README.md").read_text()
+    assert "drive.mp4, without labels" in card
+    assert "rendered towns, with labels" in card
+    assert "rendered by crossfade" in card
+
+
+def test_the_command_gives_the_weights_of_the_experiment(out, place):
+    params = check_params(small_experiment("footage"), {"footage": {"videos": [str(place / "drive.mp4")]}})
+    folder = train_recipe(Workspace("project"), params, "street_footage", "dinov2_stcl", 0, Runtime(device="cpu"))
+    assert weights(folder) == weights(out) != module_hash(cf.load_model("street-lite0").network)
+
+
+def test_steps_make_the_result_independent_of_the_clock(out, monkeypatch):
+    monkeypatch.setattr(adapt, "steps_within", lambda *_: pytest.fail("the training was timed"))
+    four = weights(out)
+    assert repeated(out, "--steps", "3", "--minutes", "0.0001") == {"student"}
+    assert load_model(out).checkpoint["which"] == "step 3"
+    assert repeated(out, "--steps", "4") == {"student"}
+    assert weights(out) == four
+
+
+def test_a_teacher_that_is_fitted_again_reads_no_frame_again(out):
+    features = {path: path.stat().st_mtime_ns for path in out.glob(".work/cache/features/*")}
+    assert len(features) == 3 + 4
+    shutil.rmtree(out / ".work/teacher")
+    assert repeated(out) == {"teacher"}
+    assert {path: path.stat().st_mtime_ns for path in out.glob(".work/cache/features/*")} == features
+
+
+def test_the_verdict_sees_no_frame_that_was_trained_on(out, monkeypatch):
+    seen = {}
+
+    def compare(before, after, frames, *_):
+        seen.update({name: {video.name for video in getattr(frames, name).videos} for name in ("target", "held_out")})
+        return Verdict("better", 5.0, 2.0, ("a reason",))
+
+    monkeypatch.setattr(adapt, "compare", compare)
+    assert main(ADAPT) == 0
+    assert seen["held_out"]
+    assert seen["held_out"].isdisjoint(seen["target"])
+
+
+def test_earlier_programs_find_the_verdict_under_earlier_recipes(out, place):
+    result = adapt.adapt_footage([str(place / "drive.mp4")], Path("adapted"), 3.0, 0, Runtime(device="cpu"))
+    assert list(result.verdicts) == [result.recipe] == ["dinov2_stcl"]
+    for recipe in ("self_training", "second_round"):
+        assert recipe in result.verdicts
+        with pytest.warns(DeprecationWarning, match=r"read verdicts\[result.recipe\]"):
+            assert result.verdicts[recipe] is result.verdicts.get(recipe) is result.verdicts["dinov2_stcl"]
+    assert result.verdicts.get("third_round") is None
+
+
+def test_the_source_model_is_kept_unless_an_adapted_one_is_better(out, monkeypatch, capsys):
+    monkeypatch.setattr(adapt, "decide", lambda _: Verdict("worse", -3.0, 2.0, ("classes have lost pixels",)))
+    assert main(ADAPT) == 0
+    assert (
+        "The adapted model is worse than the one it started from (an estimated -3.0 ± 2.0 points of mIoU on this "
+        "footage), and the folder holds the start model."
+    ) in capsys.readouterr().out
+    kept, start = load_model(out), cf.load_model("street-lite0")
+    assert (module_hash(kept.network), kept.size, kept.steady) == (module_hash(start.network), (36, 48), False)
+
+
+def test_training_takes_at_most_the_given_minutes(out, place, capsys, caplog):
+    """By way of examples/adapt_footage.py."""
+    runpy.run_path(str(ROOT / "examples/adapt_footage.py"))["main"]("adapted", "0.0001", str(place / "drive.mp4"))
+    assert "mean confidence on" in capsys.readouterr().out
+    assert "1 training steps fit into 0.0001 min, and fewer than 20 hardly change the model: allow" in caplog.text
+    assert json.loads((out / ".work/student/inputs.json").read_text())["inputs"]["training"]["steps"] == 1
+
+
+def test_more_minutes_bring_more_steps_and_more_labeled_frames():
+    config = AdaptConfig.of_recipe(["drive.mp4"])
+    assert config.lengthened(0.5) == config
+    longer = config.lengthened(4.0)
+    assert (longer.training.steps, longer.teacher.frames) == (4 * config.training.steps, 2 * config.teacher.frames)
+
+
+def test_a_gpu_gets_a_larger_teacher_and_more_of_everything():
+    config = AdaptConfig.of_recipe(["drive.mp4"])
+    assert config.on_device(torch.device("cpu")) == config
+    large = config.on_device(torch.device("cuda:1")).for_model(cf.load_model("street-lite0"))
+    assert (large.teacher.encoder, large.teacher.smaller.encoder) == ("dinov2-large", "dinov2-base")
+    assert large.footage.clips * large.footage.clip_frames > large.teacher.frames >= 200
+    assert large.source.splits["train"].videos == large.teacher.source_frames
+    assert large.training.steps >= 2000
+
+
+def test_labeled_frames_reach_teacher_and_student(out, monkeypatch):
+    Path("labels").mkdir()
+    cv2.imwrite("labels/drive_5.png", np.full((72, 96), 13, np.uint8))
+    built, student = [], steps._student
+    monkeypatch.setattr(steps, "_student", lambda *given: built.append(student(*given)) or built[-1])
+    assert repeated(out, "--labels", "labels", "--steps", "2") == {"footage", "teacher", "labels", "student"}
+    few = built[0][1].source.target
+    ((video, k),) = [(video, k) for video in few.videos for k, frame in enumerate(video.frames) if frame.label]
+    assert (few.label_of(video, k) == 13).all()
+    assert "with the labels of a few frames" in (out / ".work/teacher/README.md").read_text()
+
+
+def test_a_source_of_ones_own_teaches_classes_that_no_street_has(out):
+    for part in ("images", "labels"):
+        Path("sim", part).mkdir(parents=True)
+    for k in range(3):
+        ids = np.roll(np.repeat([[0, 1]], 32, 1).repeat(48, 0).astype(np.uint8), 8 * k, 1)
+        cv2.imwrite(f"sim/images/{k}.png", np.dstack([200 * ids] * 3))
+        cv2.imwrite(f"sim/labels/{k}.png", ids)
+    module, about = torch.nn.Conv2d(3, 2, 1), {"classes": ["slag", "melt"], "size": (48, 64), "mean": [0.5] * 3}
+    with pytest.raises(UserError, match=r"\(slag, melt\), so nothing can teach it: give labeled images by --source"):
+        cf.adapt(module, "drive.mp4", out="melt", **about)
+    adapted = cf.adapt(module, "drive.mp4", out="melt", source="sim", steps=2, force=True, device="cpu", **about)
+    assert not torch.equal(adapted.model.weight, module.weight)
+    assert load_model(Path("melt/.work/teacher")).classes == ("slag", "melt")
+    assert not Path("melt/.work/cache/towns").exists()
+
+
+def test_another_teacher_and_no_source(out):
+    assert repeated(out, "--teacher", "street-lite0", "--source", "none") == {"teacher", "labels", "student"}
+    page = (out / "index.html").read_text()
+    assert "street-lite0 has labeled 4 frames" in page
+    assert "No source was mixed in" in page
+
+
+def test_without_a_download_the_source_model_labels_until_the_teacher_is_there(out, monkeypatch, caplog):
+    def refuse(*_):
+        raise DownloadError("there is no connection")
+
+    with monkeypatch.context() as patch:
+        patch.setattr(FoundationTeacher, "fit", refuse)
+        repeated(out, "--seed", "2")
+    assert "the source model labels in place of test_vit, because there is no connection" in caplog.text
+    assert "The source model itself has labeled 4 frames" in (out / "index.html").read_text()
+    assert repeated(out, "--seed", "2") == {"teacher", "labels", "student"}
+
+
+def test_the_source_model_gives_its_classes_and_its_size(out, monkeypatch):
+    """Here one with 11 classes and a temporal module, whose clips STCL mixes."""
+    space, size = load_label_space("camvid11"), (48, 64)
+    shorten_resnet(monkeypatch, 1)
+    network = VideoNetworkConfig(frame=FrameModelConfig(kind="deeplab_v2", pretrained=False), temporal="fusion")
+    save_model(Path("mine"), build_video_network(network, 11), network, space, size)
+    config = AdaptConfig.of_recipe(["drive.mp4"]).for_model(load_model(Path("mine")))
+    assert (config.label_space, config.size, config.training.crop) == (space, size, (36, 48))
+    assert config.training.optimizer.frozen_stride == 4  # the experiment has 8, which this network does not have
+    repeated(out, "--model", "mine", "--steps", "2")
+    assert (load_model(out).classes, load_model(out).config.temporal.kind) == (space.classes, "fusion")
+
+
+@pytest.mark.parametrize(
+    ("size", "read"), [((240, 320), (480, 640)), ((512, 768), (512, 768)), ((1024, 2048), (512, 1024))]
+)
+def test_the_teacher_reads_frames_neither_too_small_nor_too_large(size, read):
+    model = replace(cf.load_model("tiny-random"), size=size)
+    assert AdaptConfig.of_recipe(["drive.mp4"]).for_model(model).teacher.size == read
+
+
+def test_models_that_cannot_be_adapted_are_refused():
+    """The sentences name no recipe of a params.yaml that this command does not have."""
+    keys = VideoNetworkConfig(frame=FrameModelConfig(kind="deeplab", pretrained=False), temporal="davss")
+    frozen = VideoNetworkConfig(frame=FrameModelConfig(kind="frozen_vit", encoder="test_vit", pretrained=False))
+    for config, message in ((keys, "from key frames, which cannot be adapted"), (frozen, "name it by --teacher")):
+        model = replace(cf.load_model("tiny-random"), network=build_video_network(config, 11))
+        with pytest.raises(UserError, match=message):
+            AdaptConfig.of_recipe(["drive.mp4"]).for_model(model)
+
+
+def test_footage_is_refused_before_a_town_is_rendered(out, tmp_path, capsys):
+    frames = list(open_frames(Path("drive.mp4")))
+    for name, shown in (("short", frames[:4]), ("parked", frames[:1] * 24)):
+        with VideoWriter(tmp_path / f"{name}.mp4", 12.0) as writer:
+            for frame in shown:
+                writer.add(frame)
+        assert main(["adapt", f"{name}.mp4", "--out", name, "--device", "cpu"]) == 2
+        assert not Path(name, ".work/source").exists()
+    messages = capsys.readouterr().err
+    assert "short.mp4 is too short: 6 frames without a cut are needed" in messages
+    assert "nothing moves in" in messages
+
+
+def test_adapt_refuses_unusable_inputs(out, capsys):
+    Path("mine").mkdir()
+    Path("mine/thesis.txt").write_text("do not delete")
+    for words, sentence in (
+        ("drive.mp4 --out mine", "is not the result of an earlier `crossfade adapt`"),
+        ("absent.mp4 --out new", "there is nothing at"),
+        ("drive.mp4 --out new --minutes 0", "'0' is not a number above 0"),
+        ("drive.mp4 --out new --model mine", "is not a model folder"),
+        ("drive.mp4 --out mine --model mine", "--model and --out are the same folder"),
+        ("drive.mp4 --out new --teacher dinov2-bas", "if it is none of dinov2-small, dinov2-base, dinov2-large"),
+        ("drive.mp4 --out new --source absent", "--source"),
+        ("drive.mp4 --out new --labels absent", "--labels"),
+    ):
+        assert main(["adapt", *words.split()]) == 2
+        message = capsys.readouterr().err.strip()
+        assert sentence in message
+        assert "\n" not in message
+    assert Path("mine/thesis.txt").exists()
+    assert not Path("new").exists()

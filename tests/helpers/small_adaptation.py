@@ -1,0 +1,66 @@
+"""`crossfade adapt` in seconds: tiny frames, a few steps, and a tiny random transformer as the teacher's encoder."""
+
+from dataclasses import replace
+
+import cv2
+import numpy as np
+import yaml
+
+from crossfade.adaptation import adapt, config, page, steps, verdict
+from crossfade.config.experiments import experiment_text
+from crossfade.config.load import parse
+from crossfade.data.video.writer import FAST_CODEC, VideoWriter
+from crossfade.datasets.street import towns
+from crossfade.models.checkpoint_io import load_model
+from crossfade.models.shipped import model_path
+from crossfade.pipeline.named_models import load_named_model
+
+TEACHER = {
+    "kind": "foundation",
+    "encoder": "test_vit",
+    "pretrained": False,
+    "size": [48, 64],
+    "source_frames": 3,
+    "frames": 4,
+    "head": {"source_steps": 3, "target_steps": 2, "batch": 16},
+}
+
+
+def small_experiment(name):
+    raw = parse(experiment_text(name))
+    pair = raw["pairs"]["street_footage"]
+    source = raw["data_sets"][pair["source"]]
+    pair["size"] = source["size"] = raw["adaptation"]["crop"] = [48, 64]
+    source["splits"]["train"]["videos"] = 3
+    raw["recipes"]["dinov2_stcl"]["training"]["steps"] = 4
+    raw["teachers"]["dinov2"] |= TEACHER
+    return yaml.safe_dump(raw, sort_keys=False)
+
+
+def small_model(name, **given):
+    """A model by its name; street-lite0 as if it had been made for tiny frames."""
+    model = load_named_model(name, **given)
+    return replace(model, size=(36, 48)) if name == "street-lite0" else model
+
+
+def make_small(patch):
+    """Until the patch ends, adaptations are small, and street-lite0 is the verdict's third model."""
+    patch.setattr(config, "experiment_text", small_experiment)
+    patch.setattr(config, "OWN_STEPS", 4)
+    patch.setattr(config, "TEACHER_PIXELS", (48 * 64, 96 * 128))
+    patch.setattr(adapt, "COMPARED", 3)
+    patch.setattr(adapt, "load_named_model", small_model)
+    patch.setattr(steps, "TIMED", 2)
+    patch.setattr(towns, "SIZE", (48, 64))
+    patch.setattr(page, "BROWSER_CODEC", FAST_CODEC)
+    patch.setattr(verdict, "THIRD_HEIGHT", 48)
+    patch.setattr(verdict, "load_model", lambda _: load_model(model_path("street-lite0")))
+
+
+def write_pan(path, frames):
+    """A video of a pan over a smooth random picture, at 12 frames a second."""
+    wide = np.random.default_rng(0).integers(0, 255, (5, 24), np.uint8)
+    wide = cv2.resize(wide, (96 * 6, 72), interpolation=cv2.INTER_CUBIC)
+    with VideoWriter(path, 12.0) as writer:
+        for t in range(frames):
+            writer.add(np.repeat(wide[:, 3 * t : 3 * t + 96, None], 3, 2))

@@ -1,0 +1,118 @@
+"""A head on a frozen encoder: what it learns, which classes it has, and the cache of the features."""
+
+from dataclasses import replace
+
+import numpy as np
+import pytest
+import torch
+from helpers.small_adaptation import TEACHER
+from helpers.toy_video import SPACE, scene, video_on_disk
+
+from crossfade.data.class_list import ClassList
+from crossfade.data.label_space import OWN, load_label_space
+from crossfade.datasets.street import towns
+from crossfade.errors import UserError
+from crossfade.models.checkpoint_io import load_model, save_model
+from crossfade.models.factory import VideoNetworkConfig, build_video_network
+from crossfade.models.frame import FrameModelConfig
+from crossfade.models.frame.frozen_vit import FrozenViT
+from crossfade.teachers import foundation
+from crossfade.teachers.base import TeacherContext, TeacherData
+from crossfade.teachers.features import FeatureCache
+from crossfade.teachers.foundation import FoundationOptions, FoundationTeacher
+from crossfade.teachers.select import varied_frames
+
+TINY = VideoNetworkConfig(frame=FrameModelConfig(kind="frozen_vit", encoder="test_vit", pretrained=False))
+
+
+def fitted(tmp_path, source, target, few=None, log=lambda *_: None, space=SPACE, **options):
+    config = FoundationOptions(**TEACHER | options)
+    context = TeacherContext(space, tmp_path, tmp_path / "cache", torch.device("cpu"))
+    data = TeacherData(source, target, varied_frames(target, config.frames), few)
+    FoundationTeacher.fit(config, data, context, tmp_path / "teacher", 0, log)
+    return FoundationTeacher.load(config, context, tmp_path / "teacher")
+
+
+def own(*names):
+    return ClassList(classes=[{"name": name} for name in names]).label_space(OWN)
+
+
+@pytest.fixture
+def source(tmp_path):
+    return video_on_disk(tmp_path / "source")
+
+
+@pytest.fixture
+def target(tmp_path):
+    return video_on_disk(tmp_path / "target", frames=12, labeled=False)
+
+
+@pytest.mark.parametrize("side", ["source", "labeled frames"])
+def test_the_head_learns_any_classes_from_labels(tmp_path, source, target, side):
+    """Even random features tell colors apart."""
+    logged = {}
+    head = {"source_steps": 40, "target_steps": 10, "batch": 64, "alignment": 0.01}
+    domains = (source, target, None) if side == "source" else (None, target, source)
+    teacher = fitted(tmp_path, *domains, lambda values, _: logged.update(values), size=(128, 192), head=head)
+    probabilities = teacher.predict(target, (target.videos[0], 11))
+    torch.testing.assert_close(probabilities.sum(0), torch.ones(target.size))
+    assert (probabilities.argmax(0).numpy() == scene(11)).mean() > 0.9
+    assert {"loss/source", "loss/target"} <= logged.keys()
+    assert ("loss/alignment_mmd" in logged) == (side == "source")
+    assert not (tmp_path / "cache/towns").exists()
+
+
+def test_a_teacher_without_anything_to_learn_from_is_refused(tmp_path, target):
+    with pytest.raises(UserError, match="no labeled frames to learn the classes Red, Green, Blue, Never from"):
+        fitted(tmp_path, None, target)
+
+
+@pytest.fixture
+def street_head(tmp_path, monkeypatch):
+    """A tiny model for the classes of the towns, as if it came with crossfade."""
+    network = build_video_network(TINY, 19).eval()
+    save_model(tmp_path / "street", network, TINY, load_label_space("cityscapes19"), (48, 64))
+    monkeypatch.setitem(foundation.HEADS, "test_vit", str(tmp_path / "street"))
+    monkeypatch.setattr(foundation, "save_head", save_model)  # its encoder cannot be downloaded
+    monkeypatch.setattr(towns, "SIZE", (48, 64))
+    return network
+
+
+def test_classes_of_a_street_keep_the_shipped_head_and_others_get_an_output(tmp_path, source, target, street_head):
+    space = replace(own("sky", "road", "crate", "never"), tables=own("a", "b", "c", "d").tables | SPACE.tables)
+    source, target = (replace(domain, label_space=space) for domain in (source, target))
+    head = {"source_steps": 0, "target_steps": 0}
+    teacher = fitted(tmp_path, source, target, space=space, pretrained=True, towns=2, head=head)
+    assert (teacher.frame.merged, teacher.unknown) == ([(10,), (0,), (19,), (20,)], ())
+    assert torch.equal(teacher.frame.inner.classifier.weight[:19], street_head.frame.classifier.weight)
+    assert (
+        load_model(tmp_path / "teacher").description["trained_on"]["source"] == "toy and 2 rendered towns, with labels"
+    )
+
+
+def test_without_labels_classes_that_no_street_has_stay_unknown(tmp_path, target, street_head):
+    space = own("sky", "lane marking", "road")
+    teacher = fitted(tmp_path, None, replace(target, label_space=space), space=space, pretrained=True, towns=2)
+    assert teacher.unknown == (1,)
+
+
+def test_classes_are_those_of_a_street_by_their_usual_names():
+    space = own("Sky", "Pavement", "crate")
+    assert towns.street_classes(space) == [(10,), (), ()]
+    assert towns.street_synonyms(space) == {"sidewalk": "Pavement"}
+    assert towns.street_synonyms(own("background", "slag")) == {}
+
+
+def test_features_are_computed_once_and_again_after_damage(tmp_path, monkeypatch):
+    model, calls, encode = build_video_network(TINY, 2).frame.eval(), [], FrozenViT.encode
+    monkeypatch.setattr(FrozenViT, "encode", lambda *given: calls.append(1) or encode(*given))
+    image = np.random.default_rng(0).integers(0, 255, (32, 48, 3), np.uint8)
+    first = FeatureCache(model, tmp_path / "a").of(image)
+    monkeypatch.setenv("CROSSFADE_FEATURES", str(tmp_path / "a"))
+    assert torch.equal(FeatureCache(model, tmp_path / "b").of(image), first)
+    assert (len(calls), first.shape) == (1, (256, 2, 3))
+    (file,) = (tmp_path / "a").iterdir()
+    file.write_bytes(file.read_bytes()[:-30])
+    assert torch.equal(FeatureCache(model, tmp_path / "a").of(image), first)
+    assert not torch.equal(FeatureCache(build_video_network(TINY, 2).frame.eval(), tmp_path / "a").of(image), first)
+    assert len(calls) == 3
