@@ -62,6 +62,7 @@ nav:
   - Home: index.md
   - Use:
       - First run: first-run.md
+      - The recipe: recipe.md
       - Own footage: own-footage.md
       - Own data: own-data.md
       - Use a model: use-a-model.md
@@ -100,4 +101,5 @@ nav:
       - Options of data sets: reference/datasets.md
       - Options of networks: reference/models.md
       - Options of methods: reference/methods.md
+      - Options of teachers: reference/teachers.md
   - Contributing: contributing.md

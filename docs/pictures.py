@@ -15,11 +15,13 @@ PURPOSE = {
     "optical_flow": "estimate motion of pixels",
     "index": "describe the domain pair",
     "pretrain": "train on the labeled source",
+    "teach": "fit a teacher, if any",
+    "label": "write its pseudo-labels",
     "adapt": "learn from the target",
     "evaluate": "score on held-out scenes",
     "compare": "tables, figures, videos",
 }
-BOX, GAP, ROW = (186, 78), 36, 4
+BOX, GAP, ROW = (224, 78), 36, 4
 
 
 def pipeline_svg() -> str:
@@ -51,7 +53,7 @@ def pipeline_svg() -> str:
             for text, down, style in lines
         )
         parts.append(f'<rect x="{x}" y="{y}" width="{width}" height="{height}" rx="8"/>{texts}')
-    size = (20 + ROW * width + (ROW - 1) * GAP, 20 + 2 * height + GAP)
+    size = (20 + ROW * width + (ROW - 1) * GAP, places[-1][1] + height + 10)
     title = html.escape(" → ".join(names))
     return (
         f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {size[0]} {size[1]}" role="img" aria-label="{title}">\n'
