@@ -23,10 +23,9 @@ from crossfade.metrics.confusion import ConfusionMatrix
 from crossfade.models.checkpoint_io import Model
 from crossfade.models.frame.base import best_classes, upsample
 from crossfade.models.starting_weights import with_classes
-from crossfade.teachers import TEACHERS
 from crossfade.teachers.base import Teacher, TeacherContext
 from crossfade.teachers.model import ModelTeacher
-from crossfade.teachers.teach import fitted_options
+from crossfade.teachers.teach import load_fitted
 
 CLASSES, PREDICTED = load_label_space("camvid11"), load_label_space("cityscapes19")
 """The classes that are scored, and those of the models, whose probabilities are added within each scored one."""
@@ -86,10 +85,10 @@ def as_teacher(model: Model) -> Teacher:
 
 def load_teacher(folder: Path, cache: Path) -> Teacher:
     """The teacher that an adaptation has fitted."""
-    options = fitted_options(folder)
-    if options is None:
+    teacher = load_fitted(folder, TeacherContext(PREDICTED, Path(), cache, torch.device("cpu")))
+    if teacher is None:
         raise UserError(f"the teacher in {folder} could not be downloaded: run the benchmark with a connection")
-    return TEACHERS[options.kind].load(options, TeacherContext(PREDICTED, Path(), cache, torch.device("cpu")), folder)
+    return teacher
 
 
 def scores(model: Teacher, drives: Mapping[str, Drive]) -> dict[str, dict[str, Any]]:

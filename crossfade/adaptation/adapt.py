@@ -2,7 +2,7 @@
 
 This is the recipe `dinov2_stcl` of the experiment `footage` without a project: a teacher on DINOv2 labels some frames,
 and a copy of the source model learns from them by STCL, with the source mixed in so that it does not forget. The result
-replaces the source model only if the verdict is for it (`crossfade.adaptation.verdict`).
+replaces the source model only if the verdict is for it (`crossfade.adaptation.compare`).
 """
 
 import copy
@@ -11,15 +11,15 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
+from crossfade.adaptation.compare import compare
 from crossfade.adaptation.config import RECIPE, USUAL, AdaptConfig
 from crossfade.adaptation.page import adaptation_page, taught_by, write_before_after, write_first_look
-from crossfade.adaptation.steps import Frames, Work, fit_student, label, select_frames, steps_within, teach
-from crossfade.adaptation.verdict import Verdict, decide, evidence, frames_of, view
+from crossfade.adaptation.steps import Work, fit_student, label, select_frames, steps_within, teach
+from crossfade.adaptation.verdict import Verdict
 from crossfade.adaptation.write import described, write_model
-from crossfade.data.dataset import Domain, fitted_size
+from crossfade.data.dataset import fitted_size
 from crossfade.datasets.footage.files import open_videos
 from crossfade.datasets.footage.index import SELECTION
-from crossfade.datasets.street.towns import rendered_towns, street_classes
 from crossfade.device import choose_device
 from crossfade.errors import UserError
 from crossfade.evaluation.difference import sentence
@@ -36,8 +36,6 @@ WORK = ".work"
 """The folder of the intermediate results, inside the result's folder."""
 USUAL_MINUTES = 3.0
 """Minutes for which the recipe's number of steps is meant; in more of them, a training has more steps."""
-COMPARED = 12
-"""The largest number of frames of each domain that the two models are compared on."""
 
 
 @dataclass(frozen=True)
@@ -145,7 +143,7 @@ def adapt_footage(
     after = replace(
         start, network=student, size=config.size, description=described(start, paths, pseudo_labels, config, work)
     )
-    verdict = compare(before, after, frames, pseudo_labels.target, work)
+    verdict = compare(before, after, fitted, frames, pseudo_labels, config, work)
 
     deployed, verdicts = verdict.deploy or force, WithEarlierRecipes({RECIPE: verdict})
     loaded = write_model(out, after if deployed else before, given, work)
@@ -157,18 +155,6 @@ def adapt_footage(
     with atomic_path(result.page) as temporary:
         temporary.write_text(text, encoding="utf-8")
     return result
-
-
-def compare(before: Model, after: Model, frames: Frames, pseudo_labeled: Domain, work: Work) -> Verdict:
-    """Compare two models on the clips that no training has seen, and on labeled frames; each reads its own size."""
-    device, space = choose_device(work.runtime.device), frames.target.label_space
-    labeled = frames.source or frames.labeled_target
-    if labeled is None and any(street_classes(space)):
-        labeled = rendered_towns(COMPARED, space, work.folder / "cache/towns", work.workers).at(after.size)
-    networks = [each.network.to(device) for each in (before, after)]
-    shown = frames_of(labeled or pseudo_labeled, frames.held_out, COMPARED, device, start=networks[0])
-    views = [view(network, shown.resized(each.size)) for network, each in zip(networks, (before, after), strict=True)]
-    return decide(evidence(*views))
 
 
 def _check_out(out: Path) -> None:

@@ -129,9 +129,8 @@ def _candidates(verdicts: Mapping[str, Verdict], taught: str) -> Table:
         columns=[Column("recipe", True), Column("answer", True), Column("estimated gain, points"), Column("why", True)],
         rows=rows,
         notes=[
-            "The gain in mIoU is an estimate: in nine of ten cases, the true one is within the margin. An answer that "
-            "is smaller than the margin is only probable. Read more than ten points as 'a lot'. It says nothing "
-            "about other footage.",
+            "The gain in mIoU is a rough estimate without labels, from how much more the adapted model agrees with its "
+            "teacher. It is wrong where the teacher is, and it says nothing about other footage.",
             taught,
         ],
     )

@@ -60,6 +60,12 @@ def fitted_options(folder: Path) -> TeacherOptions | None:
     return None if options is None else TEACHERS[options["kind"]].config_class.model_validate(options)
 
 
+def load_fitted(folder: Path, context: TeacherContext) -> Teacher | None:
+    """That teacher itself; None likewise."""
+    options = fitted_options(folder)
+    return None if options is None else TEACHERS[options.kind].load(options, context, folder)
+
+
 def fitted_version(folder: Path) -> str:
     """A text that tells the teacher in a folder from a stand-in that was fitted with the same options."""
     options = fitted_options(folder)
@@ -81,11 +87,9 @@ def label_target(
         "propagated".
     """
     options, refine, start = fitted_options(fitted), config.refine, start.to(context.device).eval()
-    teacher: Teacher = ModelTeacher(start, ALONE)
+    teacher = load_fitted(fitted, context) or ModelTeacher(start, ALONE)
     if options is None:
         refine = refine.model_copy(update={"start_weight": 0.0})
-    else:
-        teacher = TEACHERS[options.kind].load(options, context, fitted)
     places = varied_frames(target, config.frames)
     labeled = write_pseudo_labels(teacher, start, target, places, refine, folder, "pseudo-labels")
     summary = {

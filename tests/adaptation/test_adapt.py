@@ -126,11 +126,11 @@ def test_a_teacher_that_is_fitted_again_reads_no_frame_again(out):
 def test_the_verdict_sees_no_frame_that_was_trained_on(out, monkeypatch):
     seen = {}
 
-    def compare(before, after, frames, *_):
+    def compared(before, after, fitted, frames, *_):
         seen.update({name: {video.name for video in getattr(frames, name).videos} for name in ("target", "held_out")})
         return Verdict("better", 5.0, 2.0, ("a reason",))
 
-    monkeypatch.setattr(adapt, "compare", compare)
+    monkeypatch.setattr(adapt, "compare", compared)
     assert main(ADAPT) == 0
     assert seen["held_out"]
     assert seen["held_out"].isdisjoint(seen["target"])
@@ -147,7 +147,7 @@ def test_earlier_programs_find_the_verdict_under_earlier_recipes(out, place):
 
 
 def test_the_source_model_is_kept_unless_an_adapted_one_is_better(out, monkeypatch, capsys):
-    monkeypatch.setattr(adapt, "decide", lambda _: Verdict("worse", -3.0, 2.0, ("classes have lost pixels",)))
+    monkeypatch.setattr(adapt, "compare", lambda *_: Verdict("worse", -3.0, 2.0, ("classes have lost pixels",)))
     assert main(ADAPT) == 0
     assert (
         "The adapted model is worse than the one it started from (an estimated -3.0 ± 2.0 points of mIoU on this "

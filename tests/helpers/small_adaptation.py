@@ -6,13 +6,11 @@ import cv2
 import numpy as np
 import yaml
 
-from crossfade.adaptation import adapt, config, page, steps, verdict
+from crossfade.adaptation import adapt, compare, config, page, steps
 from crossfade.config.experiments import experiment_text
 from crossfade.config.load import parse
 from crossfade.data.video.writer import FAST_CODEC, VideoWriter
 from crossfade.datasets.street import towns
-from crossfade.models.checkpoint_io import load_model
-from crossfade.models.shipped import model_path
 from crossfade.pipeline.named_models import load_named_model
 
 TEACHER = {
@@ -44,17 +42,15 @@ def small_model(name, **given):
 
 
 def make_small(patch):
-    """Until the patch ends, adaptations are small, and street-lite0 is the verdict's third model."""
+    """Until the patch ends, adaptations are small."""
     patch.setattr(config, "experiment_text", small_experiment)
     patch.setattr(config, "OWN_STEPS", 4)
     patch.setattr(config, "TEACHER_PIXELS", (48 * 64, 96 * 128))
-    patch.setattr(adapt, "COMPARED", 3)
+    patch.setattr(compare, "COMPARED", 3)
     patch.setattr(adapt, "load_named_model", small_model)
     patch.setattr(steps, "TIMED", 2)
     patch.setattr(towns, "SIZE", (48, 64))
     patch.setattr(page, "BROWSER_CODEC", FAST_CODEC)
-    patch.setattr(verdict, "THIRD_HEIGHT", 48)
-    patch.setattr(verdict, "load_model", lambda _: load_model(model_path("street-lite0")))
 
 
 def write_pan(path, frames):
