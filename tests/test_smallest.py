@@ -17,6 +17,7 @@ import psutil
 import pytest
 import yaml
 from dvc.repo import Repo
+from helpers.small_adaptation import TEACHER
 
 import stages
 from crossfade.models.checkpoint_io import load_model
@@ -240,6 +241,15 @@ def test_the_whole_graph(clone, common, warm_path):
     assert "adapt@street-stcl-0" in changed(clone)
     python("crossfade.cli.main", "train", "--pair", "street", "--recipe", "stcl")
     assert changed(clone) == {"evaluate@street-stcl-0", "continue@street-recipe0-0", "compare@street"}
+
+    # A teacher has stages and a run of its own, between the pretraining and its student.
+    edited["teachers"] = {"vit": TEACHER | {"towns": 0}}
+    edited["recipes"]["stcl"]["method"]["teacher"] = {"kind": "pseudo_labels", "name": "vit"}
+    write(clone, edited)
+    taught = {"teach@street-vit-0", "label@street-vit-tiny-0", "adapt@street-stcl-0"}
+    assert ran(python("dvc", "repro", "adapt@street-stcl-0")) == {"versions", *taught}
+    assert ("teach vit seed-0", "FINISHED", False) in runs(clone)
+    assert changed(clone).isdisjoint(taught)
 
     # A raised number repeats what depends on it; the first stage that runs notices it, too.
     numbers = clone / "crossfade/versions.py"

@@ -231,7 +231,7 @@ def _student_inputs(labels: PseudoLabels, config: AdaptConfig) -> dict[str, Any]
 
 def _student(start: Model, frames: Frames, labels: PseudoLabels, config: AdaptConfig) -> tuple[Method, Domains]:
     """The method around a copy of the source model, and the domains that it trains on."""
-    network = copy.deepcopy(start.network).train().requires_grad_(True)
+    network = copy.deepcopy(start.network).train()
     method = build_method(config.method, network, config.label_space.classes)
     supervised, few = frames.source or frames.labeled_target, frames.labeled_target
     pixels = () if supervised is None else count_classes(supervised.manifest, supervised.splits, config.label_space)

@@ -12,6 +12,7 @@ import torch
 from crossfade.config.schema import Continued, Params
 from crossfade.data.label_space import OWN
 from crossfade.io.files import read_json
+from crossfade.legacy.projects import WITHOUT_TEACHERS, lacks_teachers
 from crossfade.methods import MethodConfig
 from crossfade.methods.base import Method
 from crossfade.models.checkpoint_io import Model, is_whole, load_model
@@ -102,6 +103,8 @@ class Run:
             folder = workspace.model(pair.name, recipe.start, seed)
         elif source is not None and source.name is not None:
             folder = workspace.pseudo_labels(pair.name, source.name, recipe.network, seed)
+            if not folder.is_dir() and lacks_teachers(workspace.root):
+                raise LeftOutError(WITHOUT_TEACHERS)
         elif source is not None and source.kind != "labels":
             folder = model_path(str(source.folder), workspace.root)
         for needed in (origin, folder):

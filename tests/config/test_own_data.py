@@ -1,5 +1,7 @@
 """`crossfade init` with data and classes of one's own: the experiment runs, and what does not fit is refused first."""
 
+import shutil
+
 import numpy as np
 import pytest
 from datasets.test_footage import drive
@@ -53,6 +55,20 @@ def test_from_folders_to_a_pair(here, capsys):
         clip = ClipDataset(domain, labels=True)[0]
         assert clip.labels_now[0, 8, 80::160].tolist() == [0, 1, 2, 255]
     assert all(frame.label is None for video in pair.target.videos for frame in video.frames)
+
+
+def test_towns_join_the_source_as_far_as_classes_have_the_names_of_a_street(here, capsys):
+    for names, said, start in (
+        ("1 melt\n2 slag\n7 wall_of_the_ladle", "the teacher learns from your source alone", None),
+        ("1 ground\n2 plants\n7 sky", "rendered towns show sky: they join the teacher's source", None),
+        ("1 road\n2 tree\n7 sky", "start from street-lite0 (they count vegetation as tree", "street-lite0"),
+    ):
+        (here / "classes.txt").write_text(f"0 void\n{names}\n")
+        shutil.rmtree(here / "mine", ignore_errors=True)
+        assert init() == 0
+        assert said in capsys.readouterr().out
+        params = read_params(here / "mine/params.yaml")
+        assert (params.networks["lite0"].start, params.recipe_names[:2]) == (start, ["source_only", "dinov2_stcl"])
 
 
 def test_a_target_without_labels(here, capsys):
