@@ -71,6 +71,7 @@ class AdaptConfig:
         source: the labeled frames that the teacher learns from and that are mixed into the student's; None: none.
         teacher: who writes the pseudo-labels.
         method, training: how the student learns.
+        past: how many frames before the present one the source model reads.
     """
 
     label_space: LabelSpace
@@ -81,6 +82,7 @@ class AdaptConfig:
     teacher: TeacherOptions
     method: STCLConfig
     training: TrainingConfig
+    past: int = 0
 
     @classmethod
     def of_recipe(cls, videos: Sequence[str]) -> Self:
@@ -129,7 +131,7 @@ class AdaptConfig:
         frames = 2 if start.network.past else 1  # a network with a temporal module reads no single images
         source = updated(self.source, splits={"train": updated(self.source.splits["train"], frames=frames)})
         if start.description.get("weights") == read_description(model_path(USUAL))["weights"]:
-            return replace(self, source=source)
+            return replace(self, source=source, past=start.network.past)
         optimizer = OTHER_OPTIMIZER | {"frozen_stride": frozen_stride(frame)}
         if any(isinstance(layer, nn.LayerNorm) for layer in frame.modules()):
             optimizer["encoder_multiplier"] = 0.1  # usual for transformers
@@ -140,6 +142,7 @@ class AdaptConfig:
             crop=[int(side * share) for side in start.size],
             optimizer=updated(self.training.optimizer, **optimizer),
         )
+        checks_flow = getattr(start.network.temporal, "validity", True)  # published score fusion does not
         least, most = ((pixels / math.prod(start.size)) ** 0.5 for pixels in TEACHER_PIXELS)
         scale = min(4.0, most, max(1.0, least))
         return replace(
@@ -149,7 +152,9 @@ class AdaptConfig:
             footage=updated(self.footage, height=max(start.size[0], self.footage.height)),
             source=updated(source, size=min(start.size, source.size, key=math.prod)),
             teacher=updated(self.teacher, size=[round(side * scale) for side in start.size]),
+            method=updated(self.method, mixing=updated(self.method.mixing, check_origin=checks_flow)),
             training=training,
+            past=start.network.past,
         )
 
     def for_frames(self, shape: tuple[int, int]) -> Self:
@@ -191,7 +196,7 @@ class AdaptConfig:
         """
         if teacher is None:
             return self
-        if teacher in ENCODERS:
+        if isinstance(teacher, str) and teacher in ENCODERS:
             teacher = updated(self.teacher, encoder=teacher, optional=False)
         elif isinstance(teacher, str):
             shared = {key: getattr(self.teacher, key) for key in ("frames", "refine", "propagate")}

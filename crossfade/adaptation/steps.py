@@ -16,7 +16,7 @@ from safetensors.torch import load_file, save_file
 
 from crossfade.adaptation.config import PAIR, RECIPE, AdaptConfig
 from crossfade.data.checks import count_classes
-from crossfade.data.dataset import Domain
+from crossfade.data.dataset import STRETCHED, Domain, stretch
 from crossfade.data.estimate_optical_flow import estimate_data_set
 from crossfade.data.manifest import Manifest
 from crossfade.data.manifest_io import read_about
@@ -33,7 +33,7 @@ from crossfade.models.weight_files import module_hash
 from crossfade.teachers import TEACHERS
 from crossfade.teachers.base import TeacherContext
 from crossfade.teachers.label import read_pseudo_labels
-from crossfade.teachers.teach import LABELS, fit_teacher, fitted_options, fitted_version, label_target
+from crossfade.teachers.teach import LABELS, discard_stand_in, fit_teacher, fitted_version, label_target
 from crossfade.tracking.base import NoTracker
 from crossfade.tracking.mlflow import tracked_run
 from crossfade.training.config import Runtime
@@ -112,6 +112,10 @@ def select_frames(config: AdaptConfig, work: Work) -> Frames:
             raise UserError(
                 "the folder of --source has no labels with the model's classes: put PNGs into labels/ there"
             )
+        if (factor := stretch(manifest.videos[0].size, config.size)) > STRETCHED:
+            _log.warning("the source is stretched %.1f times to the videos' aspect ratio: crop it to theirs", factor)
+        if config.past and all(len(video.frames) == 1 for video in source.videos):
+            raise UserError("the model reads several frames, and --source has single images: give it frames of videos")
     estimate_data_set(footage, config.optical_flow, flow, work.workers)
     target = replace(clips, manifest=footage.with_labels_of(()))
     return Frames(source, target, clips if has_labels else None, replace(target, splits=("val",)))
@@ -129,8 +133,7 @@ def teach(frames: Frames, config: AdaptConfig, work: Work) -> Path:
             domains = frames.source, frames.target, frames.labeled_target
             fit_teacher(teacher, *domains, work.context(config), folder, work.seed, run.tracker.metrics)
 
-    if _is_stand_in(folder, config):  # the download may work by now
-        shutil.rmtree(folder)
+    discard_stand_in(folder, teacher)
     make_once(folder, inputs, fit)
     return folder
 
@@ -139,6 +142,7 @@ def label(teacher: Path, start: Model, frames: Frames, config: AdaptConfig, work
     """Write the pseudo-labels of the teacher in a folder."""
     folder, context = work.folder / "labels", work.context(config)
     inputs = {"teacher": inputs_of(teacher), "fitted": fitted_version(teacher), "start": module_hash(start.network)}
+    inputs["network"] = options_of(start.config)  # which has the colors that a model of another library expects
     options, network = config.teacher, start.network
     make_once(folder, inputs, lambda: label_target(options, teacher, network, frames.target, context, folder))
     return PseudoLabels(read_pseudo_labels(frames.target, folder), folder, read_json(folder / LABELS))
@@ -201,15 +205,6 @@ def _prepared(config: Any, folder: Path, work: Work) -> Manifest:
     inputs = {"options": options_of(config), "files": files, "version": data_set_spec(vars(config)).version}
     make_once(folder, inputs, lambda: prepare_data_set(config, folder, work.workers))
     return Manifest.load(folder)
-
-
-def _is_stand_in(folder: Path, config: AdaptConfig) -> bool:
-    """Whether the folder holds what took the place of a teacher that could not be downloaded."""
-    try:
-        fitted = fitted_options(folder)
-    except UserError:  # it holds no teacher
-        return False
-    return fitted is None or fitted.title != config.teacher.title
 
 
 def _inputs(frames: Frames, config: AdaptConfig, work: Work) -> dict[str, Any]:

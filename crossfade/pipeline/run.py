@@ -234,6 +234,8 @@ class Run:
         target = self.pair.config.target
         if self.train_labels is not None:
             return {"target": f"{target}, with the labels of {self.train_labels} frames"}
+        if self.teacher is not None and self.teacher.train_labels is not None:
+            return {"target": f"{target}, whose teacher has read the labels of {self.teacher.train_labels} frames"}
         if method.target_needs is not None and method.target_needs.labels:
             return {"target": f"{target}, with labels"}
         return {} if self.stage == "pretrain" else {"target": f"{target}, without labels"}

@@ -11,7 +11,7 @@ from crossfade.pipeline.domain_pair import DomainPair, indexed_pair
 from crossfade.pipeline.versions import label_space_version, teacher_version
 from crossfade.pipeline.workspace import Workspace
 from crossfade.teachers.base import TeacherContext
-from crossfade.teachers.teach import TEACHER, fit_teacher, fitted_version, label_target
+from crossfade.teachers.teach import TEACHER, discard_stand_in, fit_teacher, fitted_version, label_target
 from crossfade.tracking.mlflow import tracked_run
 from crossfade.tracking.provenance import write_run
 from crossfade.training.config import Runtime
@@ -37,6 +37,7 @@ def teach(workspace: Workspace, params: Params, pair_name: str, teacher: str, se
         write_run(folder, context.device, **facts, mlflow_run=run.name)
 
     versions = {"teacher": teacher_version(config, workspace), "label_space": label_space_version(pair.label_space)}
+    discard_stand_in(folder, config)
     make_once(folder, facts | {"versions": versions}, fit)
     return folder
 

@@ -35,6 +35,7 @@ class Teacher:
         kept: what the network has predicted for earlier trainings; None: nothing is kept, because another training of
             the teacher would make it useless.
         is_another: False for pseudo-labels that the source model wrote in place of an optional teacher.
+        train_labels: how many labeled frames of the target an entry of `teachers` has learned from.
     """
 
     sha256: str
@@ -42,6 +43,7 @@ class Teacher:
     target: Domain | None = None
     kept: KeptPredictions | None = None
     is_another: bool = True
+    train_labels: int | None = None
 
 
 def load_teacher(pair: DomainPair, source: TeacherSource | None, model_folder: Path | None) -> Teacher | None:
@@ -66,7 +68,8 @@ def load_teacher(pair: DomainPair, source: TeacherSource | None, model_folder: P
             raise UserError(f"{model_folder} holds no pseudo-labels: run the stages `teach` and `label` first")
         target = read_pseudo_labels(pair.target, model_folder)
         labels = {frame.image: Path(frame.label) for video in target.videos for frame in video.frames if frame.label}
-        return Teacher(_hash(labels), target=target, is_another=read_json(model_folder / LABELS)["teacher"] is not None)
+        summary = read_json(model_folder / LABELS)
+        return Teacher(_hash(labels), None, target, None, summary["teacher"] is not None, summary["train_labels"])
     try:
         model = load_model(model_folder)
     except DownloadError as error:

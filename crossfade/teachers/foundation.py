@@ -10,10 +10,12 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Literal, Self, final
 
+import numpy as np
 import torch
 from pydantic import NonNegativeInt, PositiveInt
 from torch import Tensor
 
+from crossfade.data.clip import IGNORE
 from crossfade.data.dataset import Domain, Place, fitted_size
 from crossfade.data.label_space import load_label_space
 from crossfade.datasets.street.dataset import LABELS
@@ -101,32 +103,28 @@ class FoundationTeacher(Teacher):
         """
         space, street = context.label_space, street_classes(context.label_space)
         shipped = HEADS.get(config.encoder) if config.street_head and config.pretrained and any(street) else None
-        from_labels = data.source is not None or data.labeled_target is not None
-        if not (from_labels or shipped or (config.towns and any(street))):
+        own = _labeled_frames(data.source, config.source_frames, street)
+        given = _labeled_frames(data.labeled_target, POOL, street)
+        shown = _classes_in(data.source, own) | _classes_in(data.labeled_target, given)
+        has_towns = config.towns > 0 and any(street)
+        if not (shown or shipped or has_towns):
             raise UserError(
                 f"the teacher has no labeled frames to learn the classes {', '.join(space.classes[:5])} from: give it "
                 "a labeled source, or some labeled frames of the target"
             )
         torch.manual_seed(seed)
         start = None if shipped is None else load_model(model_path(shipped))
-        described, network = _network(config, street, start, from_labels, len(space.classes))
+        described, network = _network(config, street if shipped or has_towns else [()] * len(street), shown, start)
         teacher = cls(network, config.size, context)
 
-        source = []
-        if data.source is not None:
-            frames = varied_frames(data.source, config.source_frames, labeled=True)
-            source.append(teacher._patches(data.source, frames, "source"))
-        if config.towns and any(street):
+        source = [] if data.source is None else [teacher._patches(data.source, own, "source")]
+        if has_towns:
             towns = rendered_towns(config.towns, space, context.cache / "towns", context.workers)
             source.append(teacher._patches(towns, varied_frames(towns, config.towns), "rendered towns"))
-        few = None
-        if data.labeled_target is not None:
-            few = teacher._patches(
-                data.labeled_target, varied_frames(data.labeled_target, POOL, True), "labeled frames"
-            )
+        few = None if data.labeled_target is None else teacher._patches(data.labeled_target, given, "labeled frames")
         target = teacher._patches(data.target, data.frames, "target")
 
-        if start is None or (from_labels and not all(street)):
+        if start is None or any(not street[k] for k in shown):
             supervise(network.frame, [*source, *([few] if few else [])], config.head, start is None, log)
         self_train(network.frame, source, few, target, config.head, log)
         notes = {"trained_on": _trained_on(config, data, shipped, any(street), seed)}
@@ -159,29 +157,48 @@ class FoundationTeacher(Teacher):
         return Patches.joined(parts)
 
 
+def _labeled_frames(domain: Domain | None, count: int, street: Sequence[tuple[int, ...]]) -> list[Place]:
+    """So many varied frames with labels, and a further one for each class that neither they nor a street show."""
+    if domain is None:
+        return []
+    chosen = varied_frames(domain, count, labeled=True)
+    missing = {k for k, parts in enumerate(street) if not parts} - _classes_in(domain, chosen)
+    for place in varied_frames(domain, POOL, labeled=True) if missing else ():
+        if missing and (found := missing & _classes_in(domain, [place])):
+            chosen.append(place)
+            missing -= found
+    return chosen
+
+
+def _classes_in(domain: Domain | None, places: Sequence[Place]) -> set[int]:
+    """The ids of the classes that the labels of some frames show."""
+    return (
+        set() if domain is None else {int(k) for place in places for k in np.unique(domain.label_of(*place))} - {IGNORE}
+    )
+
+
 def _network(
-    config: FoundationOptions, street: Sequence[tuple[int, ...]], start: Model | None, from_labels: bool, classes: int
+    config: FoundationOptions, street: Sequence[tuple[int, ...]], shown: set[int], start: Model | None
 ) -> tuple[VideoNetworkConfig, VideoNetwork]:
     """The encoder with a head for the classes, of which `street` has the parts among a street's classes.
 
-    A head that starts from a street's keeps its outputs, which are merged into these classes. Each other class gets an
-    output of its own if there are labels to learn it from, and else stays unknown.
+    The outputs for a street's classes are merged into these. Each other class gets an output of its own if it is
+    `shown` by labels, and else stays unknown.
     """
     arguments = {"encoder": ENCODERS.get(config.encoder, config.encoder), "pretrained": config.pretrained}
     frame = FrameModelConfig.model_validate({"kind": "frozen_vit", "dropout": DROPOUT, **arguments})
-    merging, outputs = None, len(load_label_space(LABELS).classes) if start is not None or not from_labels else 0
-    if outputs:
-        new = [k for k, parts in enumerate(street) if from_labels and not parts]
-        merged = [(outputs + new.index(k),) if k in new else parts for k, parts in enumerate(street)]
-        if merged != [(k,) for k in range(outputs)]:
-            merging = ClassMerging(classes=outputs + len(new), merged=tuple(merged))
+    outputs, classes = len(load_label_space(LABELS).classes) if any(street) else 0, len(street)
+    new = [k for k in sorted(shown) if not street[k]]
+    merged = tuple((outputs + new.index(k),) if k in new else parts for k, parts in enumerate(street))
+    same = merged == tuple((k,) for k in range(outputs + len(new)))
+    merging = None if same else ClassMerging(classes=outputs + len(new), merged=merged)
     described = VideoNetworkConfig(frame=frame, merging=merging)
     if start is None:
         network = build_video_network(described, classes).eval()
     else:
         network = start.network
         inner = _inner(network)
-        inner.add_classes(0 if merging is None else merging.classes - outputs)
+        inner.add_classes(len(new))
         network.frame = inner if merging is None else MergedClasses(inner, merging)
     _inner(network).normalize.requires_grad_(False)  # its gradient would cost as much as all others, and add nothing
     return described, network

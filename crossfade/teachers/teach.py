@@ -1,6 +1,7 @@
 """The two steps of every teacher, as both the stages of the pipeline and `crossfade adapt` call them."""
 
 import logging
+import shutil
 from pathlib import Path
 from typing import Any
 
@@ -66,6 +67,12 @@ def load_fitted(folder: Path, context: TeacherContext) -> Teacher | None:
     return None if options is None else TEACHERS[options.kind].load(options, context, folder)
 
 
+def discard_stand_in(folder: Path, config: TeacherOptions) -> None:
+    """Remove what took the place of a teacher that could not be downloaded, so that the download is tried again."""
+    if (folder / TEACHER).is_file() and fitted_version(folder) != config.title:
+        shutil.rmtree(folder)
+
+
 def fitted_version(folder: Path) -> str:
     """A text that tells the teacher in a folder from a stand-in that was fitted with the same options."""
     options = fitted_options(folder)
@@ -83,8 +90,8 @@ def label_target(
 
     Returns:
         The content of labels.json: the title of the "teacher", or None if the source model has labeled alone; the
-        classes that are "unknown" to it; how many "frames" it has labeled, and onto how many more the labels were
-        "propagated".
+        classes that are "unknown" to it; its "train_labels"; how many "frames" it has labeled, and onto how many more
+        the labels were "propagated".
     """
     options, refine, start = fitted_options(fitted), config.refine, start.to(context.device).eval()
     teacher = load_fitted(fitted, context) or ModelTeacher(start, ALONE)
@@ -95,6 +102,7 @@ def label_target(
     summary = {
         "teacher": None if options is None else options.title,
         "unknown": [context.label_space.classes[k] for k in teacher.unknown],
+        "train_labels": None if options is None else options.train_labels,
         "frames": len(places),
         "propagated": propagate_labels(labeled, config.propagate, folder),
     }

@@ -136,6 +136,14 @@ def test_the_verdict_sees_no_frame_that_was_trained_on(out, monkeypatch):
     assert seen["held_out"].isdisjoint(seen["target"])
 
 
+def test_clips_of_every_video_are_held_out(out, place):
+    shutil.copy(place / "drive.mp4", "second.mp4")
+    config = AdaptConfig.of_recipe([str(place / "drive.mp4"), "second.mp4"])
+    config = replace(config, source=None, footage=config.footage.model_copy(update={"validation": 0.2}))
+    frames = steps.select_frames(config, steps.Work(Path("work"), 0, Runtime(device="cpu")))
+    assert [video.name for video in frames.held_out.videos] == ["000-000028", "000-000032", "001-000028", "001-000032"]
+
+
 def test_earlier_programs_find_the_verdict_under_earlier_recipes(out, place):
     result = adapt.adapt_footage([str(place / "drive.mp4")], Path("adapted"), 3.0, 0, Runtime(device="cpu"))
     assert list(result.verdicts) == [result.recipe] == ["dinov2_stcl"]
@@ -208,6 +216,9 @@ def test_a_source_of_ones_own_teaches_classes_that_no_street_has(out):
     assert not torch.equal(adapted.model.weight, module.weight)
     assert load_model(Path("melt/.work/teacher")).classes == ("slag", "melt")
     assert not Path("melt/.work/cache/towns").exists()
+    about["mean"] = [0.1] * 3  # the same weights with other colors are another model
+    again = cf.adapt(module, "drive.mp4", out="melt", source="sim", steps=2, force=True, device="cpu", **about)
+    assert not torch.equal(again.model.weight, adapted.model.weight)
 
 
 def test_another_teacher_and_no_source(out):

@@ -58,6 +58,7 @@ def test_recipes_share_a_teacher_and_follow_its_changes(workspace):
     again = train_recipe(workspace, params_with(frames=3, train_labels=1), "town", "frames", 0, CPU)
     assert read_run(again)["pretrained"]["teacher"] != first
     assert "with the labels of a few frames" in (teacher / "README.md").read_text()
+    assert "whose teacher has read the labels of 1 frames" in (again / "README.md").read_text()
 
 
 def test_without_pseudo_labels_a_recipe_fails_unless_the_graph_is_that_of_an_earlier_release(workspace):

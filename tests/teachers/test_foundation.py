@@ -2,6 +2,7 @@
 
 from dataclasses import replace
 
+import cv2
 import numpy as np
 import pytest
 import torch
@@ -62,6 +63,11 @@ def test_the_head_learns_any_classes_from_labels(tmp_path, source, target, side)
     assert not (tmp_path / "cache/towns").exists()
 
 
+def test_a_class_that_one_frame_alone_shows_is_learned(tmp_path, source, target):
+    cv2.imwrite(str(source.manifest.root / "video/0-label.png"), np.full(source.size, 3, np.uint8))
+    assert fitted(tmp_path, source, target, source_frames=1).unknown == ()
+
+
 def test_a_teacher_without_anything_to_learn_from_is_refused(tmp_path, target):
     with pytest.raises(UserError, match="no labeled frames to learn the classes Red, Green, Blue, Never from"):
         fitted(tmp_path, None, target)
@@ -83,7 +89,10 @@ def test_classes_of_a_street_keep_the_shipped_head_and_others_get_an_output(tmp_
     source, target = (replace(domain, label_space=space) for domain in (source, target))
     head = {"source_steps": 0, "target_steps": 0}
     teacher = fitted(tmp_path, source, target, space=space, pretrained=True, towns=2, head=head)
-    assert (teacher.frame.merged, teacher.unknown) == ([(10,), (0,), (19,), (20,)], ())
+    assert (teacher.frame.merged, teacher.unknown) == (
+        [(10,), (0,), (19,), tuple({*range(1, 19)} - {10})],
+        (3,),
+    )  # no label shows the last
     assert torch.equal(teacher.frame.inner.classifier.weight[:19], street_head.frame.classifier.weight)
     assert (
         load_model(tmp_path / "teacher").description["trained_on"]["source"] == "toy and 2 rendered towns, with labels"

@@ -46,6 +46,7 @@ class FootageConfig(BaseModel):
             image changes by less than this on average, in gray levels of 255 from frame to frame, and no spot of it by
             five times as much. 0 keeps them.
         validation: share of the clips that form the split "val", the last ones; they are never trained on.
+        validation_of_each: these are the last clips of each video, in proportion to its clips, and not the last of all.
         labels: label images for some frames. Clips around these are kept in addition, for evaluation, and no other clip
             overlaps them.
         train_labels: label images for other frames, which a recipe with `train_labels` learns from. Clips around these
@@ -64,6 +65,7 @@ class FootageConfig(BaseModel):
     cut: float = Field(default=2.5, gt=1)
     still: float = Field(default=1.0, ge=0)
     validation: float = Field(default=0.2, gt=0, lt=1)
+    validation_of_each: bool = False
     labels: FootageLabels | None = None
     train_labels: FootageLabels | None = None
 

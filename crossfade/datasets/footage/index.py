@@ -5,6 +5,7 @@ into clips. Some of the clips, evenly spaced over all of them, are then read onc
 each. Memory does not grow with the length of the footage.
 """
 
+from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
@@ -15,7 +16,7 @@ import cv2
 import numpy as np
 
 from crossfade.data.manifest import UNLABELED, Frame, Manifest, Video
-from crossfade.data.spacing import evenly_spaced
+from crossfade.data.spacing import evenly_spaced, spread_evenly
 from crossfade.data.video.reader import FrameSource
 from crossfade.datasets.footage.config import FootageConfig, FootageLabels, input_paths
 from crossfade.datasets.footage.files import left_out, open_videos
@@ -87,7 +88,7 @@ def prepare(config: FootageConfig, folder: Path, workers: int = 1) -> Manifest:
         raise _too_little(config, surveys, labeled, least)
     selected = [found[k] for k in evenly_spaced(len(found), config.clips)]
     held_out = min(max(least - 1, round(config.validation * len(selected))), len(selected) - 1)
-    splits = ["train"] * (len(selected) - held_out) + ["val"] * held_out
+    splits = _splits([stretch.video if config.validation_of_each else 0 for stretch in selected], held_out)
     kept = [clip.video for clip in labeled]
     with ProgressBar(f"writing clips of {folder.name}", len(selected)) as bar:
         for v, source in enumerate(sources):
@@ -106,6 +107,15 @@ def prepare(config: FootageConfig, folder: Path, workers: int = 1) -> Manifest:
     print(f"{folder.name}: {summary}")
     write_json(folder / SELECTION, {"sentences": [summary, *sentences]})
     return Manifest(folder.name, ids, folder, tuple(kept)).save(folder)
+
+
+def _splits(groups: Sequence[int], held_out: int) -> list[str]:
+    """The split of each clip, given its group: the last ones of the groups are "val", in proportion to their sizes."""
+    wanted, splits = Counter(spread_evenly(groups, held_out)), []
+    for group in reversed(groups):
+        splits.append("val" if wanted[group] > 0 else "train")
+        wanted[group] -= 1
+    return splits[::-1]
 
 
 def _unlabeled(config: FootageConfig, surveys: Sequence[Survey], labeled: Sequence[Labeled]) -> list[Stretch]:
