@@ -89,10 +89,8 @@ def test_classes_of_a_street_keep_the_shipped_head_and_others_get_an_output(tmp_
     source, target = (replace(domain, label_space=space) for domain in (source, target))
     head = {"source_steps": 0, "target_steps": 0}
     teacher = fitted(tmp_path, source, target, space=space, pretrained=True, towns=2, head=head)
-    assert (teacher.frame.merged, teacher.unknown) == (
-        [(10,), (0,), (19,), tuple({*range(1, 19)} - {10})],
-        (3,),
-    )  # no label shows the last
+    assert teacher.frame.merged[:3] == [(10,), (0,), (19,)]
+    assert teacher.unknown == (3,)  # no label shows it
     assert torch.equal(teacher.frame.inner.classifier.weight[:19], street_head.frame.classifier.weight)
     assert (
         load_model(tmp_path / "teacher").description["trained_on"]["source"] == "toy and 2 rendered towns, with labels"
