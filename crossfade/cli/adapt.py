@@ -11,9 +11,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     """Declare the options of `crossfade adapt`."""
     parser.add_argument("videos", nargs="+", metavar="VIDEO", help="video files, or folders of videos or frames")
     parser.add_argument("--out", type=a_path, required=True, metavar="DIR", help="the model folder to write")
-    parser.add_argument(
-        "--model", help="a folder or a name (`crossfade models`, huggingface.co, MLflow); default: street-lite0"
-    )
+    parser.add_argument("--model", help="a folder, name or repository; default: street-lite0")
     parser.add_argument("--classes", nargs="+", metavar="NAME", help="for a model that does not name its classes")
     parser.add_argument(
         "--minutes",
@@ -23,7 +21,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     )
     parser.add_argument("--steps", type=at_least(1), help="so many training steps, however long they take")
     parser.add_argument("--teacher", help="dinov2-small, dinov2-base, dinov2-large, or a model")
-    parser.add_argument("--source", metavar="DIR", help="labeled images to mix in, or none; default: rendered towns")
+    parser.add_argument("--source", metavar="DIR", help="labeled images to mix in, or none; default: towns")
     parser.add_argument("--labels", type=a_path, metavar="DIR", help="PNGs of class ids for some frames of the videos")
     parser.add_argument("--seed", type=at_least(0), default=0, help="determines everything random; default: 0")
     parser.add_argument("--force", action="store_true", help="keep the adapted model even if it is not better")

@@ -117,7 +117,7 @@ def test_steps_make_the_result_independent_of_the_clock(out, monkeypatch):
 
 def test_a_teacher_that_is_fitted_again_reads_no_frame_again(out):
     features = {path: path.stat().st_mtime_ns for path in out.glob(".work/cache/features/*")}
-    assert len(features) == 3 + 4
+    assert len(features) == 3 + 4 + 3  # of the source, the target, and the held-out clip
     shutil.rmtree(out / ".work/teacher")
     assert repeated(out) == {"teacher"}
     assert {path: path.stat().st_mtime_ns for path in out.glob(".work/cache/features/*")} == features

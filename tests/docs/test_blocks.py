@@ -24,7 +24,7 @@ from tasks.graph import read_graph
 NEEDS = {
     ". .venv/bin/activate": "a shell",
     "cd": "a shell",
-    "crossfade adapt": "minutes: tests/cli/test_train_and_adapt.py",
+    "crossfade adapt": "minutes: tests/adaptation/test_adapt.py",
     "crossfade init mine": "labeled images: tests/config/test_own_data.py",
     "crossfade import-weights": "a published checkpoint: tests/pretrained/test_import_weights.py",
     "dvc push": "a remote",

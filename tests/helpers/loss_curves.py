@@ -80,7 +80,7 @@ def train(
     if config.other_teacher:
         method.set_teacher(VideoNetwork(ToyFrame(len(classes)), NoMemory()))
     source, target = method.source_needs, method.target_needs
-    if config.offline:
+    if config.has_pseudo_labels:
         target = replace(target, labels=True)
     optimizer, losses, terms = build_optimizer(method.network, optimization), [], {}
     for step in range(1, STEPS + 1):

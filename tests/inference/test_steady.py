@@ -164,7 +164,7 @@ def test_a_folder_of_another_library_records_it(kind, tmp_path):
     (_, plain), (_, steady) = (cf.predict(loaded, frames, steady=on) for on in (False, None))
     assert not np.array_equal(plain.confidence, steady.confidence)
     (tmp_path / "steady" / SETTINGS).write_text('{"steady": "no"}')
-    with pytest.raises(UserError, match=r"\.crossfade\.json is damaged"):
+    with pytest.raises(UserError, match=r"crossfade_inference\.json is damaged"):
         cf.load_model(tmp_path / "steady")
 
 

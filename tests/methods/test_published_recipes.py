@@ -38,6 +38,7 @@ TERMS = {
     "tps": {"source", "source_aux", "target", "target_aux"},
     "tps_deep": {"source", "source_aux", "target", "target_aux"},
     "stcl": {"source", "source_aux"} | FUSED,
+    "dinov2_stcl": {"target_fused", "self_training", "self_training_aux"},  # the last step is one of T~
     **dict.fromkeys(("quadmix", "quadmix_mit_b5"), QUADMIX),
     "source_only_mit_b5": SUPERVISED,
     "etc": {"source", "source_aux", "source_temporal"},
@@ -96,7 +97,9 @@ def test_every_recipe_has_the_losses_that_it_had(experiment, trained):
             if config.name == "self_training" and config.classes == 0:
                 expected_terms = WHOLE
             if getattr(setting(params, recipe)[1], "dice_weight", 0) > 0:
-                beside |= {"target_dice" if config.name == "self_training" else "supervised_dice"}
+                beside |= {
+                    {"self_training": "target_dice", "stcl": "self_training_dice"}.get(config.name, "supervised_dice")
+                }
             assert terms == expected_terms | beside, recipe
 
 
