@@ -1,5 +1,6 @@
 """The options of teachers: which one a recipe learns from, and how its predictions become pseudo-labels."""
 
+from collections.abc import Iterator
 from typing import Annotated, Any, Literal, Self
 
 from pydantic import Field, NonNegativeInt, PositiveInt, model_validator
@@ -51,6 +52,11 @@ class TeacherSource(Section):
         if self.class_balance > 0 and self.kind != "pseudo_labels":
             raise ValueError("`class_balance` belongs to `kind: pseudo_labels`, or into `offline`")
         return self
+
+    def __repr_args__(self) -> Iterator[tuple[str | None, Any]]:
+        """Show the options of the kind "pseudo_labels" for that kind alone."""
+        hidden = () if self.kind == "pseudo_labels" else ("name", "class_balance")
+        return (argument for argument in super().__repr_args__() if argument[0] not in hidden)
 
     @property
     def is_another(self) -> bool:

@@ -172,9 +172,9 @@ def _labeled_frames(domain: Domain | None, count: int, street: Sequence[tuple[in
 
 def _classes_in(domain: Domain | None, places: Sequence[Place]) -> set[int]:
     """The ids of the classes that the labels of some frames show."""
-    return (
-        set() if domain is None else {int(k) for place in places for k in np.unique(domain.label_of(*place))} - {IGNORE}
-    )
+    if domain is None:
+        return set()
+    return {int(k) for place in places for k in np.unique(domain.label_of(*place))} - {IGNORE}
 
 
 def _network(

@@ -60,6 +60,8 @@ def check(command: str) -> None:
         assert specification is not None
         assert specification.origin is not None
         source = Path(specification.origin).read_text()
+        shared = re.findall(r"^from benchmarks\.(\w+) import", source, flags=re.MULTILINE)  # which may declare options
+        source += "".join((PROJECT / f"benchmarks/{name}.py").read_text() for name in shared)
         for option in (word.split("=")[0] for word in arguments[2:] if word.startswith("--")):
             name = option.removeprefix("--").replace("-", "_")  # stages declare some options by their bare names
             assert f'"{option}"' in source or f'"{name}"' in source, f"{arguments[1]} has no {option}"
