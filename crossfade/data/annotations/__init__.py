@@ -1,0 +1,45 @@
+"""Reads what labeling tools export, and draws it as label images with named classes.
+
+The formats are COCO (polygons and run-length masks), YOLO polygons, CVAT's XML and segmentation masks, Label Studio's
+JSON and LabelMe's JSON. An export may be a file, a folder or a zip archive.
+"""
+
+from collections.abc import Mapping
+from pathlib import Path
+
+from crossfade.data.annotations import coco, cvat, label_studio, labelme, voc, yolo
+from crossfade.data.annotations.export import AnnotatedImage, Annotations
+from crossfade.data.annotations.tree import Tree
+
+__all__ = ["EXPORTS", "AnnotatedImage", "Annotations", "read_annotations"]
+
+EXPORTS = (".json", ".xml", ".zip")
+"""Suffixes of the files that may hold a whole export."""
+
+
+def read_annotations(path: Path, names: Mapping[int, str | None] | None = None) -> Annotations | None:
+    """Read the export of a labeling tool; return None if the file or folder holds none.
+
+    Args:
+        path: a file, a zip archive, or a folder, which is searched with its subfolders.
+        names: {class number: name} for YOLO labels that come without a list of their classes.
+
+    Raises:
+        UserError: the export is damaged, or has nothing that can be drawn, as with bounding boxes alone.
+    """
+    if not (path.is_dir() or (path.is_file() and path.suffix.lower() in EXPORTS)):
+        return None
+    tree = Tree(path)
+    found = (
+        voc.read_masks(tree)
+        or cvat.read(tree)
+        or label_studio.read(tree)
+        or coco.read(tree)
+        or labelme.read(tree)
+        or yolo.read(tree, names)
+    )
+    if found is None:
+        label_studio.refuse_layers(tree)
+        voc.refuse_boxes(tree)
+        cvat.refuse_uncorrected(tree)
+    return found

@@ -1,0 +1,124 @@
+"""Reads and writes CVAT's XML (https://docs.cvat.ai/docs/dataset_management/formats/format-cvat/)."""
+
+from collections import defaultdict
+from collections.abc import Iterable, Mapping, Sequence
+from xml.etree import ElementTree
+from xml.etree.ElementTree import Element, SubElement
+
+import numpy as np
+from numpy.typing import NDArray
+
+from crossfade.data.annotations.export import LARGEST, Annotations, Collector, Region, parse_color, stated_size
+from crossfade.data.annotations.shapes import Patch, Shape, ellipse, from_runs, polygon, to_runs
+from crossfade.data.annotations.tree import Tree, understanding
+from crossfade.errors import UserError
+
+FORMAT = "CVAT XML"
+OVERLAPS = "the higher layer counts, then what was drawn or edited by hand, then the later region"
+_UNCORRECTED = "predictions by crossfade"
+"""Marks the files that `to_xml` writes, so that they are not taken for true labels. CVAT does not pass it on."""
+_NOT_DRAWN = {"box": "bounding boxes", "polyline": "polylines", "cuboid": "cuboids", "skeleton": "skeletons"}
+
+
+def read(tree: Tree) -> Annotations | None:
+    """Read all files of the formats "CVAT for images" and "CVAT for video" in an export; None if there is none."""
+    files = sorted({*tree.matching(".xml", rb"<annotations>\s*<version>")} - {*_uncorrected(tree)})
+    found = Collector(tree, FORMAT, OVERLAPS)
+    for file in files:
+        with understanding(tree.where(file), FORMAT):
+            root = ElementTree.fromstring(tree.read(file))
+            for label in root.iterfind("meta//labels/label"):
+                if label.findtext("type", "any") in ("any", "polygon", "mask", "ellipse"):
+                    found.add_class(label.findtext("name", ""), parse_color(label.findtext("color")))
+            for image in root.iterfind("image"):
+                shapes = [(shape.attrib["label"], shape) for shape in image if shape.tag != "tag"]
+                size = stated_size(image.get("height"), image.get("width"))
+                found.add_image(image.attrib["name"], size, _regions(shapes, found), file)
+            _read_tracks(root, file, found)
+    return found.result() if files else None
+
+
+def refuse_uncorrected(tree: Tree) -> None:
+    """Raise a UserError if the files hold the predictions that `to_xml` wrote."""
+    if files := _uncorrected(tree):
+        raise UserError(
+            f"{tree.where(files[0])} holds the teacher's masks, which nobody has corrected yet: import it into CVAT, "
+            "correct the masks, and name the file that CVAT exports"
+        )
+
+
+def to_xml(labels: Iterable[tuple[str, NDArray[np.uint8]]], colors: Mapping[str, str]) -> bytes:
+    """Encode predictions in the format "CVAT 1.1", with one mask for each class of an image.
+
+    Args:
+        labels: the name of each picture, and its label image (H, W) with positions in `colors`.
+        colors: {name of a class: its color as "#rrggbb"}.
+    """
+    root = Element("annotations")
+    SubElement(root, "version").text = "1.1"
+    task = SubElement(SubElement(root, "meta"), "task")
+    SubElement(task, "name").text = _UNCORRECTED
+    listed = SubElement(task, "labels")
+    for name, color in colors.items():
+        entry = SubElement(listed, "label")
+        for tag, text in (("name", name), ("color", color), ("type", "any"), ("attributes", None)):
+            SubElement(entry, tag).text = text
+    for number, (picture, label) in enumerate(labels):
+        size = {"width": str(label.shape[1]), "height": str(label.shape[0])}
+        image = SubElement(root, "image", {"id": str(number), "name": picture, **size})
+        for k, name in enumerate(colors):
+            rows, columns = np.nonzero(label == k)
+            if rows.size:
+                top, left = rows.min(), columns.min()
+                mask = label[top : rows.max() + 1, left : columns.max() + 1] == k
+                values = {"label": name, "source": "auto", "occluded": 0, "rle": ", ".join(map(str, to_runs(mask)))}
+                values |= {"left": left, "top": top, "width": mask.shape[1], "height": mask.shape[0], "z_order": 0}
+                SubElement(image, "mask", {key: str(value) for key, value in values.items()})
+    ElementTree.indent(root)
+    content: bytes = ElementTree.tostring(root, "utf-8", xml_declaration=True)
+    return content
+
+
+def _uncorrected(tree: Tree) -> list[str]:
+    return tree.matching(".xml", f"<name>{_UNCORRECTED}</name>".encode())
+
+
+def _read_tracks(root: Element, file: str, found: Collector) -> None:
+    """Add the frames of a video. CVAT writes a track's shape for every frame, also for the interpolated ones."""
+    frames: dict[int, list[tuple[str, Element]]] = defaultdict(list)
+    for track in root.iterfind("track"):
+        for shape in track:
+            if shape.get("outside") != "1":
+                frames[int(shape.attrib["frame"])].append((track.attrib["label"], shape))
+    if frames and len(root.findall("meta//tasks/task")) > 1:
+        raise UserError(f"{found.tree.where(file)} has the tracks of several videos: export each task on its own")
+    size = stated_size(*(root.findtext(f"meta//original_size/{side}") for side in ("height", "width")))
+    video = (root.findtext("meta//source") or "").rpartition(".")[0] or "frame"
+    for frame, shapes in sorted(frames.items()):
+        found.add_image(f"{video}_{frame:06d}", size, _regions(shapes, found), file)
+
+
+def _regions(shapes: Sequence[tuple[str, Element]], found: Collector) -> list[Region]:
+    def height(entry: tuple[str, Element]) -> tuple[int, bool]:
+        return int(entry[1].get("z_order", 0)), entry[1].get("source") not in ("auto", "file")
+
+    regions = []
+    for name, element in sorted(shapes, key=height):
+        if (shape := _shape(element.tag, element.attrib)) is None:
+            found.left_out[_NOT_DRAWN.get(element.tag, element.tag)] += 1
+        else:
+            regions.append(Region(name, shape))
+    return regions
+
+
+def _shape(kind: str, values: Mapping[str, str]) -> Shape | None:
+    if kind == "polygon":
+        return polygon([float(number) for number in values["points"].replace(";", ",").split(",")])
+    if kind == "ellipse":
+        return ellipse(*(float(values[key]) for key in ("cx", "cy", "rx", "ry")), float(values.get("rotation", 0)))
+    if kind != "mask":
+        return None
+    top, left, height, width = (int(values[key]) for key in ("top", "left", "height", "width"))
+    if height * width > LARGEST:
+        raise ValueError(f"a mask has {width}x{height} pixels")
+    return lambda _: Patch(from_runs(values["rle"].split(","), (height, width)), top, left)

@@ -1,0 +1,254 @@
+"""An export of any labeling tool: its classes, its images with their regions, and the label images that they make."""
+
+import re
+from collections import Counter
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+from typing import final
+
+import numpy as np
+from numpy.typing import NDArray
+
+from crossfade.data.annotations.shapes import Shape, Size
+from crossfade.data.annotations.tree import Tree, understanding, without_suffix
+from crossfade.data.class_list import ClassList
+from crossfade.data.label_space import IGNORE, plain
+from crossfade.errors import UserError
+from crossfade.io.files import write_json, write_png
+from crossfade.validation import validated
+
+BACKGROUND = "background"
+LARGEST = 1 << 28
+"""Largest number of pixels of an image."""
+SMALLER_ON_TOP = "the smaller one counts"
+"""The rule for overlaps in formats that store no order: an object then stays visible on the surface around it."""
+
+_ROBOFLOW = re.compile(r"_(?:jpe?g|png|bmp|webp)\.rf\.[0-9a-zA-Z]{20,32}(?=\.\w+$|$)", re.IGNORECASE)
+
+Color = tuple[int, int, int]
+
+
+@dataclass(frozen=True)
+class Region:
+    """A part of an image, and the name of its class."""
+
+    name: str
+    shape: Shape
+
+
+@dataclass(frozen=True)
+class AnnotatedImage:
+    """The annotations of one picture.
+
+    Attributes:
+        name: the picture's name, with slashes, and without what the tool added to it. It may lack its suffix.
+        size: (H, W), if the export states it.
+        regions: from the bottom to the top, in formats that store an order.
+        where: the file that holds the annotations, for messages.
+        picture: the picture's path inside the export, if the export includes it.
+    """
+
+    name: str
+    size: Size | None
+    regions: tuple[Region, ...] = field(repr=False)
+    where: str
+    picture: str | None = None
+
+    @property
+    def stem(self) -> str:
+        """The picture's name without folders and suffix."""
+        return without_suffix(self.name).rpartition("/")[2]
+
+
+@dataclass(frozen=True)
+class Annotations:
+    """What a labeling tool exported.
+
+    The methods' argument `background` decides about the pixels outside of all regions, and about regions that are
+    called "background". If it is true, they belong to the class "background"; otherwise they are ignored.
+
+    Attributes:
+        format: the name of the format.
+        path: the file or folder that was read.
+        classes: the names of the classes, in the tool's order.
+        colors: the colors that the tool shows them in, as far as the export states them.
+        images: the images that have at least one region.
+        overlaps: which region counts where several overlap; None in formats in which they cannot.
+        left_out: {what was not read: how often it occurs}.
+    """
+
+    format: str
+    path: Path
+    classes: tuple[str, ...]
+    colors: Mapping[str, Color]
+    images: tuple[AnnotatedImage, ...]
+    overlaps: str | None
+    left_out: Mapping[str, int]
+
+    def has_background(self, names: Iterable[str] | None = None) -> bool:
+        """Decide whether unannotated pixels are a class, for a model with the classes `names`.
+
+        They are if the model has a class "background". Without `names`, the export defines the classes, and they are
+        if it lists a background or has a single class, which could not be told from anything otherwise.
+        """
+        if names is None:
+            return len(self.classes) == 1 or self.has_background(self.classes)
+        return BACKGROUND in map(plain, names)
+
+    def class_list(self, background: bool = False) -> ClassList:
+        """List the classes of the drawn label images. The id of a class is its position."""
+        names = self._names(background)
+        owners = {self.colors[name]: name for name in reversed(names) if name in self.colors}
+        colors = {name: color for color, name in owners.items()}  # tools allow two classes of one color, lists do not
+        entries = [{"name": name, "color": colors.get(name)} for name in names]
+        return validated(ClassList, {"classes": entries}, str(self.path))
+
+    def draw(self, image: AnnotatedImage, size: Size | None = None, background: bool = False) -> NDArray[np.uint8]:
+        """Draw a label image, (H, W) uint8, with the ids of `class_list` and 255 for ignored pixels.
+
+        `size` is the (H, W) of the picture. UserError if the export states another size, if neither is known, or if a
+        region is damaged.
+        """
+        size = _agreed_size(image, size)
+        ids = {plain(name): k for k, name in enumerate(self._names(background))}
+        with understanding(f"the annotation of {image.name} in {image.where}", self.format):
+            regions = list(image.regions)
+            if self.overlaps == SMALLER_ON_TOP:  # shapes are computed twice, so that only one is in memory at a time
+                regions.sort(key=lambda region: -np.count_nonzero(region.shape(size).mask))
+            label = np.full(size, ids.get(BACKGROUND, IGNORE), np.uint8)
+            for region in regions:
+                region.shape(size).paint(label, ids.get(plain(region.name), IGNORE))
+        return label
+
+    def write(
+        self, folder: Path, sizes: Callable[[AnnotatedImage], Size | None] | None = None, background: bool = False
+    ) -> dict[str, Path]:
+        """Write each label image as `<name>.png`, and their classes as classes.json; return {name: its PNG}.
+
+        `sizes` gives the size of an image's picture, see `draw`.
+        """
+        files = {image.name: folder / f"{without_suffix(image.name)}.png" for image in self.images}
+        for image in self.images:
+            write_png(files[image.name], self.draw(image, sizes(image) if sizes else None, background))
+        write_json(folder / "classes.json", self.class_list(background).model_dump(mode="json", exclude_none=True))
+        return files
+
+    def sentences(self, background: bool = False) -> list[str]:
+        """Say what was read, what was assumed, and what was left out."""
+        used = {plain(region.name) for image in self.images for region in image.regions}
+        names = ", ".join(name for name in self.classes if plain(name) in used)
+        count = f"{len(self.images)} annotated image{'s' * (len(self.images) != 1)}"
+        rest = f"belong to the class '{BACKGROUND}'" if background else "are ignored"
+        lines = [f"{self.path} is in the format {self.format}, and has {count} with these classes: {names}."]
+        lines.append(f"Pixels without an annotation {rest}.")
+        if self.overlaps:
+            lines[-1] += f" Where regions overlap, {self.overlaps}."
+        if self.left_out:
+            lines.append(f"Left out: {_counted(self.left_out)}.")
+        return lines
+
+    def _names(self, background: bool) -> list[str]:
+        names = [name for name in self.classes if background or plain(name) != BACKGROUND]
+        return [*names, BACKGROUND] if background and not self.has_background(names) else names
+
+
+@final
+class Collector:
+    """Gathers what the reader of a format finds, and checks what all formats have in common."""
+
+    def __init__(self, tree: Tree, format_: str, overlaps: str | None) -> None:
+        self.tree, self.format, self.overlaps = tree, format_, overlaps
+        self.left_out: Counter[str] = Counter()
+        self._classes: dict[str, str] = {}
+        self._colors: dict[str, Color] = {}
+        self._images: dict[str, AnnotatedImage] = {}
+
+    def add_class(self, name: str, color: Color | None = None) -> None:
+        """Declare a class. Names that differ only in case, spaces and punctuation are one class."""
+        first = self._classes.setdefault(plain(name), name)
+        if color is not None:
+            self._colors.setdefault(first, color)
+
+    def add_image(
+        self, name: str, size: Size | None, regions: Sequence[Region], file: str, original: str | None = None
+    ) -> None:
+        """Add the regions that `file` has for the picture `name`, which was called `original` before the tool had it.
+
+        An image without regions is left out, because tools also list the images that nobody has worked on.
+        """
+        if not regions:
+            self.left_out["images without a polygon or mask"] += 1
+            return
+        for region in regions:
+            self.add_class(region.name)
+        picture = self.tree.picture(_relative(name), file)
+        known = _relative(original or name)
+        if picture is not None:  # its folders tell train/1.jpg from val/1.jpg
+            known = _relative(f"{picture.rpartition('/')[0]}/{known.rpartition('/')[2]}")
+        key = without_suffix(known)
+        if key in self._images:
+            raise UserError(
+                f"{known} is annotated twice, in {self._images[key].where} and in {self.tree.where(file)}: remove one "
+                "of the two annotations, or name a single file"
+            )
+        self._images[key] = AnnotatedImage(known, size, tuple(regions), self.tree.where(file), picture)
+
+    def result(self) -> Annotations:
+        """Return the export; UserError if nothing in it can be drawn, or if it has too many classes."""
+        path = self.tree.path
+        if not self._images:
+            raise UserError(
+                f"{path} is in the format {self.format}, but has no polygons or masks "
+                f"({_counted(self.left_out) or 'it is empty'}): label the images with polygons or a brush, save, and "
+                "export them again"
+            )
+        if len(self._classes) >= IGNORE:
+            raise UserError(f"{path} has {len(self._classes)} classes: merge or remove some, so that 254 remain")
+        classes, images = tuple(self._classes.values()), _without_roboflow(list(self._images.values()))
+        return Annotations(self.format, path, classes, self._colors, images, self.overlaps, dict(self.left_out))
+
+
+def parse_color(text: object) -> Color | None:
+    """Read a color such as "#80ff00"; None for anything else."""
+    if not isinstance(text, str) or not re.fullmatch("#[0-9a-fA-F]{6}", text):
+        return None
+    red, green, blue = bytes.fromhex(text[1:])
+    return red, green, blue
+
+
+def stated_size(height: str | float | None, width: str | float | None) -> Size | None:
+    """Read the size that an export states. Tools write null or 0 for a picture that they could not open."""
+    size = int(height or 0), int(width or 0)
+    return size if min(size) > 0 else None
+
+
+def _agreed_size(image: AnnotatedImage, size: Size | None) -> Size:
+    if size is not None and image.size is not None and tuple(size) != image.size:
+        raise UserError(
+            f"{image.where} annotates {image.name} at {image.size[1]}x{image.size[0]} pixels, but the picture has "
+            f"{size[1]}x{size[0]}: use the pictures that were annotated"
+        )
+    size = size or image.size
+    if size is None:
+        raise UserError(f"{image.where} does not state the size of {image.name}, and that picture is missing: add it")
+    if size[0] * size[1] > LARGEST:
+        raise UserError(f"{image.where} states {size[1]}x{size[0]} pixels for {image.name}, too many: correct the size")
+    return size[0], size[1]
+
+
+def _without_roboflow(images: list[AnnotatedImage]) -> tuple[AnnotatedImage, ...]:
+    """Remove the endings that Roboflow adds to names, unless they tell augmented copies of one picture apart."""
+    names = [_ROBOFLOW.sub("", image.name) for image in images]
+    if len(set(map(without_suffix, names))) < len(names):
+        return tuple(images)
+    return tuple(replace(image, name=name) for image, name in zip(images, names, strict=True))
+
+
+def _relative(name: str) -> str:
+    """Turn a path from any system into one that stays below the folder that it is appended to."""
+    return "/".join(part for part in re.split(r"[/\\]", name) if part.strip(".") and not part.endswith(":"))
+
+
+def _counted(counts: Mapping[str, int]) -> str:
+    return "; ".join(f"{what}: {count}" for what, count in counts.items())

@@ -1,0 +1,154 @@
+"""The files of an export, with the same interface for a folder, a zip archive and a single file."""
+
+import json
+import os
+import re
+import zipfile
+from collections.abc import Iterator
+from contextlib import contextmanager
+from functools import cached_property
+from itertools import groupby
+from pathlib import Path, PurePosixPath
+from typing import IO, Any, final
+from xml.etree.ElementTree import ParseError
+
+from yaml import YAMLError
+
+from crossfade.data.folders import is_hidden
+from crossfade.errors import UserError, first_line
+from crossfade.io.files import DAMAGED_ZIP
+from crossfade.io.text import decoded
+
+PICTURES = (".jpg", ".jpeg", ".png", ".bmp", ".tif", ".tiff", ".webp")
+SAMPLED = 20
+"""A folder's files of one suffix are passed over if none of this many is of the wanted format."""
+PEEKED = 1 << 16
+"""Number of bytes at each end of a file by which its format is recognized."""
+
+
+@final
+class Tree:
+    """The files at a path. `names` lists them relative to it, with slashes, sorted and without hidden ones."""
+
+    def __init__(self, path: Path) -> None:
+        """List the files; UserError if `path` is a damaged archive."""
+        self.path = path
+        self._archive: zipfile.ZipFile | None = None
+        self.root = path if path.is_dir() else path.parent
+        if path.is_dir():
+            names = list(_walk(path))
+        elif path.suffix.lower() == ".zip":
+            try:
+                self._archive = zipfile.ZipFile(path)
+            except DAMAGED_ZIP as error:
+                raise UserError(f"{path} is not a complete zip archive: download it again") from error
+            members = [name for name in self._archive.namelist() if not name.endswith("/")]
+            names = [name for name in members if not any(map(is_hidden, PurePosixPath(name).parts))]
+        else:
+            names = [path.name]
+        self.names = sorted(names, key=lambda name: name.rpartition("/")[::2])
+
+    @property
+    def is_archive(self) -> bool:
+        """Whether the files are the members of a zip archive."""
+        return self._archive is not None
+
+    def where(self, name: str) -> str:
+        """Name a file for a message."""
+        return f"{name} in {self.path}" if self.is_archive else str(self.root / name)
+
+    def read(self, name: str) -> bytes:
+        """Read a file."""
+        with self._open(name) as file:
+            return file.read()
+
+    def text(self, name: str) -> str:
+        """Read a text file in any of Unicode's encodings."""
+        return decoded(self.read(name), self.where(name))
+
+    def json(self, name: str) -> Any:
+        """Read a JSON file; UserError if it is not valid."""
+        with understanding(self.where(name), "JSON"):
+            return json.loads(self.text(name))
+
+    def matching(self, suffix: str, pattern: bytes) -> list[str]:
+        """List the files with a suffix whose first or last bytes contain a regular expression."""
+        found: list[str] = []
+        named = (name for name in self.names if name.lower().endswith(suffix))
+        for _, group in groupby(named, key=lambda name: name.rpartition("/")[0]):
+            files = list(group)
+            if any(re.search(pattern, self._ends(name)) for name in files[:: max(len(files) // SAMPLED, 1)]):
+                found += [name for name in files if re.search(pattern, self._ends(name))]
+        return found
+
+    def picture(self, name: str, near: str) -> str | None:
+        """Find the picture that the annotation file `near` calls `name`; None if the export does not include it.
+
+        Of several, as in train/ and val/, the one counts whose folders have the most in common with `near`.
+        """
+        wanted, stated = without_suffix(name).rpartition("/")[2], _words(f"{near}/{name.rpartition('/')[0]}")
+
+        def nearness(file: str) -> tuple[int, int]:
+            words = _words(file.rpartition("/")[0])
+            return len(words & stated), -len(words - stated - {"images"})
+
+        return max(self._pictures.get(wanted, ()), key=nearness, default=None)
+
+    @cached_property
+    def _pictures(self) -> dict[str, list[str]]:
+        found: dict[str, list[str]] = {}
+        for name in self.names:
+            if name.lower().endswith(PICTURES) and not {"SegmentationClass", "SegmentationObject"} & {*name.split("/")}:
+                found.setdefault(PurePosixPath(name).stem, []).append(name)
+        return found
+
+    def _ends(self, name: str) -> bytes:
+        with self._open(name) as file:
+            ends = file.read(PEEKED)
+            if len(ends) == PEEKED:
+                file.seek(max(file.seek(0, os.SEEK_END) - PEEKED, PEEKED))
+                ends += file.read()
+        return ends.replace(b"\0", b"").lstrip(b"\xef\xbb\xbf\xff\xfe")  # so that UTF-16 is recognized, too
+
+    @contextmanager
+    def _open(self, name: str) -> Iterator[IO[bytes]]:
+        if self._archive is None:
+            with (self.root / name).open("rb") as file:
+                yield file
+            return
+        try:
+            with self._archive.open(name) as member:
+                yield member
+        except DAMAGED_ZIP as error:
+            raise UserError(f"{self.where(name)} cannot be unpacked: download the archive again") from error
+
+
+@contextmanager
+def understanding(where: str, format_: str) -> Iterator[None]:
+    """Turn the errors that content of an unexpected structure causes into a UserError that names the file."""
+    try:
+        yield
+    except (LookupError, TypeError, ValueError, AttributeError, OverflowError, ParseError, YAMLError) as error:
+        reason = f"{error} is missing" if isinstance(error, KeyError) else first_line(error)
+        raise UserError(f"{where} is not valid {format_} ({reason}): correct it, or export it again") from error
+
+
+def without_suffix(name: str) -> str:
+    """Remove the suffix of a picture from a name. Other dots belong to the name."""
+    return name.rpartition(".")[0] if name.lower().endswith(PICTURES) else name
+
+
+def _words(path: str) -> set[str]:
+    return {*path.split("/"), *re.split(r"[/_.\-]", path)} - {""}
+
+
+def _walk(root: Path) -> Iterator[str]:
+    """Yield the files below a folder. A folder that several links lead to is visited once."""
+    seen: set[str] = set()
+    for folder, inner, files in os.walk(root, followlinks=True):
+        real = os.path.realpath(folder)
+        inner[:] = [] if real in seen else sorted(name for name in inner if not is_hidden(name))
+        if real not in seen:
+            seen.add(real)
+            prefix = "".join(f"{part}/" for part in Path(folder).relative_to(root).parts)
+            yield from (prefix + name for name in files if not is_hidden(name))
