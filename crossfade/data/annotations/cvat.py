@@ -79,6 +79,11 @@ def to_xml(labels: Iterable[tuple[str, NDArray[np.uint8]]], colors: Mapping[str,
     return content
 
 
+def to_labels(colors: Mapping[str, str]) -> list[dict[str, object]]:
+    """Describe the classes of `to_xml` as the tab "Raw" of CVAT's label editor takes them."""
+    return [{"name": name, "color": color, "type": "any", "attributes": []} for name, color in colors.items()]
+
+
 def _uncorrected(tree: Tree) -> list[str]:
     return tree.matching(".xml", f"<name>{_UNCORRECTED}</name>".encode())
 

@@ -1,0 +1,227 @@
+"""Picks the frames of an adaptation that are most worth labeling, and writes them for labeling (`crossfade pick`).
+
+Everything comes from the `.work` folder of the result, so the teacher is not fitted again and its features are cached.
+Only frames of the training clips are picked. The held-out clips stay unseen, so that they can still judge the model.
+"""
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from typing import final
+
+import cv2
+import numpy as np
+import torch
+import torch.nn.functional as F
+from numpy.typing import NDArray
+
+from crossfade.adaptation.adapt import WORK
+from crossfade.adaptation.coverage import FramePatches, most_covering
+from crossfade.data.annotations.tasks import write_tasks
+from crossfade.data.dataset import Domain, Place, frame_to_tensor, resize_frame
+from crossfade.data.folders import is_hidden
+from crossfade.data.label_space import IGNORE, OWN, LabelSpace, label_space_names, load_label_space, usual_colors
+from crossfade.data.manifest import Manifest
+from crossfade.data.spacing import spread_evenly
+from crossfade.data.synonyms import with_synonyms
+from crossfade.data.video.reader import FileFrames, FrameSource
+from crossfade.datasets.footage.config import FootageConfig
+from crossfade.datasets.footage.files import open_videos
+from crossfade.device import choose_device
+from crossfade.errors import UserError, error_context
+from crossfade.io.files import read_json, temporary_folder
+from crossfade.io.steps import NOTE, inputs_of
+from crossfade.pipeline.named_models import load_named_model
+from crossfade.progress import ProgressBar
+from crossfade.teachers.base import TeacherContext
+from crossfade.teachers.label import read_pseudo_labels
+from crossfade.teachers.model import ModelTeacher
+from crossfade.teachers.select import varied_frames
+from crossfade.teachers.teach import ALONE, load_fitted
+
+CANDIDATES = 120
+"""At most this many of the teacher's frames are compared, which bounds time and memory."""
+GRID = (30, 40)
+"""Rows and columns of patches for a teacher that has no features."""
+CHANGED = 10.0
+"""Mean difference, in gray levels, from which a frame of a video is not the one that the adaptation kept."""
+
+
+@dataclass(frozen=True)
+class PickedFrame:
+    """A frame to label.
+
+    Attributes:
+        video: the video file or the folder of frames.
+        index: the frame's number in it, counted from 0.
+        name: the name, without a suffix, by which `crossfade adapt --labels` finds the frame again.
+        uncertainty: the teacher's mean uncertainty in the frame, from 0 to 1.
+    """
+
+    video: Path
+    index: int
+    name: str
+    uncertainty: float
+
+
+def pick_frames(result: Path, count: int, device: str | None = None) -> list[tuple[Path, int]]:
+    """Choose the frames whose labels would teach most; see `crossfade.adaptation.coverage` for the rule.
+
+    Args:
+        result: the folder that `crossfade adapt` wrote.
+        count: the number of frames.
+        device: where the teacher runs; None chooses a GPU if there is one.
+
+    Returns:
+        (video, index of the frame, counted from 0) of each frame, the most useful first.
+
+    Raises:
+        UserError: `result` is not a finished adaptation, has too few frames, or its videos have moved or changed.
+    """
+    adaptation = _Adaptation(result, device)
+    chosen = adaptation.choose(count)
+    found = {place: frame for place, frame, _ in adaptation.originals(chosen)}
+    return [(found[place].video, found[place].index) for place in chosen]
+
+
+def write_picked(result: Path, count: int, out: Path, device: str | None = None) -> list[PickedFrame]:
+    """Choose frames as `pick_frames` does, and write them with the teacher's masks for CVAT and Label Studio.
+
+    `out` has to be new or empty; see `write_tasks` for its files. Returns the frames, the most useful first.
+    """
+    if out.exists() and (not out.is_dir() or not all(is_hidden(path.name) for path in out.iterdir())):
+        raise UserError(f"{out} exists and is not empty: choose a new --out, so that no work on labels is overwritten")
+    adaptation = _Adaptation(result, device)
+    chosen = adaptation.choose(count)
+    found: dict[Place, PickedFrame] = {}
+
+    def frames() -> Iterator[tuple[str, NDArray[np.uint8], NDArray[np.uint8]]]:
+        for place, frame, image in adaptation.originals(chosen):
+            found[place] = frame
+            yield frame.name, image, _enlarged(adaptation.mask(place), (image.shape[0], image.shape[1]))
+
+    with temporary_folder(out / "picked") as folder:  # `out` itself stays, because it may be the current folder
+        write_tasks(folder, frames(), adaptation.target.label_space)
+        for written in sorted(folder.iterdir()):
+            written.replace(out / written.name)
+    return [found[place] for place in chosen]
+
+
+@final
+class _Adaptation:
+    """The videos, the training clips and the teacher of a finished adaptation."""
+
+    def __init__(self, result: Path, device: str | None) -> None:
+        work = result / WORK
+        notes = [work / step / NOTE for step in ("footage", "teacher", "labels")]
+        if not all(note.is_file() and read_json(note)["done"] for note in notes):
+            raise UserError(
+                f"{result} is not a result of `crossfade adapt` with its folder {WORK}: run `crossfade adapt VIDEO "
+                "--out` with this folder, and let it finish"
+            )
+        inputs = inputs_of(work / "teacher")
+        self._footage = FootageConfig.model_validate(inputs_of(work / "footage")["options"])
+        with error_context(f"the videos of {result} have to be where they were during the adaptation"):
+            self._videos, _ = open_videos(self._footage.patterns)
+        manifest, space, (height, width) = (
+            Manifest.load(work / "footage"),
+            _label_space(inputs["classes"]),
+            inputs["size"],
+        )
+        self._clips = manifest.split("train")
+        self.target = Domain(manifest.with_labels_of(()), None, space, (height, width), ("train",))
+        self._pseudo_labeled = read_pseudo_labels(self.target, work / "labels")
+        self._seen: int = inputs["teacher"]["frames"]
+        self._uncertainty: dict[Place, float] = {}
+        context = TeacherContext(space, Path(), work / "cache", choose_device(device))
+        # If no teacher could be downloaded, the model has labeled the frames itself.
+        self._teacher = load_fitted(work / "teacher", context) or ModelTeacher(
+            load_named_model(str(result)).network.to(context.device), ALONE
+        )
+
+    def choose(self, count: int) -> list[Place]:
+        """Choose among the frames that the teacher has read, or among more if these would leave no choice."""
+        pairs = list(zip(self.target.videos, self._clips, strict=True))
+        labeled = [(clip, k) for clip, own in pairs for k, frame in enumerate(own.frames) if frame.label is not None]
+        free = tuple(clip for clip, own in pairs if all(frame.label is None for frame in own.frames))
+        available = sum(len(clip.frames) for clip in free)
+        if not 1 <= count <= available:
+            raise UserError(f"{count} frames cannot be picked: the adaptation trained on {available} unlabeled ones")
+        names = {clip.name for clip in free}
+        places = [place for place in varied_frames(self.target, self._seen) if place[0].name in names]
+        places = spread_evenly(places, CANDIDATES)
+        if len(places) < 2 * count:
+            places = spread_evenly([(clip, k) for clip in free for k in range(len(clip.frames))], 2 * count)
+        patches = []
+        with ProgressBar("comparing frames", len(places) + len(labeled)) as bar:
+            for place in (*places, *labeled):
+                patches.append(self._patches(place))
+                self._uncertainty[place] = float(patches[-1].uncertainty.mean())
+                bar.advance()
+        return [places[k] for k in most_covering(patches[: len(places)], count, patches[len(places) :])]
+
+    def mask(self, place: Place) -> NDArray[np.uint8]:
+        """Return the pseudo-labels of a frame, completed by the teacher's prediction where there are none."""
+        clip, k = self._pseudo_labeled.videos[self.target.videos.index(place[0])], place[1]
+        predicted = self._teacher.predict(self.target, place).argmax(0).to("cpu", torch.uint8).numpy()
+        known = predicted if clip.frames[k].label is None else self._pseudo_labeled.label_of(clip, k)
+        return np.where(known == IGNORE, predicted, known)
+
+    def originals(self, places: Sequence[Place]) -> Iterator[tuple[Place, PickedFrame, NDArray[np.uint8]]]:
+        """Find frames of the clips in the videos, and yield each with its full-size image, in the videos' order."""
+        left = set(places)
+        for number, (path, source) in enumerate(self._videos.items()):
+            # A clip's name begins with the number of its video.
+            wanted = {clip.frames[k].time: (clip, k) for clip, k in places if int(clip.name.split("-")[0]) == number}
+            for index, seconds, image in source.sampled(self._footage.rate) if wanted else ():
+                place = wanted.pop(round(seconds, 6), None)
+                if place is not None and self._shows(place, image):
+                    left.remove(place)
+                    name = _name(path, source, index, list(self._videos))
+                    yield place, PickedFrame(path, index, name, self._uncertainty[place]), image
+                if not wanted:
+                    break
+        if left:
+            raise UserError(
+                f"the videos {', '.join(self._footage.patterns)} have changed since the adaptation: run `crossfade "
+                "adapt` again, and then pick"
+            )
+
+    def _shows(self, place: Place, image: NDArray[np.uint8]) -> bool:
+        kept, read = (resize_frame(each, GRID).astype(float) for each in (self.target.image(*place), image))
+        return bool(np.abs(kept - read).mean() < CHANGED)
+
+    @torch.no_grad()
+    def _patches(self, place: Place) -> FramePatches:
+        probabilities = self._teacher.predict(self.target, place).cpu()
+        features = self._teacher.embed(self.target, place)
+        if features is None:  # patches then resemble each other by their classes and their color
+            _, frame = frame_to_tensor(self.target.image(*place), self.target.size)
+            features = F.adaptive_avg_pool2d(torch.cat([probabilities.sqrt(), frame[0]]), GRID)
+        return FramePatches.of(features, probabilities)
+
+
+def _label_space(classes: Sequence[str]) -> LabelSpace:
+    """Find the label space that has exactly these classes, or make one."""
+    known = (space for space in map(load_label_space, label_space_names()) if space.classes == tuple(classes))
+    return next(known, None) or with_synonyms(classes, usual_colors(classes).tolist()).label_space(OWN)
+
+
+def _name(video: Path, source: FrameSource, index: int, videos: Sequence[Path]) -> str:
+    """Name a frame after its video, with as many of the folders above that as tell it from the other videos."""
+    if not isinstance(source, FileFrames) and len(videos) == 1:
+        return source.name(index)
+    others = [(*other.parent.parts, other.stem) for other in videos if other != video]
+    parts = (*video.parent.parts, video.stem)
+    depth = next((n for n in range(1, len(parts)) if all(other[-n:] != parts[-n:] for other in others)), 1)
+    return "_".join([*parts[-depth:], source.name(index)])
+
+
+def _enlarged(label: NDArray[np.uint8], size: tuple[int, int]) -> NDArray[np.uint8]:
+    """Resize a label image with smooth borders. Nearest-neighbor resizing would leave stairs to correct by hand."""
+    result, best = np.zeros(size, np.uint8), np.zeros(size, np.float32)
+    for k in np.unique(label):
+        share = cv2.resize((label == k).astype(np.float32), size[::-1], interpolation=cv2.INTER_LINEAR)
+        result[share > best] = k
+        best = np.maximum(best, share)
+    return result
