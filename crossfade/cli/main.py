@@ -29,6 +29,9 @@ VERBS = {
     "predict": Verb(
         "segment a video and write it with colored classes", "predict drive.mp4 --model adapted --out overlay.mp4"
     ),
+    "pick": Verb(
+        "pick the frames that are most worth labeling, for CVAT or Label Studio", "pick adapted --frames 4 --out picked"
+    ),
     "models": Verb("list the models that --model accepts, and what models are made of", "models"),
     "init": Verb("create a project, the folder in which experiments run", "init my-project"),
     "update": Verb("bring the files of this project up to date with crossfade", "update"),

@@ -94,3 +94,7 @@ class Teacher(ABC):
 
         `domain.image(*place)` is the frame; its neighbors in the video can be read in the same way.
         """
+
+    def embed(self, domain: Domain, place: Place) -> Tensor | None:
+        """Return the features (C, h, w) of a frame's patches, on the CPU; None if the teacher has none to offer."""
+        return None

@@ -142,6 +142,10 @@ class FoundationTeacher(Teacher):
         (stride,) = self.frame.channels
         return upsample(self.frame.decode({stride: features[None]}).logits, domain.size)[0].softmax(0)
 
+    def embed(self, domain: Domain, place: Place) -> Tensor:
+        """See Teacher."""
+        return self.features.of(self._fitted(domain).image(*place))
+
     def _fitted(self, domain: Domain) -> Domain:
         return domain.at(fitted_size(domain.size, self.size))
 
