@@ -44,6 +44,8 @@ def build_video_network(config: VideoNetworkConfig, num_classes: int) -> VideoNe
         frame = MergedClasses(build_frame_model(config.frame, config.merging.classes), config.merging)
     temporal = build_temporal_module(config.temporal, frame, num_classes)
     network = VideoNetwork(frame, temporal)
+    if config.frame.kind == "own":  # its code may depend on the memory layout, so it chooses the layout itself
+        return network
     DilatedDepthwise.replace_in(network)
     return network.to(memory_format=torch.channels_last)  # type: ignore[call-overload]
 
