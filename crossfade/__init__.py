@@ -37,6 +37,9 @@ __version__ = "0.1.0"
 # Read when torch is imported. By default its threads keep their cores busy while they wait for each other, and with
 # another process on the machine a step takes several times as long.
 os.environ.setdefault("OMP_WAIT_POLICY", "passive")
+# Read when ONNX Runtime and OpenVINO are imported. By default, both send usage data to their makers.
+os.environ.setdefault("ORT_DISABLE_TELEMETRY", "1")
+os.environ.setdefault("OPENVINO_TELEMETRY_OPTOUT", "1")
 
 accept_earlier_programs(__path__)
 
