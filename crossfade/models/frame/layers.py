@@ -73,16 +73,19 @@ class DilatedDepthwise(nn.Conv2d):
             ):
                 layer.__class__ = cls
 
-    def _conv_forward(self, input: Tensor, weight: Tensor, bias: Tensor | None) -> Tensor:
-        (b, c, h, w), d = input.shape, self.dilation[0]
-        if input.device.type != "cpu" or not torch.is_grad_enabled() or torch.compiler.is_compiling():
-            return super()._conv_forward(input, weight, bias)
-        if min(h, w) <= 2 * d:  # images of one or two rows take longer than the dilated convolution
-            return super()._conv_forward(input, weight, bias)
+    def forward(self, input: Tensor) -> Tensor:
+        """Convolve (B, C, H, W), with the same result as `nn.Conv2d`."""
+        d = self.dilation[0]
+        trains_on_cpu = input.device.type == "cpu" and torch.is_grad_enabled() and not torch.compiler.is_compiling()
+        # With sub-images of one or two rows, the dilated convolution is the faster one.
+        if not trains_on_cpu or input.ndim != 4 or min(input.shape[2:]) <= 2 * d:
+            return super().forward(input)
+        b, c, h, w = input.shape
         rows, columns = -(-h // d), -(-w // d)
         x = F.pad(input, (0, columns * d - w, 0, rows * d - h)).permute(0, 2, 3, 1)  # channels last, as the network
         x = x.reshape(b, rows, d, columns, d, c).permute(2, 4, 0, 1, 3, 5).reshape(d * d * b, rows, columns, c)
         padding = [size // 2 for size in self.kernel_size]
-        x = F.conv2d(x.permute(0, 3, 1, 2), weight, bias, padding=padding, groups=self.groups).permute(0, 2, 3, 1)
+        x = F.conv2d(x.permute(0, 3, 1, 2), self.weight, self.bias, padding=padding, groups=self.groups)
+        x = x.permute(0, 2, 3, 1)
         x = x.reshape(d, d, b, rows, columns, -1).permute(2, 3, 0, 4, 1, 5).reshape(b, rows * d, columns * d, -1)
         return x[:, :h, :w].permute(0, 3, 1, 2)
