@@ -20,6 +20,7 @@ from crossfade.io.environment import connect_directly_to_this_machine
 
 _OUTPUT = 1  # the standard output
 _ALLOCATIONS = 50_000  # between two searches for cyclic garbage
+_REPEAT_DELAY = 0.05  # seconds for a destructor to return before a dropped signal is sent again
 
 
 def run(work: Callable[[], int | None], name: str) -> int:
@@ -96,6 +97,10 @@ def collect_garbage_rarely() -> None:
 class _AskedToEndError(SystemExit):
     """A signal has asked the process to end."""
 
+    def __init__(self, number: int) -> None:
+        super().__init__(128 + number)
+        self.number = number
+
 
 def keep_freed_memory() -> None:
     """Have the C library keep freed memory for the next allocation instead of returning it to the system.
@@ -124,14 +129,23 @@ def _ending_in_order() -> Iterator[None]:
     def end(number: int, _frame: FrameType | None) -> None:
         for each in handled:
             signal.signal(each, signal.SIG_IGN)
-        raise _AskedToEndError(128 + number)
+        raise _AskedToEndError(number)
 
     def dropped(unraisable: "sys.UnraisableHookArgs") -> None:
-        if isinstance(unraisable.exc_value, KeyboardInterrupt | _AskedToEndError):
-            _raise_in_next_line(unraisable.exc_value)
+        """Send the signal again if Python dropped its exception, as it does in destructors and weakref callbacks."""
+        if isinstance(unraisable.exc_value, KeyboardInterrupt):
+            number: int = signal.SIGINT
+        elif isinstance(unraisable.exc_value, _AskedToEndError):
+            number = unraisable.exc_value.number
+            for each in handled:
+                signal.signal(each, end)
         else:
             report(unraisable)
+            return
+        repeats.append(threading.Timer(_REPEAT_DELAY, signal.pthread_kill, (threading.get_ident(), number)))
+        repeats[-1].start()
 
+    repeats: list[threading.Timer] = []
     report, sys.unraisablehook = sys.unraisablehook, dropped
     for number in handled:
         signal.signal(number, end)
@@ -142,23 +156,8 @@ def _ending_in_order() -> Iterator[None]:
             raise error.__cause__ from None
         raise
     finally:
+        for repeat in repeats:
+            repeat.cancel()
         sys.unraisablehook = report
         for number in handled:
             signal.signal(number, signal.SIG_DFL)
-
-
-def _raise_in_next_line(error: BaseException) -> None:
-    """Raise an error again that Python dropped, as it does in destructors and in callbacks of weak references.
-
-    It is raised where the interrupted work goes on: in its next line, or in the next function that it calls.
-    """
-
-    def trace(_frame: FrameType, _event: str, _argument: object) -> None:
-        sys.settrace(None)
-        raise error
-
-    frame = sys._getframe(1).f_back
-    while frame is not None:
-        frame.f_trace = trace
-        frame = frame.f_back
-    sys.settrace(trace)
