@@ -1,6 +1,6 @@
 """Render one data set, or download, extract and index it → artifacts/data/<data set>/."""
 
-from crossfade.datasets import prepare_data_set
+from crossfade.pipeline.prepare import make_data_set
 from crossfade.pipeline.workspace import Workspace
 from stages import arguments, load, run
 
@@ -9,8 +9,7 @@ def main() -> None:
     """`python -m stages.download --data-set NAME`."""
     options = arguments(__doc__ or "", "data_set")
     params = load(options)
-    folder = Workspace().data(options.data_set)
-    manifest = prepare_data_set(params.data_sets[options.data_set], folder, options.workers)
+    manifest = make_data_set(Workspace(), options.data_set, params.data_sets[options.data_set], options.workers)
     frames = sum(len(video.frames) for video in manifest.videos)
     print(f"{options.data_set}: {len(manifest.videos)} videos, {frames} frames")
 

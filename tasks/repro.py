@@ -1,10 +1,10 @@
-"""``python -m tasks.repro STAGE``: DVC brings one stage up to date, and replaces only that stage in dvc.lock.
+"""Run `dvc repro` for one stage: ``python -m tasks.repro STAGE``.
 
-By itself it writes the whole file anew for each stage, which takes half a minute if there are 5,000.
+Only that stage's entry in dvc.lock is rewritten, and the file is replaced atomically. DVC itself rewrites the whole
+file in place after every stage, which takes half a minute with 5,000 stages and leaves it incomplete after a kill.
 """
 
 import os
-import re
 import sys
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager, suppress
@@ -12,6 +12,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
+import yaml
 from dvc import dvcfile, rwlock
 from dvc.cli import main
 from dvc.utils.serialize import dumps_yaml, load_yaml
@@ -19,8 +20,7 @@ from dvc.utils.serialize import dumps_yaml, load_yaml
 COMMAND = ("--wait-for-lock", "repro", "--single-item")
 """The arguments of DVC, without the stage."""
 
-STAGES = re.compile(r"^stages:.*\n((?:(?: .*)?\n)*)", re.MULTILINE)
-"""The section of dvc.lock with the stages; `dvc ds add` writes another one, which may come first or last."""
+_LOADER = getattr(yaml, "CSafeLoader", yaml.SafeLoader)  # libyaml is several times faster, but optional
 
 
 def adapt_dvc() -> None:
@@ -36,26 +36,32 @@ def adapt_dvc() -> None:
 
 @contextmanager
 def modify_lock(path: str | Path, fs: object = None) -> Iterator[dict[str, Any]]:
-    """Yield the content of dvc.lock, and write the stages that were replaced in it; the result is as DVC writes it."""
+    """Yield the content of dvc.lock, then write the entries that the caller replaced or added, in DVC's format."""
     lock = Path(path)
-    text = lock.read_text(encoding="utf-8") if lock.is_file() else "schema: '2.0'\n"
     content: dict[str, Any] = load_yaml(lock) if lock.is_file() else {"schema": "2.0"}
     known = content.get("stages") or {}
     content["stages"] = dict(known)
     yield content
-    if not content["stages"]:  # DVC refuses a file without any
+    if not content["stages"]:  # DVC refuses a file without stages
         return
-    section = STAGES.search(text)
-    start, end = section.span() if section else (len(text), len(text))
-    stages = section[1] if section else ""
+    if not known:
+        replace_text(lock, dumps_yaml(content))
+        return
+    before, entries, after = _split_entries(lock.read_text(encoding="utf-8"))
     for name, entry in content["stages"].items():
         if entry is not known.get(name):
-            written = dumps_yaml({"stages": {name: entry}}).removeprefix("stages:\n")
-            first = re.escape(written.partition("\n")[0])
-            former = re.search(rf"^{first}\n(?:(?:   .*)?\n)*", stages, re.MULTILINE)
-            before, after = former.span() if former else (len(stages), len(stages))
-            stages = stages[:before] + written + stages[after:]
-    replace_text(lock, f"{text[:start]}stages:\n{stages}{text[end:]}")
+            entries[name] = dumps_yaml({"stages": {name: entry}}).removeprefix("stages:\n")
+    replace_text(lock, "".join([before, *entries.values(), after]))
+
+
+def _split_entries(text: str) -> tuple[str, dict[str, str], str]:
+    """Split dvc.lock into the text before the stages, the text of each stage by name, and the text after them."""
+    text = text.removesuffix("\n") + "\n"
+    lines = text.splitlines(keepends=True)
+    (stages,) = (value for key, value in yaml.compose(text, _LOADER).value if key.value == "stages")
+    starts = [*(key.start_mark.line for key, _ in stages.value), stages.end_mark.line]
+    entries = {key.value: "".join(lines[starts[k] : starts[k + 1]]) for k, (key, _) in enumerate(stages.value)}
+    return "".join(lines[: starts[0]]), entries, "".join(lines[starts[-1] :])
 
 
 def replace_text(file: Path, text: str) -> None:

@@ -16,11 +16,10 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-import yaml
-
 from crossfade.config.schema import FILE, Params, read_params
 from crossfade.errors import UserError
 from crossfade.io.files import read_json, write_json
+from crossfade.pipeline.dvc_lock import recorded_stages
 from crossfade.pipeline.versions import update_versions
 from crossfade.pipeline.workspace import Workspace
 from crossfade.training.checkpoint import remove_checkpoints
@@ -90,10 +89,9 @@ def remove_recorded(workspace: Workspace) -> None:
 
 
 def _recorded(workspace: Workspace) -> dict[str, str]:
-    """The hash of every output that dvc.lock lists; none while DVC is writing that file."""
-    lock = workspace.root / "dvc.lock"
+    """Return the hash of every output that dvc.lock lists, by path; the result is empty while DVC writes that file."""
     try:
-        stages = (yaml.safe_load(lock.read_bytes()) or {}).get("stages", {}) if lock.is_file() else {}
-        return {out["path"]: out["md5"] for stage in stages.values() for out in stage.get("outs", ())}
-    except (yaml.YAMLError, KeyError, AttributeError):
+        stages = recorded_stages(workspace).values()
+        return {out["path"]: out["md5"] for stage in stages for out in stage.get("outs") or ()}
+    except (KeyError, AttributeError, TypeError):  # the last entry is incomplete
         return {}

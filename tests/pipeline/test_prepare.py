@@ -18,6 +18,7 @@ from crossfade.pipeline import prepare
 from crossfade.pipeline.domain_pair import DomainPair
 from crossfade.pipeline.versions import update_versions
 from crossfade.pipeline.workspace import Workspace
+from stages import download
 
 OWN = {"kind": "footage", "clip_frames": 3, "labels": {"folder": "labels", "table": "cityscapes19"}}
 PARAMS = TOWNS | {
@@ -92,7 +93,17 @@ def test_what_cannot_be_read_again_is_used_as_it_is(project):
     assert (shown(), made) == ({0}, [])
 
 
-def test_what_dvc_has_made_is_kept(project):
+def test_what_the_stage_has_made_is_kept(project, monkeypatch):
+    folder, made = project
+    edit(folder, lambda params: params["data_sets"]["footage"].update(clips=2))
+    monkeypatch.setattr("sys.argv", ["stages.download", "--data-set", "footage", "--workers", "1"])
+    download.main()
+    assert (shown(), made) == ({0}, ["footage"])
+    edit(folder, lambda params: params["data_sets"]["footage"].update(clips=3))
+    assert (shown(), made) == ({0}, ["footage"] * 2)
+
+
+def test_what_dvc_has_restored_is_kept(project):
     """DVC puts another folder in place of the one that is known, and lists in dvc.lock what it was made of."""
     folder, made = project
     edit(folder, lambda params: params["data_sets"]["footage"].update(clips=2))
@@ -107,7 +118,7 @@ def test_what_dvc_has_made_is_kept(project):
         "artifacts/versions.json": {"data_sets.footage": versions["footage"]},
     }
     lock = {"schema": "2.0", "stages": {"download@footage": {"cmd": "python", "params": recorded}}}
-    (folder / "dvc.lock").write_text(yaml.safe_dump(lock, sort_keys=False))
+    (folder / "dvc.lock").write_text(yaml.safe_dump(lock, sort_keys=False, indent=4))
     assert (shown(), made) == ({0}, [])
     edit(folder, lambda params: params["data_sets"]["footage"].update(clips=3))
     assert (shown(), made) == ({0}, ["footage"])
