@@ -1,13 +1,43 @@
-"""The pinned versions in constraints.txt."""
+"""The dependencies in pyproject.toml, and their pinned versions in constraints.txt."""
 
+import sys
 import tomllib
-from importlib.metadata import PackageNotFoundError, metadata
+from importlib.metadata import PackageNotFoundError, metadata, packages_distributions
 from pathlib import Path
 
+import pytest
 from packaging.requirements import Requirement
 from packaging.specifiers import SpecifierSet
+from packaging.utils import canonicalize_name
+from test_arrows import imports, python_files
 
 ROOT = Path(__file__).parent.parent
+
+
+@pytest.mark.parametrize(
+    ("folders", "left_out"),
+    [
+        (("crossfade", "stages", "tasks", "flows", "examples"), ("dev", "docs")),
+        (("tests", "benchmarks", "docs"), ()),
+    ],
+    ids=["product", "development"],
+)
+def test_every_imported_library_is_declared(folders, left_out) -> None:
+    """A library that only another one installs may disappear with that one's next release."""
+    project = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))["project"]
+    extras = [
+        line for name, lines in project["optional-dependencies"].items() if name not in left_out for line in lines
+    ]
+    declared = {canonicalize_name(Requirement(line).name) for line in [*project["dependencies"], *extras]}
+    own = {path.stem for folder in (ROOT, ROOT / "tests", ROOT / "docs") for path in folder.iterdir()}
+    providers = packages_distributions()
+    undeclared = {
+        f"{module} in {path.relative_to(ROOT)}"
+        for path in python_files(*folders)
+        for module in {name.partition(".")[0] for name in imports(path)} - own - sys.stdlib_module_names
+        if declared.isdisjoint(map(canonicalize_name, providers.get(module, [module])))
+    }
+    assert not undeclared
 
 
 def test_pinned_packages_accept_the_oldest_python_that_crossfade_does() -> None:
