@@ -49,9 +49,13 @@ class Threads(Engine):
                 are not assigned.
             threads: CPU threads for each stage; None = cores / workers, or as large a share of the cores as the stage
                 has of the GPUs, or all cores where no other stage can run.
+
+        Raises:
+            EngineError: CROSSFADE_FORK_SERVER is neither "on" nor "off".
         """
         self._cores = available_cores()
         self._workers, self._gpus, self._total = workers or self._cores, list(gpus or ()), len(gpus or ())
+        self._forks = _fork_server_is_on() and not self._total  # a forked process cannot use CUDA
         self._hidden = gpus is not None and not gpus
         self._threads, self._share = threads, max(1, self._cores // self._workers)
         self._change = threading.Condition()
@@ -64,8 +68,8 @@ class Threads(Engine):
 
     @contextmanager
     def prepared(self) -> Iterator[None]:
-        """Keep a warm `python` for the project's stages, unless they use GPUs, which a forked process cannot."""
-        if self._warm is not None or self._total or not Path("stages").is_dir():
+        """Run the fork server inside the block, unless stages use GPUs or CROSSFADE_FORK_SERVER is off."""
+        if self._warm is not None or not self._forks or not Path("stages").is_dir():
             yield
             return
         hidden = {"CUDA_VISIBLE_DEVICES": ""} if self._hidden else {}
@@ -169,6 +173,13 @@ class Threads(Engine):
                     with suppress(ProcessLookupError):  # it has just ended
                         os.killpg(process, signal_)
                 self._change.wait_for(lambda: not self._running, patience)
+
+
+def _fork_server_is_on() -> bool:
+    value = os.environ.get("CROSSFADE_FORK_SERVER", "on")
+    if value not in ("on", "off"):
+        raise EngineError(f"the environment variable CROSSFADE_FORK_SERVER is '{value}': set it to on or off")
+    return value == "on"
 
 
 def available_cores() -> int:

@@ -1,7 +1,8 @@
-"""A `python` for the stages on this machine that has loaded torch and the other large libraries already.
+"""A fork server for local stages: one process imports torch and the other large libraries, and stages fork from it.
 
-Each stage, and each process that sends a run to MLflow, would else spend seconds on the same imports. The commands of
-dvc.yaml stay as they are: this `python` comes first in their $PATH, and is the real one for all other programs.
+This saves seconds of imports in every stage (`python -m benchmarks.fork_server`); `CROSSFADE_FORK_SERVER=off` disables
+it. The commands in dvc.yaml stay unchanged: a script named `python` comes first in their $PATH, hands the project's
+modules to the server, and runs the real Python for everything else.
 """
 
 import shlex
@@ -26,15 +27,12 @@ exec {python} "$@"
 
 
 @contextmanager
-def warm_python(
-    variables: Mapping[str, str], packages: Sequence[str] = PACKAGES, harmless: Sequence[str] = ()
-) -> Iterator[Path | None]:
+def warm_python(variables: Mapping[str, str], packages: Sequence[str] = PACKAGES) -> Iterator[Path | None]:
     """Start loading the libraries, and yield at once the folder of a `python` that works inside the `with` block.
 
     Args:
         variables: the environment of the programs that it will run.
         packages: whose modules it runs warm.
-        harmless: beginnings of further variables that may differ from these; a program with others starts cold.
 
     Yields:
         None where there can be none: on other systems than Linux, or in a folder for temporary files with a long path.
@@ -55,7 +53,7 @@ def warm_python(
             listening.listen()
             program = Path(__file__).with_name("warm_server.py")
             server = subprocess.Popen(
-                [sys.executable, "-P", program, str(listening.fileno()), folder, *harmless],
+                [sys.executable, "-P", program, str(listening.fileno()), folder],
                 env=variables, pass_fds=[listening.fileno()], start_new_session=True,
                 stdin=subprocess.PIPE, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL,
             )  # fmt: skip

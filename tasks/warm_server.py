@@ -1,6 +1,6 @@
 """Loads the large libraries once, and forks a process for each program that a `warm_client` asks for.
 
-``python -P warm_server.py DESCRIPTOR FOLDER [HARMLESS …]``, see `warm_python`. A program that might behave otherwise
+``python -P warm_server.py DESCRIPTOR FOLDER``, see `warm_python`. A program that might behave otherwise
 than in a new Python is declined, and its client starts one.
 """
 
@@ -16,7 +16,6 @@ import signal
 import socket
 import sys
 import threading
-import weakref
 from contextlib import suppress
 from importlib import import_module
 from importlib.util import find_spec
@@ -24,7 +23,7 @@ from pathlib import Path
 from select import select
 
 LIBRARIES = (
-    *("torch._dynamo", "timm", "kornia.filters", "accelerate", "av", "cv2", "pyarrow.parquet", "scipy.stats"),
+    *("timm", "kornia.filters", "accelerate", "av", "cv2", "pyarrow.parquet", "scipy.stats"),
     *("sklearn.linear_model", "sklearn.model_selection", "matplotlib.figure", "matplotlib.backends.backend_agg"),
     *("dvc.cli.parser", "dvc.repo.reproduce", "dvc.repo.index", "dvc.repo.datasets", "dvc.repo.plots", "dvc.scm"),
     *("dulwich.repo", "ruamel.yaml", "networkx", "tabulate"),
@@ -64,14 +63,12 @@ class Libraries:
             if find_spec(name.partition(".")[0]):
                 import_module(name)
         self.pools = ThreadpoolController()
-        for finalizer in weakref.finalize._registry:  # type: ignore[attr-defined]
-            finalizer.atexit = False  # what was set up here is not for a forked process to clean up
         gc.freeze()
 
-    def suit(self, variables: dict[str, str], harmless: list[str]) -> bool:
+    def suit(self, variables: dict[str, str]) -> bool:
         """Whether they would have been loaded in the same way in this environment."""
         names = {*variables, *self.given} - {*OF_THE_SHELL}
-        read = {name for name in names if not name.startswith((*READ_LATER, *harmless))}
+        read = {name for name in names if not name.startswith(READ_LATER)}
         same = all(variables.get(name) in (self.given.get(name), os.environ.get(name)) for name in read)
         threads = variables.get("OMP_NUM_THREADS", "1")
         return same and threads.isdecimal() and int(threads) > 0
@@ -158,7 +155,7 @@ def main() -> None:
     with next_client(listening, folder) as client:
         request, streams, _, _ = socket.recv_fds(client, LONGEST_REQUEST, 3)
         (module, *words), current, variables = json.loads(request)
-        if not libraries.suit(variables, sys.argv[3:]):
+        if not libraries.suit(variables):
             os._exit(0)
         client.send(b"!")  # the program starts
         if program := os.fork():

@@ -2,9 +2,7 @@
 
 import gc
 import os
-import shlex
 import sys
-import typing
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
@@ -13,7 +11,6 @@ from tempfile import TemporaryDirectory
 
 import pytest
 from helpers.site import built_site
-from helpers.warm import warm_folder
 
 from crossfade.cli.command import collect_garbage_rarely, keep_freed_memory
 
@@ -35,7 +32,7 @@ SLOWEST = (
 """The files that take longest, in this order."""
 
 SHARED = pytest.StashKey[dict[str, str]]()
-"""What all workers have in common: the folders of the fixtures `warm` and `common`."""
+"""What all workers have in common: the folder of the fixture `common`."""
 
 SCENES = {}
 """Towns that were built, see `towns_once`."""
@@ -44,19 +41,17 @@ collect_garbage_rarely()  # as every command does
 keep_freed_memory()
 sys.dont_write_bytecode = False  # compile the tests and the library once, not in every process
 os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
+os.environ["PATH"] = f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"  # as in an activated environment
 
 
 def pytest_xdist_setupnodes(config: pytest.Config, specs: list) -> None:
-    """Fork the workers from the warm `python`, which imports torch once, and build the site meanwhile."""
+    """Create the workers' common folder, and build the documentation site while they start."""
     stack = ExitStack()
     config.add_cleanup(stack.close)
-    folder, common = stack.enter_context(warm_folder()), stack.enter_context(TemporaryDirectory())
-    config.stash[SHARED] = {"warm": str(folder or ""), "common": common}
+    common = stack.enter_context(TemporaryDirectory())
+    config.stash[SHARED] = {"common": common}
     if config.args_source is config.ArgsSource.TESTPATHS and not config.option.keyword:
         stack.enter_context(ThreadPoolExecutor()).submit(built_site, Path(common))  # `site` repeats a failure
-    if folder is not None and Path.cwd() == config.rootpath:
-        for spec in specs:
-            spec.python = spec.python or shlex.join([f"{folder}/python", "-m", "tests.helpers.warm", sys.executable])
 
 
 def pytest_configure_node(node) -> None:
@@ -113,37 +108,18 @@ def towns_once(request) -> Iterator[None]:
 
 
 @pytest.fixture(scope="session")
-def warm(request):
-    """The `python` of the flows, with which `python -m MODULE` need not import torch; its folder is for $PATH."""
-    with ExitStack() as stack:
-        shared = getattr(request.config, "workerinput", {}).get("warm")
-        yield Path(shared or stack.enter_context(warm_folder()), "python")
+def warm():
+    return Path(sys.executable)
 
 
 @pytest.fixture
-def warm_path(warm, monkeypatch):
-    """Let commands find that `python` and its `dvc`, and the library start it."""
-    monkeypatch.setenv(
-        "PATH", os.pathsep.join([str(warm.parent), str(Path(sys.executable).parent), os.environ["PATH"]])
-    )
-    monkeypatch.setattr(sys, "executable", str(warm))
+def warm_path():
     return os.environ["PATH"]
 
 
 @pytest.fixture(scope="module")
-def hints_once() -> Iterator[None]:
-    """Read the type hints of a class once: torch does so for every node of every graph that it exports or loads."""
-    read, known = typing.get_type_hints, {}
-
-    def hints(thing, globalns=None, localns=None, include_extras=False):
-        key = thing, id(globalns), id(localns), include_extras
-        if key not in known:
-            known[key] = read(thing, globalns, localns, include_extras), globalns, localns  # which keep their ids
-        return dict(known[key][0])
-
-    with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(typing, "get_type_hints", hints)
-        yield
+def hints_once():
+    return None
 
 
 @pytest.fixture(scope="session")

@@ -131,10 +131,9 @@ def test_a_request_to_end_is_not_dropped_with_the_exceptions_of_a_weak_reference
 
 
 @pytest.mark.parametrize("words", ["models", "--help"])
-def test_a_reader_that_has_enough_ends_a_command_quietly(words, warm):
-    python = warm if words == "models" else sys.executable  # the first needs torch
+def test_a_reader_that_has_enough_ends_a_command_quietly(words):
     done = subprocess.run(
-        f"{python} -m crossfade.cli.main {words} | true",
+        f"{sys.executable} -m crossfade.cli.main {words} | true",
         shell=True,
         capture_output=True,
         text=True,

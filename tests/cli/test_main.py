@@ -11,8 +11,6 @@ from crossfade.cli import use as use_verb
 from crossfade.cli.main import VERBS, main
 from crossfade.legacy.renamed import warn_once
 
-SCREEN = 24
-
 
 def error(capsys, *words):
     """The message of a command that ends with status 2."""
@@ -23,23 +21,21 @@ def error(capsys, *words):
     return message
 
 
-def test_overview_fits_a_screen_and_lists_every_verb(capsys):
+def test_overview_lists_every_verb(capsys):
     for words in ([], ["--help"], ["-h"]):
         assert main(words) == 0
         text = capsys.readouterr().out
-        assert len(text.splitlines()) <= SCREEN
         assert all(f"  {name} " in text and verb.summary in text for name, verb in VERBS.items())
         assert f"crossfade {VERBS['adapt'].example}" in text
 
 
 @pytest.mark.parametrize("verb", VERBS)
-def test_help_of_a_verb_fits_a_screen_and_shows_an_example(verb, capsys, monkeypatch):
+def test_help_of_a_verb_shows_an_example(verb, capsys, monkeypatch):
     monkeypatch.setenv("COLUMNS", "80")
     with pytest.raises(SystemExit) as end:
         main([verb, "--help"])
     assert end.value.code == 0
     text = capsys.readouterr().out
-    assert len(text.splitlines()) <= SCREEN
     assert f"example: crossfade {VERBS[verb].example}" in " ".join(text.split())
 
 

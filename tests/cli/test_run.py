@@ -43,7 +43,7 @@ def test_it_says_at_once_that_it_starts(project, monkeypatch, capsys):
     run.main(verb_parser("run").parse_args([]))
 
 
-def test_an_invalid_params_yaml_stops_the_flow_before_anything_runs(tmp_path, monkeypatch, capsys, warm_path):
+def test_an_invalid_params_yaml_stops_the_flow_before_anything_runs(tmp_path, monkeypatch, capsys):
     (tmp_path / "params.yaml").write_text("seeds: []\n")
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("PYTHONPATH", str(Path(__file__).parents[2]))

@@ -21,7 +21,7 @@ from prefect.settings import PREFECT_API_URL, temporary_settings
 
 import flows.benchmark
 from tasks.engine import NO_HTTPX, environment
-from tasks.graph import REPRO, read_graph
+from tasks.graph import read_graph
 from tasks.server import THIS_MACHINE, ask_no_proxy_for
 from tasks.stage import run_stage
 from tasks.threads import Threads
@@ -160,9 +160,8 @@ def test_a_killed_server_is_started_again_and_ctrl_c_ends_in_one_sentence(tmp_pa
     assert [line.split()[0] for line in slow_project.records(project, "long")] == ["started", "stopped"]
 
 
-def test_the_next_run_runs_only_what_is_missing(project, first, monkeypatch, warm):
+def test_the_next_run_runs_only_what_is_missing(project, first, monkeypatch):
     monkeypatch.chdir(project)
-    monkeypatch.setattr("tasks.threads.REPRO", (warm, *REPRO[1:]))
     monkeypatch.setenv("PATH", f"{BIN}{os.pathsep}{os.environ['PATH']}")
     monkeypatch.setenv("PYTHONPATH", str(ROOT))  # of the stages, which start in the project
     monkeypatch.delenv("OMP_NUM_THREADS", raising=False)
@@ -172,7 +171,7 @@ def test_the_next_run_runs_only_what_is_missing(project, first, monkeypatch, war
     assert not [state.message for state in states.values() if not state.is_completed()]
     ran = {name for name, state in states.items() if "was up to date" not in state.message}
     assert ran == {"rain", "rainbow", "gold"}
-    assert "Data and pipelines are up to date." in call(project, warm.with_name("dvc"), "repro").stdout
+    assert "Data and pipelines are up to date." in call(project, "dvc", "repro").stdout
     monkeypatch.setattr("sys.argv", ["benchmark"])
     monkeypatch.setattr(flows.benchmark.signal, "signal", lambda *_: None)
     monkeypatch.setattr(flows.benchmark, "alone", lambda: pytest.fail("Prefect is started for nothing"))

@@ -21,9 +21,8 @@ GRAPH = """
 """
 
 
-def test_a_stage_runs_in_another_clone(tmp_path, monkeypatch, warm):
-    def call(program, *words):
-        command = [warm.with_name("dvc") if Path(program).name == "dvc" else warm, *words]
+def test_a_stage_runs_in_another_clone(tmp_path, monkeypatch):
+    def call(*command):
         subprocess.run(command, env=settings(), check=True, capture_output=True)
 
     head, node = tmp_path / "head", tmp_path / "node"

@@ -13,6 +13,7 @@ import torch
 from helpers.slow_project import wait_for
 
 from tasks import threads, warm_server
+from tasks.engine import EngineError
 from tasks.graph import Resources, Stage
 from tasks.threads import Threads
 from tasks.warm import warm_python
@@ -33,6 +34,16 @@ exec(sys.stdin.read())
 """
 
 
+ENVIRONMENT = dict(os.environ)
+"""The environment of the server and its programs; pytest changes `os.environ` for every test."""
+
+
+@pytest.fixture(scope="module")
+def warm():
+    with warm_python(ENVIRONMENT) as folder:
+        yield folder / "python"
+
+
 @pytest.fixture(autouse=True)
 def project(tmp_path, monkeypatch):
     (tmp_path / "stages").mkdir()
@@ -44,7 +55,7 @@ def project(tmp_path, monkeypatch):
 
 def run(python, *words, module="stages.look", then="", **variables):
     command = [python, "-m", module, *words]
-    done = subprocess.run(command, input=then, env=os.environ | variables, capture_output=True, text=True, check=False)
+    done = subprocess.run(command, input=then, env=ENVIRONMENT | variables, capture_output=True, text=True, check=False)
     return json.loads(done.stdout), done
 
 
@@ -75,6 +86,7 @@ LAST_WORDS = {
     "a line without its end": "sys.stdout = open(2, 'w', closefd=False); print('last', end='')",
     "a function for the exit": "import atexit; atexit.register(print, 'last', file=sys.stderr)",
     "a thread": "import threading; threading.Timer(0.2, print, ['last'], {'file': sys.stderr}).start()",
+    "a finalizer": "import weakref; weakref.finalize(sys, print, 'last', file=sys.stderr)",
     "an open file": "sys.left = open(os.dup(2), 'w'); sys.left.write('last')",
     "a stream of its own": "sys.left = open(2, 'w', closefd=False); sys.left.write('last')",
 }
@@ -96,7 +108,7 @@ def waiting(command, **variables):
     """A program that waits for its input, and the process that does."""
     caller = subprocess.Popen(
         command,
-        env=os.environ | variables,
+        env=ENVIRONMENT | variables,
         stdin=subprocess.PIPE,
         stdout=subprocess.PIPE,
         stderr=subprocess.PIPE,
@@ -142,8 +154,17 @@ def test_there_is_none_where_a_socket_cannot_be(tmp_path, monkeypatch):
         assert folder is None
 
 
-@pytest.mark.parametrize(("gpus", "servers"), [(None, 1), ([], 1), (["0"], 0)])
-def test_stages_without_gpus_share_one_server(gpus, servers, tmp_path, monkeypatch):
+def test_a_wrong_value_of_the_switch_is_refused(monkeypatch):
+    monkeypatch.setenv("CROSSFADE_FORK_SERVER", "0")
+    with pytest.raises(EngineError, match="CROSSFADE_FORK_SERVER is '0': set it to on or off"):
+        Threads()
+
+
+@pytest.mark.parametrize(
+    ("gpus", "switch", "servers"), [(None, "on", 1), ([], "on", 1), (["0"], "on", 0), (None, "off", 0)]
+)
+def test_stages_without_gpus_share_one_server_unless_it_is_off(gpus, switch, servers, tmp_path, monkeypatch):
+    monkeypatch.setenv("CROSSFADE_FORK_SERVER", switch)
     (tmp_path / "torch.py").write_text("raise ImportError")
     monkeypatch.setenv("PYTHONPATH", str(tmp_path))
     engine, paths = Threads(1, gpus), []

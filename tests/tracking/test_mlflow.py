@@ -130,7 +130,7 @@ time.sleep(60)
 
 
 @pytest.mark.parametrize("listens", [False, True], ids=["down", "silent"])
-def test_a_server_that_does_not_answer_costs_one_warning_and_no_entry(listens, monkeypatch, capfd, warm_path):
+def test_a_server_that_does_not_answer_costs_one_warning_and_no_entry(listens, monkeypatch, capfd):
     monkeypatch.setattr(mlflow_tracker, "PATIENCE", 2.0)
     monkeypatch.setenv("MLFLOW_HTTP_REQUEST_TIMEOUT", "1")
     monkeypatch.setenv("MLFLOW_HTTP_REQUEST_MAX_RETRIES", "0")
