@@ -6,6 +6,7 @@ import re
 from collections.abc import Callable, Collection, Iterable, Sequence
 from pathlib import Path, PurePosixPath
 
+from crossfade.data.picture_names import is_label_ending
 from crossfade.errors import UserError
 from crossfade.io.files import expanded
 from crossfade.io.text import read_text
@@ -112,19 +113,20 @@ def read_lines(path: Path, hint: str, key: Callable[[str], str] = str) -> list[t
 
 
 def match_labels(images: Iterable[str], labels: Iterable[str]) -> dict[str, str]:
-    """{image: its label image} by names, of which only the last component without its suffix counts.
+    """Return {image: its label image}, matched by the file names without folders and suffixes.
 
-    Those of labels may have an ending, as "a_L.png" and "a_train_id.png". UserError if an image has several labels, of
-    which none has its name.
+    A label's name may have an ending that says "label", as in "a_L.png" and "a_train_id.png". A file with any other
+    ending, such as "a_drivable_id.png", shows something else and matches no image. UserError if an image has several
+    labels, none of which has exactly its name.
     """
     known = {PurePosixPath(image).stem: image for image in images}
     found: dict[str, list[str]] = {}
     for label in sorted(labels):
         stem = PurePosixPath(label).stem
         ends = [len(stem), *(match.start() for match in re.finditer(r"[_\-.]", stem))]
-        owner = next((known[stem[:end]] for end in sorted(ends, reverse=True) if stem[:end] in known), None)
-        if owner is not None:
-            found.setdefault(owner, []).append(label)
+        end = max((end for end in ends if stem[:end] in known), default=None)
+        if end is not None and is_label_ending(stem[end:]):
+            found.setdefault(known[stem[:end]], []).append(label)
     matched = {}
     for image, own in found.items():
         exact = [label for label in own if PurePosixPath(label).stem == PurePosixPath(image).stem]
@@ -135,15 +137,15 @@ def match_labels(images: Iterable[str], labels: Iterable[str]) -> dict[str, str]
 
 
 def labels_of(images: Sequence[str], folder: Path, labels: Sequence[str], hint: str | None) -> dict[str, str]:
-    """{image: its label image in `folder`}, see `match_labels`; says how many images and labels are without the other.
+    """Return {image: its label image in `folder`} by `match_labels`, and warn of the files that stay unmatched.
 
-    With a `hint`, what the user should do, an image without a label is a UserError; otherwise only if none has one.
+    It is a UserError if no image has a label. With a `hint`, which says what to do, so is any image without a label.
     """
     matched = match_labels(images, labels)
     if not matched:
         raise UserError(
             f"none of {len(images)} images has a label of its name in {folder}: the first image is {images[0]}, and "
-            f"the first label {labels[0]}"
+            f"the first label {labels[0]}; a label's name may only add an ending such as _L, _mask or _train_id"
         )
     bare, unused = [image for image in images if image not in matched], sorted({*labels} - {*matched.values()})
     if hint is not None:

@@ -8,6 +8,7 @@ import io
 import logging
 import os
 import zipfile
+from collections.abc import Iterator
 from functools import lru_cache
 from pathlib import Path
 from typing import Literal
@@ -15,10 +16,12 @@ from typing import Literal
 import cv2
 import numpy as np
 from kornia_rs.io import ImageDecoder
-from PIL import ExifTags, Image
+from PIL import Image
 
 from crossfade.data.folders import files_with_suffix
-from crossfade.data.spacing import evenly_spaced
+from crossfade.data.orientation import is_sideways, orientation_of
+from crossfade.data.spacing import spread_evenly
+from crossfade.data.value_range import ValueRange, value_range
 from crossfade.errors import UserError
 from crossfade.io.files import DAMAGED_ZIP, png_bytes
 
@@ -30,6 +33,8 @@ JPEG = ("JPEG", "MPO")
 """Pillow's names of JPEG files; the second kind has a preview behind the image."""
 COMPARED = 64
 """Number of images of a folder from which the range of its 16-bit values is determined."""
+CLIPPED = 0.05
+"""Share of a frame's values outside of that range from which the user is warned."""
 
 _log = logging.getLogger(__name__)
 
@@ -41,11 +46,11 @@ def split_ref(ref: str) -> tuple[str, str | None]:
 
 
 def read_image(root: Path, ref: str, shrink: int = 1) -> np.ndarray:
-    """Decode a color image to (H, W, 3) uint8 RGB; UserError if it is missing, damaged or not an image.
+    """Decode an image to (H, W, 3) uint8 RGB, upright; UserError if it is missing, damaged or not an image.
 
     Args:
         root: the folder that the ref is relative to.
-        ref: the image. 16-bit values are scaled so that the range that the images of its folder use becomes 0 … 255.
+        ref: the image. If it has more than 8 bits, the range that the images of its folder use becomes 0 … 255.
         shrink: 1, 2, 4 or 8. A JPEG is decoded at 1 / `shrink` of its size, which is faster but does not detect damaged
             pixels; other formats are always decoded at their full size.
     """
@@ -57,22 +62,44 @@ def read_image(root: Path, ref: str, shrink: int = 1) -> np.ndarray:
             if "exif" not in header.info:  # which may say how the camera was held, and OpenCV turns the image by it
                 return pixels
         return cv2.cvtColor(_decode(root / ref, data, REDUCED.get(shrink, cv2.IMREAD_COLOR)), cv2.COLOR_BGR2RGB)
-    image = _decode(root / ref, data, cv2.IMREAD_COLOR | cv2.IMREAD_ANYDEPTH)
-    return cv2.cvtColor(_to_8_bits(root, ref, image), cv2.COLOR_BGR2RGB)
+    image = _to_8_bits(root, ref, _decode_any_depth(root / ref, data))
+    return cv2.cvtColor(image, cv2.COLOR_GRAY2RGB if image.ndim == 2 else cv2.COLOR_BGR2RGB)
 
 
 def image_size(path: Path) -> tuple[int, int]:
-    """(H, W) of an image file as `read_image` decodes it; of most files only the beginning and the end are read."""
+    """Return the (H, W) of an image as `read_image` decodes it, from the beginning and the end of its file."""
     try:
         with Image.open(path) as image, path.open("rb") as file:
             file.seek(-min(8, path.stat().st_size), os.SEEK_END)
             if not file.read().endswith((b"IEND\xaeB`\x82", b"\xff\xd9")):  # where most PNGs and JPEGs end
                 _check_complete(path, path.read_bytes())
-            exif = image.getexif() if image.format in JPEG else {}
-            sideways = exif.get(ExifTags.Base.Orientation, 1) > 4  # the camera was held upright
+            sideways = image.format != "TIFF" and is_sideways(orientation_of(image))  # Pillow turns a TIFF itself
             return (image.width, image.height) if sideways else (image.height, image.width)
     except (OSError, SyntaxError, ValueError) as error:
         raise _undecodable(path) from error
+
+
+def image_orientation(path: Path) -> int:
+    """Return the EXIF orientation by which `read_image` turns an image, 1 to 8."""
+    try:
+        with Image.open(path) as image:
+            return orientation_of(image)
+    except (OSError, SyntaxError, ValueError) as error:
+        raise _undecodable(path) from error
+
+
+def image_range(path: Path) -> ValueRange | None:
+    """Return the range of values that `read_image` converts to 0 … 255; None for an image of 8 bits."""
+    is_deep = _decode_any_depth(path, _read_bytes(path.parent, path.name)).dtype != np.uint8
+    return _range_of_folder(path.parent, path.suffix.lower()) if is_deep else None
+
+
+def read_stored(path: Path) -> np.ndarray:
+    """Decode an image as it is stored, with any depth: (H, W), or (H, W, C) in the order red, green, blue, alpha."""
+    data = _read_bytes(path.parent, path.name)
+    _header(path, data)
+    image = _decode(path, data, cv2.IMREAD_UNCHANGED)
+    return image if image.ndim == 2 else image[..., [2, 1, 0, 3][: image.shape[2]]]
 
 
 def read_label(root: Path, ref: str, form: LabelForm = "ids") -> np.ndarray:
@@ -196,7 +223,7 @@ def _header(path: Path, data: bytes) -> Image.Image:
 
 def _decode(path: Path, data: bytes, mode: int) -> np.ndarray:
     """Decode with OpenCV, to the order blue, green, red."""
-    image = cv2.imdecode(np.frombuffer(data, np.uint8), mode)
+    image = cv2.imdecode(np.frombuffer(data, np.uint8), mode) if data else None
     if image is None:
         raise _undecodable(path)
     return image
@@ -213,36 +240,43 @@ def _decode_jpeg(path: Path, data: bytes) -> np.ndarray:
     return pixels
 
 
+def _decode_any_depth(path: Path, data: bytes) -> np.ndarray:
+    """Decode to the file's own type of values: (H, W) if it is gray, else (H, W, 3) in the order blue, green, red."""
+    return _decode(path, data, cv2.IMREAD_ANYCOLOR | cv2.IMREAD_ANYDEPTH)
+
+
 def _to_8_bits(root: Path, ref: str, image: np.ndarray) -> np.ndarray:
-    """Convert an image to uint8: the 8 highest of the bits that the images of its folder use."""
+    """Convert an image to uint8 by the range of values that the images of its folder use."""
     if image.dtype == np.uint8:
         return image
-    if image.dtype != np.uint16:
-        raise _undecodable(root / ref)
-    in_archive = split_ref(ref)[1] is not None
-    bits = _used_bits(image) if in_archive else _used_bits_of_folder((root / ref).parent, Path(ref).suffix.lower())
-    if _used_bits(image) > bits:
-        _warn_once((root / ref).parent, bits)
-    return np.minimum(image >> (bits - 8), 255).astype(np.uint8)
+    path, in_archive = root / ref, split_ref(ref)[1] is not None
+    values = (None if in_archive else _range_of_folder(path.parent, path.suffix.lower())) or value_range([image])
+    if values is None:
+        raise _undecodable(path)
+    if values.clipped_share(image) > CLIPPED:
+        _warn_once(path.parent, values)
+    return values.to_8_bits(image)
 
 
 @lru_cache(maxsize=1024)
-def _warn_once(folder: Path, bits: int) -> None:
-    _log.warning("some images in %s are brighter than most: what exceeds %d bits is white there", folder, bits)
+def _warn_once(folder: Path, values: ValueRange) -> None:
+    _log.warning("some images in %s are brighter or darker than most, and are clipped: %s", folder, values)
 
 
 @lru_cache(maxsize=1024)
-def _used_bits_of_folder(folder: Path, suffix: str) -> int:
-    """The number of bits that a folder's 16-bit images use; a single one may be too dark to show it."""
-    files = files_with_suffix(folder, (suffix,))
-    compared = [files[k] for k in evenly_spaced(len(files), COMPARED)]
-    images = [_decode(path, path.read_bytes(), cv2.IMREAD_COLOR | cv2.IMREAD_ANYDEPTH) for path in compared]
-    return max((_used_bits(image) for image in images if image.dtype == np.uint16), default=16)
+def _range_of_folder(folder: Path, suffix: str) -> ValueRange | None:
+    """Find the range of a folder's images of more than 8 bits; a single image may be too dark to show it."""
 
+    def deep_images() -> Iterator[np.ndarray]:
+        for path in spread_evenly(files_with_suffix(folder, (suffix,)), COMPARED):
+            try:
+                image = _decode_any_depth(path, _read_bytes(folder, path.name))
+            except UserError:  # reported when that image is read itself
+                continue
+            if image.dtype != np.uint8:
+                yield image
 
-def _used_bits(image: np.ndarray) -> int:
-    """The number of bits that an image uses: 8, 10, 12, 14 or 16. Many cameras store fewer than 16 bits in 16."""
-    return max(8, (int(image.max()).bit_length() + 1) // 2 * 2)
+    return value_range(deep_images())
 
 
 def _undecodable(path: Path) -> UserError:
@@ -270,13 +304,13 @@ def _scan_start(data: bytes) -> int:
 
 
 def read_original(root: Path, ref: str, is_label: bool) -> bytes:
-    """The file of a frame or of a label image, for a copy elsewhere; errors as in `read_image`.
+    """Return the file of a frame or of a label image, for a copy elsewhere; errors as in `read_image`.
 
-    A frame of 16 bits becomes one of 8, because how bright it is depends on the other frames of its folder.
+    A frame of more than 8 bits becomes a PNG of 8, because its brightness depends on the other frames of its folder.
     """
     data = _read_bytes(root, ref)
-    bits = data[24] if data.startswith(b"\x89PNG") and len(data) > 24 else 8
-    return png_bytes(read_image(root, ref)) if bits == 16 and not is_label else data
+    may_be_deep = data.startswith((b"II", b"MM")) or (data.startswith(b"\x89PNG") and data[24:25] == b"\x10")
+    return png_bytes(read_image(root, ref)) if may_be_deep and not is_label else data
 
 
 def _read_bytes(root: Path, ref: str) -> bytes:

@@ -1,4 +1,4 @@
-"""What other label spaces call the classes of a model that has none of them."""
+"""Finds the names that the built-in label spaces have for the classes of any model."""
 
 import re
 from collections.abc import Sequence
@@ -24,12 +24,20 @@ PARTS = {
 
 
 def with_synonyms(classes: Sequence[str], colors: Sequence[Sequence[int]]) -> ClassList:
-    """A list of classes that knows labels and models of all label spaces; what they have beyond it is ignored.
+    """List a model's classes together with the names that the built-in label spaces have for them.
 
-    Two names mean one class if a label space calls both the same and none has both: a truck is no car, although some
-    count it as one, because Cityscapes has both. The classes are in the order of a model's output, each with a color
-    [red, green, blue]. UserError if two have the same name.
+    Two names mean one class if some label space maps both to the same class and none has both. A truck is thus no car,
+    although CamVid counts it as one, because Cityscapes has both. Names that mean none of the classes are ignored.
+
+    Args:
+        classes: the names of the model's outputs, in order; their positions are the ids in the result. Outputs with
+            the same name become one class, in the place and with the color of the first.
+        colors: [red, green, blue] of each output.
     """
+    outputs: dict[str, list[int]] = {}
+    for k, name in enumerate(classes):
+        outputs.setdefault(plain(name), []).append(k)
+    classes, colors = [classes[ids[0]] for ids in outputs.values()], [colors[ids[0]] for ids in outputs.values()]
     spaces = [load_label_space(title) for title in label_space_names()]
     lists = [{*map(plain, space.classes)} for space in spaces]
     known, own = set().union(*lists), {plain(name): name for name in classes}
@@ -50,7 +58,8 @@ def with_synonyms(classes: Sequence[str], colors: Sequence[Sequence[int]]) -> Cl
         also.setdefault(only[0] if only else None if same else rest, []).append(name)
     entries: list[dict[str, Any]] = []
     for name, color in zip(classes, colors, strict=True):
-        entry = {"name": name, "color": tuple(color), "also": also.get(name, [])}
+        ids = outputs[plain(name)]
+        entry = {"name": name, "id": ids if len(ids) > 1 else ids[0], "color": tuple(color), "also": also.get(name, [])}
         if VOID.fullmatch(plain(name)):  # a class like the others, for a model that has it
             entry |= {"name": f"{name} pixels", "also": [name]}
         if any(entry["color"] == other.get("color") for other in entries):

@@ -10,6 +10,7 @@ from PIL import Image
 
 from crossfade.data import images
 from crossfade.data.images import read_image, read_label
+from crossfade.data.orientation import upright
 from crossfade.errors import UserError
 
 GRAYS = np.repeat(np.arange(256, dtype=np.uint8)[:, None], 3, 1)
@@ -153,10 +154,10 @@ def test_few_bright_frames_set_the_range_of_a_folder(tmp_path, caplog):
     assert not caplog.records
     for k in range(60, 200):
         cv2.imwrite(str(tmp_path / f"{k:03}.png"), np.full((4, 4), 900, np.uint16))
-    images._used_bits_of_folder.cache_clear()
+    images._range_of_folder.cache_clear()
     assert read_image(tmp_path, "030.png").max() == 900 >> 2
     assert read_image(tmp_path, "031.png").max() == 255
-    assert "are brighter than most: what exceeds 10 bits is white" in caplog.text
+    assert "brighter or darker than most, and are clipped: 0 becomes black and 1023 white" in caplog.text
 
 
 @pytest.mark.parametrize("bits", [8, 10, 12, 14, 16])
@@ -172,7 +173,44 @@ def test_frames_of_16_bits_are_shown_at_the_range_they_use(tmp_path, bits, endin
         assert np.array_equal(read_image(tmp_path, f"{k}.{ending}"), expected)
 
 
-def test_frames_of_other_types_are_refused(tmp_path):
+@pytest.mark.parametrize(
+    "ending, kind, low, step",
+    [
+        ("png", np.uint16, 29000, 6),
+        ("png", np.uint16, 20000, 80),
+        ("tiff", np.uint16, 7000, 2),
+        ("tiff", np.int16, -2000, 10),
+        ("tiff", np.float32, 18.5, 0.05),
+    ],
+)
+def test_the_narrow_band_of_a_thermal_camera_is_stretched(tmp_path, ending, kind, low, step):
+    """All frames get the same conversion, and dead pixels do not count."""
+    gray = np.tile(np.arange(256), (2, 48, 1))
+    gray[0] //= 2
+    frames = (low + step * gray).astype(kind)
+    frames[1, 0, :2] = 0, 32000
+    for k, frame in enumerate(frames):
+        cv2.imwrite(str(tmp_path / f"{k}.{ending}"), frame)
+    for k in range(2):
+        assert np.array_equal(read_image(tmp_path, f"{k}.{ending}")[1:], np.dstack([gray[k, 1:]] * 3))
+    (tmp_path / "copy").write_bytes(images.read_original(tmp_path, f"0.{ending}", is_label=False))
+    assert read_image(tmp_path, "copy").max() == 127
+
+
+@pytest.mark.parametrize("orientation", range(1, 9))
+@pytest.mark.parametrize("ending", ["png", "tiff", "webp", "jpg"])
+def test_every_format_is_turned_by_its_orientation(tmp_path, ending, orientation):
+    stored = np.zeros((16, 32, 3), np.uint8)
+    stored[:8, :8] = 255
+    exif, path = Image.Exif(), tmp_path / f"0.{ending}"
+    exif[274] = orientation
+    Image.fromarray(stored).save(path, exif=exif)
+    shown = read_image(tmp_path, path.name)
+    assert (images.image_orientation(path), images.image_size(path)) == (orientation, shown.shape[:2])
+    assert np.array_equal(shown > 127, upright(stored, orientation) > 127)
+
+
+def test_frames_without_a_number_are_refused(tmp_path):
     cv2.imwrite(str(tmp_path / "0.tiff"), np.full((8, 8), np.nan, np.float32))
     with pytest.raises(UserError, match="not an image that can be decoded"):
         read_image(tmp_path, "0.tiff")

@@ -5,7 +5,6 @@ import pytest
 from crossfade.data.clip import IGNORE
 from crossfade.data.label_space import OWN, load_label_space
 from crossfade.data.synonyms import with_synonyms
-from crossfade.errors import UserError
 
 CITY = load_label_space("cityscapes19").classes
 
@@ -51,6 +50,8 @@ def test_every_class_of_the_model_keeps_its_place(name):
     assert classes == ("road", f"{name} pixels", "car")
 
 
-def test_two_classes_of_one_name_are_refused():
-    with pytest.raises(UserError, match=r"the model's classes: .*the name car twice"):
-        with_synonyms(["road", "car", "Car"], [(0, 0, 0)] * 3)
+def test_outputs_of_one_name_are_one_class():
+    space = with_synonyms(["road", "tree", "sky", "Tree"], [(k, 0, 0) for k in range(4)]).label_space(OWN)
+    assert space.classes == ("road", "tree", "sky")
+    assert space.tables[OWN] == {0: 0, 1: 1, 2: 2, 3: 1}
+    assert found("road", "tree", "sky", "tree")["vegetation"] == "tree"

@@ -1,0 +1,85 @@
+"""Tells photos from label images by their pixels, where names do not tell or are misleading.
+
+A label image consists of flat regions in a handful of colors. Only a few pictures of each series are decoded.
+"""
+
+import re
+from collections import defaultdict
+from collections.abc import Iterable, Sequence
+from pathlib import Path
+from typing import Literal
+
+import numpy as np
+from PIL import Image
+
+Content = Literal["photo", "mask", "unclear"]
+"""What a picture shows. "unclear" covers a single color, noise in few colors, and a file that cannot be decoded."""
+
+HANDFUL, COVERED = 32, 0.95
+"""In a mask, so many colors cover this share of the pixels; the rest may be smoothed borders."""
+FLAT = 0.7
+"""In a mask, at least this share of the pixels equal their right neighbor."""
+ROWS = 64
+"""Approximate number of rows of a picture that are examined."""
+SERIES = 16
+"""Largest number of series in a folder. Names that would give more, such as hashes, do not tell series apart."""
+
+
+def is_jpeg(path: Path | str) -> bool:
+    """Tell whether a file has the suffix of a JPEG, a format that cannot store labels because it changes pixels."""
+    return str(path).lower().endswith((".jpg", ".jpeg"))
+
+
+def content_of(file: Path) -> Content:
+    """Decode one picture and tell what it shows."""
+    try:
+        with Image.open(file) as image:
+            pixels = np.asarray(image)
+    except (OSError, SyntaxError, ValueError, Image.DecompressionBombError):
+        return "unclear"  # the reader of frames or of labels reports the damage
+    rows = np.atleast_3d(pixels[:: 1 + len(pixels) // ROWS])[..., :3].astype(np.float64)
+    codes = rows @ 65536.0 ** np.arange(rows.shape[2])
+    counts = np.sort(np.unique(codes, return_counts=True)[1])
+    if len(counts) == 1 or codes.shape[1] == 1:
+        return "unclear"
+    if counts[-HANDFUL:].sum() >= COVERED * codes.size and (codes[:, 1:] == codes[:, :-1]).mean() >= FLAT:
+        return "mask"
+    return "photo" if len(counts) > HANDFUL else "unclear"
+
+
+def contents_of(files: Iterable[Path]) -> dict[Path, Content]:
+    """Tell what each picture shows, from five pictures of its series; a series that is mixed is decoded as a whole."""
+    found: dict[Path, Content] = {}
+    for series in _series(files):
+        last = len(series) - 1
+        seen = [content_of(series[k]) for k in {0, min(1, last), last // 2, max(0, last - 1), last}]
+        masks, photos = seen.count("mask"), seen.count("photo")
+        if masks and photos and 4 * masks > len(seen):  # a single flat frame may be the fade of a video
+            found |= {file: content_of(file) for file in series}
+        else:
+            found |= dict.fromkeys(series, "photo" if photos else "mask" if masks else "unclear")
+    return found
+
+
+def masks_among(files: Sequence[Path]) -> set[Path]:
+    """Return the pictures that look like labels, if there are photos beside them; else all may be flat renderings."""
+    contents = contents_of(file for file in files if not is_jpeg(file))
+    has_photos = len(contents) < len(files) or "photo" in contents.values()
+    return {file for file, content in contents.items() if has_photos and content == "mask"}
+
+
+def _series(files: Iterable[Path]) -> list[list[Path]]:
+    """Group pictures of one folder and format whose names differ only in the frame's number."""
+    folders: dict[tuple[Path, str], list[Path]] = defaultdict(list)
+    for file in files:
+        folders[file.parent, file.suffix.lower()].append(file)
+    found = []
+    for members in folders.values():
+        for number in (r"\d{4,}|\d+(?=\D*$)", r"\d+", r".+"):  # short numbers may name a camera or a kind of view
+            groups: dict[str, list[Path]] = defaultdict(list)
+            for file in members:
+                groups[re.sub(number, "", file.stem)].append(file)
+            if len(groups) <= SERIES:
+                break
+        found += groups.values()
+    return found

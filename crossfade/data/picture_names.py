@@ -1,0 +1,21 @@
+"""The words by which tools and data sets name photos, labels and other pictures of a frame, as regular expressions."""
+
+import re
+
+OTHER = (
+    r"instance\w*|depth\w*|disp(?:arit(?:y|ies))?|flow|normals|thumb\w*|preview\w*|overlay\w*|heatmap\w*|"
+    r"segmentationobject|segmentationclassvisualization|vi[sz]|visuali[sz]ations?"
+)
+"""Words for pictures that are neither photos nor semantic labels."""
+LABEL = (
+    r"masks?|labels?|label[a-z]*ids?|labelmaps?|lbl|(?:train)?ids?|ann|annot[a-z]*|sem|semseg|semantic[a-z]*|"
+    r"seg(?:s|m|maps?|masks?|ments?|mented|mentation[a-z]*)?|gt|gt(?:fine|coarse)|groundtruth"
+)
+"""Words for semantic labels."""
+IMAGE = r"images?|imgs?|rgb|anon|photos?|frames?|stills?|jpegimages|leftimg8bit|jpe?g|png"
+"""Words for photos. The suffixes occur in names such as "a.jpg.png"."""
+WORD = rf"(?:{OTHER}|{LABEL}|{IMAGE}|colou?rs?|train)"
+"""Any word that says what a picture shows of a frame, and not which frame it shows."""
+
+is_label_ending = re.compile(rf"(?:[_\-. ]+(?:{LABEL}|{IMAGE}|colou?rs?|train|l))*", re.IGNORECASE).fullmatch
+"""Matches what may follow a frame's name in that of its semantic label: "_L" and "_train_id", not "_drivable_id"."""
