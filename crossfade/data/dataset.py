@@ -14,6 +14,7 @@ from torch.utils.data import Dataset
 
 from crossfade.data.clip import IGNORE, Clip
 from crossfade.data.images import read_image, read_label
+from crossfade.data.input_size import InputSize, original_shape
 from crossfade.data.label_space import LabelSpace
 from crossfade.data.manifest import Manifest, Video, optical_flow_file
 from crossfade.errors import UserError
@@ -142,8 +143,11 @@ def fitted_size(shape: tuple[int, int], size: tuple[int, int]) -> tuple[int, int
     """The size at which a network that was made for frames of `size` (h, w) reads those of `shape` (H, W) undistorted.
 
     It is `size`, unless that would change the aspect ratio by more than `DISTORTED`: then the multiples of 32 with
-    nearly as many pixels and the aspect ratio of the frames.
+    nearly as many pixels and the aspect ratio of the frames. An `InputSize` follows its own rule instead.
     """
+    shape = original_shape(shape)  # a teacher sees frames undistorted, also if its student stretches them
+    if isinstance(size, InputSize):
+        return InputSize(size.resizing, shape)
     if stretch(shape, size) <= DISTORTED:
         return size
     factor = (size[0] * size[1] / (shape[0] * shape[1])) ** 0.5
