@@ -4,23 +4,20 @@ import logging
 from abc import ABC, abstractmethod
 from collections import Counter
 from collections.abc import Collection, Iterator, Sequence
-from contextlib import suppress
-from itertools import islice
 from pathlib import Path
 from typing import final
 
 import av
 import numpy as np
 from av.container import InputContainer
-from av.filter import Graph
 from av.index import IndexEntry
-from av.packet import Packet
-from av.sidedata.sidedata import Type as SideDataType
 from av.video.frame import VideoFrame
 from av.video.stream import VideoStream
 
 from crossfade.data.images import image_size, read_image
 from crossfade.data.spacing import evenly_spaced
+from crossfade.data.video.addresses import is_address, shown
+from crossfade.data.video.decoding import decode, hdr_note, main_stream, orientation, to_rgb
 from crossfade.data.video.folder import IMAGE_SUFFIXES, frame_files
 from crossfade.errors import UserError
 
@@ -58,7 +55,7 @@ class FrameSource(ABC):
         count: how many frames there should be; None if unknown.
         size: (H, W) of every frame.
         pixel_width: width of a pixel relative to its height when the video is displayed.
-        notes: sentences on what is missing or left out, as far as it was read.
+        notes: sentences for the user about frames that are missing, left out or converted.
         drift: largest distance, in seconds and over the frames read so far, between a frame's time and the time that a
             constant `rate` would give it.
     """
@@ -93,7 +90,7 @@ class FrameSource(ABC):
 
     @abstractmethod
     def name(self, index: int) -> str:
-        """A name for frame `index`, counted from 0, for files that are made from it; unique within the source."""
+        """Return a unique file name, without suffix, for what is made from frame `index`, counted from 0."""
 
 
 @final
@@ -159,7 +156,7 @@ class FolderFrames(FrameSource):
                 yield k, None, frame
 
     def name(self, index: int) -> str:
-        """The image's name without its suffix, or with it if another image differs by the suffix alone."""
+        """Return the image's name without its suffix, or with it if another image differs by the suffix alone."""
         file = self._files[index]
         return file.stem if self._stems[file.stem] == 1 else file.name
 
@@ -178,7 +175,7 @@ class Clock:
         self._offset = 0.0  # what is added to a time stamp
 
     def seconds(self, stamp: float | None) -> float:
-        """The time of the next frame, given its time stamp in seconds."""
+        """Return the time of the next frame, given its time stamp in seconds."""
         following = known = self._last + self._interval
         if stamp is not None:
             if self._stamp is None or not -JOINT < stamp - self._stamp < LONGEST_PAUSE:
@@ -190,9 +187,10 @@ class Clock:
 
 @final
 class FileFrames(FrameSource):
-    """A video file as FFmpeg's players show it: of several streams the main one, turned upright and made progressive.
+    """The main video stream of a file as a player shows it: rotated upright, deinterlaced and tone-mapped to SDR.
 
-    UserError if it holds no video that can be decoded, or is damaged and not to be read `partly`, as far as it goes.
+    Raises:
+        UserError: the file holds no video that can be decoded, or it is damaged and `partly` is false.
     """
 
     def __init__(self, path: Path, partly: bool = False) -> None:
@@ -201,13 +199,14 @@ class FileFrames(FrameSource):
         if path.stat().st_size == 0:
             raise UserError(f"{path} is empty: copy it again, if it should not be")
         self._stream = 0
+        self._hdr_notes: list[str] = []
         container, _ = self._open()
         with container:
-            self._stream = _main_stream(container)
+            self._stream = main_stream(container, PROBED)
         container, stream = self._open()
         with container:
             self._expected = self._expected_frames(container, stream)
-            first = next(_decoded(container, stream), None)
+            first = next(decode(container, stream), None)
             if first is None:
                 raise UserError(
                     f"no frame of {path} can be decoded: it is truncated, damaged or of an unknown codec; copy it "
@@ -219,10 +218,11 @@ class FileFrames(FrameSource):
             self.count = stream.frames or round(self._duration * (self.rate or 0)) or None
             self._stamp_unit = float(stream.time_base or 0)
             self._encoded_size = (first.width, first.height)
-            height, width, _ = self._picture(first).shape
-            self.size = (height, width)
+            self.size = (first.width, first.height) if orientation(first)[0] else (first.height, first.width)
+            self._hdr_notes = hdr_note(first, str(path))
+            self.notes += self._hdr_notes
             ratio = float(stream.sample_aspect_ratio or 0) or 1.0
-            self.pixel_width = 1 / ratio if _display(first)[0] else ratio
+            self.pixel_width = 1 / ratio if orientation(first)[0] else ratio
 
     def _open(self) -> tuple[InputContainer, VideoStream]:
         try:  # "file:" keeps FFmpeg from taking a colon in the name for the end of a protocol
@@ -242,7 +242,7 @@ class FileFrames(FrameSource):
         return container, stream
 
     def _expected_frames(self, container: InputContainer, stream: VideoStream) -> int:
-        """How many frames an mp4 or mov file states that it shows; 0 if unknown. Errors as in `_refuse`.
+        """Return how many frames an mp4 or mov file says it shows (0: unknown), and check that it is complete.
 
         A file that was cut without re-encoding it stores frames that it does not show.
         """
@@ -258,7 +258,7 @@ class FileFrames(FrameSource):
         return sum(not frame.is_discard for frame in frames)
 
     def _has_unwritten(self, frames: Sequence[IndexEntry]) -> bool:
-        """Whether some encoded frames are zeros, as in bad sectors and unfinished downloads; looks at a few of them."""
+        """Check a sample of encoded frames for zeros, which bad sectors and unfinished downloads leave."""
         with self._path.open("rb") as file:
             for frame in (frames[k] for k in evenly_spaced(len(frames), PROBED)):
                 file.seek(frame.pos)
@@ -269,11 +269,11 @@ class FileFrames(FrameSource):
     def _refuse(self, damage: str) -> None:
         if not self._partly:
             raise UserError(f"{damage}: copy it again, or cut out the part that is whole")
-        self.notes = [damage]
+        self.notes = [damage, *self._hdr_notes]
 
     def __iter__(self) -> Iterator[np.ndarray]:
         for frame, _ in self._walk():
-            yield self._picture(frame)
+            yield to_rgb(frame, self._encoded_size)
 
     def sampled(self, rate: float) -> Iterator[tuple[int, float, np.ndarray]]:
         """See `FrameSource.sampled`. Frames in between are not converted."""
@@ -282,7 +282,7 @@ class FileFrames(FrameSource):
         due = 0.0
         for k, (frame, seconds) in enumerate(self._walk()):
             if seconds >= due - rounding:
-                yield k, seconds, self._picture(frame)
+                yield k, seconds, to_rgb(frame, self._encoded_size)
                 due = (int((seconds + rounding) * rate) + 1) / rate
 
     def picked(self, wanted: Collection[int]) -> Iterator[tuple[int, float | None, np.ndarray]]:
@@ -292,18 +292,18 @@ class FileFrames(FrameSource):
             return
         for k, (frame, seconds) in enumerate(self._walk()):
             if k in left:
-                yield k, seconds, self._picture(frame)
+                yield k, seconds, to_rgb(frame, self._encoded_size)
                 left.discard(k)
                 if not left:
                     return
 
     def _walk(self) -> Iterator[tuple[VideoFrame, float]]:
-        """Each frame in turn, and its time in seconds."""
+        """Yield each decoded frame with its time in seconds."""
         clock = Clock(self.rate)
         done, seconds = 0, 0.0
         container, stream = self._open()
         with container:
-            for frame in _decoded(container, stream):
+            for frame in decode(container, stream):
                 seconds = clock.seconds(frame.time)
                 self.drift = max(self.drift, abs(seconds - done / self.rate) if self.rate else 0.0)
                 done += 1
@@ -312,91 +312,42 @@ class FileFrames(FrameSource):
             self._refuse(f"{self._path} ends after {done} of its {self._expected} frames")
         elif not self._expected and self._duration > seconds + 1:  # no error, because the sound may be longer
             lasts = f"{self._path} should last {self._duration:.1f} s, and its last frame is at {seconds:.1f} s"
-            self.notes = [f"{lasts}: copy it again if its end is missing"]
+            self.notes = [f"{lasts}: copy it again if its end is missing", *self._hdr_notes]
             if not self._partly:
                 _log.warning("%s", self.notes[0])
 
-    def _picture(self, frame: VideoFrame) -> np.ndarray:
-        """Convert a frame to (H, W, 3) uint8 RGB, upright and of the first one's size."""
-        width, height = self._encoded_size
-        image = frame.to_ndarray(format="rgb24", width=width, height=height)
-        transposed, rows, columns = _display(frame)
-        return np.ascontiguousarray((image.transpose(1, 0, 2) if transposed else image)[::rows, ::columns])
-
     def name(self, index: int) -> str:
-        """The frame's number."""
+        """Return the frame's number."""
         return f"{index:06d}"
 
 
-def _main_stream(container: InputContainer) -> int:
-    """The position among the videos of a file of the largest one; a cover has one picture, and a preview is small."""
-    streams = container.streams.video
-    if len(streams) == 1:
-        return 0
-    begin = islice(container.demux(streams), PROBED)
-    packets = Counter(packet.stream.index for packet in begin if packet.size)
-    return max(range(len(streams)), key=lambda k: (packets[streams[k].index] > 1, streams[k].width * streams[k].height))
-
-
-def _decoded(container: InputContainer, stream: VideoStream) -> Iterator[VideoFrame]:
-    """Decode a video up to its end or to where the file cannot be read on, with interlaced frames made progressive."""
-    graph: Graph | None = None
-    with suppress(av.FFmpegError):
-        for packet in container.demux(stream):
-            for frame in _frames(packet):
-                frame.pts = frame.best_effort_timestamp
-                if graph is None and frame.interlaced_frame:
-                    graph = Graph()
-                    source = graph.add_buffer(stream)
-                    graph.link_nodes(source, graph.add("bwdif", "send_frame:deint=interlaced"), graph.add("buffersink"))
-                    graph.configure()
-                yield from [frame] if graph is None else _filtered(graph, frame)
-    if graph is not None:
-        yield from _filtered(graph, None)
-
-
-def _frames(packet: Packet) -> list[VideoFrame]:
-    """The frames that a packet completes; none if it is damaged, as players leave it out, too."""
-    try:
-        return packet.decode()
-    except av.InvalidDataError:
-        return []
-
-
-def _filtered(graph: Graph, frame: VideoFrame | None) -> Iterator[VideoFrame]:
-    """Give a frame, or the end, to a filter, and yield the frames that are ready."""
-    graph.push(frame)
-    with suppress(av.BlockingIOError, av.EOFError):  # it waits for the next frame, or has ended
-        while True:
-            yield graph.vpull()
-
-
-def _display(frame: VideoFrame) -> tuple[bool, int, int]:
-    """How a frame is turned upright: whether it is transposed, then the steps in which rows and columns are read."""
-    data = frame.side_data.get(SideDataType.DISPLAYMATRIX)
-    if data is None:
-        return False, 1, 1
-    a, b, _, c, d = np.frombuffer(data, np.int32)[:5].tolist()
-    transposed = abs(b) > abs(a)
-    rows, columns = (b, c) if transposed else (d, a)
-    return transposed, -1 if rows < 0 else 1, -1 if columns < 0 else 1
-
-
 def open_frames(path: Path, partly: bool = False) -> FrameSource:
-    """Open a video file or a folder of images; UserError if there is none, or a video is truncated.
+    """Open a video file or a folder of images.
 
-    If it is read `partly`, as far as a damaged video goes, what is missing or left out is in `notes`, and else an error
-    or a warning.
+    Args:
+        path: the file or folder.
+        partly: read a damaged video as far as it goes, and leave it to the caller to show `notes`. Otherwise damage is
+            an error, and the notes are logged as warnings.
+
+    Raises:
+        UserError: there is no video at `path`, or it is damaged.
     """
+    source: FrameSource
     if path.is_dir():
         source = FolderFrames(path)
-        for note in [] if partly else source.notes:
-            _log.warning("%s", note)
-        return source
-    if not path.exists():
+    elif path.is_file():
+        source = FileFrames(path, partly)
+    elif path.exists():
+        raise UserError(f"{path} is neither a file nor a folder: save the video in a file first")
+    elif is_address(address := str(path).replace(":/", "://", 1)):  # a Path drops the second slash
+        raise UserError(
+            f"{shown(address)} is a stream, and a file is needed here: record it first. Only `predict` reads streams, "
+            "in Python from a str"
+        )
+    else:
         raise UserError(
             f"{path} does not exist, or is a link to nowhere: give a video file (mp4) or a folder of frames"
         )
-    if not path.is_file():
-        raise UserError(f"{path} is neither a file nor a folder: save the video in a file first")
-    return FileFrames(path, partly)
+    for note in [] if partly else source.notes:
+        _log.warning("%s", note)
+    return source

@@ -1,4 +1,4 @@
-"""Writing of mp4 videos."""
+"""Writing of mp4 videos, and the encoding that it shares with live video."""
 
 import os
 from fractions import Fraction
@@ -9,7 +9,8 @@ from typing import BinaryIO, final
 import av
 import numpy as np
 from av.container import OutputContainer
-from av.video.frame import VideoFrame
+from av.video.frame import PictureType, VideoFrame
+from av.video.reformatter import ColorPrimaries, ColorRange, Colorspace, ColorTrc
 from av.video.stream import VideoStream
 
 from crossfade.errors import UserError
@@ -32,32 +33,29 @@ LOWEST_RATE, HIGHEST_RATE = 0.01, 1000.0
 LARGEST_FRACTION = 65535
 """MPEG-4 stores a rate as a fraction of numbers up to this one."""
 
+_BT709, _BT601 = 1, 6  # the tags of the two YUV matrices (ITU-T H.273)
+
 
 @final
 class VideoWriter:
     """Writes an mp4; a context manager. The file is written completely, or not at all after an error.
 
     Frames of odd height or width lose their last row or column, because the codecs need even sizes; a single row or
-    column is doubled. UserError if the name does not end in .mp4, no video can have this rate, or `check_file` refuses
-    the path.
+    column is doubled.
 
     Args:
         path: the file.
         rate: frames per second.
         codec: `BROWSER_CODEC` or `FAST_CODEC`; the former is used for frames that are too large for the latter.
+
+    Raises:
+        UserError: the name does not end in .mp4, no file can be written there, or no video can have this rate.
     """
 
     def __init__(self, path: Path, rate: float, codec: str = FAST_CODEC) -> None:
-        if path.suffix.lower() != ".mp4":
-            raise UserError(f"the output video must end in .mp4, not '{path.suffix}' ({path})")
-        if not LOWEST_RATE <= rate <= HIGHEST_RATE:
-            raise UserError(
-                f"the rate must be above 0, from {LOWEST_RATE} to {HIGHEST_RATE:.0f} frames per second, not {rate:g}: "
-                "choose another one"
-            )
-        check_file(path)
+        self._rate = check_rate(rate)
+        check_mp4(path)
         self._path, self._codec = path, codec
-        self._rate = 1 / Fraction(1 / rate).limit_denominator(LARGEST_FRACTION)
         self._part = part_of(path, ".mp4")
         self._file: BinaryIO | None = None
         self._stream: VideoStream | None = None
@@ -68,25 +66,14 @@ class VideoWriter:
 
     def add(self, frame: np.ndarray) -> None:
         """Append one frame, (H, W, 3) uint8 RGB, as large as the first one; UserError if it cannot be written."""
-        for axis in (0, 1):
-            if frame.shape[axis] == 1:
-                frame = frame.repeat(2, axis)
-        height, width = frame.shape[0] // 2 * 2, frame.shape[1] // 2 * 2
+        frame = with_even_size(frame)
         with writing(self._path, self._part):
             if self._stream is None:
-                self._stream = self._start(height, width)
-            if (height, width) != (self._stream.height, self._stream.width):
-                raise ValueError(f"a {width}x{height} frame in a {self._stream.width}x{self._stream.height} video")
-            _write(self._stream, VideoFrame.from_ndarray(np.ascontiguousarray(frame[:height, :width])))
+                self._file = self._part.open("wb", buffering=0)  # FFmpeg has a buffer
+                encoder = ENCODERS[BROWSER_CODEC if max(frame.shape) > LARGEST_FAST else self._codec]
+                self._stream = add_video_stream(av.open(self._file, "w", format="mp4"), encoder, self._rate, frame)
+            write_frame(self._stream, frame)
         self.frames += 1
-
-    def _start(self, height: int, width: int) -> VideoStream:
-        self._file = self._part.open("wb", buffering=0)  # FFmpeg has a buffer
-        encoder, options = ENCODERS[BROWSER_CODEC if max(height, width) > LARGEST_FAST else self._codec]
-        stream = av.open(self._file, "w", format="mp4").add_stream(encoder, self._rate, options)
-        assert isinstance(stream, VideoStream)
-        stream.height, stream.width, stream.pix_fmt = height, width, "yuv420p"
-        return stream
 
     def __exit__(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
@@ -97,8 +84,7 @@ class VideoWriter:
                 with self._file:
                     if kind is None or issubclass(kind, NotReplacedError):  # the latter comes after the work
                         with writing(self._path, self._part):
-                            _write(self._stream, None)
-                            self._stream.container.close()
+                            close_video(self._stream)
                             os.fsync(self._file.fileno())
                         kept = True
             if kept:
@@ -115,8 +101,74 @@ class VideoWriter:
             raise NotReplacedError(f"{earlier}; {error}" if earlier else str(error)) from error
 
 
-def _write(stream: VideoStream, frame: VideoFrame | None) -> None:
-    """Add a frame to a file, or, at the end, what the encoder still holds."""
-    container = stream.container
-    assert isinstance(container, OutputContainer)
-    container.mux(stream.encode(frame))
+def check_mp4(path: Path) -> None:
+    """Raise a UserError unless an mp4 can be written to `path`."""
+    if path.suffix.lower() != ".mp4":
+        raise UserError(f"the output video must end in .mp4, not '{path.suffix}' ({path})")
+    check_file(path)
+
+
+def check_rate(rate: float) -> Fraction:
+    """Return frames per second as a fraction that a video can store, or raise a UserError."""
+    if not LOWEST_RATE <= rate <= HIGHEST_RATE:
+        raise UserError(
+            f"the rate must be above 0, from {LOWEST_RATE} to {HIGHEST_RATE:.0f} frames per second, not {rate:g}: "
+            "choose another one"
+        )
+    return 1 / Fraction(1 / rate).limit_denominator(LARGEST_FRACTION)
+
+
+def with_even_size(frame: np.ndarray) -> np.ndarray:
+    """Crop a frame (H, W, 3) to an even height and width; a single row or column is doubled."""
+    for axis in (0, 1):
+        if frame.shape[axis] == 1:
+            frame = frame.repeat(2, axis)
+    return np.ascontiguousarray(frame[: frame.shape[0] // 2 * 2, : frame.shape[1] // 2 * 2])
+
+
+def add_video_stream(
+    container: OutputContainer,
+    encoder: tuple[str, dict[str, str]],
+    rate: Fraction,
+    frame: np.ndarray,
+    time_base: Fraction | None = None,
+) -> VideoStream:
+    """Add a stream for frames like `frame`, whose time stamps count frames, or else units of `time_base` seconds.
+
+    The stream is tagged with its colors. Its YUV matrix is also the one that players assume if they ignore the tag:
+    BT.709 for HD, and BT.601 below.
+    """
+    stream = container.add_stream(encoder[0], rate, encoder[1])
+    assert isinstance(stream, VideoStream)
+    stream.height, stream.width, stream.pix_fmt = frame.shape[0], frame.shape[1], "yuv420p"
+    codec = stream.codec_context
+    codec.colorspace = _BT709 if stream.width >= 1280 or stream.height > 576 else _BT601
+    codec.color_range, codec.color_primaries, codec.color_trc = ColorRange.MPEG, ColorPrimaries.BT709, ColorTrc.BT709
+    if time_base is not None:
+        stream.time_base = codec.time_base = time_base
+    return stream
+
+
+def write_frame(stream: VideoStream, frame: np.ndarray, stamp: int | None = None, is_key: bool = False) -> None:
+    """Encode an RGB frame of the stream's size, at the time `stamp` or else after the previous frame."""
+    if frame.shape[:2] != (stream.height, stream.width):
+        raise ValueError(f"a {frame.shape[1]}x{frame.shape[0]} frame in a {stream.width}x{stream.height} video")
+    matrix = Colorspace.ITU709 if stream.codec_context.colorspace == _BT709 else Colorspace.ITU601
+    picture = VideoFrame.from_ndarray(frame).reformat(
+        format="yuv420p", dst_colorspace=matrix, dst_color_range=ColorRange.MPEG
+    )
+    picture.pts = stamp
+    if is_key:
+        picture.pict_type = PictureType.I
+    _container(stream).mux(stream.encode(picture))
+
+
+def close_video(stream: VideoStream) -> None:
+    """Write the frames that the encoder still holds, and close the container."""
+    _container(stream).mux(stream.encode(None))
+    stream.container.close()
+
+
+def _container(stream: VideoStream) -> OutputContainer:
+    assert isinstance(stream.container, OutputContainer)
+    return stream.container
