@@ -1,9 +1,11 @@
 """Decoding with FFmpeg, for files and live video alike: from a container to upright RGB frames."""
 
+import re
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import suppress
-from itertools import islice
+from itertools import chain, islice
+from typing import final
 
 import av
 import numpy as np
@@ -14,6 +16,7 @@ from av.sidedata.sidedata import Type as SideDataType
 from av.video.frame import VideoFrame
 from av.video.stream import VideoStream
 
+from crossfade.data.value_range import ValueRange, value_range
 from crossfade.data.video.hdr import TRANSFERS, tone_map
 
 
@@ -59,20 +62,50 @@ def _filtered(graph: Graph, frame: VideoFrame | None) -> Iterator[VideoFrame]:
             yield graph.vpull()
 
 
-def to_rgb(frame: VideoFrame, encoded_size: tuple[int, int]) -> np.ndarray:
-    """Convert a frame to upright (H, W, 3) uint8 SDR RGB; it is resized to `encoded_size`, (width, height), first."""
-    image = frame.to_ndarray(format="rgb24", width=encoded_size[0], height=encoded_size[1])
-    if frame.color_trc in TRANSFERS:
-        image = tone_map(image, TRANSFERS[frame.color_trc])
-    transposed, rows, columns = orientation(frame)
-    return np.ascontiguousarray((image.transpose(1, 0, 2) if transposed else image)[::rows, ::columns])
+@final
+class RgbConverter:
+    """Converts the frames of one video to upright (H, W, 3) uint8 RGB, all at the size of the first one.
 
+    HDR video is tone-mapped. Gray video with more than 8 bits is stretched if it uses only a narrow band of values,
+    as thermal cameras do.
 
-def hdr_note(frame: VideoFrame, name: str) -> list[str]:
-    """Return a sentence for the user if `to_rgb` tone-maps this frame of the video `name`, and else none."""
-    if frame.color_trc not in TRANSFERS:
-        return []
-    return [f"{name} is HDR video ({TRANSFERS[frame.color_trc]}): its frames are tone-mapped to SDR"]
+    Args:
+        first: the first frame.
+        name: of the video, for the notes.
+        others: further frames from which to find that band; they are read for such video only.
+
+    Attributes:
+        size: (H, W) of the converted frames.
+        notes: sentences for the user about the conversion.
+    """
+
+    def __init__(self, first: VideoFrame, name: str, others: Iterable[VideoFrame] = ()) -> None:
+        self._width, self._height = first.width, first.height
+        self.size = (first.width, first.height) if orientation(first)[0] else (first.height, first.width)
+        self.notes: list[str] = []
+        self._band: ValueRange | None = None
+        if first.color_trc in TRANSFERS:
+            self.notes.append(f"{name} is HDR video ({TRANSFERS[first.color_trc]}): its frames are tone-mapped to SDR")
+        elif depth := re.fullmatch(r"gray(1[0-6])[lb]e", first.format.name):
+            self._gray = f"gray{depth[1]}le"
+            band = value_range(map(self._gray_values, chain([first], others)))
+            if band is not None and band.bits != int(depth[1]):
+                self._band = band
+                self.notes.append(f"the frames of {name} have more than 8 bits: {band}")
+
+    def __call__(self, frame: VideoFrame) -> np.ndarray:
+        """Convert a frame."""
+        if self._band is not None:
+            image = self._band.to_8_bits(self._gray_values(frame))[..., None].repeat(3, 2)
+        else:
+            image = frame.to_ndarray(format="rgb24", width=self._width, height=self._height)
+            if frame.color_trc in TRANSFERS:
+                image = tone_map(image, TRANSFERS[frame.color_trc])
+        transposed, rows, columns = orientation(frame)
+        return np.ascontiguousarray((image.transpose(1, 0, 2) if transposed else image)[::rows, ::columns])
+
+    def _gray_values(self, frame: VideoFrame) -> np.ndarray:
+        return frame.to_ndarray(format=self._gray, width=self._width, height=self._height)
 
 
 def orientation(frame: VideoFrame) -> tuple[bool, int, int]:

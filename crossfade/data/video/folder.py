@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from crossfade.data.folders import files_with_suffix
+from crossfade.data.picture_content import masks_among
 from crossfade.errors import UserError
 
 IMAGE_SUFFIXES = {".png", ".jpg", ".jpeg", ".bmp", ".tif", ".tiff", ".webp"}
@@ -65,6 +66,7 @@ def frame_files(folder: Path) -> tuple[list[Path], list[Path]]:
             )
         if repeats or kind.rank()[0]:
             others.update(shown[kind].values())
+    others |= masks_among([file for file in files if file not in others])  # whatever they are called
     return in_order([file for file in files if file not in others]), sorted(others)
 
 

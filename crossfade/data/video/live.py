@@ -22,7 +22,7 @@ from av.format import Flags
 from av.video.frame import VideoFrame
 
 from crossfade.data.video.addresses import PIPE, is_address, is_camera, scheme, shown
-from crossfade.data.video.decoding import decode, hdr_note, orientation, to_rgb
+from crossfade.data.video.decoding import RgbConverter, decode
 from crossfade.data.video.reader import Clock
 from crossfade.errors import UserError, unknown_name
 
@@ -141,7 +141,7 @@ class LiveVideo:
                 break
             frame, index, seconds, received = newest
             dropped = 0 if previous is None else index - previous - 1
-            yield to_rgb(frame, self._encoded_size), Position(index, seconds, received, dropped)
+            yield self._to_rgb(frame), Position(index, seconds, received, dropped)
             previous = index
         if self._error is not None:
             raise self._error
@@ -227,12 +227,12 @@ class LiveVideo:
 
     def _describe(self, container: InputContainer, first: VideoFrame, rate: float) -> None:
         """Set the attributes from the first frame."""
-        self._encoded_size = (first.width, first.height)
-        self.size = (first.width, first.height) if orientation(first)[0] else (first.height, first.width)
+        self._to_rgb = RgbConverter(first, self.name)
+        self.size = self._to_rgb.size
         self.rate = rate if 0 < rate <= 1000 else None
         self.recorded = self.recorded or bool(container.duration)
         self.drops = not self.recorded if self._drop_frames is None else self._drop_frames
-        for note in hdr_note(first, self.name):
+        for note in self._to_rgb.notes:
             _log.warning("%s", note)
 
 

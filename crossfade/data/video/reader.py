@@ -4,6 +4,8 @@ import logging
 from abc import ABC, abstractmethod
 from collections import Counter
 from collections.abc import Collection, Iterator, Sequence
+from contextlib import suppress
+from itertools import islice
 from pathlib import Path
 from typing import final
 
@@ -17,7 +19,7 @@ from av.video.stream import VideoStream
 from crossfade.data.images import image_size, read_image
 from crossfade.data.spacing import evenly_spaced
 from crossfade.data.video.addresses import is_address, shown
-from crossfade.data.video.decoding import decode, hdr_note, main_stream, orientation, to_rgb
+from crossfade.data.video.decoding import RgbConverter, decode, main_stream, orientation
 from crossfade.data.video.folder import IMAGE_SUFFIXES, frame_files
 from crossfade.errors import UserError
 
@@ -98,12 +100,12 @@ class FolderFrames(FrameSource):
     """A folder of images as `frame_files` orders them; UserError if none can be read, or they have several sizes.
 
     Other pictures of the same frames, such as masks, are left out, and so are single files that are damaged or of
-    another size.
+    another size. `chosen` names the frames instead, as files of the folder in order. `files` are those that are read.
     """
 
-    def __init__(self, folder: Path) -> None:
+    def __init__(self, folder: Path, chosen: Sequence[Path] = ()) -> None:
         super().__init__()
-        files, others = frame_files(folder)
+        files, others = (list(chosen), []) if chosen else frame_files(folder)
         if not files:
             raise UserError(
                 f"the folder {folder} contains no frames: it needs image files ({', '.join(sorted(IMAGE_SUFFIXES))})"
@@ -131,12 +133,12 @@ class FolderFrames(FrameSource):
             self.notes.append(f"left out {len(odd)} pictures of another size than the frames, first {odd[0]}")
         if damaged:
             self.notes.append(f"left out {len(damaged)} damaged frames, first: {damaged[0]}")
-        self._folder, self._files = folder, [file for file, size in sizes.items() if size == self.size]
-        self.rate, self.count = None, len(self._files)
-        self._stems = Counter(file.stem for file in self._files)
+        self._folder, self.files = folder, [file for file, size in sizes.items() if size == self.size]
+        self.rate, self.count = None, len(self.files)
+        self._stems = Counter(file.stem for file in self.files)
 
     def __iter__(self) -> Iterator[np.ndarray]:
-        for _, _, frame in self.picked(range(len(self._files))):
+        for _, _, frame in self.picked(range(len(self.files))):
             yield frame
 
     def sampled(self, rate: float) -> Iterator[tuple[int, float, np.ndarray]]:
@@ -148,16 +150,16 @@ class FolderFrames(FrameSource):
         """See `FrameSource.picked`. Only the wanted files are opened; the frame before stands in for a damaged one."""
         frame = np.zeros((*self.size, 3), np.uint8)
         for k in sorted(set(wanted)):
-            if 0 <= k < len(self._files):
+            if 0 <= k < len(self.files):
                 try:
-                    frame = read_image(self._folder, self._files[k].name)
+                    frame = read_image(self._folder, self.files[k].name)
                 except UserError as error:
                     _log.warning("%s; the frame before is shown instead", error)
                 yield k, None, frame
 
     def name(self, index: int) -> str:
         """Return the image's name without its suffix, or with it if another image differs by the suffix alone."""
-        file = self._files[index]
+        file = self.files[index]
         return file.stem if self._stems[file.stem] == 1 else file.name
 
 
@@ -199,7 +201,7 @@ class FileFrames(FrameSource):
         if path.stat().st_size == 0:
             raise UserError(f"{path} is empty: copy it again, if it should not be")
         self._stream = 0
-        self._hdr_notes: list[str] = []
+        self._conversions: list[str] = []
         container, _ = self._open()
         with container:
             self._stream = main_stream(container, PROBED)
@@ -217,10 +219,9 @@ class FileFrames(FrameSource):
             self._duration = (container.duration or 0) / av.time_base
             self.count = stream.frames or round(self._duration * (self.rate or 0)) or None
             self._stamp_unit = float(stream.time_base or 0)
-            self._encoded_size = (first.width, first.height)
-            self.size = (first.width, first.height) if orientation(first)[0] else (first.height, first.width)
-            self._hdr_notes = hdr_note(first, str(path))
-            self.notes += self._hdr_notes
+            self._to_rgb = RgbConverter(first, str(path), _spread_frames(container, stream))
+            self.size, self._conversions = self._to_rgb.size, self._to_rgb.notes
+            self.notes += self._conversions
             ratio = float(stream.sample_aspect_ratio or 0) or 1.0
             self.pixel_width = 1 / ratio if orientation(first)[0] else ratio
 
@@ -269,11 +270,11 @@ class FileFrames(FrameSource):
     def _refuse(self, damage: str) -> None:
         if not self._partly:
             raise UserError(f"{damage}: copy it again, or cut out the part that is whole")
-        self.notes = [damage, *self._hdr_notes]
+        self.notes = [damage, *self._conversions]
 
     def __iter__(self) -> Iterator[np.ndarray]:
         for frame, _ in self._walk():
-            yield to_rgb(frame, self._encoded_size)
+            yield self._to_rgb(frame)
 
     def sampled(self, rate: float) -> Iterator[tuple[int, float, np.ndarray]]:
         """See `FrameSource.sampled`. Frames in between are not converted."""
@@ -282,7 +283,7 @@ class FileFrames(FrameSource):
         due = 0.0
         for k, (frame, seconds) in enumerate(self._walk()):
             if seconds >= due - rounding:
-                yield k, seconds, to_rgb(frame, self._encoded_size)
+                yield k, seconds, self._to_rgb(frame)
                 due = (int((seconds + rounding) * rate) + 1) / rate
 
     def picked(self, wanted: Collection[int]) -> Iterator[tuple[int, float | None, np.ndarray]]:
@@ -292,7 +293,7 @@ class FileFrames(FrameSource):
             return
         for k, (frame, seconds) in enumerate(self._walk()):
             if k in left:
-                yield k, seconds, to_rgb(frame, self._encoded_size)
+                yield k, seconds, self._to_rgb(frame)
                 left.discard(k)
                 if not left:
                     return
@@ -312,13 +313,21 @@ class FileFrames(FrameSource):
             self._refuse(f"{self._path} ends after {done} of its {self._expected} frames")
         elif not self._expected and self._duration > seconds + 1:  # no error, because the sound may be longer
             lasts = f"{self._path} should last {self._duration:.1f} s, and its last frame is at {seconds:.1f} s"
-            self.notes = [f"{lasts}: copy it again if its end is missing", *self._hdr_notes]
+            self.notes = [f"{lasts}: copy it again if its end is missing", *self._conversions]
             if not self._partly:
                 _log.warning("%s", self.notes[0])
 
     def name(self, index: int) -> str:
         """Return the frame's number."""
         return f"{index:06d}"
+
+
+def _spread_frames(container: InputContainer, stream: VideoStream) -> Iterator[VideoFrame]:
+    """Yield up to eight frames from all over a file; none if its length is unknown or it cannot seek."""
+    with suppress(av.FFmpegError):
+        for k in range(1, 9 if container.duration else 0):
+            container.seek((container.start_time or 0) + (container.duration or 0) * k // 8)
+            yield from islice(decode(container, stream), 1)
 
 
 def open_frames(path: Path, partly: bool = False) -> FrameSource:
