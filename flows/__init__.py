@@ -18,11 +18,11 @@ from tasks.server import THIS_MACHINE, ServerError, ask_no_proxy_for, quiet_envi
 HOME = Path.cwd() / ".prefect"
 
 INTERRUPTED = "interrupted; the same command continues where it was"
-"""What is printed after Ctrl-C, and the message of the flow's final state."""
+"""The message after Ctrl-C, which is printed and is also that of the flow's final state."""
 
 
 def _complete_environment() -> None:
-    """Let all libraries find a home folder and a user's name."""
+    """Set $HOME and $USER if the user has no entry in /etc/passwd, because several libraries need them."""
     try:
         Path.home()
     except RuntimeError:  # a user without an entry in /etc/passwd, as in many containers
@@ -31,7 +31,7 @@ def _complete_environment() -> None:
 
 
 def _print_end(kind: type[BaseException], error: BaseException, trace: TracebackType | None) -> None:
-    """Print the exception that ends this process; after Ctrl-C, one sentence."""
+    """Print an uncaught exception, or a one-line message instead of the traceback of Ctrl-C."""
     if issubclass(kind, KeyboardInterrupt):
         print(INTERRUPTED, file=sys.stderr)
     else:
@@ -45,7 +45,7 @@ sys.excepthook = _print_end
 
 
 def check_writable() -> None:
-    """End this process with a sentence if the project's folder cannot be written to."""
+    """Exit with an error message if the project's folder is not writable."""
     try:
         HOME.mkdir(exist_ok=True)
         (HOME / "server.log").touch()
@@ -55,7 +55,7 @@ def check_writable() -> None:
 
 @contextmanager
 def alone() -> Iterator[None]:
-    """Let one flow at a time work in the project: another one waits, after it has said for whom."""
+    """Lock the project for one flow; if another flow holds the lock, name its process and wait."""
     with (HOME / "flow.lock").open("a+", encoding="utf-8") as holder:  # released by Linux if this process is killed
         try:
             fcntl.flock(holder, fcntl.LOCK_EX | fcntl.LOCK_NB)
@@ -82,14 +82,14 @@ def complete(run: Callable[[], Any]) -> str:
         run: calls the flow and returns its final state.
 
     Returns:
-        The message of the completed flow. After a failure, this process ends with a sentence and status 1 instead.
+        The message of the completed flow. After a failure, the process exits with an error message and status 1.
 
     Raises:
         KeyboardInterrupt: the flow was interrupted.
     """
-    for service in ("EventsWorker", "APILogWorker"):  # at the end they warn of what they still send, after the result
+    for service in ("EventsWorker", "APILogWorker"):  # their warnings about pending uploads would follow the result
         logging.getLogger(service).setLevel(logging.ERROR)
-    # It prints every event whole that a server misses while it is away; Prefect sets its level again.
+    # This logger dumps every event that an unreachable server misses. Prefect resets its level, so it is disabled.
     logging.getLogger("prefect._internal.concurrency").disabled = True
     try:
         with server(HOME) as address:
@@ -105,7 +105,7 @@ def complete(run: Callable[[], Any]) -> str:
 
 
 def _check_answer(address: str) -> None:
-    """Ask the server for something that every flow needs; Prefect itself would print chained tracebacks.
+    """Check that the server answers an API request, which Prefect itself would report with chained tracebacks.
 
     Raises:
         ServerError: there is another server, none, or one that refuses this user.
@@ -127,7 +127,7 @@ def _check_answer(address: str) -> None:
 
 
 def at_least(least: int) -> Callable[[str], int]:
-    """For argparse: a whole number that is not smaller than `least`."""
+    """Return an argparse type that accepts integers of at least `least`."""
 
     def number(text: str) -> int:
         try:

@@ -1,8 +1,8 @@
-"""Run the graph of dvc.yaml with independent stages in parallel: ``crossfade run [TARGET …]``.
+"""Run the DVC pipeline as a Prefect flow, with independent stages in parallel: ``crossfade run [TARGET …]``.
 
-A failed stage stops only the stages that need it; the run then ends with status 1 and names the stages that failed and
-those that were not reached. The next run does only what is missing; after a complete run `dvc repro` finds nothing to
-do. ``PREFECT_HOME=.prefect prefect server start`` shows past runs and their artifacts.
+A failed stage stops only the stages that depend on it; the run then exits with status 1 and lists the failed and the
+skipped stages. The next run does only what is missing, and after a complete run `dvc repro` has nothing to do.
+``PREFECT_HOME=.prefect prefect server start`` shows past runs and their artifacts.
 """
 # ruff: noqa: E402
 
@@ -21,7 +21,7 @@ from tasks.timeline import Timeline
 
 
 def _nothing_to_do(targets: tuple[str, ...], expect: str | None) -> bool:
-    """Whether every stage is up to date; says so. It takes seconds, and a flow without work most of a minute."""
+    """Return whether all stages are up to date, and print so; this avoids starting Prefect for nothing."""
     update_versions()  # reports mistakes in params.yaml, and finds that files of the user's data have changed
     names = [stage.name for stage in read_graph(targets)]
     Timeline(names, expect)  # reports a wrong file before a server is started
@@ -40,12 +40,12 @@ def main() -> None:
     )
     parser.add_argument("--workers", type=at_least(1), help="stages that run at once (default: one per core)")
     parser.add_argument("--gpus", type=at_least(0), help="GPUs to assign to the stages that need one (default: all)")
-    parser.add_argument("--threads", type=at_least(1), help="CPU threads for each stage (default: its share)")
+    parser.add_argument("--threads", type=at_least(1), help="CPU threads for each stage (default: cores / workers)")
     parser.add_argument(
         "--no-shared-disk", dest="shared_disk", action="store_false",
-        help="each machine of the Ray cluster has a clone of the project: results travel through DVC's remote",
+        help="each Ray node has its own clone of the project, and results are exchanged through the DVC remote",
     )  # fmt: skip
-    parser.add_argument("--expect", metavar="FILE", help="timeline of an earlier run, by which to tell the time left")
+    parser.add_argument("--expect", metavar="FILE", help="timeline.csv of an earlier run, to estimate the time left")
     parser.add_argument("--launch", help=argparse.SUPPRESS)
     options = parser.parse_args()
     if vars(options).pop("launch") is not None:  # its present form is `--on`, and `crossfade run` knows which
@@ -61,14 +61,14 @@ def main() -> None:
     except GraphError as error:
         hint = ": type git init, then start again" if "not a git repository" in str(error) else ""
         parser.exit(2, f"error: {error}{hint}\n")
-    with alone(), engine.prepared():  # which it does while Prefect starts
-        from flows.benchmark import benchmark  # this file once more, beyond what ends the program below
+    with alone(), engine.prepared():  # the fork server imports its libraries while Prefect starts
+        from flows.benchmark import benchmark  # as a module, this file also defines the flow below
 
         complete(lambda: benchmark(**vars(options) | {"targets": tuple(options.targets)}, return_state=True))
 
 
 if __name__ == "__main__":  # Prefect, which the rest of this file needs, is loaded only if a stage has to run
-    gc.set_threshold(50_000)  # the search for cyclic garbage would slow that down
+    gc.set_threshold(50_000)  # frequent garbage collection slows imports down
     main()
     raise SystemExit
 
@@ -139,5 +139,5 @@ def benchmark(
 
 
 def _first_line(run: PrefectFuture[Any]) -> str:
-    """The first line of the message with which a stage failed."""
+    """Return the first line of a failed stage's error message."""
     return (run.state.message or "no message").splitlines()[0].removeprefix("error: ")

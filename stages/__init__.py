@@ -19,7 +19,7 @@ from crossfade.cli import command
 from crossfade.cli.options import add_runtime, at_least, runtime_of
 from crossfade.errors import UserError, unknown_name
 
-if sys.argv[0] == "-m":  # Python is looking for the stage that it is to run, and imports the library before `run`
+if sys.argv[0] == "-m":  # under `python -m stages.NAME`, the library is imported before `run` is called
     command.collect_garbage_rarely()
 
 if TYPE_CHECKING:
@@ -27,16 +27,16 @@ if TYPE_CHECKING:
     from crossfade.training.config import Runtime
 
 NAMED = {"data_set": "data_sets", "pair": "pairs", "network": "networks", "recipe": "recipes", "teacher": "teachers"}
-"""Options that name an entry of params.yaml, and the section of that entry."""
+"""The options that name an entry of params.yaml, each with the section of that entry."""
 
 PR_SET_PDEATHSIG = 1
-"""Of prctl(2): the signal that a process receives when the one that started it ends."""
+"""The prctl(2) option that sets the signal which a process receives when its parent dies."""
 
 
 def run(main: Callable[[], None]) -> None:
-    """Run a stage. An error that the user can fix ends in one sentence and exit status 2, without a traceback.
+    """Run a stage; a UserError ends it with a one-line message and exit status 2, without a traceback.
 
-    DVC does not stop a stage when it is killed itself, so Linux is asked to.
+    A killed DVC process leaves its stage running, so on Linux the stage asks for SIGTERM when its parent dies.
     """
     if "DVC_STAGE" in os.environ and sys.platform == "linux":
         ctypes.CDLL(None).prctl(PR_SET_PDEATHSIG, signal.SIGTERM)
@@ -46,10 +46,12 @@ def run(main: Callable[[], None]) -> None:
 
 
 def _with_constant_parameters(main: Callable[[], None]) -> None:
-    """Run a stage. DVC records the parameters that it finds after the stage, which must be those that the stage read.
+    """Run a stage and check that its parameters did not change meanwhile.
+
+    DVC records the parameters that it finds after the stage, so they must be the ones that the stage read.
 
     Raises:
-        UserError: one of those that dvc.yaml declares was changed in the meantime.
+        UserError: a parameter that dvc.yaml declares for the stage has changed.
     """
     before = _parameters()
     main()
@@ -63,7 +65,7 @@ def _with_constant_parameters(main: Callable[[], None]) -> None:
 
 
 def _parameters() -> dict[str, dict[str, Any]]:
-    """The values that dvc.yaml declares for the running stage, by their file; none for a stage run by hand."""
+    """Return the running stage's declared parameters by file name; the result is empty outside DVC."""
     stage = _running()
     return {} if stage is None else {Path(file.fs_path).name: file.read_params() for file in stage.params}
 
@@ -81,20 +83,20 @@ def arguments(description: str, *names: str) -> argparse.Namespace:
         parser.add_argument(f"--{name.replace('_', '-')}", required=True, type=at_least(0) if name == "seed" else str)
     add_runtime(parser)
     parser.add_argument("--compile", action="store_true", help="torch.compile the network")
-    parser.add_argument("--figure-every", type=at_least(0), default=100, help="steps between mixed batches; 0: none")
+    parser.add_argument("--figure-every", type=at_least(0), default=100, help="steps between logged images; 0: none")
     parser.add_argument("--checkpoint-every", type=at_least(1), default=100, help="steps between checkpoints")
     return parser.parse_args(sys.argv[1:] or _in_meta(names))
 
 
 def _in_meta(names: Sequence[str]) -> list[str]:
-    """The options that dvc.yaml gives the running stage in `meta` instead of on its command line."""
+    """Return, as command-line options, the values that the running stage's `meta` in dvc.yaml gives for `names`."""
     stage = _running()
     meta = {} if stage is None else stage.meta or {}
     return [f"--{name.replace('_', '-')}={meta[name]}" for name in names if name in meta]
 
 
 def runtime(options: argparse.Namespace) -> "Runtime":
-    """The options of a training that change no result."""
+    """Build the `Runtime` of a training from its options: device, workers, and intervals of figures and checkpoints."""
     return replace(
         runtime_of(options),
         compile=options.compile,
@@ -134,9 +136,9 @@ def load(options: argparse.Namespace) -> "Params":
 
 
 def declared() -> list[str] | None:
-    """The dotted keys of params.yaml that dvc.yaml declares for the running stage; None for a stage run by hand.
+    """Return the dotted keys of params.yaml that dvc.yaml declares for the running stage, or None outside DVC.
 
-    Reading anything else raises, so that a stage cannot use a value whose change DVC would not notice.
+    Reading any other key raises an error, so a stage cannot use a value whose change DVC would not notice.
     """
     stage = _running()
     if stage is None:
@@ -146,7 +148,7 @@ def declared() -> list[str] | None:
 
 @cache
 def _running() -> Any:
-    """The stage of dvc.yaml that DVC is running in this process; None for one that is run by hand."""
+    """Return DVC's object for the stage that this process runs, or None if it was started by hand."""
     name = os.environ.get("DVC_STAGE")  # set by DVC
     if name is None:
         return None

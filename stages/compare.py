@@ -6,7 +6,7 @@ from stages import arguments, load, run
 
 
 def main() -> None:
-    """`python -m stages.compare --pair NAME`."""
+    """Run the stage: `python -m stages.compare --pair NAME`."""
     options = arguments(__doc__ or "", "pair")
     print(f"report: {compare_pair(Workspace(), load(options), options.pair)}/index.html")
 

@@ -6,7 +6,7 @@ from stages import arguments, load, run
 
 
 def main() -> None:
-    """`python -m stages.download --data-set NAME`."""
+    """Run the stage: `python -m stages.download --data-set NAME`."""
     options = arguments(__doc__ or "", "data_set")
     params = load(options)
     manifest = make_data_set(Workspace(), options.data_set, params.data_sets[options.data_set], options.workers)

@@ -6,7 +6,7 @@ from stages import arguments, load, run
 
 
 def main() -> None:
-    """`python -m stages.evaluate --pair NAME --recipe NAME --seed N`."""
+    """Run the stage: `python -m stages.evaluate --pair NAME --recipe NAME --seed N`."""
     options = arguments(__doc__ or "", "pair", "recipe", "seed")
     params = load(options)
     print(score(Workspace(), params, options.pair, options.recipe, options.seed, options.device))

@@ -1,4 +1,4 @@
-"""Check both sides of a domain pair and record their content → artifacts/pairs/<pair>/{source,target}.json."""
+"""Check both domains of a pair and record their content → artifacts/pairs/<pair>/{source,target}.json."""
 
 from crossfade.pipeline.index import index_pair
 from crossfade.pipeline.workspace import Workspace
@@ -6,7 +6,7 @@ from stages import arguments, load, run
 
 
 def main() -> None:
-    """`python -m stages.index --pair NAME`."""
+    """Run the stage: `python -m stages.index --pair NAME`."""
     options = arguments(__doc__ or "", "pair")
     params = load(options)
     for line in index_pair(Workspace(), options.pair, params.pairs[options.pair]):

@@ -6,7 +6,7 @@ from stages import arguments, load, run, runtime
 
 
 def main() -> None:
-    """`python -m stages.label --pair NAME --teacher NAME --network NAME --seed N`."""
+    """Run the stage: `python -m stages.label --pair NAME --teacher NAME --network NAME --seed N`."""
     options = arguments(__doc__ or "", "pair", "teacher", "network", "seed")
     params = load(options)
     folder = label(Workspace(), params, options.pair, options.teacher, options.network, options.seed, runtime(options))

@@ -1,4 +1,4 @@
-"""The earlier name of `stages.optical_flow`."""
+"""Run `stages.optical_flow` under its former name."""
 
 from crossfade.legacy.renamed import warn_once
 from stages import run

@@ -8,7 +8,7 @@ from stages import arguments, load, run
 
 
 def main() -> None:
-    """`python -m stages.optical_flow --data-set NAME`."""
+    """Run the stage: `python -m stages.optical_flow --data-set NAME`."""
     options = arguments(__doc__ or "", "data_set")
     params = load(options)
     manifest = Manifest.load(Workspace().data(options.data_set))

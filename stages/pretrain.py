@@ -6,7 +6,7 @@ from stages import arguments, load, run, runtime
 
 
 def main() -> None:
-    """`python -m stages.pretrain --pair NAME --network NAME --seed N`."""
+    """Run the stage: `python -m stages.pretrain --pair NAME --network NAME --seed N`."""
     options = arguments(__doc__ or "", "pair", "network", "seed")
     params = load(options)
     folder = pretrain(Workspace(), params, options.pair, options.network, options.seed, runtime(options))

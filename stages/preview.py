@@ -10,11 +10,11 @@ from crossfade.pipeline.workspace import Workspace
 from stages import run
 
 FRAMES, SIZE = 16, (288, 384)
-"""Rendering larger frames takes longer than all the rest."""
+"""The clip's length and its (height, width); larger frames would take longer to render than to segment."""
 
 
 def main() -> None:
-    """Write the video, unless it is there."""
+    """Write the preview video, unless it already exists."""
     out = Workspace().preview
     if out.exists():
         return

@@ -1,4 +1,4 @@
-"""Print the comparison of every domain pair, what to look at, and how to use it: ``python -m stages.show``."""
+"""Print every domain pair's comparison table and the paths of its report: ``python -m stages.show``."""
 
 from crossfade.config.schema import read_params
 from crossfade.metrics.numbers import NUMBERS

@@ -1,4 +1,4 @@
-"""The earlier form of `crossfade use`: ``python -m stages.switch NAME [data_set=PATH …]``."""
+"""Run `crossfade use` in its former form: ``python -m stages.switch NAME [data_set=PATH …]``."""
 
 import argparse
 
@@ -11,7 +11,7 @@ from crossfade.legacy.renamed import warn_once
 from stages import run
 
 EXPERIMENTS = {"street_footage": "footage"}
-"""Pairs whose experiment has another name."""
+"""The experiment of each pair whose name differs from it."""
 
 
 def main() -> None:
@@ -19,9 +19,9 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("pair")
     parser.add_argument("folders", nargs="*", metavar="data_set=PATH")
-    parser.add_argument("--videos", nargs="+", default=[], help="of the pair's target, a data set of footage")
-    parser.add_argument("--recipe", help="a recipe that has to be there")
-    parser.add_argument("--seed", type=int, help="a seed that has to be there")
+    parser.add_argument("--videos", nargs="+", default=[], help="the videos of the pair's target domain")
+    parser.add_argument("--recipe", help="fail unless the experiment has this recipe")
+    parser.add_argument("--seed", type=int, help="fail unless the experiment has this seed")
     parser.add_argument("--discard", action="store_true", help="replace an edited params.yaml")
     options = parser.parse_args()
     own = read_text(FILE) if FILE.is_file() else "{}"

@@ -6,7 +6,7 @@ from stages import arguments, load, run, runtime
 
 
 def main() -> None:
-    """`python -m stages.teach --pair NAME --teacher NAME --seed N`."""
+    """Run the stage: `python -m stages.teach --pair NAME --teacher NAME --seed N`."""
     options = arguments(__doc__ or "", "pair", "teacher", "seed")
     params = load(options)
     folder = teach(Workspace(), params, options.pair, options.teacher, options.seed, runtime(options))

@@ -6,10 +6,10 @@ from stages import run
 
 
 def main() -> None:
-    """`python -m stages.versions`."""
+    """Run the stage: `python -m stages.versions`."""
     workspace = Workspace()
     check(workspace)  # a mistake anywhere ends the whole graph before its first real stage
-    print(f"{workspace.versions}: data sets, renderer, label spaces and start models")
+    print(f"{workspace.versions}: data sets, renderer, label spaces and initial weights")
 
 
 if __name__ == "__main__":

@@ -1,6 +1,7 @@
-"""Machines that share no disk: small files travel with the flow's messages, large ones through DVC's remote.
+"""Exchange files between machines that share no disk.
 
-Small is what git keeps: dvc.yaml, params.yaml, entries of dvc.lock, and outputs that dvc.yaml marks `cache: false`.
+Small files travel in the flow's messages: dvc.yaml, params.yaml, entries of dvc.lock, and outputs marked `cache:
+false`. All other outputs go through the DVC remote.
 """
 
 import os
@@ -16,7 +17,7 @@ SETTINGS = ("dvc.yaml", "params.yaml", "paths.yaml", "artifacts/versions.json")
 
 @dataclass(frozen=True)
 class Parcel:
-    """What one machine needs to know of the stages that ran on others.
+    """The small files and dvc.lock entries that one machine sends to another.
 
     Attributes:
         files: path → content; None for a folder.
@@ -28,20 +29,20 @@ class Parcel:
 
 
 def pack(paths: Iterable[str], stages: Sequence[str]) -> Parcel:
-    """Read files, folders and the entries of stages; what does not exist is left out."""
+    """Pack the given files and folders, and the dvc.lock entries of `stages`; missing ones are skipped."""
     found = [file for path in paths for file in (Path(path), *Path(path).rglob("*")) if file.exists()]
     return Parcel({str(file): file.read_bytes() if file.is_file() else None for file in found}, read_lock(stages))
 
 
 def pack_inputs(stage: Stage, stages: Sequence[Stage]) -> Parcel:
-    """What another machine needs to run a stage, of all `stages` of the graph."""
+    """Pack what another machine needs to run `stage`; `stages` is the whole pipeline."""
     inputs = [other for other in stages if other.name in stage.reads]
     small = (path for each in (stage, *inputs) for path in each.small)
     return pack((*SETTINGS, *small), [other.name for other in inputs])
 
 
 def unpack(parcel: Parcel) -> None:
-    """Write what has changed; the large outputs of these stages are then to be had with `pull`."""
+    """Write a parcel's changed files and its dvc.lock entries; `pull` can then fetch the large outputs."""
     for name, content in parcel.files.items():
         path = Path(name)
         if content is None:
@@ -55,10 +56,10 @@ def unpack(parcel: Parcel) -> None:
 
 
 def pull(stages: Iterable[str]) -> list[str]:
-    """The command that fetches outputs of these stages from the remote."""
+    """Return the command that fetches the outputs of these stages from the DVC remote."""
     return [*DVC, "pull", *stages]
 
 
 def push(stages: Iterable[str] = ()) -> list[str]:
-    """The command that copies outputs of these stages to the remote; those of all stages if there are none."""
+    """Return the command that uploads the outputs of these stages (default: all) to the DVC remote."""
     return [*DVC, "push", *stages]

@@ -1,4 +1,4 @@
-"""DVC's graph: its stages, what they need, and whether they are done."""
+"""Read DVC's pipeline: its stages, their dependencies and resources, and whether they are up to date."""
 
 import json
 import re
@@ -26,10 +26,10 @@ from tasks.repro import COMMAND, modify_lock, replace_text
 DVC = (str(Path(sys.executable).with_name("dvc")), "--wait-for-lock")
 
 REPRO = (sys.executable, "-m", "tasks.repro")
-"""The command that brings one stage up to date, without the stage's name; DVC decides whether to run it."""
+"""The command that runs `dvc repro` for one stage, whose name must be appended."""
 
 _READING = threading.Lock()
-"""DVC's Python API is not made for several threads."""
+"""Serializes calls of DVC's Python API, which is not thread-safe."""
 
 
 class GraphError(Exception):
@@ -38,14 +38,14 @@ class GraphError(Exception):
 
 @dataclass(frozen=True)
 class Resources:
-    """What a stage needs on a cluster. These are the defaults; the `meta` of a stage in dvc.yaml has its own numbers.
+    """The resources that a stage requests on a cluster; its `meta` in dvc.yaml overrides these defaults.
 
     Attributes:
         gpu: number of GPUs.
         cpus: number of cores.
         memory: GiB; None = as much as the cluster gives by default.
-        hours: after which it may be stopped; None = the default of the cluster.
-        resumes: whether a stage that was stopped continues where it was, so that it may last longer than `hours`.
+        hours: the time limit; None = the cluster's default.
+        resumes: whether a stopped stage resumes from a checkpoint, so that it may take longer than `hours` in total.
     """
 
     gpu: int = 0
@@ -56,7 +56,7 @@ class Resources:
 
     @classmethod
     def of(cls, stage: str, meta: Mapping[str, Any]) -> Self:
-        """Read them from the `meta` of a stage, which may have other keys.
+        """Read the resources from a stage's `meta`, ignoring other keys.
 
         Raises:
             GraphError: a value is not a number.
@@ -75,11 +75,11 @@ class Stage:
     Attributes:
         name: its address, for example `adapt@street-stcl-0`.
         after: addresses of the stages whose outputs it declares to read.
-        reads: addresses of all stages whose outputs it reads: those, and what those with `meta: {refers: true}` read.
-        small: its outputs that git keeps, not DVC.
-        resources: what it needs.
+        reads: the stages in `after`, plus the inputs of those among them that have `meta: {refers: true}`.
+        small: its outputs with `cache: false`, which git tracks instead of DVC.
+        resources: what it requests on a cluster.
         local: whether it reads files outside the project, which other machines may not have.
-        alone: whether every other stage of the run needs this one or is needed by it, so that none can run beside it.
+        alone: whether every other stage is upstream or downstream of it, so that none can run in parallel.
     """
 
     name: str
@@ -92,7 +92,7 @@ class Stage:
 
 
 def update_versions() -> None:
-    """Bring artifacts/versions.json up to date, in a process of its own: the flows import no part of the library.
+    """Update artifacts/versions.json in a subprocess, because the flows do not import the library.
 
     Raises:
         GraphError: params.yaml or paths.yaml is not valid.
@@ -107,7 +107,7 @@ def update_versions() -> None:
 
 
 def read_graph(targets: tuple[str, ...] = ()) -> list[Stage]:
-    """The stages that produce `targets` (all of them if empty), each after everything it needs.
+    """Return the stages needed for `targets` (default: all stages) in topological order.
 
     Raises:
         GraphError: a target does not exist, or dvc.yaml is not valid.
@@ -137,7 +137,7 @@ def read_graph(targets: tuple[str, ...] = ()) -> list[Stage]:
 
 
 def is_done(*names: str) -> bool:
-    """Whether dvc.lock records these stages with everything that they read and write as it is now."""
+    """Return whether these stages are up to date: dvc.lock matches their current inputs and outputs."""
     with _READING, Repo(_wait_for_lock=True) as repo, repo.lock:
         # For every name that it is given, DVC reads dvc.yaml and dvc.lock again.
         several = (stage for stage in repo.index.stages if stage.addressing in names)
@@ -151,7 +151,7 @@ def is_done(*names: str) -> bool:
 
 
 def read_lock(names: Collection[str]) -> dict[str, Any]:
-    """The entries of these stages in dvc.lock, as far as they have one."""
+    """Return the dvc.lock entries of those named stages that have one."""
     with _READING, Repo(_wait_for_lock=True) as repo, repo.lock:
         lock = Path(repo.root_dir, LOCK_FILE)
         known = load_yaml(lock).get("stages", {}) if lock.is_file() else {}
@@ -159,16 +159,16 @@ def read_lock(names: Collection[str]) -> dict[str, Any]:
 
 
 def write_lock(recorded: Mapping[str, Any]) -> None:
-    """Enter stages into dvc.lock that ran elsewhere."""
+    """Add the entries of stages that ran on another machine to dvc.lock."""
     with _READING, Repo(_wait_for_lock=True) as repo, repo.lock, modify_lock(Path(repo.root_dir, LOCK_FILE)) as lock:
         lock["stages"].update(recorded)
 
 
 def release(name: str) -> None:
-    """Remove a stage that was killed from DVC's list of files in use, if the engines of this package ran it.
+    """Release the file locks that a killed stage still holds in DVC's rwlock file.
 
-    The list names processes by their numbers, which mean nothing on another machine: DVC would wait for a process that
-    has the number of the killed one.
+    That file identifies processes by id, which is meaningless on another machine: DVC would wait for an unrelated
+    process with the same id. Only locks that were taken through `tasks.repro` are released.
     """
     ended = " ".join([*COMMAND, name])
 
@@ -191,7 +191,7 @@ def release(name: str) -> None:
 
 
 def _read_by(graph: nx.DiGraph, stage: Any) -> Iterator[str]:
-    """Addresses of the stages whose outputs a stage reads, declared or by way of one that refers to them."""
+    """Yield the stages whose outputs a stage reads, following those marked `refers` to their own inputs."""
     for need in graph.successors(stage):
         if isinstance(need, PipelineStage):
             yield need.addressing
@@ -200,7 +200,7 @@ def _read_by(graph: nx.DiGraph, stage: Any) -> Iterator[str]:
 
 
 def _repair(repo: Repo) -> None:
-    """Mend the two files that a killed DVC may leave incomplete and then refuses to read, if no DVC is running."""
+    """Repair dvc.lock and DVC's rwlock file if a kill left them truncated and no DVC process is running."""
     in_use, lock = Path(repo.tmp_dir or "", RWLOCK_FILE), Path(repo.root_dir, LOCK_FILE)
     unreadable = _is_unreadable(in_use, lambda: json.loads(in_use.read_bytes()))
     refused = _is_unreadable(lock, Lockfile(repo, str(lock)).load)  # after a merge with conflicts, too
@@ -222,10 +222,9 @@ def _is_unreadable(file: Path, read: Callable[[], object]) -> bool:
 
 
 def _keep_whole_entries(lock: Path, read: Callable[[], object]) -> None:
-    """Remove the end of a dvc.lock that stops in the middle of a stage or of what `dvc ds add` has written.
+    """Drop the incomplete entry at the end of a truncated dvc.lock.
 
-    DVC finds this stage and those that were not written yet in its run cache. Only stages whose outputs are not cached,
-    such as evaluations, run again.
+    DVC restores the lost stages from its run cache. Only stages with uncached outputs, such as evaluations, run again.
     """
     entries = re.split(r"\n(?=(?:  )?\S)", lock.read_text(encoding="utf-8", errors="ignore"))
     while len(entries := entries[:-1]) > 2:  # the schema, and the name of a section
@@ -244,7 +243,7 @@ def _is_dvc_running(repo: Repo) -> bool:
 
 
 def _producing(repo: Repo, target: str) -> list[Any]:
-    """The stages behind a name (of one or of a whole group), or behind an output's path."""
+    """Return the stages that a target means: a stage name, the name of a group, or the path of an output."""
     try:
         return list(repo.stage.collect(target))
     except StageNotFound:

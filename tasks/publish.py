@@ -1,4 +1,4 @@
-"""Artifacts of a run in Prefect's UI: the final state of every stage, the results, and links to MLflow."""
+"""Publish a flow's artifacts in Prefect's UI: the state of every stage, the results, and links to MLflow."""
 
 import csv
 import json
@@ -16,11 +16,11 @@ from tasks.register import DEFAULT_URI
 from tasks.server import without_credentials
 
 LOCAL_UI = "http://127.0.0.1:5000"
-"""Where `mlflow ui` serves the runs of a project without a tracking server."""
+"""The address at which `mlflow ui` serves a project that has no tracking server."""
 
 MIOU = "metrics.`eval/miou`"
 VIEW = {"orderByKey": MIOU, "orderByAsc": False, "selectedColumns": ["attributes.`Duration`", MIOU]}
-"""What MLflow's page of an experiment shows: its runs, the best first. Pages find it by the name of the tag."""
+"""The shared view of MLflow's experiment page, which sorts runs by mIoU; it is stored as a tag of the experiment."""
 
 
 @task(cache_policy=NO_CACHE)
@@ -46,19 +46,19 @@ def publish(states: Mapping[str, str], reports: Path = Path("artifacts/reports")
 
 
 def load_mlflow() -> None:
-    """Import what `publish` will need. That takes seconds, which the last stage of a run leaves a core free for."""
+    """Import mlflow for `publish` ahead of time, while the last stage leaves a core idle."""
     if _tracking_uri() is not None and find_spec("mlflow"):
         import_module("mlflow")
 
 
 def _tracking_uri() -> str | None:
-    """Where the project's runs are; None if it has recorded none."""
+    """Return the tracking URI, or None if the project has not recorded any run."""
     uri = os.environ.get("MLFLOW_TRACKING_URI", DEFAULT_URI)
     return None if uri == DEFAULT_URI and not Path("mlflow.db").is_file() else uri
 
 
 def _runs(pair: str) -> str | None:
-    """The address of a pair's runs in MLflow; None if there are none, or no answer."""
+    """Return the URL of a pair's runs in MLflow, or None if there are none or the server does not answer."""
     uri = _tracking_uri()
     if uri is None:
         return None

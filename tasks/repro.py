@@ -18,15 +18,15 @@ from dvc.cli import main
 from dvc.utils.serialize import dumps_yaml, load_yaml
 
 COMMAND = ("--wait-for-lock", "repro", "--single-item")
-"""The arguments of DVC, without the stage."""
+"""DVC's command-line arguments, to which the stage's name is appended."""
 
 _LOADER = getattr(yaml, "CSafeLoader", yaml.SafeLoader)  # libyaml is several times faster, but optional
 
 
 def adapt_dvc() -> None:
-    """Replace the functions of DVC that write dvc.lock and end its use of files; the only place that does so.
+    """Replace DVC's functions that write dvc.lock and release file locks, since DVC has no setting for either.
 
-    DVC has no setting for either. If a version lacks one of these names, it works as it does by itself.
+    This is tested with DVC 3.67.1. A version that lacks one of these functions keeps its own behavior.
     """
     dvcfile.modify_yaml = modify_lock
     for name in ("_release_read", "_release_write"):
@@ -65,17 +65,17 @@ def _split_entries(text: str) -> tuple[str, dict[str, str], str]:
 
 
 def replace_text(file: Path, text: str) -> None:
-    """Write a file anew; a kill leaves the old content or the new one."""
+    """Replace a file's content atomically, so that a kill leaves either the old or the new text."""
     part = file.with_name(f".{os.getpid()}.part")
     part.write_text(text, encoding="utf-8")
     part.replace(file)
 
 
 def release_known(release: Callable[..., None], users: object, process: object, paths: Iterable[str]) -> None:
-    """Remove a process from DVC's list of files in use, as far as it is still there.
+    """Release a process's file locks in DVC, ignoring locks that are already gone.
 
-    DVC on another machine removes it, because it finds no process with that number, and this one would then fail after
-    its work.
+    DVC on another machine drops the locks because it finds no process with that id. Releasing them again would fail the
+    stage after its work is done.
     """
     for path in paths:
         with suppress(AssertionError):
@@ -85,5 +85,5 @@ def release_known(release: Callable[..., None], users: object, process: object, 
 if __name__ == "__main__":
     adapt_dvc()
     command = [*COMMAND, *sys.argv[1:]]
-    sys.argv = ["dvc", *command]  # so is this process named in DVC's list of files in use
+    sys.argv = ["dvc", *command]  # the name of this process in DVC's rwlock file
     sys.exit(main(command))

@@ -1,7 +1,7 @@
-"""Prefect without telemetry, and with a server process for the duration of a flow unless a server is configured.
+"""Configure Prefect without telemetry, and start a server for the duration of a flow unless one is configured.
 
-Prefect's own temporary server prints some 150 lines about canceled tasks when a flow of many tasks ends; a separate
-server process that is stopped after the last task prints nothing, and can be started again if it is killed.
+Prefect's own temporary server prints about 150 lines about canceled tasks when a large flow ends. A separate server
+process prints nothing, and can be restarted if it is killed.
 """
 
 import atexit
@@ -29,20 +29,20 @@ _log = logging.getLogger(__name__)
 THIS_MACHINE = ("localhost", "127.0.0.1", "::1")
 
 PREFECT = (sys.executable, "-Pc", "import gc; gc.set_threshold(50_000); from prefect.cli import app; app()")
-"""The command `prefect`, which starts sooner if it searches for cyclic garbage rarely."""
+"""The command `prefect`, with less frequent garbage collection so that it starts faster."""
 
 START_UP = 300.0
 """Seconds that a server may take to start."""
 
 RESTARTS = 10
-"""How often a server is started again during a flow."""
+"""Maximum number of times that a killed server is restarted during a flow."""
 
 CONNECTING = 15.0
 """Seconds that a configured server may take to accept a connection."""
 
 
 def quiet_environment(home: Path) -> None:
-    """Set what Prefect reads when it is imported; the user's own settings and profiles take precedence."""
+    """Set Prefect's environment variables before it is imported; the user's settings and profiles take precedence."""
     profiles = Path.home() / ".prefect" / "profiles.toml"
     if "PREFECT_HOME" not in os.environ and profiles.is_file():
         os.environ.setdefault("PREFECT_PROFILES_PATH", str(profiles))
@@ -59,7 +59,7 @@ def quiet_environment(home: Path) -> None:
 
 
 def ask_no_proxy_for(*hosts: str) -> None:
-    """Have this process and those that it starts connect to hosts directly, also where a proxy is set."""
+    """Add hosts to $no_proxy, so that this process and its children connect to them directly."""
     given = os.environ.get("no_proxy", os.environ.get("NO_PROXY", ""))
     if given != "*":
         listed = dict.fromkeys([*filter(None, given.split(",")), *hosts])
@@ -67,7 +67,7 @@ def ask_no_proxy_for(*hosts: str) -> None:
 
 
 def without_credentials(text: str) -> str:
-    """Text with the user names and passwords of its addresses left out."""
+    """Remove user names and passwords from the URLs in a text."""
     return re.sub(r"(?<=://)[^/\s]*@", "", text)
 
 
@@ -102,10 +102,10 @@ def server(home: Path) -> Iterator[str]:
 
 @final
 class _Server:
-    """A server process, which is started again at the same address if it is killed: the flow then goes on."""
+    """A Prefect server process, which is restarted at the same address if it is killed so that the flow continues."""
 
     def __init__(self, log: Path) -> None:
-        """Start it.
+        """Start the server on a free local port.
 
         Args:
             log: file that it writes its messages to.
@@ -117,7 +117,7 @@ class _Server:
         self._process, self._stopped = self._start(), False
 
     def wait(self) -> None:
-        """Wait until it answers, and start it again whenever it ends from then on.
+        """Wait until the server answers, then start a thread that restarts it whenever it exits.
 
         Raises:
             ServerError: it does not answer in time.
@@ -135,7 +135,7 @@ class _Server:
         raise ServerError(f"the Prefect server did not start within {START_UP:.0f} s; see {self.log}")
 
     def stop(self) -> None:
-        """End it."""
+        """Terminate the server, and kill it if it has not exited after 15 seconds."""
         self._stopped = True
         self._process.terminate()
         try:

@@ -1,4 +1,4 @@
-"""A stage of DVC's graph as a Prefect task."""
+"""Run one DVC stage as a Prefect task."""
 
 from typing import Any
 
@@ -12,20 +12,20 @@ from tasks.graph import Stage, is_done
 from tasks.timeline import Timeline
 
 RETRIES = 1
-"""How often a stage is tried again; a training that was killed then resumes from its last checkpoint."""
+"""Number of retries of a failed stage; a killed training resumes from its last checkpoint."""
 
 USER_ERROR = "exited with 2"
-"""How DVC reports a stage that ended with an error of the user, which trying again would not fix."""
+"""The text with which DVC reports a stage that ended with a UserError, which a retry would not fix."""
 
 REFUSED = "Refused"
-"""Name of the final state of a stage that must not be tried again for another reason."""
+"""The name of the final state of a stage that the engine refused or canceled; it is not retried."""
 
 HINTS = ("To track the changes", "To enable auto staging", "Use `dvc push`", "Updating lock file", "\t")
-"""Beginnings of lines that DVC prints after every stage; they are left out of the log."""
+"""Prefixes of the hints that DVC prints after every stage, which are left out of the log."""
 
 
 def _worth_retrying(_task: Any, run: Any, state: State[Any]) -> bool:
-    """Whether to retry: not after an error of the user, and not for ever (Prefect would end that in a traceback)."""
+    """Return whether to retry. Retries are counted here because Prefect prints a traceback at its own limit."""
     return run.run_count <= RETRIES and state.name != REFUSED and USER_ERROR not in (state.message or "")
 
 
@@ -37,7 +37,7 @@ def _worth_retrying(_task: Any, run: Any, state: State[Any]) -> bool:
     cache_policy=NO_CACHE,
 )
 def run_stage(stage: Stage, engine: Engine, timeline: Timeline | None = None) -> State[Any]:
-    """Bring one stage up to date, and note that in the timeline of its run.
+    """Run a stage unless it is up to date, and record it in the run's timeline.
 
     Returns:
         Completed if dvc.lock records the stage as it is now, whatever the exit status of a process on another machine
@@ -64,7 +64,7 @@ def run_stage(stage: Stage, engine: Engine, timeline: Timeline | None = None) ->
 
 
 def _failure(name: str, lines: list[str]) -> str:
-    """The stage's error message, or the end of its output if it has none; followed by DVC's message."""
+    """Build a failed stage's message from its error line (or its last output lines) and DVC's error."""
     own = [line for line in lines if line.startswith("error: ")]
     if own or any(line.startswith("ERROR: ") for line in lines[-1:]):
         return "\n".join(dict.fromkeys([*(own or lines[-6:-1]), *lines[-1:]]))

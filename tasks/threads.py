@@ -1,4 +1,4 @@
-"""Stages in processes of this machine, which share its cores and GPUs."""
+"""Run stages as processes on this machine, sharing its cores and GPUs among them."""
 
 import os
 import shutil
@@ -19,24 +19,26 @@ GRACE = 10.0
 """Seconds that an interrupted stage may take to end by itself."""
 
 GATHERING = 2.0
-"""Seconds in which Prefect starts the tasks of all stages that wait for the same ones; the first to come is not the
-most urgent one. A stage that is up to date never comes."""
+"""Seconds to wait for Prefect to submit all stages that become ready together, so that priorities can apply.
+
+The wait must be bounded because a stage that is up to date never arrives.
+"""
 
 CPU_LIMIT = Path("/sys/fs/cgroup/cpu.max")
-"""The limit of this container: microseconds of computing per period, or "max", and the period."""
+"""The container's CPU limit: microseconds of CPU time per period (or "max"), followed by the period."""
 
 
 @final
 class Threads(Engine):
-    """Limits concurrent stages and assigns GPUs. A stage that waits holds neither a slot nor a GPU.
+    """The local engine, which limits the number of concurrent stages and assigns GPUs to them.
 
-    Of the stages that could start, the one that most others wait for in a row does, and of several the last one in the
-    graph. Experiments list their simplest recipes first, so the longest trainings begin early, and no core is left
-    without work while the last of them ends.
+    A waiting stage holds neither a slot nor a GPU. The ready stage with the longest chain of dependents starts first,
+    and ties go to the later stage in the pipeline. Experiments list their simplest recipes first, so the longest
+    trainings start early and no core idles at the end.
     """
 
     _warm: ClassVar[Path | None] = None
-    """The folder of the warm `python`, of which a process needs only one."""
+    """The folder of the fork server's `python` script; all engines of a process share one server."""
 
     def __init__(
         self, workers: int | None = None, gpus: Sequence[str] | None = None, threads: int | None = None
@@ -80,8 +82,8 @@ class Threads(Engine):
                 Threads._warm = None
 
     def check(self, stages: Sequence[Stage]) -> None:
-        """Accept all stages: one that asks for more GPUs than there are gets all of them."""
-        following = dict.fromkeys((stage.name for stage in stages), 0)  # the longest row of stages behind each
+        """Compute each stage's priority. No stage is refused: one that requests too many GPUs gets all there are."""
+        following = dict.fromkeys((stage.name for stage in stages), 0)  # the longest chain of dependents
         for stage in reversed(stages):
             for name in stage.after:
                 following[name] = max(following[name], following[stage.name] + 1)
@@ -92,10 +94,10 @@ class Threads(Engine):
         self._rivals = {name: names for names in together.values() if len(names) > self._workers for name in names}
 
     def run(self, stage: Stage) -> Iterator[str]:
-        """See Engine."""
+        """Wait for a free slot and GPUs, run the stage, and yield its output lines."""
         with self._hold(stage.name, stage.resources.gpu) as gpus:
             given = {} if gpus is None else {"CUDA_VISIBLE_DEVICES": ",".join(gpus)}
-            if self._threads is not None:  # an option counts more than the user's environment
+            if self._threads is not None:  # the option overrides the environment
                 given["OMP_NUM_THREADS"] = str(self._threads)
             share = max(self._share, self._cores * len(gpus or ()) // max(self._total, 1))  # GPUs wait for slow readers
             threads = self._threads or (self._cores if stage.alone else share)
@@ -133,7 +135,7 @@ class Threads(Engine):
                 self._change.notify_all()
 
     def _next(self) -> str | None:
-        """The waiting stage that starts next; None if all of them wait for GPUs."""
+        """Return the waiting stage that starts next, or None if all of them wait for GPUs."""
         ready = [name for name, gpus in self._waiting.items() if gpus <= len(self._gpus)]
         return max(ready, key=lambda name: self._urgency.get(name, (0, 0)), default=None)
 
@@ -183,20 +185,20 @@ def _fork_server_is_on() -> bool:
 
 
 def available_cores() -> int:
-    """The cores that this process may use: those of its allocation, or fewer where its container has a limit."""
+    """Return the number of cores that this process may use, given its CPU affinity and its container's limit."""
     cores = len(os.sched_getaffinity(0))
     quota, _, period = CPU_LIMIT.read_text(encoding="utf-8").partition(" ") if CPU_LIMIT.is_file() else ("max", "", "")
     return cores if quota == "max" else max(1, min(cores, int(quota) // int(period)))
 
 
 def ended_with_this(command: Sequence[str]) -> list[str]:
-    """The command, which is terminated when the thread that starts it ends, even by SIGKILL; only on Linux."""
+    """Wrap a command so that it gets SIGTERM when the starting thread dies, even by SIGKILL (Linux only)."""
     setpriv = shutil.which("setpriv") if sys.platform == "linux" else None
     return [*([setpriv, "--pdeathsig", "TERM"] if setpriv else []), *command]
 
 
 def visible_gpus(count: int | None) -> list[str]:
-    """The first `count` GPUs that this process may use (None = all), named as in CUDA_VISIBLE_DEVICES."""
+    """Return the first `count` GPUs that this process may use (None = all), named as in CUDA_VISIBLE_DEVICES."""
     listed = os.environ.get("CUDA_VISIBLE_DEVICES")
     if listed is None and shutil.which("nvidia-smi"):
         query = ["nvidia-smi", "--query-gpu=index", "--format=csv,noheader"]

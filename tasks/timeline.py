@@ -1,4 +1,4 @@
-"""When the stages of a run began and ended, and how long the run will still take."""
+"""Record when the stages of a run start and end, and estimate the remaining time."""
 
 import csv
 import io
@@ -14,21 +14,21 @@ from tasks.graph import GraphError
 from tasks.repro import replace_text
 
 TIMELINE = Path(".prefect/timeline.csv")
-"""The stages that the last run has run: name, start and end in seconds since the run began."""
+"""The file with the last run's stages: name, start and end in seconds since the start of the run."""
 
 TRUST = 30.0
-"""Seconds of the earlier run that count as repeated at its pace, so that the first short stage decides little."""
+"""Seconds added to both runs' elapsed times when their pace is compared, to damp the estimate at the start."""
 
 
 @final
 class Timeline:
-    """Notes when stages run, from any thread."""
+    """A thread-safe record of when stages start and end."""
 
     def __init__(self, stages: Collection[str], earlier: str | None = None) -> None:
-        """Begin to count seconds; `earlier` is a copy of the `TIMELINE` of a run of the same stages.
+        """Start the clock; `earlier` is a copy of the `TIMELINE` file from a run of the same stages.
 
         Raises:
-            GraphError: it is no such file, or lacks one of the stages.
+            GraphError: `earlier` is not a timeline, or lacks one of the stages.
         """
         self._total, self._skipped = len(stages), 0
         self._ends = [] if earlier is None else [0.0, *sorted(_ends(Path(earlier), stages))]
@@ -37,16 +37,16 @@ class Timeline:
         self._lock, self._start = threading.Lock(), time.monotonic()
 
     def skip(self) -> None:
-        """Note that a stage was up to date."""
+        """Count a stage that was already up to date."""
         with self._lock:
             self._skipped += 1
 
     def begin(self, stage: str) -> None:
-        """Note that a stage is at work; only the first call for it counts."""
+        """Record the start of a stage; repeated calls are ignored."""
         self._begun.setdefault(stage, time.monotonic() - self._start)
 
     def end(self, stage: str) -> str:
-        """Note that a stage is done; returns a sentence on how far the run is."""
+        """Record the end of a stage, and return a progress message with the estimated time left."""
         with self._lock:
             self.begin(stage)
             now = self._ended[stage] = time.monotonic() - self._start
@@ -69,7 +69,7 @@ class Timeline:
 
 
 def _ends(file: Path, stages: Collection[str]) -> list[float]:
-    """When these stages ended, by a timeline."""
+    """Read the end times of these stages from a timeline file."""
     advice = f"name a copy of {TIMELINE} of a run of the same stages, or leave the option out"
     try:
         with file.open(newline="", encoding="utf-8-sig") as rows:

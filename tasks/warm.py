@@ -15,10 +15,10 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 PACKAGES = ("stages", "tasks", "crossfade")
-"""`python -m MODULE` is warm for the modules of these."""
+"""The packages whose modules are forked from the server when they are run with `python -m`."""
 
 LONGEST_ADDRESS = 107
-"""Bytes in the path of a socket, see unix(7)."""
+"""Maximum length of a Unix socket's path in bytes, see unix(7)."""
 
 SCRIPT = """#!/bin/sh
 case "$1 $2" in {modules}) exec {python} -IS {client} {address} "$@" ;; esac
@@ -28,14 +28,14 @@ exec {python} "$@"
 
 @contextmanager
 def warm_python(variables: Mapping[str, str], packages: Sequence[str] = PACKAGES) -> Iterator[Path | None]:
-    """Start loading the libraries, and yield at once the folder of a `python` that works inside the `with` block.
+    """Start the fork server, and yield the folder of its `python` script without waiting for the imports.
 
     Args:
-        variables: the environment of the programs that it will run.
-        packages: whose modules it runs warm.
+        variables: the environment of the programs that the server will run.
+        packages: the packages whose modules are forked from the server.
 
     Yields:
-        None where there can be none: on other systems than Linux, or in a folder for temporary files with a long path.
+        The folder, or None if no server can run: outside Linux, or if the temporary folder's path is too long.
     """
     with TemporaryDirectory(prefix="crossfade-", ignore_cleanup_errors=True) as name:  # only this user may enter it
         folder = Path(name)

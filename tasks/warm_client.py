@@ -1,6 +1,6 @@
-"""Stands in for a program that `warm_server` runs: passes signals on, and ends as the program does.
+"""Ask the fork server to run a module, forward signals to it, and exit with its status.
 
-``python -IS warm_client.py SOCKET -m MODULE …``. Whatever the server does not start, the real Python runs.
+The command line is ``python -IS warm_client.py SOCKET -m MODULE …``. If the server declines, the real Python runs it.
 """
 
 import ctypes
@@ -13,11 +13,11 @@ from contextlib import suppress
 from pathlib import Path
 
 PR_SET_PDEATHSIG = 1
-"""Of prctl(2): the signal that a process receives when the one that started it ends."""
+"""The prctl(2) option that sets the signal which a process receives when its parent dies."""
 
 
 def started(server: socket.socket, address: str, words: list[str]) -> bool:
-    """Ask for the program to be run with the folder, environment, input and output of this process."""
+    """Send the arguments, folder, environment and standard streams to the server; return whether it accepts."""
     try:
         server.connect(address)
         socket.send_fds(server, [json.dumps([words, str(Path.cwd()), dict(os.environ)]).encode()], [0, 1, 2])
@@ -27,7 +27,7 @@ def started(server: socket.socket, address: str, words: list[str]) -> bool:
 
 
 def wait(server: socket.socket) -> int:
-    """Pass signals on until the program has ended; returns its exit status, negative if a signal ended it."""
+    """Forward signals until the program exits, and return its exit status (negative if a signal ended it)."""
 
     def pass_on(number: int, _frame: object) -> None:
         with suppress(OSError):  # it has just ended
@@ -42,7 +42,7 @@ def wait(server: socket.socket) -> int:
 
 
 def main() -> None:
-    """Run the program, warm or not."""
+    """Run the module through the fork server, or in a new Python if the server declines."""
     _, address, *words = sys.argv
     if signal.getsignal(signal.SIGINT) is not signal.SIG_IGN:
         signal.signal(signal.SIGINT, signal.SIG_DFL)  # no traceback while the server is still loading

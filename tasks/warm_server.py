@@ -1,7 +1,7 @@
-"""Loads the large libraries once, and forks a process for each program that a `warm_client` asks for.
+"""Import the large libraries once, and fork a process for each module that a `warm_client` asks to run.
 
-``python -P warm_server.py DESCRIPTOR FOLDER``, see `warm_python`. A program that might behave otherwise
-than in a new Python is declined, and its client starts one.
+`warm_python` starts it as ``python -P warm_server.py DESCRIPTOR FOLDER``. The server declines a program whose
+environment would have changed how the libraries load, and the client then starts a new Python.
 """
 
 import atexit
@@ -29,13 +29,13 @@ LIBRARIES = (
     *("dulwich.repo", "ruamel.yaml", "networkx", "tabulate"),
     *("mlflow", "mlflow.store.tracking.sqlalchemy_store"),
 )
-"""Nothing of crossfade or the project: each program reads that code as it is when the program starts."""
+"""The modules to preload. crossfade and the project are not among them, so every stage sees their current code."""
 
 READ_LATER = ("DVC_", "CROSSFADE_", "MLFLOW_TRACKING_URI", "OMP_NUM_THREADS", "no_proxy", "NO_PROXY")
-"""Beginnings of the environment variables in which programs may differ, because no library has read them yet."""
+"""Prefixes of environment variables that may differ between programs, because no library reads them on import."""
 
 SET_BY_CROSSFADE = {"OMP_WAIT_POLICY": "passive", "MLFLOW_DISABLE_TELEMETRY": "true", "GIT_PYTHON_REFRESH": "quiet"}
-"""What crossfade sets before it loads torch and MLflow, unless the user has."""
+"""The defaults that crossfade sets before it imports torch and MLflow."""
 
 OF_THE_SHELL = ("PATH", "PWD", "OLDPWD", "SHLVL", "_", "LINES", "COLUMNS")
 """Variables that differ in every shell."""
@@ -44,10 +44,10 @@ LONGEST_REQUEST = 2**20
 
 
 class Libraries:
-    """The libraries, loaded, and what they were loaded with."""
+    """The preloaded libraries, and the environment in which they were imported."""
 
     def __init__(self) -> None:
-        """Load them; no thread of theirs is started, which a forked process would wait for in vain."""
+        """Import the libraries without starting their thread pools, which would not survive a fork."""
         self.given = dict(os.environ)
         os.environ.pop("OMP_NUM_THREADS", None)
         os.environ.update(SET_BY_CROSSFADE | dict(os.environ))
@@ -66,7 +66,7 @@ class Libraries:
         gc.freeze()
 
     def suit(self, variables: dict[str, str]) -> bool:
-        """Whether they would have been loaded in the same way in this environment."""
+        """Return whether the libraries would have loaded in the same way with these environment variables."""
         names = {*variables, *self.given} - {*OF_THE_SHELL}
         read = {name for name in names if not name.startswith(READ_LATER)}
         same = all(variables.get(name) in (self.given.get(name), os.environ.get(name)) for name in read)
@@ -74,7 +74,7 @@ class Libraries:
         return same and threads.isdecimal() and int(threads) > 0
 
     def enter(self, variables: dict[str, str]) -> None:
-        """Give this process an environment that they suit, with its number of threads and random numbers of its own."""
+        """Apply a program's environment and thread count to this forked process, and reseed NumPy."""
         import numpy as np
         import torch
 
@@ -87,7 +87,7 @@ class Libraries:
 
 
 def next_client(listening: socket.socket, folder: Path) -> socket.socket:
-    """Return in a new process for each client. This process ends with the one that started it, even if it is killed."""
+    """Accept clients and fork, returning only in the child. The server exits when its parent closes stdin."""
     signal.signal(signal.SIGCHLD, signal.SIG_IGN)  # leaves no zombies
     while sys.stdin not in select([listening, sys.stdin], [], [])[0]:
         client, _ = listening.accept()
@@ -101,7 +101,7 @@ def next_client(listening: socket.socket, folder: Path) -> socket.socket:
 
 
 def watch(program: int, client: socket.socket) -> None:
-    """Give a program the signals of its client, and the client the exit status of the program."""
+    """Forward the client's signals to the program, and send the program's exit status to the client."""
 
     def pass_on() -> None:
         with suppress(OSError):  # one of them has ended
@@ -118,16 +118,16 @@ def watch(program: int, client: socket.socket) -> None:
 
 
 class Program:
-    """Runs a module as `python -m` does, and ends it without taking the libraries apart, which takes a second."""
+    """Runs a module as `python -m` does, then exits without the interpreter's teardown, which takes half a second."""
 
     def __init__(self) -> None:
-        """Register for the exit before any library does, and so be called last."""
+        """Register the exit handler before any library registers one, so that it runs last."""
         self.status: int | None = None
         self.files: list[io.BufferedIOBase] = []
         atexit.register(self._end)
 
     def run(self, module: str) -> None:
-        """Run it, and note how it has ended."""
+        """Run the module, and remember its exit status and the files that it has opened for writing."""
         try:
             runpy.run_module(module, run_name="__main__", alter_sys=True)
             self.status = 0
@@ -138,7 +138,7 @@ class Program:
             self.files = [each for each in gc.get_objects() if type(each) in (io.BufferedWriter, io.BufferedRandom)]
 
     def _end(self) -> None:
-        """Leave it to Python if the program has failed, or has left a file open that it writes to."""
+        """Flush the streams and exit immediately, unless the program failed or left a file open for writing."""
         with suppress(AttributeError, OSError, ValueError):  # streams that are gone or broken: Python deals with them
             if self.status is not None and all(file.closed or file is sys.stdout.buffer for file in self.files):
                 for stream in filter(None, (sys.stdout, sys.stderr, sys.__stdout__, sys.__stderr__)):
@@ -148,9 +148,9 @@ class Program:
 
 
 def main() -> None:
-    """Serve; in the forked processes, this returns when their program has ended."""
+    """Serve clients; in a forked process, return when its program has ended."""
     listening, folder = socket.socket(fileno=int(sys.argv[1])), Path(sys.argv[2])
-    gc.set_threshold(50_000)  # the search for cyclic garbage takes a third of the time of imports
+    gc.set_threshold(50_000)  # garbage collection would take a third of the time of the imports
     warm, libraries = Program(), Libraries()
     with next_client(listening, folder) as client:
         request, streams, _, _ = socket.recv_fds(client, LONGEST_REQUEST, 3)

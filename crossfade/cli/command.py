@@ -1,4 +1,4 @@
-"""What every command does around its work: output that any terminal takes, and errors as one sentence."""
+"""Run a command with robust terminal output, orderly signal handling and one-line error messages."""
 
 import atexit
 import ctypes
@@ -19,12 +19,12 @@ from crossfade.errors import OutputFormatter, UserError, exit_status, message_fo
 from crossfade.io.environment import connect_directly_to_this_machine
 
 _OUTPUT = 1  # the standard output
-_ALLOCATIONS = 50_000  # between two searches for cyclic garbage
+_ALLOCATIONS = 50_000  # between two runs of the cyclic garbage collector
 _REPEAT_DELAY = 0.05  # seconds for a destructor to return before a dropped signal is sent again
 
 
 def run(work: Callable[[], int | None], name: str) -> int:
-    """Run a command, whose name is put before the sentence of an error.
+    """Run `work` as a command; `name` is printed before an error message.
 
     Returns:
         The exit status: that of `work` (None: 0), that of an error (see `exit_status`), 130 after Ctrl-C, or 141 if the
@@ -62,7 +62,7 @@ def _check_current_folder() -> None:
 
 
 def _reader_has_ended() -> bool:
-    """Whether the reader of the output has ended, as `head` does when it has enough; what is left is then discarded."""
+    """Return whether the process reading stdout has exited, as `head` does; further output is then discarded."""
     poll = select.poll()
     poll.register(_OUTPUT, 0)
     closed = any(event & select.POLLERR for _, event in poll.poll(0))
@@ -72,9 +72,9 @@ def _reader_has_ended() -> bool:
 
 
 def _prepare_output() -> None:
-    """Print a question mark for what the terminal's encoding lacks, and warnings without credentials.
+    """Replace characters that the terminal cannot encode with "?", and remove credentials from log messages.
 
-    Where the output is closed, as some schedulers do, it is discarded.
+    If stdout is closed, as under some schedulers, output is discarded.
     """
     sys.stdout = sys.stdout or Path(os.devnull).open("w", encoding="utf-8")  # noqa: SIM115 (stays open to the end)
     for stream in (sys.stdout, sys.stderr):
@@ -86,9 +86,9 @@ def _prepare_output() -> None:
 
 
 def collect_garbage_rarely() -> None:
-    """Spend less time on the search for cyclic garbage: it took a third of every command's start and end.
+    """Run the cyclic garbage collector less often, and skip it at exit.
 
-    It is still searched for, only after more allocations; what is left at the end goes with the process.
+    With Python's default threshold, it takes a third of the time that a command needs to start and to exit.
     """
     gc.set_threshold(_ALLOCATIONS)
     atexit.register(gc.freeze)
@@ -103,9 +103,9 @@ class _AskedToEndError(SystemExit):
 
 
 def keep_freed_memory() -> None:
-    """Have the C library keep freed memory for the next allocation instead of returning it to the system.
+    """Make the C allocator keep freed memory instead of returning it to the operating system.
 
-    torch frees and allocates the same large blocks in every step. On a CPU, getting them anew took a seventh of it.
+    torch frees and allocates the same large blocks in every step; on a CPU, the page faults take a seventh of the step.
     """
     if sys.platform == "linux":
         library = ctypes.CDLL(None)
@@ -117,11 +117,11 @@ def keep_freed_memory() -> None:
 
 @contextmanager
 def _ending_in_order() -> Iterator[None]:
-    """Inside the block, a request to terminate, or a closed terminal, ends the work as an exception would.
+    """Turn SIGTERM and SIGHUP into an exception inside the block, so that cleanup code runs.
 
-    Unfinished files are thereby removed. Signals that are ignored (nohup) stay ignored.
+    That code removes unfinished files. Signals that are ignored, as under nohup, stay ignored.
     """
-    if threading.current_thread() is not threading.main_thread():  # others cannot handle signals
+    if threading.current_thread() is not threading.main_thread():  # only the main thread can handle signals
         yield
         return
     handled = [number for number in (signal.SIGTERM, signal.SIGHUP) if signal.getsignal(number) is signal.SIG_DFL]
@@ -151,7 +151,7 @@ def _ending_in_order() -> Iterator[None]:
         signal.signal(number, end)
     try:
         yield
-    except RuntimeError as error:  # Python 3.11 puts it in place of what ends the creation of a class
+    except RuntimeError as error:  # Python 3.11 wraps an exception that interrupts the creation of a class
         if isinstance(error.__cause__, SystemExit | KeyboardInterrupt):
             raise error.__cause__ from None
         raise

@@ -1,4 +1,4 @@
-"""`crossfade run`: run the graph of the project in the current folder."""
+"""`crossfade run`: run the project's DVC pipeline as a Prefect flow, with independent stages in parallel."""
 
 import argparse
 import importlib.util
@@ -20,20 +20,20 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         type=present_target,
         default=[],
         metavar="TARGET",
-        help="stages or outputs, as for dvc repro; default: all",
+        help="stages or outputs, as for dvc repro (default: all)",
     )
     parser.add_argument(
         "--on", metavar="WHERE", help="where stages run: threads (default), slurm:partition=NAME or ray:ADDRESS"
     )
     parser.add_argument("--workers", metavar="N", help="stages that run at the same time (default: one per core)")
     parser.add_argument("--gpus", metavar="N", help="GPUs to distribute among the stages that need one (default: all)")
-    parser.add_argument("--threads", metavar="N", help="CPU threads of each stage (default: its share)")
+    parser.add_argument("--threads", metavar="N", help="CPU threads of each stage (default: cores / workers)")
     parser.add_argument(
         "--no-shared-disk",
         action="store_true",
-        help="each machine of the Ray cluster has a clone of the project; results travel through DVC's remote",
+        help="each Ray node has its own clone of the project, and results are exchanged through the DVC remote",
     )
-    parser.add_argument("--expect", metavar="FILE", help="timeline of an earlier run, by which to tell the time left")
+    parser.add_argument("--expect", metavar="FILE", help="timeline.csv of an earlier run, to estimate the time left")
     parser.add_argument("--launch", dest="on", type=present_launch, help=argparse.SUPPRESS)
 
 
@@ -45,7 +45,7 @@ def main(options: argparse.Namespace) -> int:
 
 
 def flow_command(options: argparse.Namespace) -> list[str]:
-    """The command of the flow, which checks params.yaml; a UserError if there is no project or a package is missing."""
+    """Return the command line of the flow; raises UserError if there is no project or a package is missing."""
     if not FLOW.is_file():
         raise UserError(f"there is no {FLOW} here: change to the project's folder, or create one: crossfade init DIR")
     missing = [name for name in ("dvc", "prefect", "mlflow") if importlib.util.find_spec(name) is None]

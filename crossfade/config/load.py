@@ -1,4 +1,8 @@
-"""Reading YAML in the dialect that DVC reads and writes, so that both see the same values."""
+"""Read YAML in the dialect that DVC uses, so that both see the same values.
+
+ruamel.yaml, DVC's parser, would replace only the rules for booleans and numbers here; the checks of aliases, duplicate
+keys and non-finite values would need the same subclass there, and it would be a second YAML library in the core.
+"""
 
 import copy
 import math
@@ -20,13 +24,13 @@ FILE = Path("params.yaml")
 
 @final
 class _Loader(yaml.SafeLoader):
-    """YAML 1.2 as DVC has it (only true and false are booleans, `off` is a string), and without dates.
+    """A loader for YAML 1.2 as DVC reads it (only true and false are booleans, `off` is a string), without dates.
 
-    Duplicate keys, numbers that are not finite, and aliases that multiply each other are refused.
+    It refuses duplicate keys, non-finite numbers, and nested aliases that expand to too many values.
     """
 
     def construct_document(self, node: yaml.Node) -> Any:
-        """The content of the file; UserError if it has too many values once aliases (`*name`) are written out."""
+        """Construct the document; raises UserError if its aliases (`*name`) expand to too many values."""
         if _written_out(node, {}) > MOST_VALUES:
             raise UserError(
                 f"with every alias (*name) written out, there are more than {MOST_VALUES:,} values: use fewer aliases "
@@ -35,7 +39,7 @@ class _Loader(yaml.SafeLoader):
         return super().construct_document(node)
 
     def compose_scalar_node(self, anchor: Any) -> yaml.ScalarNode:
-        """Compose a single value; UserError if it is infinity, NaN, or a number too large to be represented."""
+        """Compose a scalar; raises UserError if it is infinite, NaN, or too large for a float."""
         node: yaml.ScalarNode = super().compose_scalar_node(anchor)
         if not _is_finite(node.value):
             line = node.start_mark.line + 1
@@ -43,7 +47,7 @@ class _Loader(yaml.SafeLoader):
         return node
 
     def compose_mapping_node(self, anchor: Any) -> yaml.MappingNode:
-        """Compose a mapping; UserError if a key occurs twice, of which YAML would silently use the last one."""
+        """Compose a mapping; raises UserError on a duplicate key, of which PyYAML would silently keep the last."""
         node: yaml.MappingNode = super().compose_mapping_node(anchor)
         lines: dict[str, int] = {}
         for key, _ in node.value:
@@ -54,7 +58,7 @@ class _Loader(yaml.SafeLoader):
         return node
 
     def construct_scalar(self, node: yaml.ScalarNode | yaml.MappingNode) -> Any:
-        """The text of a scalar; UserError for a character that neither a file name nor a UTF-8 file can have."""
+        """Construct a string; raises UserError if it contains a NUL or a lone surrogate."""
         text = super().construct_scalar(node)
         if _NO_TEXT.search(str(text)):
             line = node.start_mark.line + 1
@@ -62,7 +66,7 @@ class _Loader(yaml.SafeLoader):
         return text
 
     def construct_number(self, node: yaml.ScalarNode) -> int | float:
-        """A number; UserError if it is another one in DVC's version of YAML (0300 is 192 here and 300 there)."""
+        """Construct a number; raises UserError if YAML 1.1 and DVC's YAML 1.2 disagree on it (0300: 192 or 300)."""
         text = self.construct_scalar(node)
         if _AMBIGUOUS.match(text):
             raise UserError(
@@ -74,11 +78,11 @@ class _Loader(yaml.SafeLoader):
 
 
 MOST_VALUES = 100_000
-"""The most values that a file may have; a few lines of aliases of aliases can stand for more than fit into memory."""
+"""Maximum number of values in a file; a few lines of nested aliases can expand to more than fits into memory."""
 
 
 def _written_out(node: yaml.Node, known: dict[int, float]) -> float:
-    """How many values a node has if every alias is written out; infinite if one contains itself."""
+    """Count a node's values with all aliases expanded; the count is infinite if an alias contains itself."""
     if isinstance(node, yaml.ScalarNode):
         return 1
     if id(node) not in known:
@@ -101,7 +105,7 @@ for _tag in (_INT, _FLOAT):
 
 
 def _is_finite(text: str) -> bool:
-    """Whether a value is anything but an infinite number or NaN; quoted ones and `1e999` become numbers later."""
+    """Return False if a scalar would become infinity or NaN when converted to a float, as `1e999` does."""
     try:
         return math.isfinite(float(text.lower().replace(".inf", "inf").replace(".nan", "nan")))
     except ValueError:
@@ -110,14 +114,16 @@ def _is_finite(text: str) -> bool:
 
 @lru_cache(maxsize=64)
 def _parsed(text: str) -> Any:
-    """The content of a YAML file, kept because commands read the same files several times; only to be copied."""
+    """Parse YAML with a cache, because commands read the same files repeatedly; callers must copy the result."""
     return yaml.load(text, _Loader)
 
 
 def parse(text: str, name: str = "params.yaml") -> Any:
-    """Parse YAML. The result belongs to the caller, who may change it.
+    """Parse YAML into objects that the caller may modify.
 
-    UserError, with the file's name, if it is not YAML, a key occurs twice in one mapping, or a value cannot be used.
+    Raises:
+        UserError: the text is not valid YAML, or has a duplicate key or an unusable value. The message starts with
+            `name`.
     """
     try:
         return copy.deepcopy(_parsed(text))
@@ -130,7 +136,7 @@ def parse(text: str, name: str = "params.yaml") -> Any:
 
 
 def read_text(path: Path) -> str:
-    """Read a text file of the project's folder; UserError if it is missing or not UTF-8."""
+    """Read a text file of the project; raises UserError if it is missing or not UTF-8."""
     try:
         content = path.read_bytes()
     except FileNotFoundError as error:
@@ -143,9 +149,9 @@ def read_text(path: Path) -> str:
 
 
 def write_sections(path: Path) -> None:
-    """Give the section `optical_flow` of a params.yaml its present name in the file, where DVC looks for it.
+    """Migrate an old params.yaml in place: rename the section `motion` to `optical_flow`, which dvc.yaml refers to.
 
-    Sections that a file with the earlier name may lack are added. Names within sections stay as they are.
+    Sections that old files may lack are appended. Names within sections are not changed.
     """
     text = read_text(path)
     content = parse(text)

@@ -1,9 +1,9 @@
-"""Results that are finished, but not yet recorded by DVC.
+"""Protect finished results until DVC has recorded them.
 
-DVC records a model only after its stage has ended and the model is hashed. If it is killed before that, it removes the
-model and starts the stage again. The last checkpoint is therefore kept until dvc.lock lists the model.
+DVC records a model only after its stage has ended and the model is hashed. If DVC is killed before that, it removes the
+model and restarts the stage. The last checkpoint is therefore kept until dvc.lock lists the model.
 
-What is made without DVC in a project that has a graph is entered there, so that `dvc repro` does not make it again.
+Results made without DVC, as by `crossfade train`, are committed to DVC so that `dvc repro` does not repeat them.
 """
 
 import importlib.util
@@ -30,9 +30,9 @@ _log = logging.getLogger(__name__)
 
 @contextmanager
 def entered_into_graph(workspace: Workspace, params: Params) -> Iterator[list[Path]]:
-    """Let DVC record what is made without it in a `with` block, if the project has a graph.
+    """Run `dvc commit` on the outputs that a `with` block creates, if the project has a dvc.yaml.
 
-    The block adds the folders that it makes, outputs in dvc.yaml, to the list that it gets.
+    The block appends the folders that it creates, which must be outputs in dvc.yaml, to the yielded list.
     """
     made: list[Path] = []
     alone = os.environ.get("RANK", "0") == "0"  # or the first of several processes
@@ -59,7 +59,10 @@ def entered_into_graph(workspace: Workspace, params: Params) -> Iterator[list[Pa
 
 
 def keep_until_recorded(workspace: Workspace, checkpoints: Path, fingerprint: str, model: Path) -> None:
-    """Release the checkpoints of a training whose model folder is written, and remove those of other trainings."""
+    """Keep a finished training's checkpoints until DVC records its model; `remove_recorded` then deletes them.
+
+    Checkpoints with another fingerprint are deleted now. Outside a DVC stage, all of them are.
+    """
     if "DVC_STAGE" not in os.environ:  # which DVC sets; without it, nothing removes the model
         shutil.rmtree(checkpoints, ignore_errors=True)
         return
@@ -72,7 +75,7 @@ def keep_until_recorded(workspace: Workspace, checkpoints: Path, fingerprint: st
 
 
 def remove_recorded(workspace: Workspace) -> None:
-    """Remove what is kept for finished trainings whose models dvc.lock lists; several stages may do so at once."""
+    """Delete the checkpoints of finished trainings whose models dvc.lock lists; stages may call this concurrently."""
     notes = sorted(workspace.checkpoints().glob("*/*/*/*/finished-*.json"))
     recorded = _recorded(workspace) if notes else {}
     for note in notes:

@@ -1,4 +1,4 @@
-"""Make a pair ready for training without DVC: render or read its data sets, estimate optical flow, index the pair."""
+"""Prepare a domain pair for training without DVC: make its data sets, estimate optical flow and index it."""
 
 from pathlib import Path
 from typing import Any
@@ -22,22 +22,22 @@ from crossfade.versions import up_to_date
 
 
 def prepare_pair(workspace: Workspace, params: Params, name: str, workers: int = 1, device: str | None = None) -> None:
-    """Make whatever is missing or out of date of a pair's data, optical flow and index, also if DVC made it.
+    """Create or update a pair's data sets, optical flow and index; up-to-date results are kept, including DVC's.
 
-    The number of workers changes no result, and the device is that of an optical flow estimator that is a network.
+    `workers` does not affect the result. `device` is used only by neural optical flow estimators.
 
     Raises:
         UserError: files of a data set are missing or damaged.
     """
     pair, changed = params.pairs[name], False
-    for data_set in reversed(pair.data_sets):  # the user's videos, which may be refused, before a town is rendered
+    for data_set in reversed(pair.data_sets):  # the target first: the user's videos may be refused
         config = params.data_sets[data_set]
         inputs = _inputs(workspace, data_set, config)
         if not up_to_date(_recorded_inputs(workspace, data_set, config, inputs), inputs):
             make_data_set(workspace, data_set, config, workers)
         changed |= not is_estimated(workspace.optical_flow(data_set), params.optical_flow[data_set])
     if changed or not is_indexed(workspace, name, pair):
-        for data_set in pair.data_sets:  # what was estimated from the same frames with the same parameters is kept
+        for data_set in pair.data_sets:  # flow that was estimated from the same frames and parameters is kept
             estimate_data_set(
                 Manifest.load(workspace.data(data_set)),
                 params.optical_flow[data_set],

@@ -1,9 +1,10 @@
-"""artifacts/versions.json: what results depend on besides params.yaml, by names that DVC compares.
+"""Write artifacts/versions.json, which lets DVC track what results depend on besides params.yaml.
 
-For every data set: where its files are, what they contain, and the version of what reads or renders them. For every
-label space: its classes and tables. For every network: the weights that it starts from, and the version of trainings.
-dvc.yaml thereby names no path inside the library, and dvc.lock no path of this machine. The file is written by the
-stage `versions` and by commands; every other stage checks it before it starts.
+For a data set, it holds hashes of the files' location and content, and the version of the code that reads or renders
+them. For a label space, it holds hashes of the classes and label mappings. For a network, it holds the hash of the
+initial weights and the version of the training code. Because of this file, dvc.yaml needs no path inside the library
+and dvc.lock no path of this machine. The stage `versions` and the commands write it; every other stage checks it before
+it starts.
 """
 
 import hashlib
@@ -33,14 +34,17 @@ from crossfade.teachers.config import TeacherOptions
 from crossfade.versions import INDEX, RELEASED_LABEL_SPACES, TRAINED_BY, TRAINING, name_of
 
 Versions = dict[str, dict[str, Any]]
-"""Section ("data_sets", "label_spaces", "networks", "teachers") → name → version; for a name with dots,
-as DVC reads it, → rest of the name → version."""
+"""Section ("data_sets", "label_spaces", "networks", "teachers") → name → version.
+
+A name with dots becomes nested mappings, because DVC reads a dot as a separator of keys.
+"""
 
 
 def update_versions(workspace: Workspace) -> bool:
-    """Bring paths.yaml and artifacts/versions.json up to date with params.yaml, the library and the user's files.
+    """Update paths.yaml and artifacts/versions.json from params.yaml, the library and the user's files.
 
-    Returns whether something has changed that was recorded before; a further table in a label space does not count.
+    Returns:
+        Whether a previously recorded version has changed. Adding a label mapping to a label space does not count.
     """
     _take_over(workspace)
     write_sections(workspace.root / PARAMS.name)
@@ -75,7 +79,7 @@ def update_versions(workspace: Workspace) -> bool:
 
 
 def data_set_version(workspace: Workspace, name: str, config: BaseModel) -> str:
-    """The version of a data set: of the code that renders or reads it, of its place, and of what its files contain."""
+    """Return a data set's version, which covers its reader or renderer, its location and the content of its files."""
     kind, number = vars(config)["kind"], data_set_spec(vars(config)).version
     if not location_keys(type(config).model_fields):
         return name_of(kind, number)
@@ -91,18 +95,18 @@ def data_set_version(workspace: Workspace, name: str, config: BaseModel) -> str:
 
 
 def teacher_version(config: TeacherOptions, workspace: Workspace) -> str:
-    """The version of trainings, and of the files that a teacher's options name."""
+    """Return a teacher's version, which covers the training code and the files that its options name."""
     return f"{TRAINED_BY} {TEACHERS[config.kind].version(config, workspace.root)}"
 
 
 def label_space_version(space: LabelSpace) -> str:
-    """The version of the classes and of every table of a label space."""
+    """Return a label space's version, which covers its classes and all of its label mappings."""
     tables = dict.fromkeys(table_version(space, ids) for ids in (None, *space.tables))
     return " ".join([*([] if INDEX == 1 else [name_of("index", INDEX)]), *tables])
 
 
 def table_version(space: LabelSpace, ids: str | None) -> str:
-    """The version of the classes of a label space and of one of its tables of ids; None: a data set has no labels."""
+    """Hash a label space's classes and the label mapping named `ids` (None for a data set without labels)."""
     table = sorted(space.tables.get(ids, {}).items()) if ids else []
     content = [space.classes, space.colors.tolist(), space.unscored, ids, table, *sorted(space.also.items())]
     digest = hashlib.sha256(json.dumps(content).encode()).hexdigest()[:8]
@@ -110,7 +114,7 @@ def table_version(space: LabelSpace, ids: str | None) -> str:
 
 
 def _by_parts(versions: Mapping[str, str]) -> dict[str, Any]:
-    """The same with names such as "classes.txt" as mappings in mappings."""
+    """Nest dotted names as DVC reads them: {"classes.txt": v} becomes {"classes": {"txt": v}}."""
     nested: dict[str, Any] = {}
     for name, version in versions.items():
         *above, last = name.split(".")
@@ -128,7 +132,7 @@ def _recorded(workspace: Workspace) -> Versions:
 
 
 def _take_over(workspace: Workspace) -> None:
-    """Let a copy of a project that git or DVC made begin with what is known of the user's files."""
+    """Copy the cached file hashes from the original project into a copy that git or DVC has made of it."""
     for original in [] if workspace.versions.is_file() else originals(workspace.root):
         known = Workspace(original)
         for file in (known.versions, *known.data("").glob(".*.files.json")):
@@ -138,7 +142,7 @@ def _take_over(workspace: Workspace) -> None:
 
 
 def _network_version(network: Network, workspace: Workspace) -> str:
-    """Hash of the weights that a network starts from, of a model or of its encoder; "none" for ImageNet weights."""
+    """Return the hash of a network's initial weights (whole model or encoder), or "none" for ImageNet weights."""
     weights = "none"
     if network.start is not None:
         weights = str(read_description(model_path(network.start, workspace.root))["weights"]["sha256"])

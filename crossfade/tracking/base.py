@@ -11,7 +11,10 @@ Status = Literal["FINISHED", "FAILED", "KILLED"]
 
 
 class Tracker:
-    """Records one run, if a subclass does. Methods return at once and never raise errors of the tracking server."""
+    """The interface for logging one run; this base class discards everything.
+
+    Methods return immediately and never raise errors of the tracking server.
+    """
 
     def metrics(self, values: Mapping[str, float], step: int = 0) -> None:
         """Log scalars for a step."""
@@ -35,21 +38,21 @@ class Tracker:
         """Upload a file to a folder of the run."""
 
     def close(self, status: Status = "FINISHED") -> str | None:
-        """End the run; waits a bounded time for the server.
+        """End the run, waiting a bounded time for the server.
 
         Returns:
-            What the run is called, with which it can be continued: its id, or another name if the server has not given
-            one yet. None if nothing is recorded.
+            An identifier with which the run can be continued: its id, or a provisional name if the server has not
+                assigned one yet. None if nothing is recorded.
         """
         return None
 
 
 class NoTracker(Tracker):
-    """Records nothing; a tracker that needs one kind of entry alone overrides its method."""
+    """A tracker that records nothing. Subclass it to capture only one kind of entry."""
 
 
 def flattened(values: Mapping[str, Any], prefix: str = "") -> dict[str, Any]:
-    """The values in nested mappings, each by its dotted name."""
+    """Flatten nested mappings into one mapping with dotted keys."""
     flat: dict[str, Any] = {}
     for name, value in values.items():
         if isinstance(value, Mapping):

@@ -1,4 +1,4 @@
-"""The SQLite file of MLflow is there with all its tables, or not at all: MLflow can never use one that is half made."""
+"""Create MLflow's SQLite database atomically, because MLflow cannot recover from a half-initialized one."""
 
 import sqlite3
 import time
@@ -8,11 +8,11 @@ from pathlib import Path
 from crossfade.io.files import temporary_folder
 
 MAKING = 60.0
-"""Seconds after its last change in which another program, such as MLflow's server, may still be making the tables."""
+"""Seconds since its last change during which another process may still be initializing a database."""
 
 
 def create_database(uri: str) -> None:
-    """Create the file of an SQLite address under another name first; replace one that a killed program has left."""
+    """Create the database of an SQLite URI under a temporary name, then link it; replace a half-initialized one."""
     path = Path(uri.removeprefix("sqlite:///"))
     if not uri.startswith("sqlite:///") or (path.exists() and not _is_unfinished(path)):
         return
@@ -21,14 +21,14 @@ def create_database(uri: str) -> None:
     with temporary_folder(path) as folder:
         made = folder / path.name
         MlflowClient(f"sqlite:///{made}").search_experiments()
-        if path.exists() and _is_unfinished(path) and _tables(path) <= _tables(made):  # and of no other program
+        if path.exists() and _is_unfinished(path) and _tables(path) <= _tables(made):  # and has only MLflow's tables
             path.unlink()
         with suppress(OSError):  # another process was quicker, or the disk has no links: MLflow then makes it in place
             path.hardlink_to(made)
 
 
 def _is_unfinished(path: Path) -> bool:
-    """Whether MLflow's first experiment is missing, which it makes after all tables, and no program is at work."""
+    """Return whether a database was abandoned before MLflow created its default experiment, which comes last."""
     if time.time() - path.stat().st_mtime < MAKING:
         return False
     with closing(sqlite3.connect(path)) as database:

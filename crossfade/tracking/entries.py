@@ -1,4 +1,4 @@
-"""How the entries of a run become calls of MLflow."""
+"""Translate the queued entries of a run into calls of MLflow's client."""
 
 import base64
 import logging
@@ -13,7 +13,7 @@ from crossfade.tracking.spool import Spool, project
 ARTIFACTS = "mlartifacts"
 
 CALLED = "crossfade.run"
-"""The tag of a run with what it was called before the server gave it an id."""
+"""The tag that holds a run's provisional name, which identifies it until the server has assigned an id."""
 
 _log = logging.getLogger(__name__)
 
@@ -27,9 +27,9 @@ def _run(
     memo: str | None = None,
     time: int | None = None,
 ) -> None:
-    """Begin a run, or continue the one with this id, or which was called so when it began.
+    """Start a run, or continue the run whose id or provisional name is `id`.
 
-    Entries that release 0.1.0 has left have no `time` and no `id`, or have it in the file `memo`.
+    Entries that release 0.1.0 queued have no `time`, and their `id` is missing or stored in the file `memo`.
     """
     if id is None:
         known = memo is not None and Path(memo).is_file()
@@ -46,7 +46,7 @@ def _run(
 
 
 def _experiment(client: Any, name: str) -> str:
-    """The id of an experiment, which is created if there is none with this name, and restored if it was deleted."""
+    """Return an experiment's id, creating the experiment if it is missing and restoring it if it was deleted."""
     found = client.get_experiment_by_name(name)
     if found is None:
         local = (project() / ARTIFACTS).as_uri() if client.tracking_uri.startswith("sqlite") else None
@@ -58,7 +58,7 @@ def _experiment(client: Any, name: str) -> str:
 
 
 def is_there(client: Any, run: str) -> bool:
-    """Whether the server has a run with this id that was not deleted."""
+    """Return whether the server has an active (not deleted) run with this id."""
     from mlflow.exceptions import MlflowException
 
     try:
@@ -121,4 +121,4 @@ SEND: dict[str, Callable[..., None]] = {
     "run": _run, "metrics": _metrics, "parameters": _parameters, "tags": _tags, "data_set": _data_set,
     "figure": _figure, "table": _table, "file": _file, "end": _end,
 }  # fmt: skip
-"""How each kind of entry is sent."""
+"""The function that sends each kind of entry."""

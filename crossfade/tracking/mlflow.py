@@ -1,7 +1,8 @@
-"""Recording of runs in MLflow, which never delays or stops a training.
+"""Log runs to MLflow without ever delaying or stopping a training.
 
-Every entry is written to a file first, and another process sends what is there. A server that is slow, down or gone
-costs one warning; what it did not take by the end of the run is sent by the next stage that runs.
+Every entry is appended to a queue file, which a separate process uploads. A slow or unreachable server causes one
+warning, and the next stage uploads whatever is left. MLflow's own asynchronous logging is not used because its queue is
+in memory and drops a batch that fails, so an outage or a kill would lose metrics.
 """
 
 import base64
@@ -32,28 +33,28 @@ DATABASE = "mlflow.db"
 DEFAULT_URI = f"sqlite:///{DATABASE}"
 
 PATIENCE = 20.0
-"""Seconds that the end of a run waits for the server to receive the remaining entries, if it is not finished."""
+"""Seconds to wait at the end of a run for the remaining entries to be uploaded."""
 
 IMPORT = 300.0
-"""Seconds that the end of a run waits, besides, for the import of mlflow, which is slow on some disks."""
+"""Additional seconds that a successful run waits for the uploader to import mlflow, which is slow on some disks."""
 
 
 @final
 class MlflowTracker(Tracker):
-    """One MLflow run, sent by a process of its own."""
+    """A tracker for one MLflow run, whose entries a separate process uploads."""
 
     def __init__(
         self, uri: str, experiment: str, run_name: str, run_id: str | None = None, memo: Path | None = None
     ) -> None:
-        """Start or continue a run; returns at once.
+        """Start or continue a run, and return immediately.
 
         Args:
-            uri: address of a tracking server, or "sqlite:///…".
-            experiment: name of the MLflow experiment, which is that of the pair.
-            run_name: recipe and seed.
-            run_id: the run to add to, as `close` has named it, which does not change when it ended; None: the run in
-                `memo`, or a new one.
-            memo: a file that keeps what the run is called, so that a restarted training continues it.
+            uri: the address of a tracking server, or "sqlite:///…".
+            experiment: the name of the MLflow experiment, which is that of the domain pair.
+            run_name: the displayed name, usually recipe and seed.
+            run_id: a run to continue, as `close` returned it; its end time is kept. None continues the run in `memo` or
+                starts a new one.
+            memo: a file that stores the run's provisional name, so that a restarted training continues the run.
         """
         self._spool, self._warned = Spool(new_path(spools(uri))), False
         self._continues = run_id is not None
@@ -69,39 +70,39 @@ class MlflowTracker(Tracker):
         )
 
     def metrics(self, values: Mapping[str, float], step: int = 0) -> None:
-        """See Tracker."""
+        """Queue scalar metrics for a step."""
         kept = {name: float(value) for name, value in values.items()}
         self._add("metrics", values=kept, step=step, time=_now())
 
     def parameters(self, values: Mapping[str, Any]) -> None:
-        """See Tracker."""
+        """Queue the run's parameters; nested mappings become dotted names."""
         self._add("parameters", values={name: str(value)[:500] for name, value in flattened(values).items()})
 
     def tags(self, values: Mapping[str, str]) -> None:
-        """See Tracker."""
+        """Queue tags for the run."""
         self._add("tags", values=dict(values))
 
     def data_set(self, name: str, digest: str, role: str, source: str) -> None:
-        """See Tracker."""
+        """Queue a data set as an input of the run."""
         self._add("data_set", name=name, digest=digest[:32], role=role, source=source)
 
     def figure(self, name: str, image: np.ndarray, step: int = 0) -> None:
-        """See Tracker."""
+        """Queue an image, (H, W, 3) uint8 RGB."""
         self._add("figure", name=name, image=base64.b64encode(png_bytes(image)).decode(), step=step, time=_now())
 
     def table(self, name: str, rows: Sequence[Mapping[str, Any]]) -> None:
-        """See Tracker."""
+        """Queue a table whose rows all have the same keys."""
         columns = [*rows[0]] if rows else []
         self._add("table", path=f"{name}.json", columns=columns, data=[[*row.values()] for row in rows])
 
     def file(self, path: Path, folder: str = "") -> None:
-        """See Tracker."""
+        """Queue a file for upload to a folder of the run's artifacts."""
         self._add("file", path=str(path.resolve()), folder=folder or None)
 
     def close(self, status: Status = "FINISHED") -> str | None:
-        """See Tracker."""
+        """End the run, wait a bounded time for the upload, and return the run's id or provisional name."""
         self._add("end", status=status, time=None if self._continues else _now())
-        # Others need no id of the run, and a process that was asked to stop has little time.
+        # Only a finished run needs its id, and a process that was asked to stop has little time.
         limit = PATIENCE + (IMPORT if status == "FINISHED" else 0.0)
         try:
             printed, _ = self._sender.communicate("end", timeout=limit)
@@ -111,26 +112,26 @@ class MlflowTracker(Tracker):
         return next(reversed(printed.split()), self._run)  # MLflow may print more before the run's id
 
     def _add(self, kind: str, **values: Any) -> bool:
-        """Write an entry; returns whether the disk took it."""
+        """Append an entry to the queue file, and return whether it could be written."""
         try:
             self._spool.add(kind, **values)
-        except OSError as error:  # the training itself stops with a sentence when it writes to a full disk
+        except OSError as error:  # the training reports a full disk itself when it next writes
             if not self._warned:
                 self._warned = True
-                _log.warning("MLflow is not sent everything about this run: %s", error)
+                _log.warning("some entries of this run will be missing in MLflow: %s", error)
             return False
         return True
 
 
 def _now() -> int:
-    """The time of an entry as MLflow counts it, in milliseconds: it may be sent later."""
+    """Return the current time in milliseconds; an entry carries its own timestamp because it may be sent later."""
     return int(time.time() * 1000)
 
 
 def _name(memo: Path) -> str:
-    """What the run of a training is called from its first second on, whether or not MLflow answers.
+    """Return the provisional name of a training's run, which does not depend on MLflow being reachable.
 
-    The same training in the same project always has the same name; `memo` carries it to other machines.
+    The same training in the same project always gets the same name. It is stored in `memo` for other machines.
     """
     if not memo.is_file():
         known = project() / SPOOLS / "project"
@@ -145,7 +146,7 @@ def _name(memo: Path) -> str:
 
 @dataclass
 class TrackedRun:
-    """The tracker of a run, and what `Tracker.close` has called the run once it is over."""
+    """The tracker of a run, and the identifier that `Tracker.close` returned once the run is over."""
 
     tracker: Tracker
     name: str | None = None
@@ -155,7 +156,7 @@ class TrackedRun:
 def tracked_run(
     experiment: str, run_name: str, track: bool, tags: Mapping[str, Any], parameters: Mapping[str, Any]
 ) -> Iterator[TrackedRun]:
-    """Record a `with` block as a run, which ends as the block does; without `track`, nothing is recorded."""
+    """Record a `with` block as a run that ends as FINISHED, FAILED or KILLED; `track=False` records nothing."""
     run = TrackedRun(open_tracker(experiment, run_name) if track else NoTracker())
     run.tracker.tags({key: str(value) for key, value in tags.items()})
     run.tracker.parameters(parameters)

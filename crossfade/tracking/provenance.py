@@ -1,4 +1,4 @@
-"""run.json: the code, parameters, data and MLflow run that a model was made with."""
+"""Read and write run.json, which records the code, parameters, data and MLflow run behind a model."""
 
 import importlib.metadata
 import platform
@@ -17,18 +17,18 @@ LIBRARIES = ("torch", "torchvision", "timm", "kornia", "numpy", "opencv-python-h
 
 
 def write_run(folder: Path, device: torch.device, **facts: Any) -> None:
-    """Write `folder`/run.json with `facts` that are serializable as JSON, and the environment of the training."""
+    """Write `folder`/run.json with the JSON-serializable `facts` and a description of the environment."""
     write_json(folder / "run.json", {**facts, **environment(device)}, checked=True)
 
 
 def read_run(folder: Path) -> dict[str, Any]:
-    """Read `folder`/run.json; an empty mapping if there is none."""
+    """Read `folder`/run.json, or return an empty mapping if it does not exist."""
     path = folder / "run.json"
     return dict(read_json(path)) if path.exists() else {}
 
 
 def environment(device: torch.device) -> dict[str, Any]:
-    """The git revision (and whether files differ from it), all versions, the device, and the present time."""
+    """Describe the environment: git revision, versions of code and libraries, device and current time."""
     return {
         "git": git_revision(),
         "code": TRAINED_BY,
@@ -40,7 +40,7 @@ def environment(device: torch.device) -> dict[str, Any]:
 
 
 def git_revision() -> dict[str, Any] | None:
-    """{"revision", "dirty"} of the repository that the current folder belongs to; None outside a repository."""
+    """Return {"revision", "dirty"} for the current git repository, or None outside a repository."""
     try:
         revision = _git("rev-parse", "HEAD")
         return {"revision": revision, "dirty": bool(_git("status", "--porcelain", "--untracked-files=no"))}

@@ -1,4 +1,4 @@
-"""Models that are registered in MLflow."""
+"""Download models from MLflow's model registry, and manage their aliases."""
 
 import atexit
 import os
@@ -12,7 +12,7 @@ from crossfade.tracking.mlflow import DEFAULT_URI
 from crossfade.tracking.send import quiet_environment
 
 REGISTERED = "models:/"
-"""How the address of a registered model begins."""
+"""The prefix of a registered model's URI."""
 
 
 def download_model(address: str) -> Path:
@@ -44,7 +44,7 @@ def download_model(address: str) -> Path:
 
 
 def aliases(name: str) -> dict[str, str]:
-    """The aliases of a registered model, each with the number of its version."""
+    """Return the aliases of a registered model, each with its version number."""
     uri = os.environ.get("MLFLOW_TRACKING_URI", DEFAULT_URI)
     try:
         return {alias: str(version) for alias, version in _client(uri).get_registered_model(name).aliases.items()}
@@ -56,7 +56,7 @@ def aliases(name: str) -> dict[str, str]:
 
 
 def set_alias(name: str, alias: str, version: str) -> None:
-    """Give an alias of a registered model to one of its versions."""
+    """Point an alias of a registered model at one of its versions."""
     _client(os.environ.get("MLFLOW_TRACKING_URI", DEFAULT_URI)).set_registered_model_alias(name, alias, version)
 
 

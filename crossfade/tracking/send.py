@@ -1,7 +1,7 @@
-"""The process that sends the entries of a run to MLflow: ``python -m crossfade.tracking.send SPOOL``.
+"""Upload the queued entries of a run to MLflow: ``python -m crossfade.tracking.send SPOOL``.
 
-A training neither imports nor calls MLflow itself: the import takes longer than that of torch, and Python's import lock
-has once stopped a training for ever while a thread of MLflow was importing, too.
+This is a separate process because importing MLflow takes seconds, and because a training can deadlock on Python's
+import lock while one of MLflow's threads is importing.
 """
 
 import atexit
@@ -28,30 +28,30 @@ from crossfade.tracking.spool import SPOOLS, Spool, left_behind
 _log = logging.getLogger(__name__)
 
 HEAD_START = 30.0
-"""Seconds after which MLflow is imported, unless the run ends earlier: a training that has just begun needs the CPU."""
+"""Seconds by which the import of MLflow is delayed, unless the run ends earlier; a starting training needs the CPU."""
 
 PAUSE = 60.0
-"""The most seconds between two attempts to send an entry; the first pause is one second, and they double each time."""
+"""Maximum seconds between two attempts to send an entry; the pause starts at one second and doubles."""
 
 REFUSALS = 3
-"""An entry that failed this often while the server answered is left out."""
+"""Number of rejections by a reachable server after which an entry is skipped."""
 
 POLL = 0.1
-"""Seconds between two looks at whether there is something to send."""
+"""Seconds between two checks for new entries."""
 
 
 @final
 class Sender:
-    """Sends the entries of one run as they come, and before them what ended processes have left."""
+    """Uploads the queues that dead processes left behind, then the entries of the current run as they arrive."""
 
     def __init__(self, uri: str, spool: Spool, wait_for_end: Callable[[float], bool]) -> None:
-        """Nothing is imported or sent yet; `wait_for_end` waits some seconds, and returns whether the run has ended."""
+        """Store the arguments; `wait_for_end(seconds)` waits at most that long and returns whether the run ended."""
         self.uri, self.spool, self._wait_for_end = uri, spool, wait_for_end
         self._client: Any = None
         self._warned = False
 
     def run(self) -> None:
-        """Send until the run has ended; everything MLflow raises ends here, as one warning (it has no common base)."""
+        """Upload until the run has ended. Any exception becomes one warning, as MLflow's have no common base."""
         try:
             self._client = _connect(self.uri)
             for spool in chain(left_behind(self.spool.path.parent), [self.spool]):
@@ -60,9 +60,9 @@ class Sender:
             self._warn(error)
 
     def _send(self, spool: Spool) -> None:
-        """Send the entries of a run to its end; then nothing is left of the spool.
+        """Upload all entries of one queue, then delete its files.
 
-        A server that is away is tried again as long as the run lasts. An entry that it refuses is left out.
+        An unreachable server is retried as long as the run lasts. An entry that the server rejects is skipped.
         """
         own, failures, monitor = spool is self.spool, 0, None
         while True:
@@ -104,7 +104,7 @@ class Sender:
                 monitor = _system_monitor(spool.run)
 
     def _cause(self, run: str | None) -> Literal["away", "deleted", "refused"]:
-        """Why an entry cannot be sent; `run` is the one that it belongs to."""
+        """Diagnose a failed upload: the server is unreachable, the run was deleted, or the entry was rejected."""
         try:
             self._client.search_experiments(max_results=1)
             return "refused" if run is None or is_there(self._client, run) else "deleted"
@@ -112,7 +112,7 @@ class Sender:
             return "away"
 
     def _warn(self, error: BaseException) -> None:
-        """Say once that entries do not arrive."""
+        """Warn, once only, that entries do not reach the server."""
         if not self._warned:
             self._warned = True
             _log.warning(
@@ -161,9 +161,9 @@ def quiet_environment() -> None:
 
 
 def main() -> None:
-    """Send the entries in the file that the first argument names, and print the id of the run.
+    """Upload the queue file that the first argument names, and print the id of the run.
 
-    The process that records the run writes to this one's standard input when the run ends.
+    The logging process signals the end of the run by writing to this process's standard input.
     """
     spool = Spool(Path(sys.argv[1]))
     recorder = spool.path.stem.rpartition("-")[0]
@@ -174,7 +174,7 @@ def main() -> None:
             sys.exit()
         return ended
 
-    gc.set_threshold(50_000)  # the search for cyclic garbage took a third of the time in which MLflow is imported
+    gc.set_threshold(50_000)  # garbage collection would take a third of the time of importing MLflow
     atexit.register(gc.freeze)
     handler = logging.StreamHandler(sys.stderr)
     handler.setFormatter(OutputFormatter("%(message)s"))

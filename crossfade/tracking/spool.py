@@ -1,4 +1,4 @@
-"""Entries of a tracked run on their way to the server: written to a file first, so that no failure loses them."""
+"""Queue the entries of a tracked run in a file (a spool), so that no outage or crash loses them."""
 
 import errno
 import hashlib
@@ -12,21 +12,21 @@ from typing import Any, final
 from crossfade.io.lease import has_ended, this_process
 
 SPOOLS = Path("artifacts/checkpoints/mlflow")
-"""The folder of entries that are not sent yet, one folder in it for each server."""
+"""The folder of entries that are not uploaded yet, with one subfolder per server."""
 
 SILENCE = 86_400.0
-"""Seconds without an entry after which the process that wrote them counts as ended."""
+"""Seconds without a new entry after which the writing process is assumed to be dead."""
 
 
 @final
 class Spool:
-    """The entries of one run in a file, one JSON document a line, and how many of its bytes the server has taken.
+    """The queue of one run: a JSON Lines file, and the byte offset up to which the server has received it.
 
-    One process adds entries, and one takes them. The file is named after the process that must live for that.
+    One process appends entries and another uploads them. The file name identifies the process that owns the queue.
     """
 
     def __init__(self, path: Path) -> None:
-        """Read how far the file was taken, if it exists."""
+        """Open the queue, and read the saved upload offset if there is one."""
         self.path, self._mark = path, path.with_suffix(".taken")
         known = self._mark.read_text(encoding="utf-8") if self._mark.is_file() else ""
         taken: dict[str, Any] = json.loads(known or "{}")  # empty if a process was killed just then
@@ -34,7 +34,7 @@ class Spool:
         self._taken: int = taken.get("bytes", 0)
 
     def add(self, kind: str, **values: Any) -> None:
-        """Append an entry, whole or not at all: an OSError if the disk is full, or the file cannot be written."""
+        """Append an entry completely or not at all; raises OSError if the disk is full or not writable."""
         self.path.parent.mkdir(parents=True, exist_ok=True)
         line = json.dumps({"kind": kind, **values}).encode() + b"\n"
         with self.path.open("ab", buffering=0) as file:
@@ -44,17 +44,17 @@ class Spool:
                 raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC), str(self.path))
 
     def first(self) -> dict[str, Any] | None:
-        """The first entry that was not taken yet; None if there is none."""
+        """Return the oldest entry that is not uploaded yet, or None if there is none."""
         line = self._line()
         return json.loads(line) if line.endswith(b"\n") else None
 
     def take(self) -> None:
-        """Note that the server has the first entry, and the id of the run."""
+        """Mark the oldest pending entry as uploaded, and save the offset with the run's id."""
         self._taken += len(self._line())
         self._mark.write_text(json.dumps({"run": self.run, "bytes": self._taken}), encoding="utf-8")
 
     def restart(self) -> None:
-        """Take every entry again, for another run."""
+        """Rewind the queue, so that all entries are uploaded again to a new run."""
         self.run, self._taken = None, 0
 
     def remove(self) -> None:
@@ -69,24 +69,24 @@ class Spool:
 
 
 def project() -> Path:
-    """The project's folder. `dvc exp run --queue` runs stages in a copy, which it deletes, and names the original."""
+    """Return the project's folder; under `dvc exp run --queue`, that is the original and not the temporary copy."""
     return Path(os.environ.get("DVC_ROOT", "")).resolve()
 
 
 def spools(uri: str) -> Path:
-    """The folder of what a server is still to be sent; not named by its address, which may hold a password."""
+    """Return the folder of a server's queues, named by a hash because the URI may contain a password."""
     return project() / SPOOLS / hashlib.sha256(uri.encode()).hexdigest()[:12]
 
 
 def new_path(folder: Path) -> Path:
-    """Where this process writes the entries of another run."""
+    """Return a new path for a queue that this process owns."""
     return folder / f"{this_process()}-{time.time_ns():x}.jsonl"
 
 
 def left_behind(folder: Path) -> Iterator[Spool]:
-    """The spools of processes that have ended, the oldest first; each is given to one process only.
+    """Claim and yield the queues of dead processes, oldest first; only one process can claim each.
 
-    Whether a process of another machine or container has ended cannot be known; it counts as ended after `SILENCE`.
+    A process on another machine or in another container cannot be checked, and counts as dead after `SILENCE`.
     """
     for path in sorted(folder.glob("*.jsonl"), key=lambda path: path.stem.rpartition("-")[2]):
         process, _, age = path.stem.rpartition("-")

@@ -1,4 +1,8 @@
-"""Downloads of files: several at once, retried, resumed after an interruption, and verified by checksum."""
+"""Download files in parallel, with retries, resumption and checksums.
+
+pooch is not used because it restarts an interrupted download from the first byte, and these archives have many
+gigabytes.
+"""
 
 import http.client
 import os
@@ -25,9 +29,9 @@ PAUSE = 1.0
 TIMEOUT = 60.0
 """Seconds to wait for an answer from the server."""
 CHUNK = 1 << 20
-"""Bytes that are read at once."""
+"""Size of one read, in bytes."""
 AT_ONCE = 4
-"""Largest number of simultaneous downloads: more are no faster from one server, which may refuse them."""
+"""Maximum number of parallel downloads; more are no faster from one server, which may refuse them."""
 TRANSIENT = frozenset({408, 425, 429, 500, 502, 503, 504})
 """HTTP status codes after which another attempt may succeed."""
 RANGE_NOT_SATISFIABLE = 416
@@ -64,21 +68,22 @@ class RemoteFile(BaseModel):
         return to
 
     def path(self, root: Path) -> Path:
-        """Where the file is written, given the data set's folder."""
+        """Return the path to which the file is written, given the data set's folder."""
         if self.to is not None:
             return root / self.to
         return root.with_name(f"{root.name}-archives") / _file_name(self.url)
 
 
 def _file_name(url: str) -> str:
-    """The file name in an address; the address is unquoted first, so that the name contains no quoted slash."""
+    """Return the file name in a URL, which is unquoted first so that the name cannot contain a slash."""
     return PurePosixPath(unquote(urlsplit(url).path)).name
 
 
 def download_files(files: Sequence[RemoteFile], root: Path, workers: int = 1) -> list[Path]:
     """Download the files that do not exist yet to the data set's folder `root`, and return the paths of the archives.
 
-    UserError if there is no network, the server refuses a file, a checksum is wrong, or the disk is full.
+    Raises:
+        UserError: there is no network, the server refuses a file, a checksum is wrong, or the disk is full.
     """
     paths = {file: file.path(root) for file in files}
     missing = [file for file, path in paths.items() if not (path.is_file() and sha256(path) == file.sha256)]
@@ -166,7 +171,7 @@ def _receive(url: str, part: Path, done: Callable[[int], None]) -> None:
 
 
 def _first_byte(response: Any) -> int:
-    """The position of the first byte of a partial answer, -1 if the server does not state it."""
+    """Return the offset of the first byte of a partial response, or -1 if the server does not state it."""
     unit, _, rest = str(response.headers.get("Content-Range", "")).partition(" ")
     first = rest.partition("-")[0]
     return int(first) if unit == "bytes" and first.isdigit() else -1

@@ -8,7 +8,7 @@ from crossfade.errors import UserError
 
 
 def conv_bn_relu(inputs: int, outputs: int, size: int = 1, eps: float = 1e-5) -> nn.Sequential:
-    """Convolution without bias, batch norm and ReLU: (B, inputs, H, W) → (B, outputs, H, W)."""
+    """Build a convolution without bias, BatchNorm and ReLU: (B, inputs, H, W) → (B, outputs, H, W)."""
     return nn.Sequential(
         nn.Conv2d(inputs, outputs, size, padding=size // 2, bias=False),
         nn.BatchNorm2d(outputs, eps=eps),
@@ -17,7 +17,7 @@ def conv_bn_relu(inputs: int, outputs: int, size: int = 1, eps: float = 1e-5) ->
 
 
 def draw_convolutions(*modules: nn.Module) -> None:
-    """Draw the weights of all convolutions from N(0, 2 / fan-out) (He et al., ICCV 2015); biases become 0."""
+    """Initialize all convolutions from N(0, 2 / fan-out) (He et al., ICCV 2015), with zero biases."""
     for layer in (layer for module in modules for layer in module.modules()):
         if isinstance(layer, nn.Conv2d):
             nn.init.kaiming_normal_(layer.weight, mode="fan_out", nonlinearity="relu")
@@ -26,15 +26,15 @@ def draw_convolutions(*modules: nn.Module) -> None:
 
 
 def draw_head(*modules: nn.Module, classifier: nn.Conv2d) -> None:
-    """Draw the weights of a new head as published for PSPNet and TMANet: those of the last layer from N(0, 0.01²)."""
+    """Initialize a head as in PSPNet and TMANet: He initialization, and N(0, 0.01²) for the classifier."""
     draw_convolutions(*modules, classifier)
     nn.init.normal_(classifier.weight, std=0.01)
 
 
 def check_statistics(kind: str, branch: nn.Module, values: int) -> None:
-    """Raise a UserError if batch norm in a pooling branch has a single value per channel in train mode.
+    """Raise a UserError if a training BatchNorm layer in a pooling branch would see one value per channel.
 
-    Such a value has no variance to normalize by. `values` counts frames times pixels of the pooled map.
+    A single value has no variance to normalize by. `values` is the batch size times the pixels of the pooled map.
     """
     if values < 2 and any(isinstance(norm, nn.BatchNorm2d) and norm.training for norm in branch.modules()):
         raise UserError(
@@ -43,7 +43,7 @@ def check_statistics(kind: str, branch: nn.Module, values: int) -> None:
 
 
 def separable_conv_bn_relu(inputs: int, outputs: int, dilation: int = 1) -> nn.Sequential:
-    """3x3 depthwise and 1x1 convolution, each with batch norm and ReLU: (B, inputs, H, W) → (B, outputs, H, W)."""
+    """Build a 3x3 depthwise and a 1x1 convolution, each with BatchNorm and ReLU; the spatial size is kept."""
     return nn.Sequential(
         nn.Conv2d(inputs, inputs, 3, padding=dilation, dilation=dilation, groups=inputs, bias=False),
         nn.BatchNorm2d(inputs),
@@ -53,15 +53,15 @@ def separable_conv_bn_relu(inputs: int, outputs: int, dilation: int = 1) -> nn.S
 
 
 class DilatedDepthwise(nn.Conv2d):
-    """A dilated depthwise convolution that learns several times faster on a CPU.
+    """A dilated depthwise convolution whose backward pass is several times faster on a CPU.
 
-    oneDNN computes the gradients of depthwise convolutions fast if these are not dilated. With a dilation of d, a pixel
-    depends only on every d-th pixel around it, so the layer is an undilated one over the d * d images that these form.
+    oneDNN has fast gradients only for undilated depthwise convolutions. With dilation d, an output pixel depends only
+    on every d-th input pixel, so the layer equals an undilated convolution over d * d subsampled images.
     """
 
     @classmethod
     def replace_in(cls, network: nn.Module) -> None:
-        """Turn the dilated depthwise convolutions of a network into layers of this class, with their weights."""
+        """Convert a network's dilated depthwise convolutions to this class in place, keeping their weights."""
         for layer in network.modules():
             if (
                 type(layer) is nn.Conv2d
