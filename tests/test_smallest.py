@@ -178,11 +178,11 @@ def test_every_stage_runs_one_command():
 
 
 @pytest.mark.timeout(1500)
-def test_the_whole_graph(clone, common, warm_path):
-    python = partial(call, clone, "python", "-m", PATH=warm_path)
+def test_the_whole_graph(clone, common):
+    python = partial(call, clone, "python", "-m")
     write(clone, SMALLEST | {"continued": []})
     finished = "artifacts/checkpoints/pretrain/*/*/*/finished-*.json"
-    kill_repro(clone, lambda: [*clone.glob(finished)], PATH=warm_path)  # DVC has not recorded the model yet
+    kill_repro(clone, lambda: [*clone.glob(finished)])  # DVC has not recorded the model yet
     assert "resumed at step 3 of 3" in python("dvc", "repro", "evaluate@street-stcl-0")
     metrics = json.loads((clone / "artifacts/metrics/street/stcl/seed-0.json").read_text())
     needed = {"miou", "iou", "pixel_accuracy", "temporal_consistency", "frames_per_second", "checkpoint"}

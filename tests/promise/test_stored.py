@@ -28,14 +28,14 @@ def unpacked(name, folder):
 
 
 @pytest.fixture(scope="module")
-def release(tmp_path_factory, warm):
+def release(tmp_path_factory):
     folder = unpacked("release-0.1.0", tmp_path_factory.mktemp("release"))
     project = folder / "project"
     with closing(sqlite3.connect(project / "mlflow.db")) as runs, runs:
         for table, column in (("runs", "artifact_uri"), ("experiments", "artifact_location")):
             runs.execute(f"UPDATE {table} SET {column} = replace({column}, 'PROJECT', ?)", (str(project),))
     subprocess.run(["git", "init", "-q"], cwd=project, check=True)
-    checkout = [warm, "-m", "dvc", "checkout", "-q", "--with-deps", "evaluate@street-stcl-0"]
+    checkout = ["dvc", "checkout", "-q", "--with-deps", "evaluate@street-stcl-0"]
     subprocess.run(checkout, cwd=project, check=True)
     return folder
 
@@ -96,7 +96,7 @@ def stages_that_run():
     return [line for line in printed.splitlines() if line.startswith("Running stage")]
 
 
-def test_dvc_repeats_no_training_before_and_after_an_update_of_the_project(project, capsys, warm_path):
+def test_dvc_repeats_no_training_before_and_after_an_update_of_the_project(project, capsys):
     assert stages_that_run() in ([], ["Running stage 'versions':"])
     assert main(["update"]) == 0
     said = capsys.readouterr().out.splitlines()[-1]
@@ -105,7 +105,6 @@ def test_dvc_repeats_no_training_before_and_after_an_update_of_the_project(proje
     assert stages_that_run() in ([], ["Running stage 'versions':"])
 
 
-@pytest.mark.usefixtures("warm_path")
 def test_an_interrupted_training_goes_on_and_is_recorded_among_the_earlier_runs(project, monkeypatch, caplog):
     monkeypatch.delenv("CROSSFADE_TRACKING")
     shutil.copy("longer.yaml", "params.yaml")
