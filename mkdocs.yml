@@ -1,5 +1,5 @@
 site_name: crossfade
-site_description: Adapt a video segmentation model trained on synthetic driving video to real video, without labels.
+site_description: Unsupervised domain adaptation for video semantic segmentation, from synthetic to real driving video.
 docs_dir: docs
 site_dir: site
 use_directory_urls: false   # the pages open from the file system too
@@ -60,46 +60,54 @@ validation:
 
 nav:
   - Home: index.md
-  - Use:
+  - Walkthroughs:
       - First run: first-run.md
-      - The recipe: recipe.md
-      - Own footage: own-footage.md
-      - Own data: own-data.md
-      - Use a model: use-a-model.md
-      - Verdict: verdict.md
-      - Speed: speed.md
-  - Experiments:
-      - Experiments: experiments.md
-      - Data sets: data-sets.md
-      - params.yaml: params.md
-      - Compare: compare.md
-      - Results: results.md
-      - Few labels: few-labels.md
+      - From a simulator to a table: simulator-to-table.md
+      - From videos to a model: own-footage.md
+      - Thirty runs on a cluster: thirty-runs.md
+  - Data and models:
+      - Data:
+          - Your own data: own-data.md
+          - A few labels: few-labels.md
+          - Published data sets: data-sets.md
+      - Models:
+          - Use a model: use-a-model.md
+          - Did adaptation help?: verdict.md
+          - Speed: speed.md
+  - Methods:
+      - The recipe dinov2_stcl: recipe.md
+      - All methods: methods/index.md
+      - STCL: methods/stcl.md
+      - Self-training: methods/self-training.md
       - Teachers: teachers.md
       - Source-free adaptation: source-free.md
-  - Methods:
-      - methods/index.md
-      - Self-training: methods/self-training.md
-      - STCL: methods/stcl.md
       - Video networks: methods/video-networks.md
-      - Extend: extend.md
+      - Write your own: extend.md
+  - Experiments:
+      - Bundled experiments: experiments.md
+      - params.yaml: params.md
+      - Compare runs: compare.md
+      - Results: results.md
+      - What did not help: tried.md
   - Machines:
-      - Clusters: clusters.md
+      - Clusters and Slurm: clusters.md
       - Ray: ray.md
       - Kubernetes: kubernetes.md
       - Servers: servers.md
-      - Environment variables: environment.md
-      - Reliability: reliability.md
+      - Failures and resuming: reliability.md
   - Reference:
-      - Command line: reference/command-line.md
       - Concepts and files: reference/concepts.md
-      - Public API: reference/api.md
-      - Bases of extensions: reference/extensions.md
-      - Losses: reference/losses.md
-      - Metrics: reference/metrics.md
-      - Options of experiments: reference/training.md
-      - Options of data sets: reference/datasets.md
-      - Options of networks: reference/models.md
-      - Options of methods: reference/methods.md
-      - Options of teachers: reference/teachers.md
+      - Command line: reference/command-line.md
+      - Environment variables: environment.md
+      - Options:
+          - Experiments: reference/training.md
+          - Data sets: reference/datasets.md
+          - Networks: reference/models.md
+          - Methods: reference/methods.md
+          - Teachers: reference/teachers.md
+      - Python:
+          - Public API: reference/api.md
+          - Base classes: reference/extensions.md
+          - Losses: reference/losses.md
+          - Metrics: reference/metrics.md
   - Contributing: contributing.md

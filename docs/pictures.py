@@ -1,75 +1,112 @@
-"""Draw the stages of dvc.yaml into docs/images/pipeline.svg: ``python docs/pictures.py``."""
+"""Make the pictures of the manual in docs/images. They show only rendered data and crossfade's own pages.
+
+python docs/pictures.py                   the diagrams of the pipeline and of STCL's mixing
+python docs/pictures.py project FOLDER    frames, predictions and the report of docs/simulator-to-table.md
+python docs/pictures.py mlflow URL        MLflow's pages for the same project, while `mlflow ui` serves it
+python docs/pictures.py prefect URL       Prefect's page of the latest flow run, for docs/thirty-runs.md
+"""
 
 import html
+import io
+import json
 import re
-from collections.abc import Mapping
+import shutil
+import sys
+import urllib.request
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
+import numpy as np
 import yaml
+from PIL import Image, ImageDraw, ImageFont
+
+if TYPE_CHECKING:
+    from playwright.sync_api import Page
 
 PROJECT = Path(__file__).parents[1]
-PURPOSE = {
-    "versions": "notice files that changed",
-    "download": "render or find the frames",
-    "optical_flow": "estimate motion of pixels",
-    "index": "describe the domain pair",
-    "pretrain": "train on the labeled source",
-    "teach": "fit a teacher, if any",
-    "label": "write its pseudo-labels",
-    "adapt": "learn from the target",
-    "evaluate": "score on held-out scenes",
-    "compare": "tables, figures, videos",
+IMAGES = PROJECT / "docs/images"
+INK, ACCENT = "#1f2937", "#4f5fb5"
+
+STAGES = {
+    "versions": (0, 0, "detect changed input files"),
+    "download": (1, 0, "find, extract or render frames"),
+    "optical_flow": (2, 0, "estimate optical flow"),
+    "index": (3, 0, "validate the domain pair"),
+    "pretrain": (0, 2, "train the source model"),
+    "teach": (0, 1, "train and adapt the teacher"),
+    "label": (1, 1, "write pseudo-labels"),
+    "adapt": (1, 2, "adapt the model to the target"),
+    "evaluate": (2, 2, "score it on held-out frames"),
+    "compare": (3, 2, "write the table and the report"),
 }
-BOX, GAP, ROW = (224, 78), 36, 4
+"""The column, the row and the purpose of each stage in the diagram."""
+TOOLS = {
+    "DVC": "reruns the stages that are out of date",
+    "Prefect": "runs them in parallel, on one machine or a cluster",
+    "MLflow": "records and compares the runs",
+}
+BOX, GAP, MARGIN = (224, 78), 36, 30
 
 
 def pipeline_svg() -> str:
-    """The stages of dvc.yaml in their order, as SVG text. Stages that repeat another for `continued` are left out.
+    """Draw the stages of dvc.yaml as SVG text, without those that repeat a stage for `continued` recipes.
 
     Raises:
-        ValueError: dvc.yaml and `PURPOSE` disagree about the names of the stages.
+        ValueError: dvc.yaml and `STAGES` name different stages.
     """
     stages = yaml.safe_load((PROJECT / "dvc.yaml").read_text())["stages"]
     names = [name for name in stages if not name.startswith(("continue", "evaluate_"))]
-    if names != list(PURPOSE):
+    if names != list(STAGES):
         raise ValueError(f"dvc.yaml has the stages {names}: describe each of them in docs/pictures.py")
     width, height = BOX
-    places = [(10 + (k % ROW) * (width + GAP), 10 + (k // ROW) * (height + GAP)) for k in range(len(names))]
-    parts = []
-    for k, (x, y) in enumerate(places[1:], start=1):
-        before_x, before_y = places[k - 1]
-        if y == before_y:
-            parts.append(f'<path d="M{before_x + width} {y + height / 2}H{x - 2}" marker-end="url(#arrow)"/>')
-        else:
-            middle = before_y + height + GAP / 2
-            points = f"M{before_x + width / 2} {before_y + height}V{middle}H{x + width / 2}V{y - 2}"
-            parts.append(f'<path d="{points}" marker-end="url(#arrow)"/>')
-    for name, (x, y) in zip(names, places, strict=True):
+    corners = {name: (MARGIN + c * (width + GAP), 10 + r * (height + GAP)) for name, (c, r, _) in STAGES.items()}
+    parts = [f'<path d="{path}" marker-end="url(#arrow)"/>' for path in _arrows(corners)]
+    for name, (x, y) in corners.items():
         per = " · ".join(_instances(stages[name]))
-        lines = ((name, 26, "name"), (PURPOSE[name], 46, "purpose"), (f"per {per}", 64, "per"))
+        lines = ((name, 26, "name"), (STAGES[name][2], 46, "purpose"), (f"per {per}", 64, "per"))
         texts = "".join(
             f'<text x="{x + width / 2}" y="{y + down}" class="{style}">{html.escape(text)}</text>'
             for text, down, style in lines
         )
-        parts.append(f'<rect x="{x}" y="{y}" width="{width}" height="{height}" rx="8"/>{texts}')
-    size = (20 + ROW * width + (ROW - 1) * GAP, places[-1][1] + height + 10)
-    title = html.escape(" → ".join(names))
+        optional = ' class="optional"' if name in ("teach", "label") else ""
+        parts.append(f'<rect{optional} x="{x}" y="{y}" width="{width}" height="{height}" rx="8"/>{texts}')
+    for k, (tool, job) in enumerate(TOOLS.items()):
+        x, y = corners["evaluate"][0] + 30, corners["label"][1] + 22 + 22 * k
+        parts.append(f'<text x="{x}" y="{y}" class="tool"><tspan font-weight="bold">{tool}</tspan> {job}</text>')
+    size = (corners["compare"][0] + width + 10, corners["compare"][1] + height + 10)
+    title = f"The stages {', '.join(names)}"
     return (
         f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {size[0]} {size[1]}" role="img" aria-label="{title}">\n'
         f"<title>{title}</title>\n"
-        "<style>text{font-family:Helvetica,Arial,sans-serif;text-anchor:middle}.name{font-size:16px;font-weight:bold;fill:#1f2937}"
-        ".purpose{font-size:13px;fill:#374151}.per{font-size:12px;fill:#4b5563;font-style:italic}"
-        "rect{fill:#eef2ff;stroke:#4f5fb5;stroke-width:1.5}path{fill:none;stroke:#4f5fb5;stroke-width:2}"
-        ".paper{fill:#ffffff;stroke:none}.head{fill:#4f5fb5;stroke:none}</style>\n"
+        f"<style>text{{font-family:Helvetica,Arial,sans-serif;text-anchor:middle;fill:{INK}}}"
+        ".name{font-size:16px;font-weight:bold}.purpose{font-size:14px}.per{font-size:12px;font-style:italic}"
+        ".tool{font-size:14px;text-anchor:start}.optional{stroke-dasharray:6 4}"
+        f"rect{{fill:#eef2ff;stroke:{ACCENT};stroke-width:1.5}}path{{fill:none;stroke:{ACCENT};stroke-width:2}}"
+        f".paper{{fill:#ffffff;stroke:none}}.head{{fill:{ACCENT};stroke:none}}</style>\n"
         '<defs><marker id="arrow" viewBox="0 0 8 8" refX="7" refY="4" markerWidth="5" markerHeight="5" orient="auto">'
         '<path class="head" d="M0 0L8 4L0 8z"/></marker></defs>\n'
         f'<rect class="paper" width="{size[0]}" height="{size[1]}" rx="8"/>\n' + "\n".join(parts) + "\n</svg>\n"
     )
 
 
+def _arrows(corners: Mapping[str, tuple[int, int]]) -> Iterator[str]:
+    """Yield the SVG path of each dependency, given the top left corner of each stage's box."""
+    width, height = BOX
+    for x, y in corners.values():
+        if (x + width + GAP, y) in corners.values():
+            yield f"M{x + width} {y + height / 2}h{GAP - 2}"
+    x, y = corners["index"]
+    for name in ("teach", "pretrain"):
+        yield f"M{x + width / 2} {y + height}v{GAP / 2}H8V{corners[name][1] + height / 2}H{MARGIN - 2}"
+    (left, top), (x, y) = corners["pretrain"], corners["label"]
+    yield f"M{left + width / 2} {top}v{-GAP / 3}H{x + width / 4}V{y + height + 2}"
+    yield f"M{x + width / 2} {y + height}v{GAP - 2}"
+
+
 def _instances(stage: Mapping[str, Any]) -> list[str]:
-    """What one instance of a stage is made for: the keys of its matrix, or the section it iterates over."""
+    """Return what a stage is repeated for: the keys of its matrix, or the section that it iterates over."""
     if "matrix" not in stage and "foreach" not in stage:
         return ["project"]
     if "matrix" in stage:
@@ -78,5 +115,139 @@ def _instances(stage: Mapping[str, Any]) -> list[str]:
     return [section.removesuffix("s").replace("_", " ")]
 
 
+def save_grid(rows: Sequence[Mapping[str, np.ndarray]], name: str, between: str = "") -> None:
+    """Save rows of captioned images (H, W, 3) as one JPEG; `between` has a sign for each gap between two columns."""
+    height, width = next(iter(rows[0].values())).shape[:2]
+    gap, caption = 30 if between else 8, 34
+    sheet = Image.new("RGB", (len(rows[0]) * (width + gap) - gap, len(rows) * (height + caption)), "white")
+    draw = ImageDraw.Draw(sheet)
+    for r, row in enumerate(rows):
+        for c, (text, image) in enumerate(row.items()):
+            x, y = c * (width + gap), r * (height + caption) + caption
+            sheet.paste(Image.fromarray(image), (x, y))
+            draw.text((x + 2, y - 8), text, INK, ImageFont.load_default(20), "ls")
+            sign = between[c : c + 1]
+            draw.text((x + width + gap / 2, y + height / 2), sign, INK, ImageFont.load_default(32), "mm")
+    sheet.save(IMAGES / name, quality=85, optimize=True)
+
+
+def draw_mixing() -> None:
+    """Draw how STCL builds its two mixed domains, on one rendered frame of each of four clips."""
+    from crossfade.data.label_space import load_label_space
+    from crossfade.datasets.street.render import render_video
+    from crossfade.visualization import colorize
+
+    space = load_label_space("cityscapes19")
+    clips = (("plain", 1), ("plain", 2), ("camera", 0), ("camera", 1))
+    source, other_source, target, other_target = (
+        next(render_video((2, number), look, 1, (240, 320), spans=())) for look, number in clips
+    )
+    patches = [
+        (frame, np.isin(frame.labels, [space.classes.index(name) for name in names]))
+        for frame, names in ((other_source, ("car", "vegetation")), (other_target, ("truck", "traffic sign")))
+    ]
+    cut_out = {
+        f"patch of another {domain} clip": np.where(mask[..., None], frame.image, np.uint8(235))
+        for domain, (frame, mask) in zip(("source", "target"), patches, strict=True)
+    }
+    rows = []
+    for domain, base in (("source", source), ("target", target)):
+        image, labels = base.image.copy(), base.labels.copy()
+        for frame, mask in patches:
+            image[mask], labels[mask] = frame.image[mask], frame.labels[mask]
+        mixed = {f"mixed {domain}": image, "its labels": colorize(labels, space.colors)}
+        rows.append({f"{domain} clip": base.image, **cut_out, **mixed})
+    save_grid(rows, "stcl-mixing.jpg", between="++=")
+
+
+def draw_diagrams() -> None:
+    """Draw the pictures that need no trained model."""
+    (IMAGES / "pipeline.svg").write_text(pipeline_svg())
+    draw_mixing()
+
+
+def draw_project(folder: str) -> None:
+    """Draw both domains, the predictions before and after adaptation, and the report of a finished project."""
+    import crossfade as cf
+    from crossfade.visualization import colorize
+
+    workspace = cf.Workspace(Path(folder))
+    pair = cf.DomainPair.open(workspace, "own")
+    assert pair.source is not None
+    colors, first = pair.label_space.colors, pair.source.videos[0]
+    domains = {
+        "simulator (rendered)": pair.source.image(first, 0),
+        "its labels": colorize(pair.source.label_of(first, 0), colors),
+        "footage (rendered), without labels": pair.target.image(pair.target.videos[0], 0),
+    }
+    save_grid([domains], "stand-ins.jpg")
+    models = {name: cf.load_model(workspace.model("own", name, 0)) for name in ("source_only", "dinov2_stcl")}
+    rows = []
+    for video in pair.evaluation.videos[:2]:
+        frame = pair.evaluation.image(video, 0)
+        row = {"held-out frame (rendered)": frame}
+        row |= {name: colorize(next(iter(cf.predict(model, [frame]))).labels, colors) for name, model in models.items()}
+        rows.append(row | {"ground truth": colorize(pair.evaluation.label_of(video, 0), colors)})
+    save_grid(rows, "before-after.jpg")
+    with browser_page(1200, 900) as page:
+        page.goto((workspace.report("own") / "index.html").resolve().as_uri())
+        save_screenshot(page, "report.png")
+
+
+def shoot_mlflow(url: str) -> None:
+    """Take screenshots of the runs of the experiment `own`, and of their comparison."""
+    found = _request(f"{url}/api/2.0/mlflow/experiments/get-by-name?experiment_name=own")
+    experiment = found["experiment"]["experiment_id"]
+    with browser_page(1400, 620) as page:
+        page.goto(f"{url}/#/experiments/{experiment}/runs?viewStateShareKey=miou")
+        page.get_by_text("dinov2_stcl seed-0").first.wait_for()
+        save_screenshot(page, "mlflow-runs.png")
+
+
+def shoot_prefect(url: str) -> None:
+    """Take a screenshot of the timeline of the latest flow run."""
+    (latest,) = _request(f"{url}/api/flow_runs/filter", {"sort": "START_TIME_DESC", "limit": 1})
+    with browser_page(1400, 900) as page:
+        page.goto(f"{url}/runs/flow-run/{latest['id']}")
+        page.locator("canvas").first.wait_for()
+        save_screenshot(page, "prefect.png")
+
+
+def _request(url: str, body: Mapping[str, Any] | None = None) -> Any:
+    """Return the JSON with which a server on this machine answers; a `body` makes the request a POST."""
+    data = None if body is None else json.dumps(body).encode()
+    request = urllib.request.Request(url, data, {"Content-Type": "application/json"})
+    with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request) as answer:
+        return json.load(answer)
+
+
+@contextmanager
+def browser_page(width: int, height: int) -> Iterator["Page"]:
+    """Open a page of this size in the installed Chromium, which may load nothing from other machines."""
+    from playwright.sync_api import sync_playwright
+
+    with sync_playwright() as driver:
+        browser = driver.chromium.launch(executable_path=shutil.which("chromium"))
+        page = browser.new_page(viewport={"width": width, "height": height}, color_scheme="light")
+        page.route(re.compile(r"^https?://(?!127\.0\.0\.1|localhost)"), lambda route: route.abort())
+        page.set_default_timeout(180_000)
+        yield page
+        browser.close()
+
+
+def save_screenshot(page: "Page", name: str) -> None:
+    """Save what the page shows once it has had time to draw, with 256 colors so that the file is small."""
+    page.wait_for_timeout(8000)
+    shot = Image.open(io.BytesIO(page.screenshot())).convert("RGB")
+    shot.quantize(256, Image.Quantize.FASTOCTREE).save(IMAGES / name, optimize=True)
+
+
 if __name__ == "__main__":
-    (PROJECT / "docs/images/pipeline.svg").write_text(pipeline_svg())
+    commands = {"project": draw_project, "mlflow": shoot_mlflow, "prefect": shoot_prefect}
+    match sys.argv[1:]:
+        case []:
+            draw_diagrams()
+        case [command, argument] if command in commands:
+            commands[command](argument)
+        case _:
+            sys.exit(__doc__)

@@ -5,6 +5,7 @@ import os
 import runpy
 import shutil
 import subprocess
+import sys
 from pathlib import Path
 
 import numpy as np
@@ -54,7 +55,7 @@ def registries():
         registry.update(entries)
 
 
-def test_a_project_with_everything_of_its_own(tmp_path, registries, warm):
+def test_a_project_with_everything_of_its_own(tmp_path, registries):
     """Data sets, network, memory, method and metric are trained and scored; the package is not touched."""
     for name in EXAMPLES:
         shutil.copy(ROOT / f"examples/{name}.py", tmp_path)
@@ -64,7 +65,7 @@ def test_a_project_with_everything_of_its_own(tmp_path, registries, warm):
     environment = os.environ | {"PYTHONPATH": str(ROOT), "CROSSFADE_TRACKING": "off", "CROSSFADE_DEVICE": "cpu"}
 
     def crossfade_command(*words):
-        command = [warm, "-m", "crossfade.cli.main", *words]
+        command = [sys.executable, "-m", "crossfade.cli.main", *words]
         done = subprocess.run(command, cwd=tmp_path, env=environment, capture_output=True, text=True, check=False)
         assert done.returncode == 0, done.stderr
         return done.stdout

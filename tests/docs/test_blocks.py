@@ -27,19 +27,27 @@ NEEDS = {
     "crossfade adapt": "minutes: tests/adaptation/test_adapt.py",
     "crossfade init mine": "labeled images: tests/config/test_own_data.py",
     "crossfade import-weights": "a published checkpoint: tests/pretrained/test_import_weights.py",
+    "cp": "a clone of crossfade next to the project",
+    "dvc dag": "a terminal",
+    "dvc exp": "minutes",
+    "dvc metrics": "results of all recipes",
     "dvc push": "a remote",
     "dvc remote": "a remote",
     "dvc repro": "minutes: tests/test_smallest.py",
     "docker": "Docker",
     "export": "a shell",
+    "git add": "a change",
     "git commit": "a change",
+    "mlflow ui": "a browser",
     "kubectl": "Kubernetes: tests/flows/test_deployment.py",
     "pip install": "a package index",
     "prefect": "a server: tests/flows/test_deployment.py",
     "python -m benchmarks": "minutes: tests/test_benchmarks.py",
+    "python examples/render_stand_ins.py": "half a minute: tests/docs/test_programs.py",
     "python -m stages.show": "results of all recipes",
     "ray": "a cluster: tests/cluster/test_ray.py",
     "sbatch": "Slurm: tests/cluster/test_slurm.py",
+    "squeue": "Slurm",
 }
 """The beginnings of commands that are not run here, and why; where a test runs them, it is named."""
 
@@ -112,7 +120,7 @@ def test_a_command_of_a_code_block_runs(command, project, monkeypatch):
         subprocess.run(words, check=True)
 
 
-def test_the_list_of_needs_is_short():
+def test_the_list_of_needs_is_up_to_date():
     """Each beginning is that of a documented command, and each file is there."""
     assert {beginning for command in CASES for beginning in needs(command)} == set(NEEDS)
     assert all((PROJECT / file).exists() for reason in NEEDS.values() for file in re.findall(r"tests/\S+", reason))

@@ -21,6 +21,7 @@ pytestmark = [
 
 PAGES = (
     "index.html",
+    "simulator-to-table.html",
     "own-footage.html",
     "experiments.html",
     "params.html",

@@ -25,6 +25,7 @@ OTHER_PROGRAMS = {
         "ffmpeg",
         "ray",
         "sbatch",
+        "squeue",
         "docker",
         "kubectl",
         "git",

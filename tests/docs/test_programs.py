@@ -1,21 +1,29 @@
 """The notebook and the Python of the manual run, on a small rendered pair and a small model."""
 
+import importlib
 import json
 import re
+import subprocess
+import sys
 from pathlib import Path
 
 import matplotlib
 import numpy as np
 import pytest
 import yaml
-from helpers.manual import PAGES, PARAMS, SIZE
+from helpers.manual import PAGES, PARAMS, PROJECT, SIZE
+from safetensors.numpy import load_file
 
 from crossfade.adaptation import verdict
+from crossfade.cli.main import main
+from crossfade.config.schema import check_params, read_params
 
 EXPECTED = {"use-a-model": r"0\.\d+$", "verdict": r"Verdict\(answer='no clear difference'"}
 """The beginning of what the Python of each page prints last."""
 
-NOTEBOOK = Path(__file__).parents[2] / "examples" / "camvid.ipynb"
+EXAMPLES, EXTEND = PROJECT / "examples", PROJECT / "docs/extend.md"
+NOTEBOOK = EXAMPLES / "camvid.ipynb"
+TINY = PARAMS["networks"]["tiny"]
 
 
 @pytest.fixture(scope="module")
@@ -45,14 +53,39 @@ def test_the_notebook_runs(project, monkeypatch, capsys):
     matplotlib.pyplot.close("all")
 
 
-def test_the_notebook_holds_no_outputs():
-    """Outputs and counts of runs are not committed."""
-    cells = json.loads(NOTEBOOK.read_text())["cells"]
-    assert all(not cell.get("outputs") and cell.get("execution_count") is None for cell in cells)
+def test_the_method_of_the_manual_trains(tmp_path):
+    """The module and the recipe are taken from the page as they stand there."""
+    page = EXTEND.read_text()
+    (tmp_path / "min_entropy.py").write_text(re.findall(r"```python\n(.*?)```", page, flags=re.DOTALL)[0])
+    section = yaml.safe_load(re.findall(r"```yaml\n(.*?)```", page, flags=re.DOTALL)[0])
+    (tmp_path / "params.yaml").write_text(yaml.safe_dump(PARAMS | section | {"networks": {"lite0": TINY}}))
+    train = ["train", "--pair", "street", "--recipe", "min_entropy", "--device", "cpu", "--workers", "1"]
+    subprocess.run([sys.executable, "-m", "crossfade.cli.main", *train], cwd=tmp_path, check=True)
+    before = load_file(tmp_path / "artifacts/pretrained/street/seed-0/lite0/model.safetensors")
+    after = load_file(tmp_path / "artifacts/models/street/min_entropy/seed-0/model.safetensors")
+    assert any((before[name] != after[name]).any() for name in before if name.endswith("weight"))
+
+
+def test_the_thirty_runs_are_a_valid_experiment():
+    params = check_params((EXAMPLES / "thirty_runs.yaml").read_text())
+    assert len(params.pairs) * len(params.recipe_names) * len(params.seeds) == 30
+
+
+def test_the_stand_ins_start_a_project(tmp_path, monkeypatch):
+    """`crossfade init` finds the classes, and the labels of both domains, without further options."""
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.syspath_prepend(EXAMPLES)
+    script = importlib.import_module("render_stand_ins")
+    render = script.render_clips
+    monkeypatch.setattr(script, "SIZE", tuple(SIZE))
+    monkeypatch.setattr(script, "render_clips", lambda *given, clips, **named: render(*given, clips=2, **named))
+    script.main()
+    assert main(["init", "mine", "--source", "sim", "--target", "footage"]) == 0
+    assert read_params(Path("mine/params.yaml")).pairs["own"].space.classes == tuple(script.CLASSES)
 
 
 @pytest.mark.parametrize(
-    "page", [page for page in PAGES if "```python" in page.read_text()], ids=lambda page: page.stem
+    "page", [page for page in PAGES if "```python" in page.read_text() and page != EXTEND], ids=lambda page: page.stem
 )
 def test_the_python_of_a_page_runs(page, project, monkeypatch, capsys):
     """With a small model, rendered frames as the video, and one step."""

@@ -53,7 +53,7 @@ def test_every_experiment_is_listed_once():
 def test_published_settings_have_their_recipes_and_importers():
     above: list[str] = []
     for _, experiments, recipes, importers in rows("experiments.md", "## Published settings"):
-        above = names(experiments) or above  # "the same"
+        above = names(experiments) or above  # "as for TPS"
         for experiment in above:
             assert set(names(recipes)[:1]) <= set(check_params(experiment_text(experiment)).recipe_names)
         assert set(names(importers)) <= set(IMPORTERS)
@@ -73,7 +73,7 @@ def test_environment_variables_are_read():
     )
     named = {name for row in rows("environment.md", "# Environment variables") for name in names(row[0])}
     ours = {name for name in named if name.startswith("CROSSFADE_")}
-    assert ours == set(re.findall(r'"(CROSSFADE_[A-Z]+)"', code))
+    assert ours == set(re.findall(r'"(CROSSFADE_[A-Z_]+)"', code))
 
 
 def test_the_layers_are_all_packages_of_the_library():
