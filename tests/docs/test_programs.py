@@ -22,7 +22,7 @@ EXPECTED = {"use-a-model": r"0\.\d+$", "verdict": r"Verdict\(answer='no clear di
 """The beginning of what the Python of each page prints last."""
 
 EXAMPLES, EXTEND = PROJECT / "examples", PROJECT / "docs/extend.md"
-NOTEBOOK = EXAMPLES / "camvid.ipynb"
+NOTEBOOK = EXAMPLES / "walkthrough.ipynb"
 TINY = PARAMS["networks"]["tiny"]
 
 
@@ -43,7 +43,7 @@ def test_the_notebook_runs(project, monkeypatch, capsys):
     for cell in cells:
         exec(compile("".join(cell["source"]), f"{NOTEBOOK.name}: {cell['id']}", "exec"), values)
         if "parameters" in cell["metadata"].get("tags", ()):
-            values |= {"PROJECT": str(project), "PAIR": "street"}
+            values |= {"PROJECT": str(project), "PAIR": "street", "RECIPES": ("source_only", "self_training")}
     printed = capsys.readouterr().out
     assert "11 classes: " in printed
     assert "source_only    mIoU" in printed
