@@ -1,16 +1,11 @@
-"""Classes of the user's own: a list of names with the ids and colors that their label images have.
+"""The user's own classes: names, with the ids and colors that they have in label images.
 
-A project holds such a list in params.yaml (`label_spaces`) or in a file. These files of other tools are read as they
-are: a list of names (.txt), an id and a name in each line (.txt, .csv), Roboflow's _classes.csv, CVAT's labelmap.txt,
-Ultralytics' data.yaml, the config.json of transformers, and JSON such as {"0": "road", "1": null}.
-In a text, "plants = tree, grass" also says what other data sets call a class, and "ignored = pole, 11" which of their
-classes and which ids are none.
+A project holds such a list in params.yaml (`label_spaces`) or in a file. `read_classes` is the one reader of these
+files for all commands; docs/own-data.md lists the forms that it reads.
 """
 
-import re
 from collections import Counter
-from collections.abc import Iterator, Mapping
-from itertools import count
+from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Annotated, Any, Self
 
@@ -18,7 +13,19 @@ import numpy as np
 import yaml
 from pydantic import BaseModel, ConfigDict, Field, field_validator, model_validator
 
-from crossfade.data.label_space import IGNORE, OWN, LabelSpace, label_space_names, load_label_space, plain, usual_colors
+from crossfade.data.class_files.structured import KEYS, from_structure
+from crossfade.data.class_files.table import Entry
+from crossfade.data.class_files.text import from_text
+from crossfade.data.label_space import (
+    IGNORE,
+    OWN,
+    VOID,
+    LabelSpace,
+    label_space_names,
+    load_label_space,
+    plain,
+    usual_colors,
+)
 from crossfade.errors import UserError, unknown_name
 from crossfade.io.files import expanded, read_json
 from crossfade.io.text import read_text
@@ -26,15 +33,13 @@ from crossfade.validation import validated
 
 LISTS = (".json", ".csv", ".txt", ".yaml", ".yml")
 """Suffixes of files that may hold a list of classes."""
-USUAL = ("classes.txt", "data.yaml", "labelmap.txt", "_classes.csv", "classes.json", "classes.csv", "config.json")
+USUAL = (
+    "classes.txt", "data.yaml", "labelmap.txt", "_classes.csv", "classes.json", "classes.csv", "class_names.txt",
+    "class_dict.csv", "label_colors.txt", "config.json",
+)  # fmt: skip
 """Names by which the list of a data set's classes is found in its folder."""
 
 Id = Annotated[int, Field(ge=0, le=255)]
-
-VOID = re.compile("unlabell?ed|void|ignored?")
-"""Classes that are none: models do not learn them. "background" may be everything else, which they do learn."""
-_TITLE = re.compile("(class|label|name)(e?s|names?)?")
-_COLOR = re.compile(r"#([0-9a-f]{6})\b|\b(\d{1,3})[,;\s]+(\d{1,3})[,;\s]+(\d{1,3})(?!\d|[,;\s]+\d)", re.IGNORECASE)
 
 
 class OwnClass(BaseModel):
@@ -93,14 +98,14 @@ class ClassList(BaseModel):
         return self
 
     def ids(self) -> Iterator[tuple[int, str | None]]:
-        """(id, name of its class, or None = ignored) of all ids that label images may have."""
+        """Yield (id, name of its class) for every id that label images may have; the name is None if it is ignored."""
         for entry in self.classes:
             ids = (entry.id,) if isinstance(entry.id, int) else entry.id or ()
             yield from ((k, entry.name) for k in ids)
         yield from ((k, None) for k in self.ignored if isinstance(k, int))
 
     def label_space(self, name: str) -> LabelSpace:
-        """The label space of these classes, without those that are called void; UserError if fewer than two remain."""
+        """Make the label space of these classes, without those called void; UserError if fewer than two remain."""
         kept = [entry for entry in self.classes if not VOID.fullmatch(plain(entry.name))]
         if len(kept) < 2:
             raise UserError(f"the label space '{name}' needs two classes or more, and has {len(kept)}: add classes")
@@ -117,41 +122,36 @@ class ClassList(BaseModel):
 
 
 def read_classes(path: Path) -> ClassList:
-    """Read a file that lists classes, in any of the forms above; UserError if it is missing or lists none."""
+    """Read a file that lists classes: text, CSV, JSON or YAML.
+
+    Where the file states no ids, the position of a class is its id. Several ids with one name are one class.
+
+    Raises:
+        UserError: the file is missing, lists no class, or can be read in several ways.
+    """
     if not path.is_file():
         raise UserError(f"there is no file {path}: correct the name of the list of classes")
     suffix = path.suffix.lower()
     if suffix not in LISTS:
         raise UserError(f"{path} is no list of classes: name a file that ends in {', '.join(LISTS)}")
-    if suffix in (".yaml", ".yml"):
+    if suffix == ".json":
+        raw = read_json(path)
+    elif (text := read_text(path)).lstrip().startswith(("{", "[")) or suffix in (".yaml", ".yml"):
         try:
-            raw = yaml.safe_load(read_text(path))
+            raw = yaml.safe_load(text)  # it also reads lists and dictionaries as Python prints them
         except yaml.YAMLError as error:
             raise UserError(f"{path} is not valid YAML: {' '.join(str(error).split())}") from error
     else:
-        raw = read_json(path) if suffix == ".json" else _rows(read_text(path))
-    for key in ("id2label", "names"):
-        if isinstance(raw, dict) and isinstance(raw.get(key), dict | list):
-            raw = raw[key]
-    if isinstance(raw, dict) and "classes" in raw:
+        return _class_list(from_text(text, str(path)), path)
+    if _is_own_form(raw):
         return validated(ClassList, raw, str(path))
-    entries = _by_id(raw, path) if isinstance(raw, dict) else _by_position(raw, path)
-    listed: dict[str, dict[str, Any]] = {}
-    for entry in entries:
-        if entry["name"]:  # several ids may have one class
-            first = listed.setdefault(plain(entry["name"]), {**entry, "id": []})
-            first["id"] += [entry["id"]] if entry["id"] is not None else []
-    if not listed:
-        raise UserError(f"{path} contains no class, so that every id would be ignored: add class names")
-    ignored = [entry["id"] for entry in entries if not entry["name"]]
-    return validated(ClassList, {"classes": [*listed.values()], "ignored": ignored}, str(path))
+    return _class_list(from_structure(raw, str(path)), path)
 
 
 def find_label_space(name: str, own: Mapping[str, ClassList], root: Path = Path()) -> LabelSpace:
-    """The label space `name` of the section `own` (`label_spaces` of params.yaml), of a file, or of crossfade.
+    """Find the label space `name` in `own` (`label_spaces` of params.yaml), in a file, or among the built-in ones.
 
-    A file lists its classes, and its path is relative to the project's folder `root`. UserError if there is none of
-    these.
+    The path of a file is relative to the project's folder, `root`. UserError if there is no such label space.
     """
     if name in own:
         return own[name].label_space(name)
@@ -163,60 +163,50 @@ def find_label_space(name: str, own: Mapping[str, ClassList], root: Path = Path(
 
 
 def find_classes(folder: Path) -> Path | None:
-    """The file in a data set's folder that lists its classes, by the names that tools give it."""
-    return next((folder / name for name in USUAL if (folder / name).is_file()), None)
+    """Find the file in a data set's folder that lists its classes, by the names that tools give it."""
+    files = (folder / name for name in USUAL if (folder / name).is_file())
+    return next((file for file in files if file.name != "config.json" or _lists_classes(file)), None)
 
 
-def _by_id(raw: Mapping[Any, Any], path: Path) -> list[dict[str, Any]]:
-    """The classes of {id: name, or null = ignored}, or of {name: id}."""
-    if all(isinstance(value, int) for value in raw.values()):
-        raw = {value: name for name, value in raw.items()}
-    if not all(str(key).isdecimal() and int(key) < 256 for key in raw):
-        raise UserError(f'{path} should look like {{"0": "road", "1": "car", "2": null}}, with ids from 0 to 255')
-    return [{"id": int(key), "name": str(name or "").strip()} for key, name in raw.items()]
+def _lists_classes(config: Path) -> bool:
+    """Tell a config.json with classes from the settings of a camera or a simulator."""
+    text = read_text(config)
+    return any(f'"{key}"' in text for key in KEYS)
 
 
-def _by_position(raw: Any, path: Path) -> list[dict[str, Any]]:
-    """The classes of a list of names, or of the rows of a text; positions count as ids where none are given."""
-    if not isinstance(raw, list) or not all(isinstance(entry, str | dict | None) for entry in raw):
-        raise UserError(f'{path} should list the names of classes, such as ["road", "car"]')
-    entries = [entry if isinstance(entry, dict) else {"name": str(entry or "").strip()} for entry in raw]
-    position = count()
-    return [{"name": "", **({} if "id" in entry else {"id": next(position)}), **entry} for entry in entries]
+def _is_own_form(raw: Any) -> bool:
+    """Tell whether a file holds a `ClassList` as params.yaml does."""
+    if not (isinstance(raw, dict) and isinstance(raw.get("classes"), list) and raw.keys() <= {"classes", "ignored"}):
+        return False
+    entries = [entry for entry in raw["classes"] if isinstance(entry, dict)]
+    is_foreign = any("name" not in entry or isinstance(entry.get("color"), str) for entry in entries)
+    return "ignored" in raw or any("also" in entry for entry in entries) or not is_foreign
 
 
-def _rows(text: str) -> list[dict[str, Any]]:
-    """The classes of a text with one in each line: its name, alone or with an id, a color or both.
-
-    Where some lines have an id or a color, the others are titles. Names of other data sets come last: "plants = tree".
-    """
-    found, ignored = [], []
-    for whole in text.splitlines():
-        line, _, others = whole.partition("=")
-        color = None if line.startswith("#") else _COLOR.search(line)
-        rest = line if color is None else line.replace(color[0], "", 1)
-        cells = [
-            cell.strip(" \t\"'") for cell in re.split(r"[,;:\t]|(?<=^\d) +|(?<=^\d\d) +|(?<=^\d{3}) +", rest.strip())
-        ]
-        row = [cell for cell in cells if cell]
-        if not row or row[0].startswith("#"):
+def _class_list(entries: Sequence[Entry], path: Path) -> ClassList:
+    """Give positions as ids to entries that state none, and join the entries of one name."""
+    position = -1 if entries and entries[0]["name"] == "__ignore__" else 0  # labelme counts from -1
+    classes: dict[str, Entry] = {}
+    ignored: list[int | str] = []
+    for entry in entries:
+        k, name, color = entry.get("id", position), entry["name"], entry.get("color")
+        position += "id" not in entry
+        if k is not None and k > IGNORE:
+            raise UserError(f"{path} gives '{name}' the id {k}, but ids are at most 255: use fewer or smaller ids")
+        if k is not None and k < 0:  # no label image can hold it
             continue
-        entry: dict[str, Any] = {"name": row[0]}
-        if row[0].isdecimal():
-            entry = {"id": int(row[0]), "name": row[1] if len(row) > 1 else ""}
-        elif len(row) == 2 and row[1].isdecimal():
-            entry["id"] = int(row[1])
-        if color is not None:
-            entry["color"] = [*bytes.fromhex(color[1])] if color[1] else [int(value) for value in color.groups()[1:]]
-        if others:
-            entry["also"] = [other.strip() for other in others.split(",")]
-            if VOID.fullmatch(plain(entry["name"])):
-                entry = {"id": None, **entry}  # no id is meant, but what follows
-                ignored += [int(other) for other in entry["also"] if other.isdecimal()]
-        found.append(entry)
-    if found and [*found[0]] == ["name"] and _TITLE.fullmatch(plain(found[0]["name"])):
-        del found[0]
-    for key in ("id", "color"):
-        if any(entry.get(key) is not None for entry in found):
-            found = [{key: None, **entry} for entry in found if key in entry or "also" in entry]
-    return [*found, *({"id": k, "name": ""} for k in ignored)]
+        ids = [] if k is None else [k]
+        if not name:
+            ignored += [*ids, *([bytes(color).hex()] if color and max(color) < 256 else [])]
+            continue
+        first = classes.setdefault(plain(name), {"name": name, "id": [], "color": color, "also": []})
+        first["id"] += [k for k in ids if k not in first["id"]]
+        first["also"] += entry.get("also", [])
+        if color and color != first["color"] and max(color) < 256:
+            first["also"].append(bytes(color).hex())  # label spaces know colors like names
+    if not classes:
+        raise UserError(f"{path} contains no class, so that every id would be ignored: add class names")
+    for name, entry in classes.items():  # simulators paint both the background and unlabeled pixels black
+        if VOID.fullmatch(name) and [other["color"] for other in classes.values()].count(entry["color"]) > 1:
+            entry["color"] = None
+    return validated(ClassList, {"classes": [*classes.values()], "ignored": ignored}, str(path))

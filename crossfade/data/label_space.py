@@ -30,6 +30,9 @@ IGNORE = 255
 LARGEST_UNKNOWN_SHARE = 1e-3
 """Largest share of the pixels of a color-coded label image whose color belongs to no class."""
 
+VOID = re.compile("unlabell?ed|void|ignored?")
+"""Names of classes that models do not learn. "background" is not among them, because it may be a class to learn."""
+
 NO_CLASS = re.compile("background|unlabell?ed|void|ignored?|000000")
 """What tools call pixels without a class, which many paint black; they are ignored unless a label space has such a
 class."""

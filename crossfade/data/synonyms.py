@@ -4,8 +4,8 @@ import re
 from collections.abc import Sequence
 from typing import Any
 
-from crossfade.data.class_list import VOID, ClassList
-from crossfade.data.label_space import IGNORE, label_space_names, load_label_space, plain
+from crossfade.data.class_list import ClassList
+from crossfade.data.label_space import IGNORE, VOID, label_space_names, load_label_space, plain
 from crossfade.validation import validated
 
 REST = re.compile("background|others?")

@@ -86,7 +86,7 @@ def test_the_wheel_installs_crossfade_alone_and_whole(wheel):
 
 
 @pytest.mark.timeout(300)
-def test_a_project_from_the_wheel_works_without_the_source(wheel, tmp_path, warm_path):
+def test_a_project_from_the_wheel_works_without_the_source(wheel, tmp_path):
     installed = tmp_path / "installed"
     pip = [sys.executable, "-m", "pip", "install", "-q", "--no-deps", "--no-compile", "--no-index", "--target"]
     call(tmp_path, *pip, str(installed), str(wheel), path="")

@@ -57,6 +57,102 @@ def test_ids_of_a_text(tmp_path, text, ids):
     } == ids
 
 
+def read(tmp_path, name, text):
+    (tmp_path / name).write_text(text, encoding="utf-8")
+    return read_classes(tmp_path / name)
+
+
+@pytest.mark.parametrize(
+    "name, text",
+    [
+        ("a.txt", "road 2\nsky 0\ntraffic sign 1\n"),
+        ("a.txt", "My classes\nroad 2\nsky 0\ntraffic sign 1\n"),
+        ("a.txt", "road = 2\nsky = 0\ntraffic sign = 1\n"),
+        ("a.txt", "2 = road\n0 = sky\n1 = traffic sign\n"),
+        ("a.txt", "2 - road\n0 - sky\n1 - traffic sign\n"),
+        ("a.txt", "road -> 2\nsky -> 0\ntraffic sign -> 1\n"),
+        ("a.txt", "road (2)\nsky (0)\ntraffic sign (1)\n"),
+        ("a.txt", "road: 2  # asphalt\nsky: 0\ntraffic sign: 1\n"),
+        ("a.txt", "0. sky\n1. traffic sign\n2. road\n"),
+        ("a.txt", "- sky\n- traffic sign\n- road\n"),
+        ("a.txt", "Classes of the simulator:\nsky\ntraffic sign\nroad\n"),
+        ("a.txt", "sky, traffic sign, road\n"),
+        ("a.txt", "__ignore__\nsky\ntraffic sign\nroad\n"),
+        ("a.txt", "-1 plate\n0 sky\n1 traffic sign\n2 road\n"),
+        ("a.txt", "id name\n2 road\n0 sky\n1 traffic sign\n"),
+        ("a.txt", "{2: 'road',\n 0: 'sky',\n 1: 'traffic sign'}\n"),
+        ("a.txt", "Idx\tRatio\tTrain\tName\n2\t0.15\t11664\troad\n0\t0.1\t6046\tsky\n1\t0.08\t8265\ttraffic sign\n"),
+        ("a.txt", "| id | class |\n|---|---|\n| 2 | road |\n| 0 | sky |\n| 1 | traffic sign |\n"),
+        ("a.csv", "label,name\n2.0,road\n0.0,sky\n1.0,traffic sign\n"),
+        ("a.csv", "category,name,id\nflat,road,2\nsky,sky,0\nobject,traffic sign,1\n"),
+        ("a.csv", "name,pixel count\nsky,12\ntraffic sign,3\nroad,40\n"),
+        ("a.csv", "Nr;Klasse\n2;road\n0;sky\n1;traffic sign\n"),
+        ("a.json", '{"2": {"class": "road"}, "0": {"class": "sky"}, "1": {"class": "traffic sign"}}'),
+        ("a.json", '{"road": {"id": 2}, "sky": {"id": 0}, "traffic sign": {"id": 1}}'),
+        ("a.json", '["__ignore__", "sky", "traffic sign", "road"]'),
+        ("a.json", '{"labels": {"road": 2, "sky": 0, "traffic sign": 1}, "channels": 3}'),
+        ("a.json", '[{"name": "road", "id": 2, "x": 1}, {"name": "sky", "id": 0}, {"name": "traffic sign", "id": 1}]'),
+    ],
+)
+def test_every_class_has_the_id_that_the_list_states(tmp_path, name, text):
+    assert dict(read(tmp_path, name, text).ids()) == {0: "sky", 1: "traffic sign", 2: "road"}
+
+
+@pytest.mark.parametrize(
+    "name, text, ids",
+    [
+        ("a.txt", "128 64 128\troad\n0 0 142\tcar\n", [0, 1]),
+        ("a.txt", "road = 128, 64, 128\ncar = 0, 0, 142\n", [0, 1]),
+        ("a.txt", "road (128, 64, 128)\ncar (0, 0, 142)\n", [0, 1]),
+        ("a.txt", "Category r g b\nroad 128 64 128\ncar 0 0 142\n", [0, 1]),
+        ("a.txt", "7 road 128 64 128 255\n26 car 0 0 142 255\n", [7, 26]),
+        ("a.csv", "road,128,64,128,255\ncar,0,0,142,255\n", [0, 1]),
+        ("a.csv", "car,7,0,0,142\nroad,26,128,64,128\n", [7, 26]),
+        ("a.csv", "road,128,64,128,7\ncar,0,0,142,26\n", [7, 26]),
+        ("a.csv", "name,b,g,r,id\nroad,128,64,128,7\ncar,142,0,0,26\n", [7, 26]),
+        ("a.csv", 'id,name,color\n7,road,"(128, 64, 128)"\n26,car,00008e\n', [7, 26]),
+        ("a.json", '{"(128, 64, 128, 255)": {"class": "road"}, "(0, 0, 142, 255)": {"class": "car"}}', []),
+        ("a.json", '{"road": [128, 64, 128], "car": "#00008e"}', [0, 1]),
+        ("a.json", '{"classes": ["road", "car"], "palette": [[128, 64, 128], [0, 0, 142]]}', [0, 1]),
+    ],
+)
+def test_colors_are_told_from_ids(tmp_path, name, text, ids):
+    found = read(tmp_path, name, text)
+    assert {entry.name: entry.color for entry in found.classes} == {"road": (128, 64, 128), "car": (0, 0, 142)}
+    assert [k for k, _ in found.ids()] == ids
+
+
+@pytest.mark.parametrize("names", [["road", "lane 1", "lane 2"], ["class 1", "class 2"], ["car (parked)", "3d sign"]])
+def test_numbers_that_belong_to_names(tmp_path, names):
+    assert dict(read(tmp_path, "a.txt", "\n".join(names)).ids()) == dict(enumerate(names))
+
+
+@pytest.mark.parametrize(
+    "name, text, message",
+    [
+        ("a.txt", "1. road\n2. sky\n", "write `1 road` if its id is 1, or `road` if it is 0"),
+        ("a.csv", "name,id,trainId\nroad,7,0\nsky,23,10\n", "two columns of ids, `id` and `trainId`"),
+        ("a.csv", "name,wert\nroad,7\nsky,23\n", "numbers in the column `wert`: call it `id`"),
+        ("a.csv", "name,id\nroad,7\nsky,\n", "none to 'sky'"),
+        ("a.csv", "name,id\nroad,7\nsky,x\n", "has 'x' as `id`"),
+        ("a.csv", "road,7,0\nsky,23,10\n", "line 1 of .* several numbers that may be its id"),
+        ("a.txt", "7 road 0\n23 sky 10\n", "several numbers that may be its id"),
+        ("a.txt", "1\t0.15\twall\n2\t0.10\tsky\n", "has a number that is no id"),
+        ("a.txt", "1 road\ncar\n3 sky\n", "line 2 of .*'car', has no id"),
+        ("a.txt", "road\nsky\n4 wheeler\n", "has no id, but other lines have one"),
+        ("a.txt", "Project Nord\n\nroad\nsky\n", "may be a title or a class"),
+        ("a.txt", "item {\n id: 1\n name: 'road'\n}\n", "is not the name of a class"),
+        ("a.txt", "1000 road\n1 sky\n", "ids are at most 255"),
+        ("a.json", '{"road": 1, "sky": 1}', "the id 1 twice"),
+        ("a.json", '{"0": {"kind": "road"}}', "no column or key with the names"),
+        ("a.json", '{"0": ["road", 3]}', "should look like"),
+    ],
+)
+def test_what_is_not_understood_is_refused(tmp_path, name, text, message):
+    with pytest.raises(UserError, match=message):
+        read(tmp_path, name, text)
+
+
 def test_a_color_that_the_user_gives_belongs_to_no_other_class():
     """Label images that store colors are read by them."""
     space = ClassList.model_validate([{"name": "car", "color": [128, 64, 128]}, "road"]).label_space("mine")

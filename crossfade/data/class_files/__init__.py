@@ -1,0 +1,4 @@
+"""Parsers for the files that list classes. `crossfade.data.class_list.read_classes` is their only caller.
+
+None of them drops a number that may be an id: where a file can be read in two ways, they raise a UserError.
+"""
