@@ -1,7 +1,7 @@
-"""Metrics: everything that an evaluation measures, in one list.
+"""The metrics that an evaluation computes.
 
-The evaluator updates every metric of `METRICS` with every frame, writes its result under its name into the run's
-metrics, and the report, comparison.csv and the tracker show its numbers. `examples/new_metric.py` adds one.
+The evaluator updates every metric in `METRICS` with every frame and stores its result under its name in the run's
+metrics. The report, comparison.csv and MLflow show the values. `examples/new_metric.py` shows how to add a metric.
 """
 
 from crossfade.metrics.base import Metric, Motion, Number, Sample

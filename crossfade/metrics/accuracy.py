@@ -7,12 +7,12 @@ from crossfade.metrics.confusion import ConfusionMatrix
 
 
 class ConfusionMetric(Metric):
-    """Base of the metrics that are derived from a confusion matrix of all labeled frames."""
+    """The base class of metrics that are derived from the confusion matrix of all labeled frames."""
 
     needs: ClassVar[frozenset[Need]] = frozenset({"label"})
 
     def reset(self) -> None:
-        """Forget every sample."""
+        """Clear the confusion matrix."""
         self.matrix = ConfusionMatrix(self.num_classes)
 
     def update(self, sample: Sample) -> None:
@@ -22,7 +22,7 @@ class ConfusionMetric(Metric):
 
 @final
 class MeanIoU(ConfusionMetric):
-    """Mean IoU over the classes that labels show, without the unscored ones.
+    """Mean IoU over the classes that occur in the ground truth, excluding the unscored ones.
 
     >>> import torch
     >>> metric = MeanIoU(["road", "car", "sky"])
@@ -34,12 +34,12 @@ class MeanIoU(ConfusionMetric):
     name, title = "miou", "mIoU"
 
     def compute(self) -> float:
-        """In [0, 1]; nan without labels."""
+        """Return the mIoU in [0, 1], or nan if no frame was labeled."""
         return self.matrix.miou(leave_out=self.unscored)
 
     @classmethod
     def numbers(cls) -> tuple[Number, ...]:
-        """The one number, which narrow terminals show too."""
+        """Declare the mIoU column, which is shown even on narrow terminals."""
         return (Number(cls.name, cls.name, cls.title, brief=True),)
 
 
@@ -50,12 +50,12 @@ class MeanIoUOverOtherClasses(ConfusionMetric):
     name, title = "miou_over", "mIoU over other classes"
 
     def compute(self) -> dict[str, Result]:
-        """{"either", "all"} → mean IoU in [0, 1]; nan without labels."""
+        """Return the mIoU in [0, 1] over labeled or predicted classes ("either") and over all classes ("all")."""
         return {"either": self.matrix.miou("either", self.unscored), "all": self.matrix.miou("all", self.unscored)}
 
     @classmethod
     def numbers(cls) -> tuple[Number, ...]:
-        """Both means; no table shows them."""
+        """Declare both means for comparison.csv and MLflow; the report's tables do not show them."""
         return (
             Number("miou_over_either", "miou_over.either", "mIoU over labeled or predicted classes", tables=()),
             Number("miou_over_all", "miou_over.all", "mIoU over all classes", tables=()),
@@ -69,12 +69,12 @@ class ClassIoU(ConfusionMetric):
     name, title = "iou", "IoU"
 
     def compute(self) -> dict[str, Result]:
-        """IoU in [0, 1] by class name; nan for a class that labels never show."""
+        """Return the IoU in [0, 1] by class name; it is nan for a class that is absent from the ground truth."""
         return dict(zip(self.classes, self.matrix.iou().tolist(), strict=True))
 
     @classmethod
     def numbers(cls) -> tuple[Number, ...]:
-        """None: the classes differ from pair to pair, and the report has a table of its own for them."""
+        """Declare no columns: the classes depend on the domain pair, and the report has a separate table for them."""
         return ()
 
 
@@ -85,5 +85,5 @@ class PixelAccuracy(ConfusionMetric):
     name, title = "pixel_accuracy", "pixels"
 
     def compute(self) -> float:
-        """In [0, 1]; nan without labels."""
+        """Return the pixel accuracy in [0, 1], or nan if no frame was labeled."""
         return self.matrix.pixel_accuracy()

@@ -1,4 +1,4 @@
-"""The interface of a metric, what it sees of a frame, and how the report and the tracker show its numbers."""
+"""The interface of a metric, its per-frame input, and the description of its columns in reports."""
 
 from abc import ABC, abstractmethod
 from collections.abc import Mapping, Sequence
@@ -16,12 +16,12 @@ Direction = Literal["max", "min"]
 TableName = Literal["results", "results without labels", "temporal", "video", "gap", "speed"]
 
 Result = float | int | str | None | Mapping[str, "Result"]
-"""What a metric computes: a number (nan if nothing was measured), or numbers and facts by name."""
+"""The result of a metric: a number (nan if nothing was measured), or a mapping of named values."""
 
 
 @dataclass(frozen=True)
 class Motion:
-    """The predictions of a frame and of the frame before it, and the optical flow between the two, on one grid.
+    """The predictions for two consecutive frames and the optical flow between them, all at one resolution.
 
     Attributes:
         current: (1, h, w) int64 predicted class ids of this frame.
@@ -40,14 +40,14 @@ class Motion:
 
 @dataclass(frozen=True)
 class Sample:
-    """One frame of a video with everything that metrics may read of it.
+    """One video frame with everything that metrics may use: prediction, label, logits and motion.
 
     Attributes:
-        num_classes: K.
+        num_classes: the number of classes, K.
         prediction: (1, H, W) int64 predicted class ids in [0, K), on the CPU, at the size of the label.
         label: (1, H, W) int64 class ids in [0, K) or 255 (ignored), on the CPU; None if the frame is not labeled.
-        logits: (1, K, h, w) on the network's own grid and device; None if they are not at hand.
-        motion: relation to the frame before; None for the first frame of a video or without any optical flow.
+        logits: (1, K, h, w) at the network's output resolution, on its device; None if they are not available.
+        motion: the link to the previous frame; None for the first frame of a video or without any optical flow.
         video: name of the video, unique within an evaluation.
         index: number of the frame in its video, from 0.
         time: seconds since the video began.
@@ -64,7 +64,7 @@ class Sample:
 
     @cached_property
     def confusion(self) -> Tensor:
-        """(K, K) int64 pixel counts of a labeled frame, row = label, column = prediction; counted once for all metrics.
+        """Return the frame's confusion matrix, (K, K) int64 with row = label; it is cached for all metrics.
 
         Raises:
             ValueError: the frame has no label, the shapes differ, or an id is outside [0, K).
@@ -76,7 +76,7 @@ class Sample:
 
 @dataclass(frozen=True)
 class Number:
-    """One number of a run, and how the report, comparison.csv and the tracker show it.
+    """Describes one scalar result of a run, and how the report, comparison.csv and MLflow display it.
 
     Attributes:
         name: its column in comparison.csv; the tracker calls it "eval/<name>".
@@ -85,8 +85,8 @@ class Number:
         unit: "%" for a fraction in [0, 1] that is shown in percent; any other unit is shown as stored.
         direction: whether larger ("max") or smaller ("min") is better.
         tables: tables of the report that show it; comparison.csv and the tracker always have it.
-        marked: whether the best recipe is shown in bold. False for numbers that a useless prediction can win.
-        brief: whether every terminal shows it; other numbers only where they fit.
+        marked: whether the best recipe is shown in bold; False where a trivial prediction can score best.
+        brief: whether it is always printed in the terminal; other columns are printed only if they fit.
         digits: digits after the decimal point.
     """
 
@@ -102,16 +102,16 @@ class Number:
 
     @property
     def scale(self) -> float:
-        """What the stored value is multiplied with where it is shown."""
+        """Return the factor by which the stored value is multiplied for display: 100 for percentages, else 1."""
         return 100.0 if self.unit == "%" else 1.0
 
     def heading(self, with_unit: bool = True) -> str:
-        """The heading of its column: the title, "%" if that is the unit, and an arrow if smaller is better."""
+        """Return the column heading: the title, "%" for percentages, and an arrow if smaller is better."""
         unit = " %" if with_unit and self.unit == "%" else ""
         return self.title + unit + (" ↓" if self.direction == "min" else "")
 
     def read(self, metrics: Mapping[str, Any]) -> float | None:
-        """The number in a run's metrics; None if it was not measured."""
+        """Look the value up in a run's metrics; return None if it was not measured."""
         value: Any = metrics
         for key in self.path.split("."):
             value = value.get(key) if isinstance(value, Mapping) else None
@@ -119,7 +119,7 @@ class Number:
 
 
 class Metric(ABC):
-    """A measure of predictions that is updated with one frame after the other.
+    """The base class of metrics, which accumulate over frames one at a time.
 
     A subclass with one number sets `name`, `title`, `unit` and `direction`, and its `compute` returns a float. One that
     measures several returns them by name and overrides `numbers`. It is registered by one line in
@@ -130,9 +130,9 @@ class Metric(ABC):
         title: heading of its column in the report, without the unit.
         unit: "%" for a fraction in [0, 1] that is shown in percent; any other unit is shown as stored.
         direction: whether larger ("max") or smaller ("min") is better.
-        needs: parts of a sample without which `update` is not called.
+        needs: the fields of `Sample` that must be present for `update` to be called.
         classes: names of the K classes in order.
-        unscored: ids of classes that means over classes leave out.
+        unscored: ids of the classes that are excluded from means over classes.
     """
 
     name: ClassVar[str]
@@ -148,27 +148,27 @@ class Metric(ABC):
 
     @property
     def num_classes(self) -> int:
-        """K."""
+        """Return the number of classes, K."""
         return len(self.classes)
 
     @abstractmethod
     def reset(self) -> None:
-        """Forget every sample."""
+        """Clear the accumulated state."""
 
     @abstractmethod
     def update(self, sample: Sample) -> None:
-        """Add a frame that has everything in `needs`. The frames of a video arrive in order, video after video."""
+        """Accumulate a frame that has all fields in `needs`; frames arrive in order, one video after another."""
 
     @abstractmethod
     def compute(self) -> Result:
-        """The result over all samples so far: nan where nothing was measured. Does not change the state."""
+        """Return the result over all frames so far (nan if nothing was measured), without changing the state."""
 
     @classmethod
     def numbers(cls) -> tuple[Number, ...]:
-        """The numbers that the report, comparison.csv and the tracker show."""
+        """Declare the scalar results that the report, comparison.csv and MLflow show."""
         return (Number(cls.name, cls.name, cls.title, cls.unit, cls.direction),)
 
     def observe(self, sample: Sample) -> None:
-        """Update with the sample if it has what the metric needs."""
+        """Call `update` if the sample has all the fields that the metric needs."""
         if all(getattr(sample, need) is not None for need in self.needs):
             self.update(sample)

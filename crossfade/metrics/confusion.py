@@ -1,4 +1,4 @@
-"""Pixel counts by labeled and predicted class, and what is derived from them."""
+"""The confusion matrix, and the IoU and pixel accuracy that are derived from it."""
 
 from collections.abc import Sequence
 from typing import Literal, final
@@ -12,10 +12,10 @@ Presence = Literal["truth", "either", "all"]
 
 
 def count_pixels(prediction: Tensor, label: Tensor, num_classes: int) -> Tensor:
-    """Count the pixels whose label is not 255 by labeled and predicted class.
+    """Compute the confusion matrix of a prediction, ignoring pixels whose label is 255.
 
-    Both are ids in [0, K) of any integer type and shape. The counts are (K, K) int64 on the CPU; row = label, column =
-    prediction.
+    Both inputs hold class ids in [0, K), of any integer type and shape. The result is (K, K) int64 on the CPU, with row
+    = label and column = prediction.
 
     Raises:
         ValueError: the shapes differ, or a counted pixel has an id outside [0, K).
@@ -49,27 +49,27 @@ class ConfusionMatrix:
 
     @property
     def num_classes(self) -> int:
-        """K."""
+        """Return the number of classes, K."""
         return self.counts.shape[0]
 
     @property
     def pixels(self) -> int:
-        """How many pixels were counted."""
+        """Return the number of counted pixels."""
         return int(self.counts.sum())
 
     def update(self, prediction: Tensor, label: Tensor) -> None:
-        """Add the pixels of an image or a batch; arguments and errors as of `count_pixels`."""
+        """Add the pixels of an image or a batch; see `count_pixels` for the arguments and errors."""
         self.counts += count_pixels(prediction, label, self.num_classes)
 
     def iou(self, present: Presence = "truth") -> Tensor:
-        """Intersection over union by class, TP / (TP + FP + FN): (K,) float64 in [0, 1], nan for absent classes.
+        """Return the IoU of each class, TP / (TP + FP + FN): (K,) float64 in [0, 1], nan for absent classes.
 
         Args:
-            present: which classes count as present. "truth": those that labels show, so that every recipe is averaged
-                over the same classes (VSPW's and DTERN's mIoU; wrong pixels of an absent class still cost the classes
-                that they cover). "either": those that labels or predictions show (a class that is only predicted has
-                0), the nan-mean of the published scripts of ADVENT and its descendants, TMANet and DAVSS. "all": every
-                class, 0 for those that neither shows (the plain mean of ETC's script).
+            present: which classes count as present. "truth": those in the ground truth, so that all recipes are
+                averaged over the same classes, as in VSPW and DTERN; predicting an absent class still lowers the IoU of
+                the true class. "either": those in the ground truth or the prediction, as in the scripts of ADVENT,
+                TMANet and DAVSS; a class that is only predicted scores 0. "all": every class, as in ETC's script; a
+                class that never occurs scores 0.
         """
         hits = self.counts.diagonal().double()
         labeled, predicted = self.counts.sum(1).double(), self.counts.sum(0).double()
@@ -78,7 +78,7 @@ class ConfusionMatrix:
         return torch.where(shown, hits / union.clamp(min=1), torch.full_like(hits, torch.nan))
 
     def miou(self, present: Presence = "truth", leave_out: Sequence[int] = ()) -> float:
-        """Mean IoU over the present classes, in [0, 1]; nan when nothing was counted.
+        """Return the mean IoU over the present classes, in [0, 1], or nan if nothing was counted.
 
         Args:
             present: see `iou`.
@@ -90,5 +90,5 @@ class ConfusionMatrix:
         return float(iou.nanmean())
 
     def pixel_accuracy(self) -> float:
-        """Fraction of the counted pixels whose prediction is right, in [0, 1]; nan when nothing was counted."""
+        """Return the fraction of counted pixels that are classified correctly, or nan if nothing was counted."""
         return float(self.counts.diagonal().sum()) / self.pixels if self.pixels else float("nan")

@@ -1,7 +1,7 @@
-"""Domain gap: can a linear classifier separate source from target by a network's features?
+"""Measure the domain gap as how well a linear classifier separates source features from target features.
 
-Category features are compared, one vector for each class and frame, so that a domain that merely shows more cars than
-the other has no gap. A small gap is not accuracy: features without information are alike too.
+The features are per-frame class means with balanced classes, so a domain that merely contains more cars has no gap. A
+small gap does not imply accuracy: uninformative features are also indistinguishable.
 """
 
 from dataclasses import dataclass
@@ -16,25 +16,25 @@ Floats = NDArray[np.float32]
 Integers = NDArray[np.int64]
 
 FOLDS = 5
-"""Parts of the samples of which each is held out once; fewer where a domain has fewer groups."""
+"""Number of cross-validation folds; fewer are used if a domain has fewer groups."""
 FEWEST = 10
-"""With fewer vectors of a domain the gap is unknown."""
+"""Minimum number of feature vectors per domain; with fewer, the gap is nan."""
 GAP_NUMBERS = (
     Number("domain_gap_before", "domain_gap.before", "before", "", "min", ("gap",), marked=False, digits=2),
     Number("domain_gap_after", "domain_gap.after", "after", "", "min", ("gap",), marked=False, digits=2),
 )
-"""Domain gap of the pretrained network (before adaptation) and of the evaluated one (after)."""
+"""The columns for the domain gap of the source model (before) and of the adapted model (after)."""
 
 
 @dataclass(frozen=True)
 class CategoryFeatures:
-    """Category features of one domain.
+    """The per-frame class mean features of one domain.
 
     Attributes:
         vectors: (N, D) float32, the mean feature of one class in one frame.
         classes: (N,) int64, class of each vector.
-        groups: (N,) int64, number of its video, or of its stretch of frames where there are few videos. Vectors of one
-            group are alike, so they are never both trained on and tested.
+        groups: (N,) int64, the id of its video, or of its segment if there are few videos. Vectors of one group are
+            correlated, so a group is never split between training and test folds.
     """
 
     vectors: Floats
@@ -43,7 +43,7 @@ class CategoryFeatures:
 
 
 def domain_gap(source: CategoryFeatures, target: CategoryFeatures) -> float:
-    """`proxy_a_distance` of the category features of two domains, with every class equally frequent in both."""
+    """Return the proxy A-distance between two domains' class features, after balancing the classes."""
     a, b = match_classes(source.classes, target.classes)
     return proxy_a_distance(source.vectors[a], target.vectors[b], source.groups[a], target.groups[b])
 
@@ -51,7 +51,7 @@ def domain_gap(source: CategoryFeatures, target: CategoryFeatures) -> float:
 def proxy_a_distance(
     source: Floats, target: Floats, source_groups: Integers | None = None, target_groups: Integers | None = None
 ) -> float:
-    """Proxy A-distance (Ben-David et al., NIPS 2006): d = 2 (1 − 2ε), at least 0.
+    """Compute the proxy A-distance (Ben-David et al., NIPS 2006): d = max(0, 2 (1 − 2ε)).
 
     ε is the error of a linear classifier (logistic regression on standardized features) that separates source from
     target, on samples of groups that it was not trained on, with both domains weighted equally. Deterministic.
@@ -90,9 +90,10 @@ def proxy_a_distance(
 
 
 def match_classes(source: Integers, target: Integers) -> tuple[Integers, Integers]:
-    """Indices (P,) of the vectors of each domain, by their classes, with which every class is equally frequent in both.
+    """Subsample two domains so that each class has the same number of vectors in both.
 
-    They are spread evenly over each domain, and empty where no class is in both.
+    Returns:
+        The (P,) indices into each domain, evenly spaced within each class; empty if the domains share no class.
     """
     left, right = [np.zeros(0, np.int64)], [np.zeros(0, np.int64)]
     for k in np.intersect1d(source, target):
@@ -104,7 +105,7 @@ def match_classes(source: Integers, target: Integers) -> tuple[Integers, Integer
 
 
 def embed_in_plane(vectors: Floats) -> Floats:
-    """Place vectors (N, D) in the plane so that neighbors stay neighbors (t-SNE, van der Maaten & Hinton, JMLR 2008).
+    """Embed vectors (N, D) in two dimensions with t-SNE (van der Maaten & Hinton, JMLR 2008).
 
     Distances between clusters mean little. Initialized with the principal components, so it is deterministic. N is at
     least 3, D at least 2.

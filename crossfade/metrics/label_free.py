@@ -1,7 +1,7 @@
-"""Scores that need no labels: how certain the predictions are, and how tightly they cluster.
+"""Metrics that need no labels: the entropy of the predictions, and how tightly they cluster.
 
-Neither measures correctness. A network can be certain of nonsense, so read these scores beside pictures, never alone.
-Training does not use them.
+Neither measures correctness, because a network can be confidently wrong; look at the predictions as well. Training does
+not use them.
 """
 
 import math
@@ -14,10 +14,9 @@ from torch import Tensor
 from crossfade.metrics.base import Metric, Need, Number, Result, Sample, TableName
 
 SIDE = 20
-"""The neighborhood density of a frame is measured over SIDE x SIDE pixels of a regular grid, whatever the stride of
-the logits: it rises with the number of pixels."""
+"""Neighborhood density is computed on a fixed grid of SIDE x SIDE pixels, since it grows with the number of pixels."""
 TEMPERATURE = 0.05
-"""τ of the neighborhood density, as in the paper."""
+"""The softmax temperature τ of the neighborhood density, as in the paper."""
 
 
 @final
@@ -35,13 +34,13 @@ class LabelFreeScores(Metric):
     needs: ClassVar[frozenset[Need]] = frozenset({"logits"})
 
     def reset(self) -> None:
-        """Forget every sample."""
+        """Clear the accumulated sums."""
         self.frames = 0
         self._entropy = 0.0
         self._density = 0.0
 
     def update(self, sample: Sample) -> None:
-        """Add a frame."""
+        """Add the entropy and the neighborhood density of a frame's logits."""
         assert sample.logits is not None
         for probabilities in sample.logits.float().softmax(1):
             self._entropy += float(torch.special.entr(probabilities).sum(0).mean()) / math.log(len(probabilities))
@@ -49,7 +48,7 @@ class LabelFreeScores(Metric):
             self.frames += 1
 
     def compute(self) -> dict[str, Result]:
-        """Both scores; nan without any frame.
+        """Return both metrics, which are nan if no frame was added.
 
         Returns:
             "entropy": mean over pixels of H(p) / log K, in [0, 1], 0 = certain of every pixel. "neighborhood_density":
@@ -62,7 +61,7 @@ class LabelFreeScores(Metric):
 
     @classmethod
     def numbers(cls) -> tuple[Number, ...]:
-        """Both scores; the table of results shows them only where nothing was scored against labels."""
+        """Declare both columns; the main table shows them only if the target has no labels."""
         unlabeled: tuple[TableName, ...] = ("results without labels",)
         density = "neighborhood_density"
         return (
@@ -72,7 +71,7 @@ class LabelFreeScores(Metric):
 
 
 def neighborhood_density(probabilities: Tensor, temperature: float) -> float:
-    """Soft neighborhood density of one set of samples.
+    """Compute the soft neighborhood density of one set of probability vectors.
 
     S_ij = ⟨p_i, p_j⟩ / (|p_i| |p_j|); P_ij = softmax over j ≠ i of S_ij / τ; the density is the mean over i of the
     entropy of P_i. It is high where samples have many near neighbors, that is, in dense clusters.
@@ -85,7 +84,7 @@ def neighborhood_density(probabilities: Tensor, temperature: float) -> float:
 
 
 def _grid(probabilities: Tensor) -> Tensor:
-    """(K, h, w) → (SIDE², K): the pixels of a regular grid."""
+    """Sample probabilities (K, h, w) on a regular grid, giving (SIDE², K)."""
     height, width = (max(n, SIDE) for n in probabilities.shape[1:])
     if (height, width) != probabilities.shape[1:]:
         probabilities = F.interpolate(probabilities[None], (height, width), mode="bilinear", align_corners=False)[0]

@@ -1,4 +1,4 @@
-"""All numbers of a run in one list: those of METRICS, the domain gap, and the speed."""
+"""The list of all scalar results of a run: those of `METRICS`, the domain gap and the speed."""
 
 from crossfade.metrics import METRICS
 from crossfade.metrics.base import Number, TableName
@@ -23,14 +23,14 @@ SPEED_NUMBERS = (
     _speed("with_decoding", "with decoding"),
     _speed("with_optical_flow", "with optical flow"),
 )
-"""Speed as the evaluation times it. The live figure, with everything included, comes first."""
+"""The columns for frame rates. The first, live speed, includes decoding and optical flow."""
 
 NUMBERS: dict[str, Number] = {}
-"""Every number by name, in the order in which tables show them."""
+"""Every scalar result by name, in the order of the tables' columns."""
 
 
 def collect() -> None:
-    """Bring `NUMBERS` up to date with METRICS, to which extensions may have added some."""
+    """Rebuild `NUMBERS` from `METRICS`, to which extensions may have added metrics."""
     NUMBERS.clear()
     for group in (*(metric.numbers() for metric in METRICS.values()), GAP_NUMBERS, SPEED_NUMBERS):
         NUMBERS.update((number.name, number) for number in group)

@@ -1,8 +1,7 @@
-"""Diagnosis only: how good pseudo labels could be if it were known which of them are wrong.
+"""Compute oracle upper bounds for the refinement of pseudo-labels, for diagnosis only.
 
-This is the upper bound from UnifiedVideoDA's study (arXiv 2402.00868) on the refinement of pseudo labels. It reads the
-labels of the target, so no training method may use it, only `crossfade.training.diagnosis`; the direction of
-imports and a test enforce that.
+The bounds follow UnifiedVideoDA (arXiv 2402.00868). They use the target's ground truth, so only
+`crossfade.training.diagnosis` may call them and no training method; the import rules and a test enforce that.
 """
 
 import torch
@@ -12,25 +11,25 @@ from crossfade.data.clip import IGNORE
 
 
 def only_true(labels: Tensor, truth: Tensor) -> Tensor:
-    """Keep the pseudo labels that are true, and replace the rest by 255, also where the truth is unknown (255)."""
+    """Keep the correct pseudo-labels and set all others to 255, including those without ground truth."""
     return torch.where((labels == truth) & (truth != IGNORE), labels, IGNORE)
 
 
 def best_of(own: Tensor, warped: Tensor, truth: Tensor) -> Tensor:
-    """Choose the better of two labels at each pixel by the truth: a true one where there is one, `own` elsewhere.
+    """Combine two pseudo-label maps as an oracle would: take `warped` where it is correct, and `own` elsewhere.
 
-    Pixels without a second label, or without a known truth, are 255 there.
+    255 marks pixels without a pseudo-label in `warped`, and pixels without ground truth in `truth`.
     """
     return torch.where(only_true(warped, truth) != IGNORE, warped, own)
 
 
 def refinement(before: Tensor, after: Tensor, truth: Tensor) -> dict[str, int]:
-    """Compare a refinement of pseudo labels with an oracle's; 255 is no label, and in `truth` unknown.
+    """Count how many correct pseudo-labels a refinement step keeps; 255 marks unlabeled pixels in all inputs.
 
     Returns:
-        Pixel counts, which add up over batches: pixels whose truth is `known`, of these the `labeled` ones after the
-        refinement, those whose label was `true` before it, which an oracle would keep, and those of them that are
-        `kept` with their true label.
+        Pixel counts that can be summed over batches. `known`: pixels with ground truth. `labeled`: those of them with a
+            pseudo-label after refinement. `true`: pixels that were correct before it. `kept`: those of them that are
+            still correct after it.
     """
     known = truth != IGNORE
     true, still = only_true(before, truth) != IGNORE, only_true(after, truth) != IGNORE

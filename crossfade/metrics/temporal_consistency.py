@@ -1,6 +1,6 @@
-"""Temporal consistency (Varghese et al., CVPR Workshops 2020): do the predictions move as the picture moves?
+"""Measure temporal consistency (TC; Varghese et al., CVPR Workshops 2020) by warping predictions with optical flow.
 
-Consistency is not correctness: one class everywhere is perfectly consistent. Read it beside the mIoU, never alone.
+Consistency is not correctness: predicting one class everywhere is perfectly consistent. Always read it with the mIoU.
 """
 
 from typing import ClassVar, Literal, final
@@ -18,20 +18,20 @@ from crossfade.optical_flow.warp import warp_labels
 Form = Literal["masked", "vspw", "etc"]
 
 PRESENT: dict[Form, Presence] = {"masked": "either", "vspw": "truth", "etc": "all"}
-"""The classes that each form is the mean over."""
+"""The classes over which each variant of TC is averaged, see `ConfusionMatrix.iou`."""
 ROUNDING = 1e-6
-"""Added before truncation, so that a class interpolated between two pixels of it stays that class."""
+"""Added before truncation, so that interpolating between two equal class ids gives that id."""
 
 
 @final
 class TemporalConsistency(Metric):
-    """Agreement between a prediction and its neighbor's prediction warped onto it, in our form and in published forms.
+    """The mIoU between a prediction and the neighboring frame's warped prediction, in three variants.
 
     Forms:
-        masked: TC = mIoU(y_t, W(y_{t-1}; t→t-1)) over the pixels whose surface both frames show (optical flow
-            validity), warped by nearest neighbor. A perfect prediction of a static video scores exactly 1.
+        masked: TC = mIoU(y_t, W(y_{t-1}; t→t-1)) over the pixels that are not occluded (valid optical
+            flow), warped by nearest neighbor. A perfect prediction of a static video scores exactly 1.
         vspw: the form of the VSPW benchmark (Miao et al., CVPR 2021): y_{t+1} is warped onto y_t with the published
-            sampling (see `warp_vspw`) and every pixel counts, hidden or not; classes are those that y_t shows.
+            sampling (see `warp_vspw`) and every pixel counts, occluded or not; the classes are those in y_t.
             (Published on the first 100 validation videos, with RAFT.)
         etc: the form of ETC (Liu et al., ECCV 2020): the class *ids* of y_{t+1} are warped bilinearly onto y_t and
             truncated to integers (see `warp_etc`), every pixel counts, and the mean is over all K classes. (Published
@@ -45,7 +45,7 @@ class TemporalConsistency(Metric):
     needs: ClassVar[frozenset[Need]] = frozenset({"motion"})
 
     def reset(self) -> None:
-        """Forget every sample."""
+        """Clear the confusion matrices of all variants."""
         self.source: str | None = None
         self._matrices = {form: ConfusionMatrix(self.num_classes) for form in PRESENT}
 
@@ -61,7 +61,7 @@ class TemporalConsistency(Metric):
                 count_agreement(self._matrices[form], form, motion.previous, motion.current, motion.forward)
 
     def compute(self) -> dict[str, Result]:
-        """The consistency in each form, in [0, 1]; nan where no pixel could be compared.
+        """Return the TC of each variant in [0, 1], or nan if no pixel could be compared.
 
         Returns:
             "value": the masked form; "agreement": fraction of its pixels that keep their class; "vspw" and "etc": the
@@ -80,7 +80,7 @@ class TemporalConsistency(Metric):
 
     @classmethod
     def numbers(cls) -> tuple[Number, ...]:
-        """The masked form for the table of results, all forms for a table of their own."""
+        """Declare the masked variant for the main table, and all variants for a separate table."""
         temporal: tuple[TableName, ...] = ("temporal",)
         return (
             Number(cls.name, f"{cls.name}.value", "TC", tables=("results", "temporal"), marked=False, brief=True),
@@ -93,10 +93,10 @@ class TemporalConsistency(Metric):
 def count_agreement(
     matrix: ConfusionMatrix, form: Form, reference: Tensor, neighbor: Tensor, optical_flow: OpticalFlow
 ) -> None:
-    """Count the pixels of two neighboring predictions that agree.
+    """Warp a neighboring frame's prediction onto `reference`, and add the pair to a confusion matrix.
 
-    `reference` is the frame on whose grid the optical flow to its `neighbor` lives: in the masked form the newer one
-    (t → t-1), in the published forms the older one (t → t+1). Both are (B, H, W) int64.
+    The optical flow points from `reference` to `neighbor`. In the masked variant `reference` is the later frame (t →
+    t-1), and in the published variants the earlier one (t → t+1). Both predictions are (B, H, W) int64.
     """
     if form == "masked":
         warped = warp_labels(neighbor, optical_flow, ignore=IGNORE)
@@ -130,7 +130,7 @@ def warp_etc(labels: Tensor, flow: Tensor) -> Tensor:
 
 
 def _corner_aligned(flow: Tensor) -> Tensor:
-    """Sampling points as (B, H, W, 2), where -1 and 1 are the centers of the outermost pixels."""
+    """Convert optical flow to a sampling grid (B, H, W, 2) for `grid_sample` with `align_corners=True`."""
     _, _, height, width = flow.shape
     x = torch.arange(width, dtype=flow.dtype, device=flow.device) + flow[:, 0]
     y = torch.arange(height, dtype=flow.dtype, device=flow.device)[:, None] + flow[:, 1]

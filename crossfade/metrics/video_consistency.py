@@ -1,11 +1,11 @@
-"""Video consistency: where the true class stays the same over C frames, does the prediction stay the same?
+"""Measure video consistency: whether the prediction stays constant where the ground truth does over C frames.
 
-VC (Miao et al., CVPR 2021) only requires that the prediction stays, not that it is right: one class everywhere scores
-1. VEC (DTERN) requires that it stays and is right. Both need labels on C consecutive frames, so a data set that labels
-single frames of a video has neither.
+VC (Miao et al., CVPR 2021) only requires a constant prediction, so predicting one class everywhere scores 1. VEC
+(DTERN) also requires it to be correct. Both need labels on C consecutive frames, so sparsely labeled videos have
+neither.
 
 VEC is PROVISIONAL: its paper could not be checked and its code was never published. The two definitions here are those
-of public re-implementations; do not put them beside published numbers before they have been compared with the paper.
+of public re-implementations; do not compare them with published numbers before checking them against the paper.
 """
 
 import math
@@ -19,9 +19,9 @@ from crossfade.data.clip import IGNORE
 from crossfade.metrics.base import Metric, Number, Result, Sample
 
 WINDOWS = (8, 16)
-"""The lengths C, in frames."""
+"""The window lengths C, in frames."""
 DENSE = 0.25
-"""Labeled frames that are further apart, in seconds, are not consecutive in the sense of video consistency."""
+"""Maximum seconds between two labeled frames for them to count as consecutive."""
 
 
 @final
@@ -47,7 +47,7 @@ class VideoConsistency(Metric):
     windows: tuple[int, ...] = WINDOWS
 
     def reset(self) -> None:
-        """Forget every sample."""
+        """Clear the accumulated sums."""
         self._sums = {window: _Sums(self.num_classes) for window in self.windows}
         self._last_of_video = dict.fromkeys(self.windows, math.nan)
         self._before: tuple[str, float] | None = None
@@ -74,7 +74,7 @@ class VideoConsistency(Metric):
                 self._count(window, prediction, truth)
 
     def compute(self) -> dict[str, Result]:
-        """Every form at every length, in [0, 1]; nan without any window.
+        """Return every variant at every window length, in [0, 1]; nan if there was no full window.
 
         Returns:
             For each length C: "vc<C>", "vc<C>_vspw", "vec<C>", "vec<C>_matrix", and "windows<C>", the number of windows
@@ -91,7 +91,7 @@ class VideoConsistency(Metric):
 
     @classmethod
     def numbers(cls) -> tuple[Number, ...]:
-        """Every form at every length."""
+        """Declare a column for every variant at every window length."""
         forms = {"vc{}": "VC{}", "vc{}_vspw": "VC{} (VSPW)", "vec{}": "VEC{} †", "vec{}_matrix": "VEC{} ‡"}
         return tuple(
             Number(name.format(c), f"{cls.name}.{name.format(c)}", title.format(c), tables=("video",), marked=False)
@@ -121,12 +121,12 @@ class VideoConsistency(Metric):
 
 @final
 class _Run:
-    """Consecutive labeled frames up to the current one.
+    """Per-pixel run lengths over the consecutive labeled frames that end at the current one.
 
     Attributes:
-        frames: how many there are.
-        lengths: (3, P) int32: for how many frames up to the current one each pixel's truth has stayed, its prediction
-            has stayed, and its truth has been known.
+        frames: the number of those frames.
+        lengths: (3, P) int32: for how many frames each pixel's ground truth has been constant, its prediction has been
+            constant, and it has been labeled.
     """
 
     def __init__(self) -> None:
@@ -135,7 +135,7 @@ class _Run:
         self._before: tuple[Tensor, Tensor] | None = None
 
     def extend(self, prediction: Tensor, truth: Tensor) -> None:
-        """Add the next frame; one of another size begins a new run."""
+        """Add the next frame; a frame of another size starts a new run."""
         if self._before is None or self._before[0].shape != prediction.shape:
             self.lengths = torch.zeros(3, prediction.numel(), dtype=torch.int32, device=prediction.device)
             self._before, self.frames = (prediction, truth), 0
@@ -149,7 +149,7 @@ class _Run:
 
 @dataclass
 class _Mean:
-    """The mean of the numbers that were added, without nan."""
+    """A running mean that ignores nan."""
 
     total: float = 0.0
     count: int = 0
@@ -178,5 +178,5 @@ def _share(part: Tensor, whole: Tensor) -> float:
 
 
 def _iou(hits: Tensor, true: Tensor, predicted: Tensor) -> Tensor:
-    """(K,) float64; 0 for a class that neither side shows."""
+    """Return the IoU by class, (K,) float64; it is 0 for a class that is neither labeled nor predicted."""
     return hits.double() / (true + predicted - hits).clamp(min=1)

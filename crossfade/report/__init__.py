@@ -1,4 +1,4 @@
-"""The comparison of a pair: tables, figures and one page."""
+"""The report that compares the recipes of a domain pair: tables, figures and an HTML page."""
 
 from crossfade.report.comparison import Comparison, read_results
 from crossfade.report.terminal import print_table

@@ -1,4 +1,4 @@
-"""The data of a comparison: every recipe of a pair with its runs, mean and spread over seeds."""
+"""Read the results of a domain pair's recipes, and aggregate them over seeds."""
 
 import math
 import statistics
@@ -14,14 +14,14 @@ from crossfade.metrics.base import Number
 from crossfade.metrics.numbers import NUMBERS
 
 BASELINE, BOUND = "source_only", "oracle"
-"""The recipe that all others are measured against, and the one that is trained on the target's labels."""
+"""The names of the baseline recipe and of the upper bound, which is trained on the target's labels."""
 REQUIRED = ("miou", "iou", "pixel_accuracy", "temporal_consistency", "frames_per_second", "checkpoint")
-"""Keys without which a metrics file is damaged; results of earlier versions may lack others."""
+"""The keys that every metrics file must have; files of earlier versions may lack any other."""
 
 
 @dataclass(frozen=True)
 class Value:
-    """A number over the `seeds` that have it; nan without any. The spread is their sample standard deviation."""
+    """A metric's mean and sample standard deviation (`spread`) over `seeds` runs; the mean is nan without any."""
 
     mean: float
     spread: float | None
@@ -29,14 +29,14 @@ class Value:
 
     @classmethod
     def of(cls, numbers: Sequence[float | None]) -> "Value":
-        """Mean and spread of the numbers, without those that are None or nan."""
+        """Compute the mean and standard deviation of numbers, skipping None and nan."""
         known = [float(n) for n in numbers if n is not None and math.isfinite(n)]
         if not known:
             return cls(math.nan, None, 0)
         return cls(statistics.fmean(known), statistics.stdev(known) if len(known) > 1 else None, len(known))
 
     def format(self, scale: float = 1.0, digits: int = 1, sign: bool = False, spread: bool = True) -> str:
-        """ "46.2 ± 0.5", "46.2" with one seed or without the spread, "–" if no seed has the number."""
+        """Format as "46.2 ± 0.5", as "46.2" with one seed or `spread=False`, or as "–" if there is no value."""
         if not self.seeds:
             return "–"
         mean = f"{self.mean * scale:{'+' if sign else ''}.{digits}f}"
@@ -45,34 +45,34 @@ class Value:
 
 @dataclass(frozen=True)
 class Recipe:
-    """One row of the comparison: the metrics of each run by its seed, or why there are none."""
+    """One row of the comparison: a recipe's metrics by seed, or the reason why it was left out."""
 
     name: str
     runs: Mapping[int, Mapping[str, Any]]
     left_out: str | None = None
 
     def value(self, number: str) -> Value:
-        """A number over the seeds, by its name in `crossfade.metrics.numbers.NUMBERS`."""
+        """Aggregate one metric over the seeds; `number` is a key of `crossfade.metrics.numbers.NUMBERS`."""
         return Value.of([NUMBERS[number].read(metrics) for metrics in self.runs.values()])
 
     @property
     def miou(self) -> Value:
-        """Mean IoU, in [0, 1]."""
+        """Return the mIoU over the seeds, in [0, 1]."""
         return self.value("miou")
 
     def iou(self, name: str) -> Value:
-        """IoU of one class, in [0, 1]."""
+        """Return one class's IoU over the seeds, in [0, 1]."""
         return Value.of([metrics["iou"].get(name) for metrics in self.runs.values()])
 
     @property
     def first(self) -> Mapping[str, Any]:
-        """The metrics of the lowest seed, for facts that do not depend on the seed."""
+        """Return the metrics of the lowest seed, for properties that do not depend on the seed."""
         return self.runs[min(self.runs)]
 
 
 @dataclass(frozen=True)
 class Comparison:
-    """All recipes of a pair.
+    """The results of all recipes of a domain pair.
 
     Attributes:
         pair: name of the pair.
@@ -91,27 +91,27 @@ class Comparison:
     published: Published | None = None
 
     def recipe(self, name: str) -> Recipe | None:
-        """The recipe of that name if it has results."""
+        """Return the recipe with this name, or None if it has no results."""
         return next((recipe for recipe in self.recipes if recipe.name == name), None)
 
     @property
     def classes(self) -> list[str]:
-        """Class names in the label space's order; empty without results."""
+        """Return the class names in the label space's order; the list is empty without results."""
         return list(self.recipes[0].first["iou"]) if self.recipes else []
 
     @property
     def scored(self) -> bool:
-        """Whether any run was scored against labels."""
+        """Return whether any run was evaluated against labels."""
         return any(recipe.miou.seeds for recipe in self.recipes)
 
     @property
     def devices(self) -> str:
-        """The devices that speed was measured on, with a warning if there is more than one."""
+        """Name the devices on which speed was measured, with a warning if there are several."""
         return _named({metrics["frames_per_second"]["device"] for metrics in self._metrics()})
 
     @property
     def optical_flow(self) -> str | None:
-        """The optical flow that temporal consistency was measured with, with a warning if there is more than one."""
+        """Name the optical flow with which TC was measured, with a warning if there are several kinds."""
         known = {metrics["temporal_consistency"].get("optical_flow") for metrics in self._metrics()} - {None}
         return _named({f"`{name}`" for name in known}) if known else None
 
@@ -119,24 +119,24 @@ class Comparison:
         return [metrics for recipe in self.recipes for metrics in recipe.runs.values()]
 
     def published_miou(self, recipe: Recipe) -> Value:
-        """The recipe's published mean IoU, in [0, 1]."""
+        """Return the recipe's published mIoU, in [0, 1]."""
         result = None if self.published is None else self.published.results.get(recipe.name)
         return Value.of([None if result is None else result.miou / 100])
 
     def published_iou(self, recipe: Recipe) -> dict[str, Value]:
-        """The recipe's published IoU by class, in [0, 1]; empty where it was not printed."""
+        """Return the recipe's published IoU by class, in [0, 1]; the result is empty if none was published."""
         known = {} if self.published is None else self.published.class_iou(recipe.name)
         return {name: Value.of([iou / 100]) for name, iou in known.items()}
 
     def gain(self, recipe: Recipe) -> Value:
-        """mIoU minus that of the baseline with the same seed, in [-1, 1]; unknown for the baseline itself."""
+        """Return the mIoU gain over the baseline, paired by seed, in [-1, 1]; the baseline itself has none."""
         base = self.recipe(BASELINE)
         if base is None or recipe.name == BASELINE:
             return Value.of([])
         return Value.of(_differences(recipe, base, NUMBERS["miou"]))
 
     def gap_closed(self, recipe: Recipe) -> Value:
-        """Fraction of the gap from baseline to upper bound: (recipe - baseline) / (bound - baseline), for each seed.
+        """Return the share of the domain gap that a recipe closes: (recipe - baseline) / (oracle - baseline).
 
         Unknown for the baseline and the bound themselves, and for seeds where the bound is not above the baseline.
         """
@@ -152,18 +152,18 @@ class Comparison:
         return Value.of(fractions)
 
     def clearly_better(self, number: Number) -> dict[str, list[str]]:
-        """For each recipe, those that it clearly exceeds in a number.
+        """Return, for each recipe, the recipes that it clearly beats in a metric.
 
-        Clearly: in every seed that both have, of which there must be two, and by a mean difference that is larger than
-        the sample standard deviation of the differences.
+        A recipe clearly beats another if it is better in every shared seed, of which there must be at least two, and
+        the mean difference exceeds the sample standard deviation of the differences.
         """
         return {a.name: [b.name for b in self.recipes if _clearly_better(a, b, number)] for a in self.recipes}
 
     def best(self, number: Number) -> set[str]:
-        """Names of the recipes, without the upper bound, that are best in a number.
+        """Return the names of the best recipes in a metric, excluding the oracle.
 
-        Several are if their spread overlaps that of the best.
-        With one seed the spread is unknown, so only the best is named.
+        Every recipe whose mean ± standard deviation overlaps that of the best is included. With one seed the standard
+        deviation is unknown, so only the best is returned.
         """
         sign = 1 if number.direction == "max" else -1
         values = {r.name: r.value(number.name) for r in self.recipes if r.name != BOUND}
@@ -258,7 +258,7 @@ def _check_metrics(file: Path, content: Any) -> None:
 
 
 def _missing_seeds(recipes: Sequence[Recipe]) -> list[str]:
-    """A note if some recipes have results of fewer seeds than others, so that their means cannot be compared."""
+    """Return a note if some recipes have fewer seeds than others, which makes their means incomparable."""
     every = sorted({seed for recipe in recipes for seed in recipe.runs})
     missing = {recipe.name: set(every) - set(recipe.runs) for recipe in recipes if recipe.runs}
     lacking = [f"{name} (seed {', '.join(map(str, sorted(seeds)))})" for name, seeds in missing.items() if seeds]
@@ -269,7 +269,7 @@ def _missing_seeds(recipes: Sequence[Recipe]) -> list[str]:
 
 
 def _mixed_code(recipes: Sequence[Recipe]) -> list[str]:
-    """A note if runs were made by different versions of the code, which DVC does not detect."""
+    """Return a note if runs were made by different versions of the code, which DVC does not detect."""
     notes = []
     for when in ("trained", "scored"):
         found: dict[str, list[str]] = {}
@@ -287,9 +287,9 @@ def _mixed_code(recipes: Sequence[Recipe]) -> list[str]:
 
 
 def _steady(recipes: Sequence[Recipe]) -> list[str]:
-    """A note on the recipes whose temporal consistency does not come from their training alone."""
+    """Return a note that names the recipes evaluated with temporal smoothing, which raises their TC."""
     names = [recipe.name for recipe in recipes if any(metrics.get("steady") for metrics in recipe.runs.values())]
-    return [f"Scored steady, with probabilities blended along optical flow: {', '.join(names)}."] if names else []
+    return [f"Evaluated with temporal smoothing along optical flow (steady): {', '.join(names)}."] if names else []
 
 
 def _named(names: set[str]) -> str:
@@ -297,7 +297,7 @@ def _named(names: set[str]) -> str:
 
 
 def _differences(a: Recipe, b: Recipe, number: Number) -> list[float | None]:
-    """a - b for each seed that both have."""
+    """Return a's value minus b's value for each seed that both have."""
     seeds = sorted(set(a.runs) & set(b.runs))
     return [_difference(number.read(a.runs[seed]), number.read(b.runs[seed])) for seed in seeds]
 

@@ -1,4 +1,4 @@
-"""The tables after the main one: significance, temporal consistency, domain gap, model selection and speed."""
+"""Build the report's detail tables: significance, temporal consistency, domain gap, model selection and speed."""
 
 import math
 from collections.abc import Mapping, Sequence
@@ -11,9 +11,9 @@ from crossfade.report.tables import Cell, Column, Row, Table, number_table
 
 GAP_FIGURE = "domain-gap.png"
 COMPARED = {"miou": "mIoU", "temporal_consistency": "TC"}
-"""Numbers in which recipes are compared seed by seed."""
+"""The metrics in which recipes are compared seed by seed."""
 FEWEST = 4
-"""With fewer runs a rank correlation is meaningless."""
+"""Minimum number of runs for a rank correlation."""
 Metrics = Mapping[str, Any]
 SCORES = {
     "entropy": "entropy, low",
@@ -21,11 +21,11 @@ SCORES = {
     "temporal_consistency": "temporal consistency, high",
     "domain_gap_after": "domain gap, low",
 }
-"""Label-free scores that a model may be selected by: name of the number → what the report calls it."""
+"""The label-free metrics that can be used for model selection, each with its title in the report."""
 
 
 def detail_tables(comparison: Comparison) -> list[Table]:
-    """The tables that have any content for this pair."""
+    """Build the detail tables, skipping those without data for this domain pair."""
     makers = (_clear_differences, _temporal, _video, _key_frames, _gap, _rankings, _speed)
     return [table for make in makers if (table := make(comparison)) is not None]
 
@@ -43,8 +43,8 @@ def _clear_differences(comparison: Comparison) -> Table | None:
         for r in comparison.recipes
     ]
     notes = [
-        "A recipe is listed if it is below in every seed, and if the mean difference of equal seeds is larger than the "
-        "sample standard deviation of the differences. These seeds do not distinguish recipes that are not listed.",
+        "A recipe is listed if it is worse in every seed, and if the mean of the paired differences exceeds their "
+        "sample standard deviation. These seeds do not separate recipes that are not listed.",
         "With three seeds this happens by chance in about one of ten comparisons: it is a hint, not a proof.",
     ]
     caption = "Recipes that each recipe clearly exceeds"
@@ -59,8 +59,8 @@ def _temporal(comparison: Comparison) -> Table | None:
     if comparison.optical_flow:
         notes.append(
             f"Optical flow: {comparison.optical_flow}. TC: the previous prediction warped onto the "
-            "current one, without hidden pixels. Agreement: fraction of the same pixels that keep their class. TC "
-            "(VSPW) and TC (ETC): the published forms, which include hidden pixels and sample in their own way. The "
+            "current one, without occluded pixels. Agreement: the fraction of these pixels that keep their class. TC "
+            "(VSPW) and TC (ETC): the published variants, which include occluded pixels and warp differently. The "
             "publications use other optical flow, so do not compare them with published numbers."
         )
     return number_table("Temporal consistency, %", comparison, "temporal", notes)
@@ -71,10 +71,10 @@ def _video(comparison: Comparison) -> Table | None:
         "VC8, VC16: of the pixels whose true class stays the same over 8 or 16 frames, the fraction whose prediction "
         "stays the same, right or wrong: one class everywhere scores 100. (VSPW): as the published script computes it, "
         "without the last window of each video and with ignored pixels as a class.",
-        "VEC: the prediction stays the same and is right. † as the mean over windows of the IoU by class of what stays "
-        "in the truth and what stays in the prediction; ‡ as the mIoU of the pixels of all windows whose truth stays, "
-        "where a prediction that does not stay is wrong. Both are provisional: the published definition could not be "
-        "checked, so do not compare either with published numbers.",
+        "VEC requires the prediction to be both constant and correct. † is the mean over windows of the mIoU between "
+        "the constant regions of the ground truth and those of the prediction. ‡ is one mIoU over all pixels with "
+        "constant ground truth, in which a changing prediction counts as wrong. Both are provisional: the published "
+        "definition could not be checked, so do not compare either with published numbers.",
     ]
     return number_table("Video consistency over 8 and 16 frames, %", comparison, "video", notes)
 
@@ -91,7 +91,7 @@ def _key_frames(comparison: Comparison) -> Table | None:
             rows.append(Row([Cell(name), *map(Cell, values)]))
     columns = [Column("recipe", words=True), *map(Column, distances)]
     notes = [
-        "Every labeled frame is segmented at each number of frames since the key frame; 0 is the key frame itself."
+        "Every labeled frame is evaluated at each distance from the last key frame; 0 is the key frame itself."
     ]
     title = "mIoU by frames since the key frame, %"
     return Table(title, "mIoU by the number of frames since the key frame", columns, rows, notes)
@@ -100,10 +100,10 @@ def _key_frames(comparison: Comparison) -> Table | None:
 def _gap(comparison: Comparison) -> Table | None:
     notes = [
         "Proxy A-distance between source and target: 0 if a linear classifier cannot separate the domains by the mean "
-        "feature of a class in a frame, 2 if it always can. Classes are labeled ones in the source and predicted ones "
-        "in the target.",
-        "A small gap is not accuracy: features without information are alike too. In the figure (t-SNE) near points "
-        "are alike, but distances between clusters mean little.",
+        "feature of a class in a frame, 2 if it always can. Classes come from the labels in the source and from the "
+        "predictions in the target.",
+        "A small gap does not imply accuracy, because uninformative features are also indistinguishable. In the t-SNE "
+        "figure, nearby points have similar features, but distances between clusters mean little.",
     ]
     return number_table("Domain gap", comparison, "gap", notes, figure=GAP_FIGURE)
 
@@ -144,7 +144,7 @@ def _rankings(comparison: Comparison) -> Table | None:
         texts = (r.score, rho, str(r.runs), r.picked, f"{r.miou * 100:.1f}", f"{r.lost * 100:.1f}")
         rows.append(Row([*map(Cell, texts)]))
     notes = [
-        "On a target without labels one of these scores has to select the model. ρ: Spearman's rank correlation with "
+        "Without target labels, one of these metrics has to select the model. ρ: Spearman's rank correlation with "
         "mIoU; +1 = the same order, 0 = unrelated, −1 = reversed. Lost: mIoU points below the best run. "
         f"`{BOUND}` is left out because it is trained on labels.",
         "With few runs ρ is little more than chance.",
@@ -175,7 +175,7 @@ class Ranking:
 
 
 def rankings(comparison: Comparison) -> list[Ranking]:
-    """How well scores that need no labels would have chosen among the runs, but those of the upper bound."""
+    """Evaluate how well each label-free metric would have selected among the runs, excluding the oracle's."""
     return rank(
         [
             (f"{recipe.name} seed {seed}", metrics)
@@ -187,10 +187,10 @@ def rankings(comparison: Comparison) -> list[Ranking]:
 
 
 def rank(runs: Sequence[tuple[str, Metrics]]) -> list[Ranking]:
-    """Rank runs by every label-free score that at least `FEWEST` of them have, of those with an mIoU.
+    """Compare each label-free metric's ranking of the runs with their ranking by mIoU.
 
-    `runs` are the (name, metrics) of networks to select from: of several recipes, or of the steps of one training. Of
-    equal scores the first is selected.
+    `runs` are (name, metrics) pairs, of several recipes or of one training's checkpoints. Runs without an mIoU are
+    ignored, and so is a metric that fewer than `FEWEST` runs have. Ties select the first run.
     """
     from scipy.stats import spearmanr
 

@@ -1,4 +1,4 @@
-"""The figures of the comparison."""
+"""Draw the figures of the report."""
 
 import io
 import math
@@ -30,23 +30,23 @@ PLACES = tuple(
     for along, y in (("bottom", far), ("top", -far))
     for across, x in (("left", 5), ("right", -5), ("center", 0))
 )
-"""Positions of a name beside its point, best first: alignment of the text, and its distance in points."""
+"""Candidate positions of a point's label, best first: text alignment and offset in points."""
 COLUMNS = 3
-"""Panels beside each other in the figure of the domain gap."""
+"""Number of panels per row in the figure of the domain gap."""
 SHOWN = 250
-"""Vectors of each domain in such a panel, evenly spread; more take longer and are not clearer."""
+"""Number of feature vectors per domain in one t-SNE panel; more take longer and are no clearer."""
 SIDES = ("source", "target")
 
 
 def color_of(comparison: Comparison) -> dict[str, str]:
-    """One color for each recipe, the same in every figure: gray for the baseline, dark for the upper bound."""
+    """Assign each recipe the color that it has in all figures: gray for the baseline, dark for the oracle."""
     contenders = [r.name for r in comparison.recipes if r.name not in (BASELINE, BOUND)]
     colors = {name: PALETTE[k % len(PALETTE)] for k, name in enumerate(contenders)}
     return {BASELINE: GRAY, BOUND: INK, **colors}
 
 
 def miou_figure(comparison: Comparison) -> "Figure":
-    """Draw mIoU by recipe: bar = mean, whisker = spread, dots = seeds."""
+    """Draw mIoU by recipe as bars, with whiskers for the standard deviation and a dot for each seed."""
     figure, axes = new_figure(5.6, max(3.4, 0.9 + 0.5 * len(comparison.recipes)))
     colors = color_of(comparison)
     values = [r.miou for r in comparison.recipes]
@@ -111,9 +111,9 @@ def consistency_figure(comparison: Comparison) -> "Figure | None":
 
 
 def name_points(axes: Any, points: dict[str, tuple[float, float]], spreads: dict[str, tuple[float, float]]) -> None:
-    """Write the name of each point (x, y) beside it, where it overlaps least with points, whiskers and other names.
+    """Label each point of a scatter plot where the text overlaps least with points, error bars and other labels.
 
-    `axes` have their final limits; `spreads` are half the lengths of the whiskers in x and y.
+    The limits of `axes` must be final. `spreads` are half the lengths of the error bars in x and y.
     """
     from matplotlib.transforms import Bbox
 
@@ -132,7 +132,7 @@ def name_points(axes: Any, points: dict[str, tuple[float, float]], spreads: dict
 
 
 def _put(words: "Annotation", place: tuple[str, str, float, float]) -> "Bbox":
-    """Move a name to one of `PLACES`; returns its box in pixels."""
+    """Move a label to one of `PLACES`, and return its bounding box in pixels."""
     across, along, x, y = place
     words.set(ha=across, va=along)
     words.xyann = (x, y)
@@ -140,13 +140,13 @@ def _put(words: "Annotation", place: tuple[str, str, float, float]) -> "Bbox":
 
 
 def _shared(box: "Bbox", others: Sequence["Bbox"]) -> float:
-    """Area of a box that others cover, in square pixels, counted for each of them."""
+    """Return the summed area, in square pixels, in which the other boxes overlap a box."""
     both = [box.intersection(box, other) for other in others]
     return sum(common.width * common.height for common in both if common is not None)
 
 
 def confusion_figure(counts: np.ndarray, classes: list[str], title: str = "") -> "Figure":
-    """Draw a confusion matrix (row = label) with each row as percentages of its pixels; rows without any stay empty."""
+    """Draw a row-normalized confusion matrix in percent (row = label); rows without pixels stay empty."""
     totals = counts.sum(1, keepdims=True)
     shares = np.where(totals > 0, counts / np.maximum(totals, 1), np.nan) * 100
     side = 1.6 + 0.42 * len(classes)
@@ -159,7 +159,7 @@ def confusion_figure(counts: np.ndarray, classes: list[str], title: str = "") ->
     axes.set_xticks(range(len(classes)), classes, rotation=45, ha="right", fontsize=8.5)
     axes.set_yticks(range(len(classes)), classes, fontsize=8.5)
     axes.set_xlabel("predicted")
-    axes.set_ylabel("true (% of its pixels)")
+    axes.set_ylabel("ground truth (% of its pixels)")
     axes.tick_params(length=0)
     if title:
         axes.set_title(title, fontsize=10, loc="left")
@@ -168,7 +168,7 @@ def confusion_figure(counts: np.ndarray, classes: list[str], title: str = "") ->
 
 @dataclass(frozen=True)
 class Cloud:
-    """Category features (N, D) of both domains in one network, with their class ids, and the domain gap if known."""
+    """The data of one t-SNE panel: one network's class features (N, D) in both domains, and the domain gap."""
 
     title: str
     source: np.ndarray
@@ -179,7 +179,7 @@ class Cloud:
 
     @property
     def can_be_shown(self) -> bool:
-        """Whether its vectors can be placed in the plane."""
+        """Return whether there are enough vectors and dimensions for t-SNE."""
         return min(len(self.source), len(self.target)) > 2 and self.source.shape[1] > 1
 
 
@@ -217,7 +217,7 @@ def _cloud(arrays: Mapping[str, np.ndarray], metrics: Mapping[str, Any], when: s
 
 
 def gap_figure(clouds: list[Cloud], classes: list[str], colors: Mapping[str, tuple[int, int, int]]) -> "Figure":
-    """Draw one panel for each cloud: circles are classes in frames of the source, triangles those of the target."""
+    """Draw one t-SNE panel per cloud, with circles for source features and triangles for target features."""
     from matplotlib.backends.backend_agg import FigureCanvasAgg
     from matplotlib.figure import Figure
     from matplotlib.lines import Line2D
@@ -277,7 +277,7 @@ def write_figures(comparison: Comparison, confusions: dict[str, np.ndarray], fol
 
 
 def save_figure(figure: "Figure", path: Path) -> None:
-    """Write a figure as PNG; the file appears whole or not at all."""
+    """Write a figure atomically as a PNG file."""
     with atomic_path(path) as temporary:
         figure.savefig(temporary, format="png", dpi=160, facecolor="white")
 
@@ -291,7 +291,7 @@ def figure_image(figure: "Figure") -> np.ndarray:
 
 
 def new_figure(width: float, height: float) -> "tuple[Figure, Any]":
-    """A figure of a size in inches with one diagram, which has no frame above and to the right."""
+    """Create a figure of the given size in inches, with one axes that has no top and right spines."""
     from matplotlib.backends.backend_agg import FigureCanvasAgg
     from matplotlib.figure import Figure
 

@@ -1,4 +1,4 @@
-"""comparison.md: the sentences, tables and figures of the report in Markdown."""
+"""Render the report as comparison.md."""
 
 from collections.abc import Sequence
 
@@ -9,7 +9,7 @@ from crossfade.report.tables import Cell, Row, Table, class_table, published_tab
 
 
 def markdown(comparison: Comparison, figures: Sequence[tuple[str, str]] = ()) -> str:
-    """The whole file: notes, tables, and after the main one the pictures, as (relative path, caption)."""
+    """Render the notes, tables and figures as Markdown; `figures` are (relative path, caption) pairs."""
     out = [f"# {_text(comparison.title)}", ""]
     result = result_sentence(comparison)
     out += [sentence(result), ""] if result else []
@@ -54,5 +54,5 @@ def _text(text: str) -> str:
 
 
 def _notes(table: Table) -> list[str]:
-    """One note on a line; two spaces at its end are a line break."""
+    """Render a table's notes one per line; the two trailing spaces are a Markdown line break."""
     return [f"{sentence(note)}  " for note in table.notes]

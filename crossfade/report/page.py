@@ -1,4 +1,4 @@
-"""index.html: one file with everything inside; it needs no network and no other file."""
+"""Render the report as index.html, a self-contained page that works offline."""
 
 import base64
 from collections.abc import Mapping, Sequence
@@ -19,14 +19,14 @@ if TYPE_CHECKING:
     from jinja2 import Environment
 
 LIGHT, DARK = np.array([247.0, 250.0, 250.0]), np.array([22.0, 112.0, 100.0])
-"""Colors of 0 and of 1 in a heat table."""
+"""The colors for 0 and for 1 in a heat map."""
 INK, PAPER = "#000", "#fff"
-"""The two text colors of a heat table; on any background one of them has a contrast of at least 4.5."""
+"""The two text colors of a heat map; on any background, one of them has a contrast of at least 4.5."""
 CHARTS = {
     "miou.png": "Bar chart of mIoU by recipe. The table of results has the numbers.",
     "consistency.png": "Scatter plot of mIoU against temporal consistency. The table of results has the numbers.",
 }
-"""Figures after the main tables, with their alternative texts."""
+"""The charts that follow the main tables, each with its alt text."""
 
 
 @dataclass(frozen=True)
@@ -39,7 +39,7 @@ class PictureRow:
 
 @dataclass(frozen=True)
 class Pictures:
-    """What the page shows besides numbers.
+    """The figures, sample frames and videos of the page.
 
     Attributes:
         figures: {file name: path of a PNG}.
@@ -55,7 +55,7 @@ class Pictures:
 
 
 def page(comparison: Comparison, pictures: Pictures) -> str:
-    """The whole page as HTML."""
+    """Render the whole page as HTML."""
     confusions = {
         name.removeprefix("confusion-").removesuffix(".png"): path
         for name, path in pictures.figures.items()
@@ -78,7 +78,7 @@ def page(comparison: Comparison, pictures: Pictures) -> str:
 
 @cache
 def environment() -> "Environment":
-    """The templates of the pages."""
+    """Return the Jinja environment with the pages' templates and filters."""
     from jinja2 import Environment, PackageLoader, StrictUndefined
 
     environment = Environment(
@@ -93,7 +93,7 @@ def environment() -> "Environment":
 
 
 def _code(sentence: str) -> Markup:
-    """A sentence with what is between backticks as <code>; an unmatched backtick is a character like any other."""
+    """Escape a sentence for HTML and turn backtick spans into <code>; unmatched backticks stay as they are."""
     pieces = sentence.split("`")
     if len(pieces) % 2 == 0:
         return escape(sentence)
@@ -101,7 +101,7 @@ def _code(sentence: str) -> Markup:
 
 
 def shade(fraction: float) -> str:
-    """CSS of a cell of a heat table: from nearly white (0) to deep teal (1), in the text color with more contrast."""
+    """Return the CSS of a heat map's cell: from near white (0) to dark teal (1), with a contrasting text color."""
     color = LIGHT + (DARK - LIGHT) * min(max(fraction, 0.0), 1.0) ** 1.15
     luminance = _luminance(color)
     on_paper, on_ink = 1.05 / (luminance + 0.05), (luminance + 0.05) / 0.05
@@ -110,18 +110,18 @@ def shade(fraction: float) -> str:
 
 
 def _luminance(color: np.ndarray) -> float:
-    """Relative luminance of an sRGB color with components in [0, 255], as WCAG defines it."""
+    """Return the relative luminance, as WCAG defines it, of an sRGB color with components in [0, 255]."""
     c = color / 255
     linear = np.where(c <= 0.04045, c / 12.92, ((c + 0.055) / 1.055) ** 2.4)
     return float(linear @ np.array([0.2126, 0.7152, 0.0722]))
 
 
 def data_uri(path: Path, kind: str = "image/png") -> str:
-    """The content of a file as a data: address."""
+    """Encode a file as a data URI."""
     return f"data:{kind};base64,{base64.b64encode(path.read_bytes()).decode()}"
 
 
 def image_uri(image: np.ndarray, photo: bool) -> str:
-    """An image, (H, W, 3) uint8 RGB, as a data: address: JPEG for photographs, PNG for flat color."""
+    """Encode an image, (H, W, 3) uint8 RGB, as a data URI: JPEG for photographs and PNG for label maps."""
     content = jpeg_bytes(image, 88) if photo else png_bytes(image)
     return f"data:image/{'jpeg' if photo else 'png'};base64,{base64.b64encode(content).decode()}"

@@ -1,6 +1,6 @@
-"""The tables of the report, and its sentences; comparison.md, the page and the terminal show the same ones.
+"""Build the report's tables and notes, which comparison.md, the HTML page and the terminal all render.
 
-Sentences mark `code` with backticks; Markdown and the page render them.
+Notes mark `code` with backticks.
 """
 
 from collections.abc import Callable, Iterable, Sequence
@@ -13,7 +13,7 @@ from crossfade.report.comparison import BASELINE, BOUND, Comparison, Recipe, Val
 
 @dataclass(frozen=True)
 class Column:
-    """One column of a table, of numbers or of words; terminals leave out what is not `brief` where it does not fit."""
+    """A table column of numbers or text (`words`); narrow terminals drop the columns that are not `brief`."""
 
     heading: str
     words: bool = False
@@ -22,7 +22,7 @@ class Column:
 
 @dataclass(frozen=True)
 class Cell:
-    """One formatted cell; `best` of its column is emphasized, and a heat table shows `shade`, in [0, 1], as a color."""
+    """A formatted cell. `best` emphasizes it, and `shade` in [0, 1] is its color in a heat map."""
 
     text: str
     best: bool = False
@@ -31,7 +31,7 @@ class Cell:
 
 @dataclass(frozen=True)
 class Row:
-    """One row of a table; `bound` marks that of the upper bound, which is no competitor."""
+    """A table row; `bound` marks the oracle's row, which is an upper bound and not a competitor."""
 
     cells: Sequence[Cell]
     bound: bool = False
@@ -39,7 +39,7 @@ class Row:
 
 @dataclass(frozen=True)
 class Table:
-    """One table.
+    """A table of the report, independent of the output format.
 
     Attributes:
         title: heading of its section.
@@ -59,12 +59,12 @@ class Table:
 
     @property
     def texts(self) -> list[list[str]]:
-        """The texts of its cells, row by row."""
+        """Return the text of all cells, row by row."""
         return [[cell.text for cell in row.cells] for row in self.rows]
 
 
 def results_table(comparison: Comparison) -> Table:
-    """The main table: one row for each recipe, one column for each number that some recipe has."""
+    """Build the main table, with one row per recipe and one column per metric that any recipe has."""
     shown = [column for column in _results_columns(comparison) if column.known(comparison)]
     columns = [
         Column("recipe", words=True),
@@ -91,7 +91,7 @@ def results_table(comparison: Comparison) -> Table:
 
 @dataclass(frozen=True)
 class _ResultsColumn:
-    """A column of the main table: what it shows, and how."""
+    """A column of the main table: the function that computes its values, and their format."""
 
     heading: str
     value: Callable[[Comparison, Recipe], Value]
@@ -104,7 +104,7 @@ class _ResultsColumn:
     ranked: Number | None = None
 
     def known(self, comparison: Comparison) -> bool:
-        """Whether any recipe has the number."""
+        """Return whether any recipe has a value in this column."""
         return any(self.value(comparison, recipe).seeds for recipe in comparison.recipes)
 
     def cell(self, comparison: Comparison, recipe: Recipe) -> Cell:
@@ -115,7 +115,7 @@ class _ResultsColumn:
 
 
 def _results_columns(comparison: Comparison) -> list[_ResultsColumn]:
-    """Every number of the main table, and after the mIoU what is derived from it."""
+    """List the main table's columns; the published mIoU, the gain and the closed gap follow the mIoU."""
     tables: set[TableName] = {"results"} if comparison.scored else {"results", "results without labels"}
     columns = []
     for number in NUMBERS.values():
@@ -145,7 +145,7 @@ def _number_column(number: Number) -> _ResultsColumn:
 def number_table(
     title: str, comparison: Comparison, name: TableName, notes: Sequence[str], figure: str = ""
 ) -> Table | None:
-    """One row for each recipe with the numbers that belong to a table; None if no recipe has any of them."""
+    """Build the table of the metrics that belong to table `name`, or return None if no recipe has any."""
     numbers = [
         number
         for number in NUMBERS.values()
@@ -162,7 +162,7 @@ def number_table(
 
 
 def class_table(comparison: Comparison) -> Table | None:
-    """IoU of each class and recipe, beside the published one where it is known; None without labels."""
+    """Build the table of IoU by class and recipe, with published values where known; None without labels."""
     if not comparison.scored:
         return None
     shown: dict[str, dict[str, Value]] = {}
@@ -180,7 +180,7 @@ def class_table(comparison: Comparison) -> Table | None:
 
 
 def published_table(comparison: Comparison) -> Table | None:
-    """Published mIoU beside the measured one, in order of publication; None if none is known for the pair."""
+    """Build the table of published and measured mIoU, or return None if nothing is published for the pair."""
     if comparison.published is None:
         return None
     rows = []
@@ -202,20 +202,20 @@ def published_table(comparison: Comparison) -> Table | None:
 
 
 def seeds_text(seeds: Iterable[int]) -> str:
-    """ "0, 1, 2", or "seed 0", because a lone 0 reads as none, and a 3 as three of them."""
+    """Format seeds as "0, 1, 2", or a single one as "seed 0" so that it is not mistaken for a count."""
     text = ", ".join(map(str, sorted(seeds)))
     return text if "," in text else f"seed {text}"
 
 
 def checkpoint_text(recipe: Recipe) -> str:
-    """Which checkpoint was evaluated, and the rule by which it was chosen."""
+    """Name the evaluated checkpoint and the rule by which it was selected."""
     checkpoint = recipe.first["checkpoint"]
     which, rule = str(checkpoint.get("which", "")), str(checkpoint.get("rule", ""))
     return f"{which} ({rule})" if rule and rule != which else which
 
 
 def result_sentence(comparison: Comparison) -> str:
-    """The result in one sentence; empty if there is nothing to compare."""
+    """Summarize the best recipe's gain in one sentence; the result is empty if there is nothing to compare."""
     contenders = [r for r in comparison.recipes if r.name not in (BASELINE, BOUND) and r.miou.seeds]
     base = comparison.recipe(BASELINE)
     if comparison.recipes and not comparison.scored:
@@ -239,7 +239,7 @@ def result_sentence(comparison: Comparison) -> str:
 
 
 def results_notes(comparison: Comparison) -> list[str]:
-    """How to read the main table."""
+    """Return the notes that explain the main table's columns."""
     if not comparison.recipes:
         return []
     several = max(len(recipe.runs) for recipe in comparison.recipes) > 1
@@ -259,7 +259,7 @@ def results_notes(comparison: Comparison) -> list[str]:
         notes.append(f"No recipe is called `{BASELINE}`, so gains over it are unknown.")
     else:
         notes.append(
-            f"Gain: mIoU points above `{BASELINE}` of the same seed. Pixels: fraction of pixels whose class is right."
+            f"Gain: mIoU points above `{BASELINE}` of the same seed. Pixels: the pixel accuracy."
         )
     if comparison.published:
         notes.append("Published: the mIoU stated by a paper or its code. All other numbers are measured here.")
@@ -268,7 +268,7 @@ def results_notes(comparison: Comparison) -> list[str]:
     if comparison.optical_flow:
         notes.append(
             "TC, temporal consistency: mIoU between each prediction and the previous one warped onto it by optical "
-            f"flow ({comparison.optical_flow}), without hidden pixels. A constant prediction scores 100, so read it "
+            f"flow ({comparison.optical_flow}), without occluded pixels. A constant prediction scores 100, so read it "
             "beside the mIoU."
         )
     notes.append(
@@ -279,7 +279,7 @@ def results_notes(comparison: Comparison) -> list[str]:
 
 
 def published_sentence(comparison: Comparison) -> str:
-    """The source of the published numbers, and how they differ from those measured here."""
+    """Return a sentence that cites the published numbers and says how their checkpoints were selected."""
     if comparison.published is None:
         return ""
     published = comparison.published

@@ -1,4 +1,4 @@
-"""The main table of the report on the terminal."""
+"""Print the report's main table in the terminal."""
 
 import io
 
@@ -18,7 +18,7 @@ from crossfade.report.tables import (
 )
 
 UNLIMITED = 10_000
-"""A width that no table has."""
+"""A console width at which any table fits, used to measure a table's natural width."""
 
 
 def print_table(comparison: Comparison, console: Console | None = None) -> None:
@@ -42,14 +42,14 @@ def print_table(comparison: Comparison, console: Console | None = None) -> None:
 
 
 def table_text(comparison: Comparison) -> str:
-    """What `print_table` prints on a terminal of 80 columns without colors."""
+    """Return the output of `print_table` for a terminal of 80 columns without colors."""
     text = io.StringIO()
     print_table(comparison, Console(file=text, width=80, color_system=None, force_jupyter=False))
     return "".join(f"{line.rstrip()}\n" for line in text.getvalue().splitlines())
 
 
 def _draw(table: Table, shown: list[int]) -> RichTable:
-    """The columns of these indices."""
+    """Render the columns with the indices in `shown` as a rich table."""
     drawn = RichTable(box=box.SIMPLE_HEAD, pad_edge=False)
     for k in shown:
         column = table.columns[k]
@@ -62,7 +62,7 @@ def _draw(table: Table, shown: list[int]) -> RichTable:
 
 
 def _lines(comparison: Comparison) -> list[str]:
-    """What the reader must know besides the table."""
+    """Return the lines that follow the table: seeds, omitted recipes, notes and the summary."""
     seeds = sorted({seed for recipe in comparison.recipes for seed in recipe.runs})
     lines = [f"every recipe was trained with {seeds_text(seeds)}"] if len(seeds) == 1 else []
     lines += [f"seeds: {seeds_text(seeds)}; ± is the standard deviation over them"] if len(seeds) > 1 else []

@@ -52,7 +52,7 @@ def write_report(comparison: Comparison, evaluations: Path, folder: Path, label_
 
 
 def csv_text(comparison: Comparison) -> str:
-    """One row for each recipe and seed, numbers as stored (fractions in [0, 1]), empty where unknown.
+    """Render comparison.csv: one row per recipe and seed, with fractions in [0, 1] and empty unknown values.
 
     Recipes without a result have one row with the reason in the column left_out.
     """
@@ -93,7 +93,7 @@ def _number(value: float | None) -> str:
 
 
 def _confusion(folder: Path, recipe: Recipe) -> np.ndarray:
-    """Confusion counts summed over the seeds: (K, K) int64."""
+    """Read a recipe's confusion matrices and sum them over the seeds: (K, K) int64."""
     total: np.ndarray | None = None
     for seed in sorted(recipe.runs):
         path = folder / f"seed-{seed}" / "confusion.csv"
@@ -112,7 +112,7 @@ def _confusion(folder: Path, recipe: Recipe) -> np.ndarray:
 
 
 def _rows(folders: dict[str, Path]) -> list[PictureRow]:
-    """The frames of the strips, each with the prediction of every recipe (its lowest seed) after frame and label."""
+    """Collect the sample frames, each with its image, its label and every recipe's prediction (lowest seed)."""
     rows: dict[str, dict[str, np.ndarray]] = {}
     for recipe, folder in folders.items():
         for strip in read_json(folder / "index.json")["strips"]:
