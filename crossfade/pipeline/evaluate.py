@@ -139,7 +139,15 @@ def score_frames(
     `steady` is as in `Model.with_steady`. Where it is given, or a model is steady, temporal consistency is measured
     for all models, because that is what the blending changes.
     """
-    found, chosen = find_labeled_frames(frames, labels, table, models), choose_device(device)
+    found = find_labeled_frames(frames, labels, table, models)
+    return score_labeled(models, found, device, steady), found
+
+
+def score_labeled(
+    models: Sequence[Model], found: LabeledFrames, device: str | None = None, steady: bool | None = None
+) -> list[Evaluation]:
+    """Evaluate models on what `find_labeled_frames` has found; the other arguments are those of `score_frames`."""
+    chosen = choose_device(device)
     optical_flow = "dis" if steady is not None or any(model.steady for model in models) else None
     results = []
     for model in (given.with_steady(steady) for given in models):
@@ -149,7 +157,7 @@ def score_frames(
             result = _evaluated(model, network, domain, chosen)
             sources = [(video.rpartition("-")[0], counts) for video, counts in result.by_frame]  # before they were cut
             results.append(replace(result, by_frame=sources))
-    return results, found
+    return results
 
 
 def score_model(model: Model, domain: Domain, device: torch.device) -> Evaluation:
