@@ -4,6 +4,7 @@ Examples use the model `tiny-random`, which has random weights, and the built-in
 """
 
 import copy
+import logging
 from collections.abc import Generator, Iterable, Iterator, Sequence
 from contextlib import closing
 from dataclasses import dataclass
@@ -29,6 +30,7 @@ from crossfade.metrics import METRICS
 from crossfade.models import FRAME_MODELS, TEMPORAL_MODULES
 from crossfade.models.checkpoint_io import Model
 from crossfade.models.own import own_model
+from crossfade.models.understood import assumptions, understood
 from crossfade.models.video_network import VideoNetwork
 from crossfade.pipeline.domain_pair import DomainPair
 from crossfade.pipeline.evaluate import score_model
@@ -60,6 +62,7 @@ __all__ = [
     "Workspace",
     "adapt",
     "build_method",
+    "describe",
     "evaluate",
     "load_model",
     "predict",
@@ -67,6 +70,8 @@ __all__ = [
 
 
 AnyModel = TypeVar("AnyModel", bound=Model | nn.Module)
+
+_log = logging.getLogger(__name__)
 
 
 @dataclass(frozen=True)
@@ -96,27 +101,35 @@ def load_model(
     mean: Sequence[float] | None = None,
     std: Sequence[float] | None = None,
     processor: Any = None,
+    bgr: bool | None = None,
+    output: int | str | Sequence[int | str] | None = None,
+    activation: str | None = None,
 ) -> Model:
-    """Load a model.
+    """Load a model together with its preprocessing. Everything that has to be assumed is logged as a warning.
+
+    The keyword arguments take precedence over what the model's files say. A model that crossfade trained takes only
+    `size`. `print(describe(model))` shows what was understood, and where each fact comes from.
 
     Args:
-        model: a model folder (`artifacts/models/street/stcl/seed-0`, also one that an earlier version of crossfade
-            wrote), or a name that `crossfade models` lists: those of models trained in the current folder's project
-            (`street/stcl/seed-0`), those that come with crossfade (`street-lite0`, `street-dinov2`, …), and
-            `tiny-random`. Or a model of your own: a folder or a repository at huggingface.co of transformers or
-            segmentation_models_pytorch, or any module that maps images (B, 3, H, W) to logits (B, K, h, w).
-        classes: the names of the classes; this and the following are for a model of your own that does not say them.
+        model: a name that `crossfade models` lists (`street-lite0`, `street/stcl/seed-0`, `tiny-random`, …); a model
+            folder; a folder or a repository at huggingface.co of transformers or segmentation_models_pytorch; or any
+            module that maps images (B, 3 or 1, H, W) to maps of classes (B, K, h, w). A module is put into eval mode,
+            and is copied only if its weights are not float32.
+        classes: the names of the classes, in the order of the outputs.
         size: (H, W) in pixels to which frames are resized.
-        mean: of the colors that the model expects, for RGB in [0, 1].
-        std: their standard deviation.
+        mean: subtracted from colors in [0, 1]; one number for each channel.
+        std: the result is divided by it.
         processor: the image processor of transformers that belongs to a module.
+        bgr: whether the model expects blue first, as OpenCV reads images.
+        output: the index or key of the result, for a module that returns several maps; a list of them if it is nested.
+        activation: what a module's result has gone through: "none" (it holds logits), "softmax" or "sigmoid".
 
     Returns:
-        The model, on the CPU and in eval mode: `.network`, `.classes`, `.label_space` (its name), `.size` ((H, W) in
-        pixels of the frames that it was made for), `.colors`, `.steady` (whether it is steady on video by default).
+        The model, in eval mode: `.network`, `.classes`, `.label_space` (its name), `.size` ((H, W) in pixels of the
+        frames that it was made for), `.colors`, `.steady` (whether it is steady on video by default).
 
     Raises:
-        UserError: there is no such model, its folder is damaged, or a module does not return such logits.
+        UserError: there is no such model, its folder is damaged, or a module does not return maps of classes.
 
     Example:
         >>> model = load_model("tiny-random")
@@ -128,8 +141,26 @@ def load_model(
         frames of 128x96 pixels
     """
     load: Any = own_model if isinstance(model, nn.Module) else load_named_model
-    loaded: Model = load(model, classes=classes, size=size, mean=mean, std=std, processor=processor)
+    given = {"classes": classes, "size": size, "mean": mean, "std": std, "processor": processor}
+    loaded: Model = load(model, **given, bgr=bgr, output=output, activation=activation)
+    for line in assumptions(loaded):
+        _log.warning("%s", line)
     return loaded
+
+
+def describe(model: Model) -> str:
+    """Say which size, colors, output and classes crossfade uses for a model, and where each of them comes from.
+
+    Example:
+        >>> module = nn.Conv2d(3, 2, 1)
+        >>> print(describe(load_model(module, classes=["road", "sky"], size=(96, 128), mean=[0.5], std=[0.25])))
+        model: Conv2d, 0.0 million parameters
+          size:    frames are resized to height 96, width 128 (as given)
+          colors:  RGB from 0 to 1, normalized with mean 0.5 and std 0.25 (as given)
+          output:  logits
+          classes: 0 road, 1 sky (as given)
+    """
+    return understood(model, option="{}=")
 
 
 @overload

@@ -1,21 +1,22 @@
-"""Options that several verbs share, and types of their values."""
+"""The options that several commands share, and the argparse types of their values."""
 
 import argparse
 import os
 import re
 from collections.abc import Callable, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any, overload
 
 from crossfade.errors import unknown_name
 from crossfade.io.files import expanded
 
 if TYPE_CHECKING:
+    from crossfade.models.checkpoint_io import Model
     from crossfade.training.config import Runtime
 
 
 def at_least(least: int) -> Callable[[str], int]:
-    """A type for argparse: whole numbers of at most 64 bits that are not below `least`."""
+    """Make an argparse type for whole numbers from `least` on that fit into 64 bits."""
 
     def number(text: str) -> int:
         if not re.fullmatch(r"[0-9]{1,18}", text) or int(text) < least:
@@ -28,12 +29,12 @@ def at_least(least: int) -> Callable[[str], int]:
 
 
 def a_path(text: str) -> Path:
-    """A type for argparse: a path."""
+    """Parse a path, which may begin with `~`."""
     return expanded(text)
 
 
 def above_zero(text: str) -> float:
-    """A type for argparse: numbers above 0."""
+    """Parse a finite number above 0."""
     try:
         value = float(text)
     except ValueError:
@@ -44,7 +45,7 @@ def above_zero(text: str) -> float:
 
 
 def one_of(*values: str) -> Callable[[str], str]:
-    """A type for argparse: one of the given words; errors name the nearest one."""
+    """Make an argparse type for one of the given words; its errors suggest the nearest one."""
 
     def value(text: str) -> str:
         if text not in values:
@@ -67,10 +68,78 @@ def add_steady(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--no-steady", dest="steady", action="store_false", default=None, help=argparse.SUPPRESS)
 
 
+def add_model_options(parser: argparse.ArgumentParser) -> None:
+    """Add the options that correct what crossfade understood about a model; `read_models` applies them."""
+    parser.add_argument(
+        "--size", type=at_least(8), nargs=2, metavar=("H", "W"), help="resize frames to this input size"
+    )
+    parser.add_argument("--mean", type=float, nargs="+", metavar="M", help="your model's mean, for colors from 0 to 1")
+    parser.add_argument("--std", type=float, nargs="+", metavar="S", help="its std; each takes 1 or 3 numbers")
+    parser.add_argument("--bgr", action="store_true", default=None, help="your model expects blue first, like OpenCV")
+    parser.add_argument("--classes", nargs="+", metavar="NAME", help="the names of your model's classes, in order")
+
+
+def model_options(options: argparse.Namespace) -> dict[str, Any]:
+    """Collect the options of `add_model_options` that were given, as arguments of `load_named_model`."""
+    given = {name: getattr(options, name, None) for name in ("size", "mean", "std", "bgr", "classes")}
+    return {name: value for name, value in given.items() if value is not None}
+
+
+@overload
+def read_models(options: argparse.Namespace, *names: str) -> "list[Model]": ...
+
+
+@overload
+def read_models(options: argparse.Namespace, *names: str | None) -> "list[Model | None]": ...
+
+
+def read_models(options: argparse.Namespace, *names: str | None) -> "list[Model] | list[Model | None]":
+    """Load the models of a command, and print what was understood about each; a name that is None gives None.
+
+    The options of `add_model_options` correct the first model. The others take them only for what they would assume.
+    """
+    from crossfade.models.understood import origins_of, understood
+    from crossfade.pipeline.named_models import load_named_model, own_source
+    from crossfade.pipeline.workspace import Workspace
+
+    given, models = model_options(options), list["Model | None"]()
+    for place, name in enumerate(names):
+        if name is None:
+            models.append(None)
+            continue
+        if place > 0:
+            model = load_named_model(name)
+            assumed = {fact for fact, origin in origins_of(model).items() if origin.assumed}
+            assumed |= {"bgr"} if "mean" in assumed else set()
+            if own_source(name, Workspace()) and assumed & given.keys():
+                model = load_named_model(name, **{fact: given[fact] for fact in assumed & given.keys()})
+        else:
+            model = load_named_model(name, **given)
+        print(understood(model, name), flush=True)
+        models.append(model)
+    return models
+
+
+def read_model_folders(options: argparse.Namespace, copies: Path, *names: str) -> list[Path]:
+    """Do what `read_models` does, and return model folders. Those that have to be converted are written to `copies`."""
+    from crossfade.models.own import write_start
+    from crossfade.pipeline.named_models import model_folder
+
+    folders = []
+    for place, (name, model) in enumerate(zip(names, read_models(options, *names), strict=True)):
+        if "origins" in model.description:
+            write_start(copies / f"model-{place}", model)
+            folders.append(copies / f"model-{place}")
+        else:
+            folders.append(model_folder(name))
+    return folders
+
+
 def add_runtime(parser: argparse.ArgumentParser) -> None:
     """Add the options of a training that do not change its result."""
     add_device(parser)
-    workers = os.environ.get("CROSSFADE_WORKERS", str(len(os.sched_getaffinity(0))))  # checked like a typed value
+    cores = len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1  # not on macOS
+    workers = os.environ.get("CROSSFADE_WORKERS", str(cores))  # checked like a typed value
     parser.add_argument("--workers", type=at_least(0), default=workers, help="processes that read or render data")
 
 
@@ -90,6 +159,6 @@ def runtime_of(options: argparse.Namespace) -> "Runtime":
 
 
 def columns(rows: Sequence[Sequence[str]]) -> list[str]:
-    """Lines of a table with aligned columns."""
+    """Format rows as lines with aligned columns."""
     widths = [max(len(row[k]) for row in rows) for k in range(len(rows[0]))]
     return ["  ".join(cell.ljust(width) for cell, width in zip(row, widths, strict=True)).rstrip() for row in rows]

@@ -1,4 +1,4 @@
-"""Model folders: `model.safetensors` (weights), `model.json` (rebuilds the network), `README.md` (model card)."""
+"""Read and write model folders: `model.safetensors` (weights), `model.json` (architecture), `README.md` (card)."""
 
 import hashlib
 import math
@@ -13,6 +13,7 @@ from pydantic import BaseModel, Field, PositiveInt, StrictBool, model_validator
 from safetensors import SafetensorError
 from safetensors.torch import load, save
 
+from crossfade.data.input_size import InputSize, Resizing
 from crossfade.data.label_space import LabelSpace
 from crossfade.errors import UserError
 from crossfade.io.files import atomic_path, read_json, sha256, write_json
@@ -24,7 +25,7 @@ from crossfade.validation import validated
 
 WEIGHTS, DESCRIPTION, CARD = "model.safetensors", "model.json", "README.md"
 ENCODER = ("frame.encoder.", "frame.inner.encoder.")
-"""How the names of an encoder's tensors begin."""
+"""The prefixes of the encoder's keys in a state dict."""
 FORMAT = 2
 """Version of model.json; folders without one are upgraded when they are read (`crossfade.legacy.renamed`)."""
 
@@ -37,7 +38,7 @@ class Model:
 
     Attributes:
         network: in eval mode, on the CPU.
-        size: (H, W) in pixels to which frames are resized.
+        size: (H, W) in pixels to which frames are resized; an `InputSize` for a model of another library.
         label_space: name of the label space.
         classes: the K class names; a label is an index into them.
         colors: (K, 3) uint8 RGB, one color for each class.
@@ -52,7 +53,7 @@ class Model:
     description: dict[str, Any]
 
     def __repr__(self) -> str:
-        """Three lines: the network, its classes, its frames."""
+        """Summarize the network, its classes and its input size in three lines."""
         frame, (height, width) = self.network.frame, self.size
         millions = sum(parameter.numel() for parameter in self.network.parameters()) / 1e6
         names = ", ".join(self.classes[:5]) + (", …" if len(self.classes) > 5 else "")
@@ -78,7 +79,7 @@ class Model:
         return bool(self.description.get("steady", False))
 
     def with_steady(self, steady: bool | None) -> "Model":
-        """The same model, around the same network, with `steady` on or off; None leaves it as it is."""
+        """Return the model with `steady` on or off, or unchanged for None. The network is shared, not copied."""
         return self if steady is None else replace(self, description=self.description | {"steady": steady})
 
 
@@ -115,7 +116,7 @@ def save_head(
     size: tuple[int, int],
     **notes: Any,
 ) -> None:
-    """As `save_model`, but without an encoder that stayed as it was published; `load_model` downloads that."""
+    """Write a model folder like `save_model`, but without a frozen pretrained encoder, which `load_model` downloads."""
     _save(folder, network, config, label_space, size, notes, with_encoder=not _has_published_encoder(config))
 
 
@@ -152,21 +153,23 @@ def _save(
         "weights": {"file": WEIGHTS, "sha256": sha256(folder / WEIGHTS)},
         **notes,
     }
+    if isinstance(size, InputSize):
+        description["resizing"] = size.resizing.model_dump()
     if not with_encoder:
         description["weights"]["encoder"] = "published"
     _write_description(folder, description)
 
 
 def check_model_folder(out: Path) -> None:
-    """Raise a UserError if a model folder may not be written here, because there is something else."""
+    """Raise a UserError if writing a model folder to `out` would overwrite something that is not a model."""
     if out.exists() and not (out / DESCRIPTION).is_file() and (not out.is_dir() or any(out.iterdir())):
         raise UserError(f"{out} exists and is not a model folder: give a new or empty folder for --out")
 
 
 def halve_model(folder: Path, out: Path, with_encoder: bool = True) -> None:
-    """Copy a model folder with weights of 16 bits, which take half the space and are loaded as 32 bits again.
+    """Copy a model folder with float16 weights, which take half the space and are loaded as float32 again.
 
-    Without `with_encoder`, an encoder that stayed as it was published is left out, and downloaded when the model is
+    Without `with_encoder`, a frozen pretrained encoder is left out, and downloaded when the model is
     loaded for the first time.
 
     Raises:
@@ -193,7 +196,7 @@ def halve_model(folder: Path, out: Path, with_encoder: bool = True) -> None:
 
 
 def is_whole(folder: Path) -> bool:
-    """Whether a folder holds a complete model with the weights that were written into it."""
+    """Check whether a folder holds a complete model whose weights match their checksum."""
     try:
         weights = read_description(folder)["weights"]
         return sha256(folder / WEIGHTS) == str(weights["sha256"])
@@ -204,7 +207,7 @@ def is_whole(folder: Path) -> bool:
 def check_finite(weights: Mapping[str, torch.Tensor], consequence: str) -> None:
     """Raise a UserError if a value of a network's `state_dict()` is infinite or NaN.
 
-    The message begins with `consequence`: what is not done with such weights.
+    The message begins with `consequence`, such as "the model is not written".
     """
     # A finite sum has finite terms, and needs no mask of the size of the weights.
     broken = [name for name, value in weights.items() if not (math.isfinite(value.sum()) or value.isfinite().all())]
@@ -259,12 +262,14 @@ def load_model(folder: Path, label_space: LabelSpace | None = None) -> Model:
             "model again"
         ) from error
     size = (int(raw["size"][0]), int(raw["size"][1]))
+    if raw.get("resizing") is not None:
+        size = InputSize(Resizing.model_validate(raw["resizing"]))
     colors = np.array(raw["colors"], np.uint8)
     return Model(built.eval(), size, raw["label_space"], tuple(raw["classes"]), colors, raw)
 
 
 def _read_weights(folder: Path, description: Mapping[str, Any]) -> dict[str, torch.Tensor]:
-    """The weights of a model folder, with present names, if they are those that `description` (model.json) names."""
+    """Read the weights of a model folder, check their checksum, and translate the keys of earlier versions."""
     weights = folder / WEIGHTS
     content = weights.read_bytes() if weights.is_file() else b""
     if hashlib.sha256(content).hexdigest() != description["weights"]["sha256"]:
@@ -275,12 +280,9 @@ def _read_weights(folder: Path, description: Mapping[str, Any]) -> dict[str, tor
 
 
 def read_description(folder: Path) -> dict[str, Any]:
-    """The content of a folder's model.json with present keys; a UserError if crossfade did not write it."""
+    """Read a folder's model.json and translate the keys of earlier versions; raise a UserError if it is invalid."""
     if not (folder / DESCRIPTION).is_file():
-        raise UserError(
-            f"{folder} is not a model folder (it has no {DESCRIPTION}): give a folder such as "
-            "artifacts/models/street/stcl/seed-0"
-        )
+        raise UserError(_no_model_folder(folder))
     content = read_json(folder / DESCRIPTION)
     raw = upgraded_description(content) if isinstance(content, dict) else {}
     if isinstance(raw.get("format"), int) and raw["format"] > FORMAT:
@@ -300,6 +302,27 @@ def read_description(folder: Path) -> dict[str, Any]:
     return raw
 
 
+def _no_model_folder(path: Path) -> str:
+    """Explain what works in place of a file, or of a folder that holds no model."""
+    weights_alone = (
+        "weights alone do not say which network they belong to, so build the network with your own code and load them; "
+        "then call save_pretrained(FOLDER) for a model of transformers or segmentation_models_pytorch, or pass the "
+        "module to crossfade.load_model; `crossfade import-weights` converts the checkpoints of published methods"
+    )
+    if path.is_file():
+        if any((path.parent / name).is_file() for name in (DESCRIPTION, "config.json")):
+            return f"{path} is a file, and a model is a folder: give the folder that holds it, {path.parent}"
+        if path.suffix in (".onnx", ".pt2"):
+            return f"{path} is an exported graph, not a model folder: give the model that it was exported from"
+        return f"{path} is a file, not a model folder: {weights_alone}"
+    start = f"{path} is not a model folder (it has no {DESCRIPTION} and no config.json)"
+    if inner := sorted(file.parent for name in (DESCRIPTION, "config.json") for file in path.glob(f"*/{name}")):
+        return f"{start}: give one of the folders in it, such as {inner[-1]}"
+    if any(file.suffix in (".safetensors", ".ckpt", ".pt", ".pth", ".bin") for file in path.glob("*")):
+        return f"{start}: {weights_alone}"
+    return f"{start}: give a folder that crossfade or save_pretrained wrote, or a name that `crossfade models` lists"
+
+
 class _Weights(BaseModel):
     sha256: str
 
@@ -309,13 +332,14 @@ class _Network(BaseModel):
 
 
 class _Description(BaseModel):
-    """The forms of the entries of model.json that are read here; `model` has its own check."""
+    """The schema of the entries of model.json that this module reads; `model` is validated when it is built."""
 
     model: _Network
     label_space: str
     classes: list[str] = Field(min_length=1)
     colors: list[tuple[_Byte, _Byte, _Byte]]
     size: tuple[PositiveInt, PositiveInt]
+    resizing: Resizing | None = None
     weights: _Weights
     checkpoint: dict[str, Any] = Field(default_factory=dict)
     steady: StrictBool = False

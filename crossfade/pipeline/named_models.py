@@ -1,6 +1,6 @@
-"""Names of models: trained in a project, shipped with crossfade, registered in MLflow, or built on the spot."""
+"""Find and load a model by its name or path. Every command and the API load models through this module."""
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
@@ -16,6 +16,7 @@ from crossfade.models.checkpoint_io import DESCRIPTION, Model, load_model, read_
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
 from crossfade.models.frame import FrameModelConfig
 from crossfade.models.own import is_own, is_repository, load_own_model, own_model_folder
+from crossfade.models.own.found import GIVEN, as_input_size
 from crossfade.models.shipped import shipped_models
 from crossfade.pipeline.workspace import Workspace
 from crossfade.tracking.registry import REGISTERED, download_model
@@ -27,14 +28,14 @@ _TINY_SPACE, _TINY_SIZE = "camvid11", (96, 128)
 
 @dataclass(frozen=True)
 class NamedModel:
-    """An entry of the list of models: a line for the user, and the folder; None if the model is built on the spot."""
+    """An entry of `crossfade models`: a summary, and the model's folder, which is None for `TINY`."""
 
     summary: str
     folder: Path | None
 
 
 def named_models(workspace: Workspace) -> dict[str, NamedModel]:
-    """All names that `load_named_model` accepts besides model folders, in order; those of trained models come first."""
+    """List the names that `load_named_model` accepts besides paths; the models trained in the project come first."""
     root = workspace.artifacts / "models"
     folders = [path.parent for path in sorted(root.glob(f"*/*/*/{DESCRIPTION}"))]
     trained = {str(folder.relative_to(root)): NamedModel(f"trained here, in {folder}", folder) for folder in folders}
@@ -43,7 +44,7 @@ def named_models(workspace: Workspace) -> dict[str, NamedModel]:
 
 
 def _summary(folder: Path) -> str:
-    """Of a model that comes with crossfade: its size tells how fast and how accurate it is."""
+    """Summarize a model that comes with crossfade by its size, which tells how fast and how accurate it is."""
     return f"comes with crossfade; {read_description(folder)['parameters'] / 1e6:.0f} million parameters"
 
 
@@ -53,8 +54,9 @@ def load_named_model(name: str | Path, workspace: Workspace | None = None, **giv
     Args:
         name: a model folder, a name that `named_models` lists, or a registered model: "models:/street@champion"; also a
             folder or a repository at huggingface.co of transformers or segmentation_models_pytorch.
-        workspace: of the project whose trained models have names; None: the current folder.
-        given: arguments of `own_model`, for a model of another library; None: as the model says.
+        workspace: the project whose trained models have names; by default, the current folder.
+        given: arguments of `crossfade.load_model`; those that are None are skipped. A model of crossfade takes only
+            `size`.
 
     Raises:
         UserError: there is no such model, its folder is damaged, or it takes no such arguments.
@@ -65,19 +67,23 @@ def load_named_model(name: str | Path, workspace: Workspace | None = None, **giv
         import_extensions(parse(read_text(place.root / PARAMS)), place.root)
     if (source := own_source(name, place)) is not None:
         return load_own_model(source, **given)
+    folder, size = _find(name, place), given.pop("size", None)
+    model = _tiny() if folder is None else load_model(folder)
     if given:
         raise UserError(
             f"'{name}' is no model of transformers or segmentation_models_pytorch and has its own {', '.join(given)}: "
             "leave that out, or name another model"
         )
-    folder = _find(name, place)
-    return _tiny() if folder is None else load_model(folder)
+    if size is None:
+        return model
+    origins = model.description.get("origins", {}) | {"size": {"source": GIVEN}}
+    return replace(model, size=as_input_size(size), description=model.description | {"origins": origins})
 
 
 def model_folder(name: str | Path, workspace: Workspace | None = None, copies: Path | None = None) -> Path:
-    """The folder of a model, whose name and workspace are as in `load_named_model`; a UserError if there is none.
+    """Find the folder of a model, which is named as in `load_named_model`; raise a UserError if there is none.
 
-    That of a model of another library is written, into `copies` or else into the workspace.
+    A model of another library is converted to a model folder in `copies`, or else in the workspace.
     """
     place = workspace or Workspace()
     if (source := own_source(name, place)) is not None:
@@ -85,11 +91,13 @@ def model_folder(name: str | Path, workspace: Workspace | None = None, copies: P
     folder = _find(name, place)
     if folder is None:
         raise UserError(f"the model '{name}' has random weights and no folder: give another one")
+    if folder.is_file():
+        read_description(folder)  # which says what to give in place of a file
     return folder
 
 
 def own_source(name: str | Path, workspace: Workspace) -> str | None:
-    """The folder or the repository of a model of another library; None: the name is that of a model of crossfade."""
+    """Find the folder or the repository of a model of another library; return None for a model of crossfade."""
     if is_repository(str(name)) and str(name) not in named_models(workspace):
         return str(name)
     folder = None if str(name).startswith(REGISTERED) else _find(name, workspace)
@@ -97,7 +105,7 @@ def own_source(name: str | Path, workspace: Workspace) -> str | None:
 
 
 def _find(name: str | Path, workspace: Workspace) -> Path | None:
-    """The folder of a model, or None for the one that is built on the spot."""
+    """Find the path that a name stands for; return None for `TINY`."""
     if str(name).startswith(REGISTERED):
         return download_model(str(name))
     path = expanded(name)

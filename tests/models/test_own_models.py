@@ -167,12 +167,11 @@ def elsewhere():
     [
         (lambda: Bare(classes=4), "the model has 4 classes, and 5 names are given: road"),
         (lambda: Bare(lambda logits: logits.mean((2, 3))), r"returns \(1, 5\) for one image: return logits"),
-        (lambda: Bare(lambda logits: logits[:, :1]), "of two to 255 classes"),
-        (lambda: Bare(classes=256), "of two to 255 classes"),
-        (lambda: Bare(lambda logits: logits.softmax(1)), "returns probabilities: return the logits"),
-        (lambda: Bare(lambda logits: {"masks": logits}), "returns a mapping with masks: return logits"),
+        (lambda: Bare(lambda logits: logits[:, :1]), "the model has 2 classes, and 5 names are given"),
+        (lambda: Bare(classes=256), "of up to 255 classes"),
+        (lambda: Bare(lambda logits: logits.argmax(1, keepdim=True)), "of up to 255 classes, as floats"),
         (lambda: Bare(lambda logits: None), "returns NoneType: return logits"),
-        (broken, r"returns NaN or infinity for a gray image: its weights are broken \(layer.weight\)"),
+        (broken, r"returns NaN or infinity for a test image: its weights are broken \(layer.weight\)"),
         (elsewhere, "weights are on cpu and meta: move all of them to one device"),
         (lambda: Bare(lambda logits: logits + torch.zeros(1, device="meta")), "cannot read an image of 64x96 pixels"),
         (lambda: Picky(lambda h, w: False), "cannot read an image .*: Wrong input shape height=64, width=96$"),
@@ -257,7 +256,6 @@ def test_options_that_read_features_are_refused_before_the_training(name, option
         build_method(name, own_model(Bare(), CLASSES, SIZE, MEAN, STD).network, CLASSES, **options)
 
 
-@pytest.mark.usefixtures("hints_once")
 @pytest.mark.parametrize("kind", ["segformer", "unet"])
 def test_commands_take_such_a_model(kind, folders, tmp_path, monkeypatch, capsys):
     folder = str(folders(kind))
@@ -308,10 +306,9 @@ def test_what_is_given_replaces_what_a_folder_says(folders):
     folder, package = folders("segformer"), pytest.importorskip("transformers")
     processor = package.SegformerImageProcessor(size={"height": 32, "width": 64})
     assert crossfade.load_model(folder, processor=processor).size == (32, 64)
-    with pytest.raises(
-        UserError, match=r"'street-lite0' is no model of transformers .* has its own size: leave that out"
-    ):
-        crossfade.load_model("street-lite0", size=SIZE)
+    assert crossfade.load_model("tiny-random", size=SIZE).size == SIZE
+    with pytest.raises(UserError, match=r"'tiny-random' is no model of transformers .* has its own mean: leave that"):
+        crossfade.load_model("tiny-random", mean=MEAN)
 
 
 def test_the_state_dict_of_a_bare_module_is_written(tmp_path):

@@ -1,7 +1,8 @@
-"""A model of one's own as a frame model: any module that maps images to logits; see `crossfade.models.own`."""
+"""The frame model around a module from elsewhere: it preprocesses images for it, and converts its output to logits."""
 
 import copy
 from collections.abc import Callable, Mapping
+from contextlib import nullcontext
 from importlib import import_module
 from typing import Annotated, Any, Literal, final
 from weakref import WeakValueDictionary
@@ -14,14 +15,26 @@ from crossfade.errors import UserError
 from crossfade.models.config import Arguments, AsTuple
 from crossfade.models.frame.base import Edits, FrameModel, FrameOutput, check_edits, upsample
 from crossfade.models.frame.encoders import encoder_groups
+from crossfade.models.frame.layers import DilatedDepthwise
+from crossfade.models.frame.own_outputs import MASK2FORMER_SIZE, as_logits, logits_of_masks, output_at
 
 Color = Annotated[tuple[float, float, float], AsTuple]
+OutputKey = Annotated[tuple[int | str, ...], AsTuple]
+
+LUMA = (0.299, 0.587, 0.114)
+"""The weights of red, green and blue in a gray image (ITU-R BT.601), as in Pillow and OpenCV."""
+
+MASK_MODELS = {"mask2former": "Mask2FormerForUniversalSegmentation", "maskformer": "MaskFormerForInstanceSegmentation"}
+"""The `model_type` of a mask classification model of transformers → its class."""
+
+_ENCODERS = ("model.pixel_level_module.encoder", "backbone", "encoder")
+"""The usual places of the pretrained encoder in a module."""
 
 PACKAGES = {"transformers": "transformers", "smp": "segmentation_models_pytorch"}
-"""Libraries that build models from their configuration: extra of crossfade that installs one → its package."""
+"""The libraries that build models from a configuration: the extra of crossfade that installs one → its package."""
 
 LOADED: WeakValueDictionary[str, nn.Module] = WeakValueDictionary()
-"""Modules that no library builds, by the name that their configuration has; as long as the program holds them."""
+"""The modules that no library can build, by the name in their configuration, as long as the program holds them."""
 
 _NO_FEATURES = (
     "a model of your own has logits and no features by stride, which this needs: turn it off, or choose a method or a "
@@ -30,16 +43,22 @@ _NO_FEATURES = (
 
 
 class OwnModelConfig(Arguments):
-    """Arguments of `OwnModel`, which `crossfade.models.own` finds.
+    """The arguments of `OwnModel`, which `crossfade.models.own` finds out.
 
     Attributes:
         library: what builds the module: a key of `PACKAGES`, or "module" for one that this program has loaded.
         config: the module's configuration as its library stores it; {"name": a key of `LOADED`} for "module".
-        mean: of the colors that the module expects, for RGB in [0, 1].
-        std: their standard deviation.
-        bgr: whether it expects blue first.
-        size: (H, W) of the only images that it reads; None: it reads any.
-        multiple: of which the height and width of images have to be multiples.
+        mean: subtracted from colors in [0, 1], in the module's order of channels.
+        std: the result is divided by it.
+        bgr: whether the module expects blue first.
+        size: (H, W) of the only images that it accepts; None if it accepts any.
+        multiple: the height and the width of its images have to be multiples of this.
+        gray: whether it takes one channel, which is normalized with the averages of `mean` and `std`.
+        channels_last: whether its code works with images in that memory layout, which is faster.
+        output: the key of its result among what it returns; None for the one that `logits_of` takes.
+        training_output: the same in training mode, where that differs.
+        activation: what the result has gone through, or "masks" for a mask classification model.
+        binary: whether the result is one map for two classes.
     """
 
     library: Literal["transformers", "smp", "module"]
@@ -49,11 +68,17 @@ class OwnModelConfig(Arguments):
     bgr: bool = False
     size: Annotated[tuple[PositiveInt, PositiveInt], AsTuple] | None = None
     multiple: PositiveInt = 1
+    gray: bool = False
+    channels_last: bool = True
+    output: OutputKey | None = None
+    training_output: OutputKey | None = None
+    activation: Literal["none", "softmax", "sigmoid", "masks"] = "none"
+    binary: bool = False
 
 
 @final
 class OwnModel(FrameModel):
-    """A model of one's own, which `crossfade.load_model` has loaded; it has logits and no features.
+    """A model of another library or a plain module, as `crossfade.load_model` wraps it; it has no features.
 
     The keys of `module.state_dict()` are those of the code that the module comes from.
     """
@@ -61,28 +86,34 @@ class OwnModel(FrameModel):
     config_class = OwnModelConfig
     processor: Any = None
     """The image processor of transformers that is saved with the module."""
+    transforms: Mapping[str, Any]
+    """The albumentations files that are saved with it: name → content."""
 
     def __init__(self, config: OwnModelConfig, num_classes: int, module: nn.Module | None = None) -> None:
-        """Wrap a module; None: a new one that its library builds, whose weights are loaded afterwards."""
+        """Wrap a module. Without one, its library builds a new one, whose weights are loaded afterwards."""
         super().__init__()
         self.num_classes = num_classes
         self.config = config
         self.module = _BUILDERS[config.library](config.config) if module is None else module
+        self.transforms = {}
+        if module is None and config.channels_last:
+            DilatedDepthwise.replace_in(self.module)
         place = next((value.device for value in self.module.parameters()), None)  # the user's may be on a GPU
-        for name, values in (("mean", config.mean), ("std", config.std)):
+        for name, values in (("mean", config.mean), ("std", config.std), ("luma", LUMA)):
             self.register_buffer(name, torch.tensor(values, device=place).view(1, 3, 1, 1), persistent=False)
+        self.luma: Tensor
         self.mean: Tensor
         self.std: Tensor
 
     def remember(self, first: bool = False) -> None:
-        """Let a module that no library builds be built again: unless one like it is known, or in place of that."""
+        """Register a module that no library can build in `LOADED`; with `first`, also in place of one like it."""
         name = self.config.config.get("name")
         if self.config.library == "module" and (first or name not in LOADED):
             LOADED[str(name)] = self.module
 
     @property
     def channels(self) -> dict[int, int]:
-        """A UserError, because methods and memories that read features ask for them before they begin."""
+        """Raise a UserError. Methods and temporal modules that need features ask for this before they begin."""
         raise UserError(_NO_FEATURES)
 
     @property
@@ -97,26 +128,49 @@ class OwnModel(FrameModel):
 
     def decode(self, features: dict[int, Tensor]) -> FrameOutput:
         """See FrameModel."""
-        image = features[1]
-        height, width = image.shape[-2:]
-        size = self.config.size or tuple(
-            max(1, round(side / self.config.multiple)) * self.config.multiple for side in (height, width)
-        )
-        image = upsample(image, (size[0], size[1]))
-        if self.config.bgr:
-            image = image.flip(1)
-        logits = logits_of(self.module((image - self.mean) / self.std))
+        config, image = self.config, features[1]
+        output = self.run(image)
+        key = config.training_output if self.module.training and config.training_output is not None else config.output
+        if config.activation == "masks":
+            size = MASK2FORMER_SIZE if "Mask2Former" in type(output).__name__ else None
+            logits = logits_of_masks(output, (image.shape[-2], image.shape[-1]), size)
+        else:
+            maps = (
+                logits_of(output) if key is None else output if isinstance(output, Tensor) else output_at(output, key)
+            )
+            logits = as_logits(maps, config.activation, config.binary)
         return FrameOutput(logits, features, logits[:, :0])
 
+    def run(self, image: Tensor) -> Any:
+        """Preprocess images (B, 3, H, W), RGB in [0, 1], and return whatever the module returns for them."""
+        config = self.config
+        size = config.size or [max(1, round(side / config.multiple)) * config.multiple for side in image.shape[-2:]]
+        image = upsample(image, (size[0], size[1]))
+        if config.gray:
+            image = ((image * self.luma).sum(1, keepdim=True) - self.mean.mean()) / self.std.mean()
+        else:
+            image = ((image.flip(1) if config.bgr else image) - self.mean) / self.std
+        image = image.contiguous(memory_format=torch.channels_last if config.channels_last else torch.contiguous_format)
+        last = self.final_activation()  # it is skipped for this call only, because the module may be the user's
+        with nullcontext() if last is None else last.register_forward_hook(lambda _, inputs, __: inputs[0]):
+            return self.module(image)
+
+    def final_activation(self) -> nn.Module | None:
+        """Find the layer that the option `activation` adds to a model of smp; None if there is none."""
+        head = getattr(self.module, "segmentation_head", None)
+        last = head[-1] if isinstance(head, nn.Sequential) else getattr(head, "activation", None)
+        is_of_smp = type(last).__module__.startswith(PACKAGES["smp"]) and type(last).__name__ == "Activation"
+        return last if is_of_smp and not isinstance(getattr(last, "activation", None), nn.Identity) else None
+
     def parameter_groups(self) -> dict[str, list[nn.Parameter]]:
-        """See FrameModel. What the encoder is, only the libraries know."""
-        part = {"transformers": "base_model", "smp": "encoder"}.get(self.config.library)
-        encoder = self.module if part is None else getattr(self.module, part)
-        return encoder_groups(self, list(encoder.parameters()))
+        """See FrameModel. A module without a part of a usual name counts as an encoder as a whole."""
+        parts = dict(self.module.named_modules())
+        name = next((name for name in (*_ENCODERS, getattr(self.module, "base_model_prefix", "")) if name in parts), "")
+        return encoder_groups(self, list(parts[name].parameters()))
 
 
 def logits_of(output: Any) -> Tensor:
-    """The logits in what a module returns: a tensor, a mapping, an object with `.logits`, or the first of several."""
+    """Take the logits from a tensor, a mapping, an object with `.logits`, or the first of several outputs."""
     found = output
     if isinstance(found, Mapping):
         found = next((found[key] for key in ("logits", "out") if key in found), found)
@@ -130,7 +184,7 @@ def logits_of(output: Any) -> Tensor:
 
 
 def library(name: str) -> Any:
-    """The package of a library of models, a key of `PACKAGES`."""
+    """Import the package of a library, a key of `PACKAGES`; raise a UserError if it is not installed."""
     try:
         return import_module(PACKAGES[name])
     except ModuleNotFoundError as error:
@@ -139,10 +193,14 @@ def library(name: str) -> Any:
         ) from error
 
 
+def transformers_class(config: Mapping[str, Any]) -> Any:
+    """Choose the class of transformers that loads a segmentation model with this configuration."""
+    return getattr(library("transformers"), MASK_MODELS.get(config["model_type"], "AutoModelForSemanticSegmentation"))
+
+
 def _transformers(config: Mapping[str, Any]) -> nn.Module:
-    package = library("transformers")
-    built = package.AutoConfig.for_model(**config)
-    return package.AutoModelForSemanticSegmentation.from_config(built)
+    built, kind = library("transformers").AutoConfig.for_model(**config), transformers_class(config)
+    return (kind(built) if config["model_type"] in MASK_MODELS else kind.from_config(built)).float()
 
 
 def _smp(config: Mapping[str, Any]) -> nn.Module:

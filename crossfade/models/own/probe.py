@@ -1,0 +1,207 @@
+"""Find out by trial runs which images a module accepts, which of its outputs is the result, and what that holds."""
+
+import math
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+from typing import Any
+
+import torch
+from torch import Tensor, nn
+
+from crossfade.data.clip import IGNORE
+from crossfade.errors import UserError, first_line
+from crossfade.models.factory import WithoutInitialization
+from crossfade.models.frame.own import OwnModel, OwnModelConfig
+from crossfade.models.frame.own_outputs import Key, has_masks, key_text, maps_in, output_at
+from crossfade.models.own.found import Found
+from crossfade.models.understood import Origin
+
+TRIED = ((101, 163), (104, 168), (112, 176), (96, 160), (128, 192), (98, 154))
+"""Sizes that tell which images a module accepts: any, or multiples of 8, 16, 32, 64 or 14."""
+
+
+def probe(module: nn.Module, found: Found, fixed: Sequence[tuple[int, int]]) -> tuple[OwnModel, dict[str, Origin]]:
+    """Wrap a module as a frame model that fits it, and say where the choice of its output and activation comes from.
+
+    Args:
+        module: in eval mode; its weights and statistics stay as they are.
+        found: what is known about it.
+        fixed: sizes (H, W) to try if it accepts none of `TRIED`, as a module with a fixed input size does.
+
+    Raises:
+        UserError: it accepts none of these images, or does not return finite maps of classes.
+    """
+    config = OwnModelConfig(
+        library=found.library,  # type: ignore[arg-type]
+        config=found.config,
+        mean=found.mean,  # type: ignore[arg-type]
+        std=found.std,  # type: ignore[arg-type]
+        bgr=found.bgr,
+        channels_last=False,
+    )
+    with torch.no_grad(), torch.random.fork_rng(devices=[]):
+        config, image, output = _accepted(module, config, _channels(found), fixed)
+        origins = {}
+        if has_masks(output):
+            config = config.model_copy(update={"activation": "masks"})
+        else:
+            key, origins["output"] = _chosen_output(output, found)
+            result = _checked(output_at(output, key), module)
+            config = config.model_copy(update={"output": key, "binary": result.shape[1] == 1})
+            activation, origins["activation"] = _activation(OwnModel(config, 0, module), image, found)
+            key = _training_output(OwnModel(config, 0, module), image, result)
+            config = config.model_copy(update={"activation": activation, "training_output": key})
+        logits = _checked(OwnModel(config, 0, module)(image).logits, module)
+        faster = config.model_copy(update={"channels_last": True})
+        config = faster if _works(OwnModel(faster, 0, module), image) else config
+    return OwnModel(config, logits.shape[1], module), {name: origin for name, origin in origins.items() if origin}
+
+
+def is_rebuilt(frame: OwnModel) -> bool:
+    """Check whether the library builds a module from its configuration that computes the same as this one.
+
+    That fails for subclasses, and for modules in which layers were replaced.
+    """
+    if not type(frame.module).__module__.startswith(("transformers.", "segmentation_models_pytorch.")):
+        return False
+    image = _trial_image(frame.config.size or (128, 192), frame.mean.device)
+    with torch.no_grad(), torch.random.fork_rng(devices=[]):
+        try:
+            with WithoutInitialization():
+                built = OwnModel(frame.config, frame.num_classes)
+            built.module.load_state_dict(frame.module.state_dict())
+            return torch.allclose(built.to(image.device).eval()(image).logits, frame(image).logits, 1e-3, 1e-4)
+        except Exception:  # whatever the library raises for a configuration or for weights that do not fit
+            return False
+
+
+def _channels(found: Found) -> tuple[int, ...]:
+    """List the numbers of input channels to try."""
+    stated = found.config.get("in_channels") or found.config.get("num_channels")
+    if stated not in (None, 1, 3):
+        raise UserError(f"the model takes images with {stated} channels: choose one for RGB or for gray images")
+    return (1, 3) if stated == 1 else (3, 1)
+
+
+def _trial_image(size: tuple[int, int], device: torch.device | str | None) -> Tensor:
+    """Make an image (1, 3, H, W) of colored blocks, always the same one, to which a module responds unevenly."""
+    blocks = torch.rand(1, 3, 6, 8, generator=torch.Generator().manual_seed(0), device="cpu")
+    return nn.functional.interpolate(blocks, size).to(device)
+
+
+def _accepted(
+    module: nn.Module, config: OwnModelConfig, channels: Sequence[int], fixed: Sequence[tuple[int, int]]
+) -> tuple[OwnModelConfig, Tensor, Any]:
+    """Find images that a module accepts; return the configuration that says so, an image, and the output for it."""
+    places = {str(value.device) for value in (*module.parameters(), *module.buffers())}
+    if len(places) > 1 or "meta" in places:
+        raise UserError(f"the model's weights are on {' and '.join(sorted(places))}: move all of them to one device")
+    trials: list[tuple[tuple[int, int], dict[str, Any]]] = [(size, {"multiple": math.gcd(*size)}) for size in TRIED]
+    trials += [(size, {"size": (size[0], size[1])}) for size in fixed]
+    errors = []
+    for number in channels:
+        for size, change in trials:
+            tried = config.model_copy(update=change | {"gray": number == 1})
+            image = _trial_image(size, next(iter(places), None))
+            try:
+                return tried, image, OwnModel(tried, 0, module).run(image)
+            except Exception as error:  # whatever the module's code raises
+                errors.append(error)
+    (height, width), refused = fixed[0], errors[len(TRIED)]
+    raise UserError(
+        f"the model cannot read an image of {height}x{width} pixels, (1, {channels[0]}, H, W): {first_line(refused)}"
+    ) from refused
+
+
+def _chosen_output(output: Any, found: Found) -> tuple[Key, Origin | None]:
+    """Choose the result among the tensors that a module returns; the origin is None if there is nothing to choose."""
+    maps = maps_in(output)
+    listed = ", ".join(f"{key_text(key)} {tuple(value.shape[1:])}" for key, value in maps.items())
+    if found.output is not None:
+        try:
+            output_at(output, found.output)
+        except (LookupError, TypeError, AttributeError) as error:
+            raise UserError(f"the model has no {key_text(found.output)}: choose one of {listed}") from error
+        return found.output, found.origins["output"]
+    if not maps:
+        raise UserError(f"the model returns {type(output).__name__}: return logits (B, K, h, w)")
+    named = [key for key in maps if key[-1:] in (("logits",), ("out",)) and maps[key].ndim == 4]
+    keys = named[:1] or [key for key in maps if maps[key].ndim == 4] or [*maps][:1]
+    if found.classes is not None:
+        keys = [key for key in keys if maps[key].shape[1:2] == (len(found.classes),)] or keys
+    if len(keys) == 1:
+        return keys[0], None
+    key = max(keys, key=lambda key: (maps[key].shape[1] > 1, math.prod(maps[key].shape[2:])))
+    return key, Origin(f"it returns {listed}, and the first one of the highest resolution is taken", assumed=True)
+
+
+def _checked(logits: Tensor, module: nn.Module) -> Tensor:
+    """Return the maps for one image if they are finite, and one for each class."""
+    if logits.ndim != 4 or len(logits) != 1 or not 1 <= logits.shape[1] <= IGNORE or not logits.is_floating_point():
+        raise UserError(
+            f"the model returns {tuple(logits.shape)} for one image: return logits (1, K, h, w) of up to {IGNORE} "
+            "classes, as floats"
+        )
+    if not torch.isfinite(logits).all():
+        state = module.state_dict().items()
+        broken = [name for name, value in state if value.is_floating_point() and not torch.isfinite(value).all()]
+        cause = f"its weights are broken ({broken[0]})" if broken else "give mean and std as in its training"
+        raise UserError(f"the model returns NaN or infinity for a test image: {cause}")
+    return logits
+
+
+def _activation(frame: OwnModel, image: Tensor, found: Found) -> tuple[str, Origin | None]:
+    """Find out whether a module ends in a softmax or a sigmoid; the origin is None for plain logits."""
+    if found.activation is not None:
+        return found.activation, found.origins["activation"]
+    # Logits can lie between 0 and 1 by chance, but hardly also for colors far beyond black and white.
+    trials = (image, 40 * image - 20, 20 - 40 * image)
+    maps = []
+    for trial in trials:
+        maps.append(output_at(frame.run(trial), frame.config.output or ()))
+        if maps[-1].min() < 0 or maps[-1].max() > 1 + 1e-4:
+            return "none", None
+    if maps[0].shape[1] > 1 and torch.allclose(maps[0].sum(1), torch.ones_like(maps[0][:, 0]), atol=1e-3):
+        return "softmax", Origin("they sum to 1")
+    if found.library != "module" and type(frame.module).__module__.startswith("transformers."):
+        return "none", None
+    return "sigmoid", Origin("all values in a trial run lie between 0 and 1", assumed=True)
+
+
+@contextmanager
+def _training_branches(module: nn.Module) -> Iterator[None]:
+    """Let a module take the branches of its training, while its layers (dropout, batch norm) stay in eval mode."""
+    parents = [part for part in module.modules() if next(part.children(), None) is not None]
+    buffers = [(buffer, buffer.clone()) for buffer in module.buffers()]
+    try:
+        for part in parents:
+            part.training = True
+        yield
+    finally:
+        for part in parents:
+            part.training = False
+        for buffer, before in buffers:  # a normalization layer with children updates its statistics
+            buffer.copy_(before)
+
+
+def _training_output(frame: OwnModel, image: Tensor, result: Tensor) -> Key | None:
+    """Find the result among the outputs in training mode, where many modules add auxiliary heads; None: no change."""
+    try:
+        with _training_branches(frame.module):
+            maps = maps_in(frame.run(torch.cat([image, image])))
+    except Exception:  # it may need labels in training mode; it can still predict, and a training shows the error
+        return None
+    same = {key: value[:1] for key, value in maps.items() if value.shape[1:] == result.shape[1:]}
+    key = min(same, key=lambda key: float((same[key] - result).abs().mean()), default=None)
+    return None if key == frame.config.output else key
+
+
+def _works(frame: OwnModel, image: Tensor) -> bool:
+    """Check whether a module runs on a batch, also through its training branches."""
+    try:
+        frame.run(torch.cat([image, image]))
+        with _training_branches(frame.module):
+            frame.run(torch.cat([image, image]))
+    except Exception:  # usually the RuntimeError of `.view`; the default layout is used then
+        return False
+    return True
