@@ -21,7 +21,7 @@ def read_annotations(path: Path, names: Mapping[int, str | None] | None = None) 
     """Read the export of a labeling tool; return None if the file or folder holds none.
 
     Args:
-        path: a file, a zip archive, or a folder, which is searched with its subfolders.
+        path: a file, a zip archive, or a folder, which may hold several exports of one format, unpacked or zipped.
         names: {class number: name} for YOLO labels that come without a list of their classes.
 
     Raises:
@@ -30,6 +30,15 @@ def read_annotations(path: Path, names: Mapping[int, str | None] | None = None) 
     if not (path.is_dir() or (path.is_file() and path.suffix.lower() in EXPORTS)):
         return None
     tree = Tree(path)
+    found = _read(tree, names)
+    if found is None and path.is_dir() and not any(name.lower().endswith(".png") for name in tree.names):
+        found = _read(Tree(path, archives=True), names)  # beside PNGs, an archive is their outdated original
+    if found is None:
+        cvat.refuse_uncorrected(tree)
+    return found
+
+
+def _read(tree: Tree, names: Mapping[int, str | None] | None) -> Annotations | None:
     found = (
         voc.read_masks(tree)
         or cvat.read(tree)
@@ -41,5 +50,4 @@ def read_annotations(path: Path, names: Mapping[int, str | None] | None = None) 
     if found is None:
         label_studio.refuse_layers(tree)
         voc.refuse_boxes(tree)
-        cvat.refuse_uncorrected(tree)
     return found

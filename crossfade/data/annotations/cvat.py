@@ -14,7 +14,7 @@ from crossfade.data.annotations.tree import Tree, understanding
 from crossfade.errors import UserError
 
 FORMAT = "CVAT XML"
-OVERLAPS = "the higher layer counts, then what was drawn or edited by hand, then the later region"
+OVERLAPS = "the higher layer counts; within a layer, a correction counts over an imported mask"
 _UNCORRECTED = "predictions by crossfade"
 """Marks the files that `to_xml` writes, so that they are not taken for true labels. CVAT does not pass it on."""
 _NOT_DRAWN = {"box": "bounding boxes", "polyline": "polylines", "cuboid": "cuboids", "skeleton": "skeletons"}

@@ -157,8 +157,9 @@ class Annotations:
 class Collector:
     """Gathers what the reader of a format finds, and checks what all formats have in common."""
 
-    def __init__(self, tree: Tree, format_: str, overlaps: str | None) -> None:
-        self.tree, self.format, self.overlaps = tree, format_, overlaps
+    def __init__(self, tree: Tree, format_: str, overlaps: str | None, search: bool = True) -> None:
+        """Begin an export. Without `search`, the format prescribes where a picture is, and no other one is taken."""
+        self.tree, self.format, self.overlaps, self.search = tree, format_, overlaps, search
         self.left_out: Counter[str] = Counter()
         self._classes: dict[str, str] = {}
         self._colors: dict[str, Color] = {}
@@ -182,7 +183,7 @@ class Collector:
             return
         for region in regions:
             self.add_class(region.name)
-        picture = self.tree.picture(_relative(name), file)
+        picture = self.tree.picture(_relative(name), file) if self.search else self.tree.picture_at(name)
         known = _relative(original or name)
         if picture is not None:  # its folders tell train/1.jpg from val/1.jpg
             known = _relative(f"{picture.rpartition('/')[0]}/{known.rpartition('/')[2]}")

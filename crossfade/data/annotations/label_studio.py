@@ -17,7 +17,7 @@ from crossfade.data.annotations.tree import PICTURES, Tree, understanding
 from crossfade.errors import UserError
 
 FORMAT = "Label Studio JSON"
-OVERLAPS = "a new region counts before an edited prediction, that before an unchanged one, and then the later region"
+OVERLAPS = "a correction counts over a prediction, and otherwise the later region counts"
 _HEIGHTS = {"prediction": 0, "prediction-changed": 1}
 """The order of regions by their `origin`. Whoever paints over a prediction seldom erases what is below."""
 _CLASS_KEYS = ("brushlabels", "polygonlabels", "ellipselabels", "labels")
@@ -67,7 +67,7 @@ def to_task(picture: str, label: NDArray[np.uint8], classes: Sequence[str]) -> d
         label: the label image (H, W), with positions in `classes`.
         classes: the names that `to_config` was given.
     """
-    common = {"type": "brushlabels", "from_name": "label", "to_name": "image", "image_rotation": 0}
+    common: dict[str, Any] = {"type": "brushlabels", "from_name": "label", "to_name": "image", "image_rotation": 0}
     common |= {"original_width": label.shape[1], "original_height": label.shape[0]}
     results = [
         {"id": f"class{k}", **common, "value": {"format": "rle", "rle": brush.encode(mask), "brushlabels": [name]}}
@@ -108,29 +108,23 @@ def _read_task(task: dict[str, Any], file: str, found: Collector) -> None:
     if len(submitted) > 1:
         found.left_out["annotations of tasks that have a newer one, or a ground truth"] += len(submitted) - 1
     chosen = max(reversed(submitted), key=lambda each: (bool(each.get("ground_truth")), each.get("updated_at") or ""))
-    results = sorted(chosen["result"], key=lambda result: _HEIGHTS.get(result.get("origin"), len(_HEIGHTS)))
     # With a <Labels> tag beside the tool, a region's shape and its class are two results with the same id.
-    named = {result["id"]: name for result in results if "id" in result and (name := _class_of(result))}
-    regions, size, seen = [], None, set()
-    for k, result in enumerate(results):
-        if "original_width" not in result or result.get("id", k) in seen:
-            continue
-        size = stated_size(result["original_height"], result["original_width"])
-        name, shape = _class_of(result) or named.get(result.get("id")), _shape(result["value"], size)
-        seen.add(result.get("id", k))
+    merged: dict[Any, dict[str, Any]] = {}
+    for k, result in enumerate(chosen["result"]):
+        if "original_width" in result:  # relations and choices for the whole image have none
+            merged.setdefault(result.get("id", k), {}).update({**result, **result["value"]})
+    regions, size = [], None
+    for value in sorted(merged.values(), key=lambda value: _HEIGHTS.get(value.get("origin", ""), len(_HEIGHTS))):
+        size = stated_size(value["original_height"], value["original_width"])
+        name, shape = next((str(value[key][0]) for key in _CLASS_KEYS if value.get(key)), None), _shape(value, size)
         if shape is None:
-            found.left_out["bounding boxes" if "height" in result["value"] else "regions of other tools"] += 1
+            found.left_out["bounding boxes" if "height" in value else "regions of other tools"] += 1
         elif name is None:
             found.left_out["regions without a class"] += 1
         else:
             regions.append(Region(name, shape))
     name, original = _picture(task)
     found.add_image(name, size, regions, file, original)
-
-
-def _class_of(result: dict[str, Any]) -> str | None:
-    value = result.get("value", {})
-    return next((str(value[key][0]) for key in _CLASS_KEYS if value.get(key)), None)
 
 
 def _shape(value: dict[str, Any], size: Size | None) -> Shape | None:

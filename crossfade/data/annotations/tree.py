@@ -14,7 +14,7 @@ from xml.etree.ElementTree import ParseError
 
 from yaml import YAMLError
 
-from crossfade.data.folders import is_hidden
+from crossfade.data.folders import files_with_suffix, is_hidden
 from crossfade.errors import UserError, first_line
 from crossfade.io.files import DAMAGED_ZIP
 from crossfade.io.text import decoded
@@ -30,32 +30,37 @@ PEEKED = 1 << 16
 class Tree:
     """The files at a path. `names` lists them relative to it, with slashes, sorted and without hidden ones."""
 
-    def __init__(self, path: Path) -> None:
-        """List the files; UserError if `path` is a damaged archive."""
-        self.path = path
-        self._archive: zipfile.ZipFile | None = None
-        self.root = path if path.is_dir() else path.parent
-        if path.is_dir():
+    def __init__(self, path: Path, archives: bool = False) -> None:
+        """List the files; UserError if an archive is damaged.
+
+        With `archives`, these are the members of the zip archives that lie directly in the folder `path`.
+        """
+        self.path, self.root = path, path if path.is_dir() else path.parent
+        self._members: dict[str, tuple[zipfile.ZipFile, str]] = {}
+        if archives:
+            for file in files_with_suffix(path, (".zip",)):
+                self._members |= _members(file, f"{file.name}/")
+            names = list(self._members)
+        elif path.is_dir():
             names = list(_walk(path))
         elif path.suffix.lower() == ".zip":
-            try:
-                self._archive = zipfile.ZipFile(path)
-            except DAMAGED_ZIP as error:
-                raise UserError(f"{path} is not a complete zip archive: download it again") from error
-            members = [name for name in self._archive.namelist() if not name.endswith("/")]
-            names = [name for name in members if not any(map(is_hidden, PurePosixPath(name).parts))]
+            self._members = _members(path, "")
+            names = list(self._members)
         else:
             names = [path.name]
         self.names = sorted(names, key=lambda name: name.rpartition("/")[::2])
 
     @property
     def is_archive(self) -> bool:
-        """Whether the files are the members of a zip archive."""
-        return self._archive is not None
+        """Whether the files are members of zip archives."""
+        return bool(self._members)
 
     def where(self, name: str) -> str:
         """Name a file for a message."""
-        return f"{name} in {self.path}" if self.is_archive else str(self.root / name)
+        if name not in self._members:
+            return str(self.root / name)
+        archive, member = self._members[name]
+        return f"{member} in {archive.filename}"
 
     def read(self, name: str) -> bytes:
         """Read a file."""
@@ -81,25 +86,38 @@ class Tree:
                 found += [name for name in files if re.search(pattern, self._ends(name))]
         return found
 
+    def picture_at(self, path: str) -> str | None:
+        """Find the picture at a path, whatever its suffix is; None if there is none."""
+        folder, _, stem = without_suffix(path).rpartition("/")
+        return self._pictures.get(stem, {}).get(folder)
+
     def picture(self, name: str, near: str) -> str | None:
         """Find the picture that the annotation file `near` calls `name`; None if the export does not include it.
 
-        Of several, as in train/ and val/, the one counts whose folders have the most in common with `near`.
+        Exports often state no folders, or those of another machine. Of several pictures with the name, as in train/
+        and val/, the one counts whose folders have the most in common with those of `near` and `name`.
         """
-        wanted, stated = without_suffix(name).rpartition("/")[2], _words(f"{near}/{name.rpartition('/')[0]}")
+        folder = near[: near.rfind("/") + 1]
+        for path in (folder + name, f"{folder}images/{name}", name):
+            if found := self.picture_at(path):
+                return found
+        stated = _words(f"{near.rpartition('.')[0]}/{name.rpartition('/')[0]}")
 
-        def nearness(file: str) -> tuple[int, int]:
+        def nearness(file: str) -> tuple[bool, int, int]:
             words = _words(file.rpartition("/")[0])
-            return len(words & stated), -len(words - stated - {"images"})
+            return file.endswith(name.rpartition("/")[2]), len(words & stated), -len(words - stated - {"images"})
 
-        return max(self._pictures.get(wanted, ()), key=nearness, default=None)
+        same_stem = self._pictures.get(without_suffix(name).rpartition("/")[2], {})
+        return max(same_stem.values(), key=nearness, default=None)
 
     @cached_property
-    def _pictures(self) -> dict[str, list[str]]:
-        found: dict[str, list[str]] = {}
+    def _pictures(self) -> dict[str, dict[str, str]]:
+        """{stem: {folder: picture}}."""
+        found: dict[str, dict[str, str]] = {}
         for name in self.names:
             if name.lower().endswith(PICTURES) and not {"SegmentationClass", "SegmentationObject"} & {*name.split("/")}:
-                found.setdefault(PurePosixPath(name).stem, []).append(name)
+                folder, _, stem = without_suffix(name).rpartition("/")
+                found.setdefault(stem, {}).setdefault(folder, name)
         return found
 
     def _ends(self, name: str) -> bytes:
@@ -112,13 +130,14 @@ class Tree:
 
     @contextmanager
     def _open(self, name: str) -> Iterator[IO[bytes]]:
-        if self._archive is None:
+        if name not in self._members:
             with (self.root / name).open("rb") as file:
                 yield file
             return
+        archive, member = self._members[name]
         try:
-            with self._archive.open(name) as member:
-                yield member
+            with archive.open(member) as packed:
+                yield packed
         except DAMAGED_ZIP as error:
             raise UserError(f"{self.where(name)} cannot be unpacked: download the archive again") from error
 
@@ -140,6 +159,15 @@ def without_suffix(name: str) -> str:
 
 def _words(path: str) -> set[str]:
     return {*path.split("/"), *re.split(r"[/_.\-]", path)} - {""}
+
+
+def _members(path: Path, prefix: str) -> dict[str, tuple[zipfile.ZipFile, str]]:
+    try:
+        archive = zipfile.ZipFile(path)
+    except DAMAGED_ZIP as error:
+        raise UserError(f"{path} is not a complete zip archive: download it again") from error
+    files = (name for name in archive.namelist() if not name.endswith("/"))
+    return {prefix + name: (archive, name) for name in files if not any(map(is_hidden, PurePosixPath(name).parts))}
 
 
 def _walk(root: Path) -> Iterator[str]:

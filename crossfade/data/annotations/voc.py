@@ -19,8 +19,6 @@ from crossfade.data.label_space import IGNORE, plain
 from crossfade.errors import UserError
 
 FORMAT = "CVAT segmentation masks"
-_VOID = (224, 224, 192)
-"""The color of VOC's index 255."""
 
 
 def read_masks(tree: Tree) -> Annotations | None:
@@ -50,7 +48,7 @@ def refuse_boxes(tree: Tree) -> None:
         raise UserError(f"{tree.path} has bounding boxes in the format Pascal VOC: use labels with polygons or masks")
 
 
-def _read_labelmap(tree: Tree, file: str) -> dict[str, Color | None]:
+def _read_labelmap(tree: Tree, file: str) -> Mapping[str, Color | None]:
     """Read lines of the form `name:red,green,blue:parts:actions`."""
     classes: dict[str, Color | None] = {}
     with understanding(tree.where(file), FORMAT):
@@ -61,7 +59,13 @@ def _read_labelmap(tree: Tree, file: str) -> dict[str, Color | None]:
                 if color:
                     red, green, blue = bytes(map(int, color.split(",")))
                     classes[name] = red, green, blue
-    return classes
+    return classes if any(classes.values()) else {name: _usual_color(k) for k, name in enumerate(classes)}
+
+
+def _usual_color(index: int) -> Color:
+    """Compute VOC's color of a class: the bits of its index are dealt out to the channels, highest bit first."""
+    red, green, blue = (sum((index >> 3 * k + channel & 1) << 7 - k for k in range(3)) for channel in range(3))
+    return red, green, blue
 
 
 def _read_ids(tree: Tree, classes: Mapping[str, Color | None], file: str) -> NDArray[np.uint8]:
@@ -90,7 +94,7 @@ def _read_ids(tree: Tree, classes: Mapping[str, Color | None], file: str) -> NDA
                 f"'{first}' and '{second}' have the same color in {tree.where(file)}: give them different colors, or "
                 'export as "CVAT for images 1.1"'
             )
-        elif color != _VOID:
+        elif color != _usual_color(IGNORE):
             raise UserError(f"{tree.where(file)} has the color {color}, which labelmap.txt lacks: add its class")
     return ids
 

@@ -28,8 +28,8 @@ def read(tree: Tree, names: Mapping[int, str | None] | None) -> Annotations | No
     files = [  # also the empty and the damaged ones, so that none is passed over in silence
         file
         for file in tree.names
-        if file in labels
-        or (file.endswith(".txt") and file.rpartition("/")[0] in folders and tree.picture(file[:-4], file))
+        if file.endswith(".txt") and file.rpartition("/")[0] in folders
+        if file in labels or tree.picture_at(_picture(file)) or _is_among_labels(file)
     ]
     beside = list(_beside(tree))
     names = _class_names(beside) or names
@@ -38,17 +38,27 @@ def read(tree: Tree, names: Mapping[int, str | None] | None) -> Annotations | No
             f"{tree.path} has YOLO labels, but no names for their class numbers: put the data set's data.yaml or "
             "classes.txt there"
         )
-    found = Collector(tree, "YOLO", SMALLER_ON_TOP)
+    found = Collector(tree, "YOLO", SMALLER_ON_TOP, search=False)
     for _, name in sorted(names.items()):
         if name is not None:
             found.add_class(name)
-    stated = ["/".join("images" if part == "labels" else part for part in file[:-4].split("/")) for file in files]
+    stated = [_picture(file) for file in files]
     from_label_studio = any(name == "notes.json" and "Label Studio" in text for name, _, text in beside)
     for file, name, original in zip(
         files, stated, original_names(stated) if from_label_studio else stated, strict=True
     ):
         found.add_image(name, None, list(_regions(file, names, found)), file, original)
     return found.result()
+
+
+def _picture(file: str) -> str:
+    """Return the path, without a suffix, at which YOLO expects the picture of a label file."""
+    return "/".join("images" if part == "labels" else part for part in file.removesuffix(".txt").split("/"))
+
+
+def _is_among_labels(file: str) -> bool:
+    *folders, name = file.split("/")
+    return "labels" in folders and name not in _LISTS
 
 
 def _regions(file: str, names: Mapping[int, str | None], found: Collector) -> Iterator[Region]:
