@@ -14,9 +14,11 @@ from pathlib import Path
 from crossfade.adaptation.compare import compare
 from crossfade.adaptation.config import RECIPE, USUAL, AdaptConfig
 from crossfade.adaptation.page import adaptation_page, taught_by, write_before_after, write_first_look
+from crossfade.adaptation.points import labeled_points
 from crossfade.adaptation.steps import Work, fit_student, label, select_frames, steps_within, teach
 from crossfade.adaptation.verdict import Verdict
 from crossfade.adaptation.write import described, write_model
+from crossfade.data.answers import ANSWERS, mark_taught, read_answers
 from crossfade.data.dataset import fitted_size
 from crossfade.datasets.footage.files import open_videos
 from crossfade.datasets.footage.index import SELECTION
@@ -128,6 +130,7 @@ def adapt_footage(
     config = config.for_frames(shape).with_data(source, labels).with_teacher(teacher, out / WORK / "converted")
     config = config.lengthened(minutes / USUAL_MINUTES if steps is None else steps / config.training.steps)
     config.check_teachable()
+    answers = read_answers(out / ANSWERS)
     runtime = replace(runtime, track="MLFLOW_TRACKING_URI" in os.environ)  # else a database would appear beside `out`
     work = Work(out / WORK, seed, runtime, workers)
     work.folder.mkdir(parents=True, exist_ok=True)
@@ -135,7 +138,9 @@ def adapt_footage(
     write_first_look(paths[:4], start, out / "first_look.png", runtime.device)
 
     frames = select_frames(config, work)
-    fitted = teach(frames, config, work)
+    points = labeled_points(answers, paths, frames.target, config.teacher)
+    fitted = teach(frames, config, work, [*points.values()])
+    mark_taught(out / ANSWERS, points)
     pseudo_labels = label(fitted, start, frames, config, work)
     config = config.with_steps(steps or steps_within(minutes, start, frames, pseudo_labels, config, work))
     student = fit_student(start, frames, pseudo_labels, config, work)

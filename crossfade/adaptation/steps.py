@@ -7,7 +7,7 @@ interrupted adaptation resumes where it stopped.
 import copy
 import logging
 import shutil
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any, final
@@ -31,7 +31,7 @@ from crossfade.models.checkpoint_io import WEIGHTS, Model
 from crossfade.models.video_network import VideoNetwork
 from crossfade.models.weight_files import module_hash
 from crossfade.teachers import TEACHERS
-from crossfade.teachers.base import TeacherContext
+from crossfade.teachers.base import LabeledPoint, TeacherContext
 from crossfade.teachers.label import read_pseudo_labels
 from crossfade.teachers.teach import LABELS, discard_stand_in, fit_teacher, fitted_version, label_target
 from crossfade.tracking.base import NoTracker
@@ -121,17 +121,19 @@ def select_frames(config: AdaptConfig, work: Work) -> Frames:
     return Frames(source, target, clips if has_labels else None, replace(target, splits=("val",)))
 
 
-def teach(frames: Frames, config: AdaptConfig, work: Work) -> Path:
-    """Fit the teacher to the source and the target, and return its folder."""
+def teach(frames: Frames, config: AdaptConfig, work: Work, points: Sequence[LabeledPoint] = ()) -> Path:
+    """Fit the teacher to the source, the target and any labeled points of it, and return its folder."""
     folder, teacher = work.folder / "teacher", config.teacher
     version = TEACHERS[teacher.kind].version(teacher, Path())
     inputs = _inputs(frames, config, work) | {"teacher": options_of(teacher), "version": version}
+    if points:
+        inputs["points"] = [[point.place[0].name, point.place[1], point.x, point.y, point.label] for point in points]
 
     def fit() -> None:
         tags, parameters = {"stage": "teach", "seed": work.seed}, {"teacher": inputs["teacher"]}
         with tracked_run(PAIR, f"teach {teacher.title} seed-{work.seed}", work.runtime.track, tags, parameters) as run:
             domains = frames.source, frames.target, frames.labeled_target
-            fit_teacher(teacher, *domains, work.context(config), folder, work.seed, run.tracker.metrics)
+            fit_teacher(teacher, *domains, work.context(config), folder, work.seed, run.tracker.metrics, points)
 
     discard_stand_in(folder, teacher)
     make_once(folder, inputs, fit)

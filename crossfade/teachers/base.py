@@ -38,6 +38,22 @@ class TeacherContext:
 
 
 @dataclass(frozen=True)
+class LabeledPoint:
+    """The true class of one point of the target.
+
+    Attributes:
+        place: the frame, which may be one that is held out of the student's training.
+        x, y: the point, as fractions of the frame's width and height.
+        label: the id of its class.
+    """
+
+    place: Place
+    x: float
+    y: float
+    label: int
+
+
+@dataclass(frozen=True)
 class TeacherData:
     """What a teacher may learn from.
 
@@ -46,12 +62,14 @@ class TeacherData:
         target: the target, without labels.
         frames: the frames of the target that it is going to label.
         labeled_target: the target with the true labels of a few frames, if there are any.
+        points: single points of the target whose class is known, such as the answers of `crossfade review`.
     """
 
     source: Domain | None
     target: Domain
     frames: Sequence[Place]
     labeled_target: Domain | None = None
+    points: Sequence[LabeledPoint] = ()
 
 
 Log = Callable[[Mapping[str, float], int], None]

@@ -6,6 +6,7 @@ other seeds, other settings and the pseudo-labels need no further forward pass t
 
 import hashlib
 import os
+from functools import cached_property
 from pathlib import Path
 from typing import final
 
@@ -18,6 +19,7 @@ from crossfade.data.dataset import frame_to_tensor
 from crossfade.io.files import DAMAGED_ZIP, atomic_path, expanded
 from crossfade.models.frame.frozen_vit import FrozenViT
 from crossfade.models.weight_files import module_hash
+from crossfade.teachers.precision import Precision, ReducedEncoder
 
 VARIABLE = "CROSSFADE_FEATURES"
 """The environment variable that names a folder of features which several projects or adaptations share."""
@@ -25,27 +27,31 @@ VARIABLE = "CROSSFADE_FEATURES"
 
 @final
 class FeatureCache:
-    """A folder with one file for each frame that an encoder has read, named by a hash of its weights and the pixels.
+    """A folder with one file for each frame that an encoder has read, named by a hash of all that determines it.
 
     The folder may be removed at any time, and damaged files in it are computed again.
     """
 
-    def __init__(self, model: FrozenViT, folder: Path) -> None:
-        """Use the encoder of `model`, on its device; `CROSSFADE_FEATURES` takes the place of `folder`."""
+    def __init__(self, model: FrozenViT, folder: Path, precision: Precision | None = None) -> None:
+        """Use the encoder of `model` on its device, in float32 by default; `CROSSFADE_FEATURES` replaces `folder`."""
         self.model, self.folder = model, expanded(os.environ.get(VARIABLE) or folder)
-        self._weights = bytes.fromhex(module_hash(model.encoder))
+        self.precision = precision or Precision()
+        self._key = f"{module_hash(model.encoder)} {self.precision}".encode()
+
+    @cached_property
+    def _encoder(self) -> ReducedEncoder:
+        return ReducedEncoder(self.model, self.precision)
 
     def of(self, image: NDArray[np.uint8]) -> Tensor:
-        """The features (C, h, w) of a frame (H, W, 3), as 16-bit floats on the CPU."""
-        digest = hashlib.sha256(self._weights + repr(image.shape).encode() + image.tobytes())
+        """Return the features (C, h, w) of a frame (H, W, 3), as 16-bit floats on the CPU."""
+        digest = hashlib.sha256(self._key + repr(image.shape).encode() + image.tobytes())
         file = self.folder / f"{digest.hexdigest()[:32]}.npz"
         try:
             with np.load(file) as arrays:
                 return torch.from_numpy(arrays["features"])
         except DAMAGED_ZIP:  # or missing
             _, frame = frame_to_tensor(image, (image.shape[0], image.shape[1]))
-        (maps,) = self.model.encode(frame.to(self.model.mean.device)).values()
-        features = maps[0].to("cpu", torch.float16).contiguous()
+        features = self._encoder(frame)[0].to("cpu", torch.float16).contiguous()
         with atomic_path(file) as temporary, temporary.open("wb") as opened:
             np.savez(opened, features=features.numpy())
         return features

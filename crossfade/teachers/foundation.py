@@ -34,6 +34,7 @@ from crossfade.teachers.base import Log, Teacher, TeacherContext, TeacherData
 from crossfade.teachers.config import TeacherOptions
 from crossfade.teachers.features import FeatureCache
 from crossfade.teachers.head import POOL, HeadConfig, Patches, self_train, supervise
+from crossfade.teachers.precision import Precision
 from crossfade.teachers.select import varied_frames
 
 ENCODERS = {f"dinov2-{size}": f"vit_{size}_patch14_dinov2" for size in ("small", "base", "large")}
@@ -55,6 +56,8 @@ class FoundationOptions(TeacherOptions):
         towns: How many rendered towns join the source, if any of the classes has the name of a street's.
         street_head: Start from the head that comes with crossfade for this encoder, on the same condition.
         head: How the head is trained.
+        precision: "fastest": the encoder computes in int8 and bfloat16 on CPUs that have instructions for them, so its
+            features depend on the CPU; "fp32": it computes in float32 everywhere.
     """
 
     kind: Literal["foundation"] = "foundation"
@@ -65,6 +68,7 @@ class FoundationOptions(TeacherOptions):
     towns: NonNegativeInt = 16
     street_head: bool = True
     head: HeadConfig = HeadConfig()
+    precision: Literal["fastest", "fp32"] = "fastest"
 
     @property
     def title(self) -> str:
@@ -86,10 +90,11 @@ class FoundationTeacher(Teacher):
 
     config_class = FoundationOptions
 
-    def __init__(self, network: VideoNetwork, size: tuple[int, int], context: TeacherContext) -> None:
-        """Move the network, which reads frames of about `size`, to the context's device."""
-        self.frame, self.size, self.device = network.to(context.device).frame, size, context.device
-        self.features = FeatureCache(_inner(network), context.cache / "features")
+    def __init__(self, network: VideoNetwork, config: FoundationOptions, context: TeacherContext) -> None:
+        """Move the network to the context's device."""
+        self.frame, self.size, self.device = network.to(context.device).frame, config.size, context.device
+        precision = Precision.fastest(context.device) if config.precision == "fastest" else Precision()
+        self.features = FeatureCache(_inner(network), context.cache / "features", precision)
         self.unknown = self.frame.unknown
 
     @classmethod
@@ -115,30 +120,35 @@ class FoundationTeacher(Teacher):
         torch.manual_seed(seed)
         start = None if shipped is None else load_model(model_path(shipped))
         described, network = _network(config, street if shipped or has_towns else [()] * len(street), shown, start)
-        teacher = cls(network, config.size, context)
+        teacher = cls(network, config, context)
 
         source = [] if data.source is None else [teacher._patches(data.source, own, "source")]
         if has_towns:
             towns = rendered_towns(config.towns, space, context.cache / "towns", context.workers)
             source.append(teacher._patches(towns, varied_frames(towns, config.towns), "rendered towns"))
-        few = None if data.labeled_target is None else teacher._patches(data.labeled_target, given, "labeled frames")
+        few = [] if data.labeled_target is None else [teacher._patches(data.labeled_target, given, "labeled frames")]
+        points = [
+            Patches.of_point(teacher.embed(data.target, point.place), point.x, point.y, point.label)
+            for point in data.points
+            if point.label not in teacher.unknown
+        ]
         target = teacher._patches(data.target, data.frames, "target")
 
         if start is None or any(not street[k] for k in shown):
-            supervise(network.frame, [*source, *([few] if few else [])], config.head, start is None, log)
-        self_train(network.frame, source, few, target, config.head, log)
+            supervise(network.frame, [*source, *few], config.head, start is None, log)
+        self_train(network.frame, {"source": source, "labeled_target": few, "points": points}, target, config.head, log)
         notes = {"trained_on": _trained_on(config, data, shipped, any(street), seed)}
         save_head(folder, network, described, space, fitted_size(data.target.size, config.size), **notes)
 
     @classmethod
     def load(cls, config: FoundationOptions, context: TeacherContext, folder: Path) -> Self:
         """See Teacher."""
-        return cls(load_model(folder, context.label_space).network, config.size, context)
+        return cls(load_model(folder, context.label_space).network, config, context)
 
     @torch.no_grad()
     def predict(self, domain: Domain, place: Place) -> Tensor:
         """See Teacher."""
-        features = self.features.of(self._fitted(domain).image(*place)).to(self.device).float()
+        features = self.embed(domain, place).to(self.device).float()
         (stride,) = self.frame.channels
         return upsample(self.frame.decode({stride: features[None]}).logits, domain.size)[0].softmax(0)
 
@@ -150,7 +160,7 @@ class FoundationTeacher(Teacher):
         return domain.at(fitted_size(domain.size, self.size))
 
     def _patches(self, domain: Domain, places: Sequence[Place], name: str) -> Patches:
-        """Patches of some frames of a domain, with their labels where there are any."""
+        """Collect the patches of some frames of a domain, with their labels where there are any."""
         domain, parts = self._fitted(domain), []
         with ProgressBar(f"teacher: features of the {name}", len(places)) as bar:
             for video, k in places:
@@ -162,7 +172,7 @@ class FoundationTeacher(Teacher):
 
 
 def _labeled_frames(domain: Domain | None, count: int, street: Sequence[tuple[int, ...]]) -> list[Place]:
-    """So many varied frames with labels, and a further one for each class that neither they nor a street show."""
+    """Choose `count` varied labeled frames, and one more for each class that is in neither these nor the towns."""
     if domain is None:
         return []
     chosen = varied_frames(domain, count, labeled=True)
@@ -175,7 +185,7 @@ def _labeled_frames(domain: Domain | None, count: int, street: Sequence[tuple[in
 
 
 def _classes_in(domain: Domain | None, places: Sequence[Place]) -> set[int]:
-    """The ids of the classes that the labels of some frames show."""
+    """Return the ids of the classes that occur in the labels of some frames."""
     if domain is None:
         return set()
     return {int(k) for place in places for k in np.unique(domain.label_of(*place))} - {IGNORE}
@@ -184,10 +194,10 @@ def _classes_in(domain: Domain | None, places: Sequence[Place]) -> set[int]:
 def _network(
     config: FoundationOptions, street: Sequence[tuple[int, ...]], shown: set[int], start: Model | None
 ) -> tuple[VideoNetworkConfig, VideoNetwork]:
-    """The encoder with a head for the classes, of which `street` has the parts among a street's classes.
+    """Build the encoder with a head for the user's classes.
 
-    The outputs for a street's classes are merged into these. Each other class gets an output of its own if it is
-    `shown` by labels, and else stays unknown.
+    `street` lists, for each class, the street classes that it consists of; their outputs are merged into it. Any other
+    class gets an output of its own if it is `shown` by labels, and otherwise stays unknown to the teacher.
     """
     arguments = {"encoder": ENCODERS.get(config.encoder, config.encoder), "pretrained": config.pretrained}
     frame = FrameModelConfig.model_validate({"kind": "frozen_vit", "dropout": DROPOUT, **arguments})
@@ -217,10 +227,11 @@ def _inner(network: VideoNetwork) -> FrozenViT:
 def _trained_on(
     config: FoundationOptions, data: TeacherData, shipped: str | None, street: bool, seed: int
 ) -> dict[str, str | int]:
-    """What the model card says about the training."""
+    """Describe the training data for the model card."""
     sources = [data.source.manifest.data_set] if data.source is not None else []
     sources += [f"{config.towns} rendered towns"] if config.towns and street else []
     labels = "without labels" if data.labeled_target is None else "with the labels of a few frames"
+    labels += f", with {len(data.points)} labeled points" if data.points else ""
     return {
         **({"source": f"{' and '.join(sources)}, with labels"} if sources else {}),
         "target": f"{data.target.manifest.data_set}, {labels}",

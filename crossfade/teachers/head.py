@@ -4,7 +4,7 @@ The head reads each patch by itself. A batch is therefore a sample of patches of
 onto a target frame, as STCL's mixing does, comes down to having patches of both domains in one batch.
 """
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
 import numpy as np
@@ -45,6 +45,7 @@ class HeadConfig(Section):
         target_lr: The same in self-training.
         class_balance: Power of the inverse class frequency by which patches are drawn; 0: all equally often.
         source_weight: Weight of the labeled source in self-training. Without it, the head confirms its own mistakes.
+        point_weight: Weight of single labeled points of the target in self-training.
         alignment: Weight of STCL's alignment, the MMD between the class centroids of both domains.
     """
 
@@ -55,6 +56,7 @@ class HeadConfig(Section):
     target_lr: PositiveFloat = 3e-4
     class_balance: float = Field(default=0.3, ge=0.0, le=1.0)
     source_weight: NonNegativeFloat = 1.0
+    point_weight: NonNegativeFloat = 0.3
     alignment: NonNegativeFloat = 0.0
 
 
@@ -67,7 +69,7 @@ class Patches:
 
     @staticmethod
     def of_frame(features: Tensor, labels: NDArray[np.uint8] | None, most: int) -> "Patches":
-        """At most `most` patches of a frame with features (C, h, w), among which those of rare classes are frequent."""
+        """Sample at most `most` patches of a frame with features (C, h, w), preferring rare classes."""
         rows, columns = features.shape[1:]
         quarters = torch.full((rows * columns, 2, 2), IGNORE)
         if labels is not None:
@@ -77,16 +79,25 @@ class Patches:
         return every.at(torch.multinomial(every.weights(0.5), min(most, len(quarters))))
 
     @staticmethod
+    def of_point(features: Tensor, x: float, y: float, label: int) -> "Patches":
+        """Take the patch at fractions of a frame's width and height; only the quarter under the point is labeled."""
+        rows, columns = (2 * length for length in features.shape[1:])
+        row, column = min(int(y * rows), rows - 1), min(int(x * columns), columns - 1)
+        quarters = torch.full((1, 2, 2), IGNORE)
+        quarters[0, row % 2, column % 2] = label
+        return Patches(features[None, :, row // 2, column // 2].clone(), quarters)
+
+    @staticmethod
     def joined(parts: Sequence["Patches"]) -> "Patches":
-        """All patches of several frames."""
+        """Concatenate the patches of several frames."""
         return Patches(torch.cat([part.features for part in parts]), torch.cat([part.labels for part in parts]))
 
     def at(self, indices: Tensor) -> "Patches":
-        """Some of the patches."""
+        """Select patches by their indices."""
         return Patches(self.features[indices], self.labels[indices])
 
     def weights(self, power: float) -> Tensor:
-        """(N,) how often each patch is drawn: by the inverse frequency of its classes, to a power."""
+        """Compute sampling weights (N,): the inverse frequency of each patch's classes, raised to a power."""
         counts = torch.bincount(self.labels.flatten(), minlength=IGNORE + 1).clamp(min=1e-3 * self.labels.numel())
         weights = counts**-power
         weights[IGNORE] = 1e-12  # not 0, because there may be no other patch
@@ -112,12 +123,15 @@ def supervise(model: FrameModel, labeled: Sequence[Patches], config: HeadConfig,
 
 
 def self_train(
-    model: FrameModel, source: Sequence[Patches], few: Patches | None, target: Patches, config: HeadConfig, log: Log
+    model: FrameModel, known: Mapping[str, Sequence[Patches]], target: Patches, config: HeadConfig, log: Log
 ) -> None:
-    """Train the head on its own confident pseudo-labels of the target, beside the source and `few` true labels."""
+    """Train the head on its own confident pseudo-labels of the target, together with the true labels that are known.
+
+    `known` has the patches of the "source", of the "labeled_target" and of single "points"; each gives a loss term.
+    """
     optimizer, steps = _optimizer(model), config.target_steps
-    labeled = {"source": Patches.joined(source)} if source and config.source_weight > 0 else {}
-    labeled |= {} if few is None else {"labeled_target": few}
+    factors = {"source": config.source_weight, "labeled_target": 1.0, "points": config.point_weight, "target": 1.0}
+    labeled = {name: Patches.joined(parts) for name, parts in known.items() if parts and factors[name] > 0}
     weights = {name: patches.weights(config.class_balance) for name, patches in labeled.items()}
     for step in range(steps):
         if step % -(-steps // ROUNDS) == 0:
@@ -128,10 +142,9 @@ def self_train(
                 layer.eval()
         terms, centroids = {}, {}
         for name, patches in labeled.items():
-            terms[name], logits, labels = _loss(model, _drawn(patches, weights[name], config))
+            loss, logits, labels = _loss(model, _drawn(patches, weights[name], config))
+            terms[name] = factors[name] * loss
             centroids[name] = class_centroids(logits, labels, model.num_classes) if config.alignment else None
-        if "source" in terms:
-            terms["source"] = config.source_weight * terms["source"]
         if (ours := centroids.get("source")) and (theirs := centroids["target"]):
             both = ours[1] & theirs[1]
             terms["alignment_mmd"] = config.alignment * mmd(ours[0][both], theirs[0][both])
@@ -142,7 +155,7 @@ def self_train(
 
 @torch.no_grad()
 def _pseudo_labeled(model: FrameModel, target: Patches) -> Patches:
-    """The patches with the head's own labels, as far as they are confident or in the more confident half of a class."""
+    """Pseudo-label patches, keeping labels that are confident or in the more confident half of their class."""
     model.eval()
     parts = [_decoded(model, part, 1).logits[0].softmax(0).max(0) for part in target.features.split(2048)]
     confidence, labels = (torch.cat(maps).cpu().view(-1, 2, 2) for maps in zip(*parts, strict=True))
@@ -153,19 +166,19 @@ def _pseudo_labeled(model: FrameModel, target: Patches) -> Patches:
 
 
 def _drawn(patches: Patches, weights: Tensor, config: HeadConfig) -> Patches:
-    """A batch of patches, drawn with these weights."""
+    """Sample a batch of patches with these weights."""
     return patches.at(torch.multinomial(weights, config.batch, replacement=True))
 
 
 def _decoded(model: FrameModel, features: Tensor, groups: int) -> FrameOutput:
-    """The head's output for patches (N, C), which it reads as `groups` frames that are one patch wide."""
+    """Run the head on patches (N, C), arranged as `groups` frames that are one patch wide."""
     (stride,) = model.channels
     frames = features.to(next(model.parameters()).device).float().view(groups, -1, 1, features.shape[1])
     return model.decode({stride: frames.permute(0, 3, 1, 2)})
 
 
 def _loss(model: FrameModel, batch: Patches) -> tuple[Tensor, Tensor, Tensor]:
-    """The cross-entropy of a batch, and the logits and labels that it is computed from."""
+    """Return the cross-entropy of a batch, and the logits and labels that it is computed from."""
     logits = _decoded(model, batch.features, GROUPS).logits
     labels = batch.labels.view(GROUPS, -1, 2).to(logits.device)
     return cross_entropy(logits, labels), logits, labels
@@ -176,7 +189,7 @@ def _optimizer(model: FrameModel) -> torch.optim.Optimizer:
 
 
 def _update(optimizer: torch.optim.Optimizer, terms: dict[str, Tensor], lr: float, step: int, total: int) -> None:
-    """One step of the optimizer, whose learning rate rises during the warm-up and then falls linearly."""
+    """Take one step of the optimizer, whose learning rate rises during the warm-up and then falls linearly."""
     for group in optimizer.param_groups:
         group["lr"] = lr * min(1.0, (step + 1) / WARMUP) * (1 - step / total)
     optimizer.zero_grad()

@@ -2,6 +2,7 @@
 
 import logging
 import shutil
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
@@ -11,7 +12,7 @@ from crossfade.inference.averaging import AveragingConfig
 from crossfade.io.files import read_json, write_json
 from crossfade.models.video_network import VideoNetwork
 from crossfade.teachers import TEACHERS
-from crossfade.teachers.base import Log, Teacher, TeacherContext, TeacherData
+from crossfade.teachers.base import LabeledPoint, Log, Teacher, TeacherContext, TeacherData
 from crossfade.teachers.config import OfflineConfig, TeacherOptions
 from crossfade.teachers.label import propagate_labels, write_pseudo_labels
 from crossfade.teachers.model import ModelTeacher
@@ -34,13 +35,14 @@ def fit_teacher(
     folder: Path,
     seed: int,
     log: Log = lambda values, step: None,
+    points: Sequence[LabeledPoint] = (),
 ) -> None:
-    """Fit a teacher and write it into a folder; the domains are those of `TeacherData`.
+    """Fit a teacher and write it into a folder; the domains and `points` are those of `TeacherData`.
 
     teacher.json has the options of the teacher that was fitted, which are those of a smaller one, or null, if an
     optional teacher cannot be downloaded.
     """
-    data = TeacherData(source, target, varied_frames(target, config.frames), labeled_target)
+    data = TeacherData(source, target, varied_frames(target, config.frames), labeled_target, points)
     tried: TeacherOptions | None = config
     while tried is not None:
         try:
@@ -56,13 +58,13 @@ def fit_teacher(
 
 
 def fitted_options(folder: Path) -> TeacherOptions | None:
-    """The options of the teacher that `fit_teacher` has written into a folder; None if it could fit none."""
+    """Read the options of the teacher that `fit_teacher` has written into a folder; None if it could fit none."""
     options = read_json(folder / TEACHER)["options"]
     return None if options is None else TEACHERS[options["kind"]].config_class.model_validate(options)
 
 
 def load_fitted(folder: Path, context: TeacherContext) -> Teacher | None:
-    """That teacher itself; None likewise."""
+    """Load the teacher that `fit_teacher` has written into a folder; None if it could fit none."""
     options = fitted_options(folder)
     return None if options is None else TEACHERS[options.kind].load(options, context, folder)
 
@@ -74,7 +76,7 @@ def discard_stand_in(folder: Path, config: TeacherOptions) -> None:
 
 
 def fitted_version(folder: Path) -> str:
-    """A text that tells the teacher in a folder from a stand-in that was fitted with the same options."""
+    """Name the teacher in a folder, which distinguishes it from a fallback that was fitted with the same options."""
     options = fitted_options(folder)
     return "none" if options is None else options.title
 

@@ -18,7 +18,7 @@ from crossfade.models.factory import VideoNetworkConfig, build_video_network
 from crossfade.models.frame import FrameModelConfig
 from crossfade.models.frame.frozen_vit import FrozenViT
 from crossfade.teachers import foundation
-from crossfade.teachers.base import TeacherContext, TeacherData
+from crossfade.teachers.base import LabeledPoint, TeacherContext, TeacherData
 from crossfade.teachers.features import FeatureCache
 from crossfade.teachers.foundation import FoundationOptions, FoundationTeacher
 from crossfade.teachers.select import varied_frames
@@ -26,10 +26,10 @@ from crossfade.teachers.select import varied_frames
 TINY = VideoNetworkConfig(frame=FrameModelConfig(kind="frozen_vit", encoder="test_vit", pretrained=False))
 
 
-def fitted(tmp_path, source, target, few=None, log=lambda *_: None, space=SPACE, **options):
+def fitted(tmp_path, source, target, few=None, log=lambda *_: None, space=SPACE, points=(), **options):
     config = FoundationOptions(**TEACHER | options)
     context = TeacherContext(space, tmp_path, tmp_path / "cache", torch.device("cpu"))
-    data = TeacherData(source, target, varied_frames(target, config.frames), few)
+    data = TeacherData(source, target, varied_frames(target, config.frames), few, points)
     FoundationTeacher.fit(config, data, context, tmp_path / "teacher", 0, log)
     return FoundationTeacher.load(config, context, tmp_path / "teacher")
 
@@ -61,6 +61,20 @@ def test_the_head_learns_any_classes_from_labels(tmp_path, source, target, side)
     assert {"loss/source", "loss/target"} <= logged.keys()
     assert ("loss/alignment_mmd" in logged) == (side == "source")
     assert not (tmp_path / "cache/towns").exists()
+
+
+def test_labeled_points_overrule_what_the_source_has_taught(tmp_path, source, target):
+    place, options = (target.videos[0], 11), {"size": (128, 192)}
+    truth = scene(11)
+    old, new = np.bincount(truth.ravel(), minlength=3).argsort()[::-1][:2]
+    rows, columns = np.nonzero(cv2.erode((truth == old).astype(np.uint8), np.ones((5, 5))))
+    height, width = truth.shape
+    points = [
+        LabeledPoint(place, x / width, y / height, int(new)) for y, x in zip(rows[::9], columns[::9], strict=True)
+    ]
+    options["head"] = {"source_steps": 40, "target_steps": 40, "batch": 64, "target_lr": 3e-3, "point_weight": 10}
+    teacher = fitted(tmp_path, source, target, points=points, **options)
+    assert (teacher.predict(target, place).argmax(0).numpy()[rows, columns] == new).mean() > 0.9
 
 
 def test_a_class_that_one_frame_alone_shows_is_learned(tmp_path, source, target):

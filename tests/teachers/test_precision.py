@@ -1,0 +1,47 @@
+"""The teacher's encoder in int8 and bfloat16."""
+
+import numpy as np
+import pytest
+import torch
+from torch import nn
+
+from crossfade.models.frame.frozen_vit import FrozenViT, FrozenViTConfig
+from crossfade.models.weight_files import module_hash
+from crossfade.teachers.features import FeatureCache
+from crossfade.teachers.precision import Int8Linear, Precision, ReducedEncoder
+
+
+@pytest.fixture
+def model():
+    torch.manual_seed(0)
+    return FrozenViT(FrozenViTConfig(encoder="test_vit", pretrained=False), 2).eval()
+
+
+def test_a_huge_token_does_not_round_the_others_away():
+    torch.manual_seed(0)
+    layer, tokens = nn.Linear(64, 32), torch.randn(2, 10, 64)
+    tokens[0, 0] *= 1000
+    tokens[1, 1] = 0
+    exact, reduced = layer(tokens), Int8Linear(layer)(tokens)
+    assert ((reduced - exact).norm(dim=2) / exact.norm(dim=2)).max() < 0.02
+
+
+@pytest.mark.parametrize("precision", [Precision(True, False), Precision(False, True), Precision(True, True)], ids=str)
+def test_features_stay_close_and_the_model_stays_unchanged(model, precision):
+    frame, weights = torch.rand(1, 3, 32, 48), module_hash(model)
+    exact, reduced = ReducedEncoder(model, Precision())(frame), ReducedEncoder(model, precision)(frame)
+    assert 0 < (reduced - exact).norm() / exact.norm() < 0.05
+    assert module_hash(model) == weights
+
+
+def test_features_of_another_precision_are_cached_apart(model, tmp_path):
+    image = np.random.default_rng(0).integers(0, 255, (32, 48, 3), np.uint8)
+    for precision in (Precision(), Precision(int8=True)):
+        FeatureCache(model, tmp_path, precision).of(image)
+    assert len(list(tmp_path.iterdir())) == 2
+
+
+def test_only_instructions_that_the_cpu_has_are_used(monkeypatch):
+    monkeypatch.setattr(torch.cpu, "get_capabilities", lambda: {"avx2": True, "avx512_vnni": True})
+    assert Precision.fastest(torch.device("cpu")) == Precision(int8=True)
+    assert Precision.fastest(torch.device("cuda")) == Precision()
