@@ -90,9 +90,7 @@ def _key_frames(comparison: Comparison) -> Table | None:
             values = [Value.of([run.get(distance) for run in runs]).format(100) for distance in distances]
             rows.append(Row([Cell(name), *map(Cell, values)]))
     columns = [Column("recipe", words=True), *map(Column, distances)]
-    notes = [
-        "Every labeled frame is evaluated at each distance from the last key frame; 0 is the key frame itself."
-    ]
+    notes = ["Every labeled frame is evaluated at each distance from the last key frame; 0 is the key frame itself."]
     title = "mIoU by frames since the key frame, %"
     return Table(title, "mIoU by the number of frames since the key frame", columns, rows, notes)
 

@@ -258,9 +258,7 @@ def results_notes(comparison: Comparison) -> list[str]:
     elif comparison.recipe(BASELINE) is None:
         notes.append(f"No recipe is called `{BASELINE}`, so gains over it are unknown.")
     else:
-        notes.append(
-            f"Gain: mIoU points above `{BASELINE}` of the same seed. Pixels: the pixel accuracy."
-        )
+        notes.append(f"Gain: mIoU points above `{BASELINE}` of the same seed. Pixels: the pixel accuracy.")
     if comparison.published:
         notes.append("Published: the mIoU stated by a paper or its code. All other numbers are measured here.")
     if comparison.recipe(BOUND):
