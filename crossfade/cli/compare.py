@@ -5,7 +5,7 @@ import argparse
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     """Declare the options of `crossfade compare`."""
-    parser.add_argument("--pair", help="a pair of params.yaml; default: all of them")
+    parser.add_argument("--pair", help="a domain pair in params.yaml (default: all of them)")
 
 
 def main(options: argparse.Namespace) -> int:

@@ -9,14 +9,14 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     """Declare the options of `crossfade import-weights`."""
     from crossfade.pretrained import IMPORTERS
 
-    parser.add_argument("system", metavar="SYSTEM", help=f"the published system: {', '.join(IMPORTERS)}")
+    parser.add_argument("system", metavar="SYSTEM", help=f"the method that published it: {', '.join(IMPORTERS)}")
     parser.add_argument("file", type=a_path, metavar="FILE", help="the checkpoint as it was downloaded (.pth)")
     parser.add_argument("--out", type=a_path, required=True, metavar="DIR", help="the model folder to write")
     parser.add_argument(
-        "--label-space", metavar="NAME", help="its classes, or a file that lists them; default: as published"
+        "--label-space", metavar="NAME", help="a label space or class list file (default: as published)"
     )
     parser.add_argument(
-        "--size", type=at_least(32), nargs=2, metavar=("H", "W"), help="size of the frames; default: as published"
+        "--size", type=at_least(32), nargs=2, metavar=("H", "W"), help="the input size (default: as published)"
     )
 
 

@@ -1,4 +1,4 @@
-"""`crossfade shards`: copy the frames of a pair to a fast disk, losslessly and at the size networks work at."""
+"""`crossfade shards`: copy a domain pair's frames to a fast disk, losslessly and resized to the input size."""
 
 import argparse
 import os
@@ -8,13 +8,18 @@ from crossfade.cli.options import a_path, at_least
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     """Declare the options of `crossfade shards`."""
-    parser.add_argument("pair", metavar="PAIR", help="a pair of params.yaml that has been indexed")
+    parser.add_argument("pair", metavar="PAIR", help="an indexed domain pair in params.yaml")
     parser.add_argument("folder", type=a_path, metavar="DIR", help="the folder to write; set CROSSFADE_SHARDS to it")
-    parser.add_argument("--workers", type=at_least(1), default=len(os.sched_getaffinity(0)), help="threads")
+    parser.add_argument(
+        "--workers",
+        type=at_least(1),
+        default=len(os.sched_getaffinity(0)),
+        help="number of threads (default: all cores)",
+    )
 
 
 def main(options: argparse.Namespace) -> int:
-    """Write one archive for each video of both sides."""
+    """Write one archive for each video of the source and the target domain."""
     from crossfade.data.shards import shards_folder, write_shards
     from crossfade.pipeline.domain_pair import DomainPair
     from crossfade.pipeline.workspace import Workspace

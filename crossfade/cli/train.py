@@ -1,4 +1,4 @@
-"""`crossfade train`: train one recipe on a pair of the project."""
+"""`crossfade train`: train one recipe on a domain pair of the project."""
 
 import argparse
 
@@ -7,9 +7,9 @@ from crossfade.cli.options import add_runtime, at_least, runtime_of
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     """Declare the options of `crossfade train`."""
-    parser.add_argument("--pair", required=True, help="a pair of params.yaml")
-    parser.add_argument("--recipe", required=True, help="a recipe of params.yaml")
-    parser.add_argument("--seed", type=at_least(0), default=0, help="determines everything random; default: 0")
+    parser.add_argument("--pair", required=True, help="a domain pair in params.yaml")
+    parser.add_argument("--recipe", required=True, help="a recipe in params.yaml")
+    parser.add_argument("--seed", type=at_least(0), default=0, help="the random seed (default: 0)")
     add_runtime(parser)
 
 

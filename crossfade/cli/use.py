@@ -20,8 +20,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         nargs="*",
         default=[],
         metavar="data_set=PATH",
-        help="where a data set is: its folder, or an archive, video or pattern (repeat it for several). Without NAME "
-        "and paths all experiments are listed",
+        help="the location of a data set: a folder, archive, video or glob (repeat it for several); without any "
+        "argument, all experiments are listed",
     )
     parser.add_argument("--force", action="store_true", help="replace an edited params.yaml (kept as params.yaml.bak)")
 
@@ -93,7 +93,7 @@ def use(name: str | None, given: Sequence[str], force: bool = False) -> None:
 
 
 def _by_data_set(given: Sequence[str], data_sets: Mapping[str, Any]) -> dict[str, list[str]]:
-    """The paths of each data set, in the order in which they were given."""
+    """Group `data_set=PATH` arguments by data set, keeping their order."""
     found: dict[str, list[str]] = {}
     for word in given:
         data_set, _, path = word.partition("=")
@@ -104,7 +104,7 @@ def _by_data_set(given: Sequence[str], data_sets: Mapping[str, Any]) -> dict[str
 
 
 def _entry(data_set: str, section: Mapping[str, Any], values: Sequence[str]) -> dict[str, Any]:
-    """The keys of paths.yaml for the paths of one data set."""
+    """Build a data set's entry in paths.yaml from the paths that the user gave."""
     from crossfade.config.paths import location_keys
     from crossfade.config.schema import data_set_fields
     from crossfade.datasets.footage.files import listing
@@ -129,7 +129,7 @@ def _entry(data_set: str, section: Mapping[str, Any], values: Sequence[str]) -> 
 
 
 def _stored(value: str) -> str:
-    """A path or pattern as paths.yaml keeps it: absolute, or relative where it is inside the project's folder."""
+    """Normalize a path or glob for paths.yaml: relative if it is inside the project, and absolute otherwise."""
     value.encode()  # raises for a name that is not UTF-8, which a YAML file cannot hold
     path = Path(os.path.abspath(expanded(value)))  # noqa: PTH100 (keeps links and patterns as they are)
     return str(path.relative_to(Path.cwd())) if path.is_relative_to(Path.cwd()) else str(path)

@@ -1,6 +1,6 @@
-"""Copies of a project that git or DVC made: a worktree, a clone on the same machine, an experiment that DVC queued.
+"""Find untracked files from a copy of a project: a git worktree, a local clone, or a queued DVC experiment.
 
-They have only what git keeps. What it does not, the user's data and paths.yaml, is found in the project itself.
+Such a copy has only the files that git tracks. The user's data and paths.yaml are looked up in the original project.
 """
 
 import os
@@ -11,13 +11,13 @@ from pathlib import Path
 from typing import Any
 
 IN_ROOT = ("root", "ahead", "archives")
-"""Keys whose values are relative to the project's folder, in a section with a `root`; others are relative to that."""
+"""The keys that hold paths relative to the project in a section with a `root`; its other paths are below `root`."""
 OTHERS = ("videos", "folder", "table", "encoder_weights", "weights", "start")
-"""The same in a section without a `root`."""
+"""The keys that hold paths relative to the project in a section without a `root`."""
 
 
 def originals(folder: Path) -> Iterator[Path]:
-    """The project that a folder is a copy of, the one that this is a copy of, and so on; nothing for most folders."""
+    """Yield the chain of projects from which a folder was copied, nearest first; most folders have none."""
     known = {folder.resolve()}
     original = _original(folder.resolve())
     while original is not None and original not in known:
@@ -27,7 +27,7 @@ def originals(folder: Path) -> Iterator[Path]:
 
 
 def in_original(name: str, folder: Path) -> Path | None:
-    """A file, folder or pattern that a project's folder lacks and the project that it is a copy of has."""
+    """Return the path of `name` (a file, folder or glob) in an original project, if only an original has it."""
     for place in (folder, *originals(folder)):
         # Unlike those of Path, these functions accept any text.
         if os.path.exists(place / name) or next(iglob(name, root_dir=place), None) is not None:  # noqa: PTH110, PTH207
@@ -36,7 +36,7 @@ def in_original(name: str, folder: Path) -> Path | None:
 
 
 def with_originals(section: Any, folder: Path) -> Any:
-    """A section of params.yaml in which files that only the original project has are named by absolute paths."""
+    """Rewrite a section of params.yaml so that files which only an original project has get absolute paths."""
     if isinstance(section, list):
         return [with_originals(value, folder) for value in section]
     if not isinstance(section, dict):
@@ -52,7 +52,7 @@ def _located(value: Any, folder: Path) -> Any:
 
 
 def _original(folder: Path) -> Path | None:
-    """The folder that git or DVC copied to this one."""
+    """Return the project from which git or DVC copied this folder, or None."""
     for place in folder.parents:
         if place.parts[-3:] == (".dvc", "tmp", "exps"):
             return place.parents[2]

@@ -1,4 +1,4 @@
-"""The experiments that come with crossfade: complete params.yaml files, one for each."""
+"""The built-in experiments, each of which is a complete params.yaml."""
 
 import hashlib
 import json
@@ -25,36 +25,36 @@ FORMER = frozenset(
         "14f685fb657ebe37651f7ba15c7337501c7d06fd356d6fa3315acef4d2674793",  # street_camvid, without teachers
     }
 )
-"""Hashes of the values of experiments as earlier versions had them; whoever has one of these has edited nothing."""
+"""Hashes of earlier versions of the experiments; a params.yaml that matches one has not been edited by the user."""
 
 
 def experiment_names() -> list[str]:
-    """All experiments, sorted."""
+    """Return the sorted names of all built-in experiments."""
     return sorted(path.stem for path in FOLDER.glob("*.yaml"))
 
 
 def experiment_text(name: str) -> str:
-    """The content of an experiment's file; UserError if there is none."""
+    """Return the text of an experiment's file; raises UserError for an unknown name."""
     if name not in experiment_names():
         raise unknown_name("experiment", name, experiment_names())
     return (FOLDER / f"{name}.yaml").read_text(encoding="utf-8")
 
 
 def experiment_title(name: str) -> str:
-    """What an experiment is, the first line of its file."""
+    """Return an experiment's title, which is the first line of its file."""
     return experiment_text(name).splitlines()[0].removeprefix("# ")
 
 
 def active_experiment(text: str) -> str | None:
-    """The experiment with the same values as the text of a params.yaml, whatever its comments; None if it has none."""
+    """Return the experiment whose values equal those of this params.yaml text (ignoring comments), or None."""
     values = parse(text)
     return next((name for name in experiment_names() if parse(experiment_text(name)) == values), None)
 
 
 def check_replaceable(text: str, name: str) -> None:
-    """Raise a UserError if the text of a params.yaml, which the experiment `name` is to replace, has been edited.
+    """Raise a UserError if replacing this params.yaml text by the experiment `name` would discard the user's edits.
 
-    It has if its values are those of no experiment, of this version or of an earlier one.
+    The text counts as edited unless its values equal those of a current or earlier built-in experiment.
     """
     try:
         values = json.dumps(parse(text), sort_keys=True).encode()

@@ -1,7 +1,7 @@
-"""Code of one's own: methods, networks, kinds of data sets and metrics that live outside of this package.
+"""Import extensions: the user's own methods, networks, kinds of data sets and metrics.
 
-A module registers what it defines when it is imported: `METHODS["mine"] = Mine`. Only modules that params.yaml or an
-installed package names are imported, never one that a model folder names.
+An extension registers what it defines when it is imported: `METHODS["mine"] = Mine`. Only modules that params.yaml or
+an installed package names are imported, and never one that a model folder names.
 """
 
 import sys
@@ -17,13 +17,13 @@ from crossfade.errors import UserError
 SECTION = "extensions"
 """The key of params.yaml that lists modules."""
 GROUP = "crossfade.extensions"
-"""The entry points by which an installed package names its modules."""
+"""The entry point group in which an installed package declares its extension modules."""
 
 
 def import_extensions(params: Mapping[str, Any], root: Path) -> None:
-    """Import the modules that params.yaml names, also from the project's folder, and those of installed packages.
+    """Import the extension modules that params.yaml lists and those that installed packages declare.
 
-    UserError if one is missing or cannot be imported.
+    The project's folder `root` is searched as well. Raises UserError if a module is missing or cannot be imported.
     """
     names = params.get(SECTION) or []
     if not isinstance(names, list) or not all(isinstance(name, str) for name in names):

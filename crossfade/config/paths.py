@@ -1,7 +1,7 @@
-"""paths.yaml: where the data sets of params.yaml are on this machine. It is not committed.
+"""Read and write paths.yaml, the untracked file that says where the data sets of params.yaml are on this machine.
 
-Only the download stage depends on it, for each data set separately. DVC needs an entry for every data set, an empty one
-if the data set is rendered or is in its default folder `data/<name>`.
+Only the download stage depends on it, separately for each data set. DVC needs an entry for every data set; the entry is
+empty if the data set is rendered or is in its default folder `data/<name>`.
 """
 
 from collections.abc import Iterable, Mapping
@@ -23,7 +23,7 @@ KEYS = (*FOLDER_KEYS, *FOOTAGE_KEYS)
 """Keys of a data set that say where its files are. They belong in paths.yaml and nowhere else."""
 
 NO_SOURCE = "none"
-"""In place of a pair's source: there is no source data, only a model to start from."""
+"""The value of a pair's `source` in source-free adaptation, where there is only a model to start from."""
 
 _HEADER = """\
 # Where the data sets of params.yaml are on this machine; git ignores this file. Edit it, or type
@@ -32,13 +32,14 @@ _HEADER = """\
 """
 
 Paths = dict[str, dict[str, Any]]
-"""Data set → its keys out of `KEYS`."""
+"""The content of paths.yaml: data set name → values of the keys in `KEYS`."""
 
 
 def read_paths(path: Path = FILE) -> Paths:
-    """Read paths.yaml, in a copy of a project that of the original; a missing file has no entries.
+    """Read paths.yaml, falling back to the original project's in a copy; a missing file has no entries.
 
-    UserError if it is not a mapping of data sets to mappings of known keys to paths.
+    Raises:
+        UserError: the file does not map data sets to mappings from known keys to paths.
     """
     places = (path, *(original / path.name for original in originals(path.parent)))
     path = next((place for place in places if place.exists()), path)
@@ -77,20 +78,21 @@ def add_missing(data_sets: Iterable[str], path: Path = FILE) -> None:
 
 
 def location_keys(fields: Iterable[str]) -> list[str]:
-    """The keys of paths.yaml that a data set with these fields has; the first of them has a default.
+    """Return the keys of paths.yaml that apply to a data set with these config fields; the first has a default.
 
-    A rendered data set has none. Where there is a `root`, `videos` is a folder inside it: a property of the layout,
-    which belongs in params.yaml.
+    A rendered data set has none. If there is a `root`, then `videos` is a subfolder of it and belongs in params.yaml.
     """
     fields = set(fields)
     return [key for key in (FOLDER_KEYS if "root" in fields else FOOTAGE_KEYS) if key in fields]
 
 
 def with_path(name: str, section: Mapping[str, Any], fields: Iterable[str], paths: Paths) -> dict[str, Any]:
-    """Complete a data set's section of params.yaml by its entry of paths.yaml, given the keys that its kind has.
+    """Merge a data set's entry of paths.yaml into its section of params.yaml; `fields` are the keys of its kind.
 
-    A section of an earlier version says itself where the data are, which counts as long as paths.yaml has no entry.
-    UserError if the entry has a key that the kind does not have.
+    An old params.yaml may hold the location itself, which is used as long as paths.yaml has no entry.
+
+    Raises:
+        UserError: the entry has a key that this kind of data set does not have.
     """
     known = location_keys(fields)
     entry = paths.get(name) or {}

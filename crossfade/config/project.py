@@ -1,4 +1,4 @@
-"""Creating a project, the folder in which an experiment is run, and updating its copies of crossfade's files."""
+"""Create a project (the folder in which experiments run), and update its copies of crossfade's pipeline files."""
 
 import shutil
 import subprocess
@@ -12,23 +12,23 @@ from crossfade.errors import UserError
 from crossfade.io.files import atomic_path, read_json, sha256, write_json
 
 PACKAGED = Path(__file__).parents[1] / "project"
-"""In an installed wheel, the files of a project; setup.py puts them there."""
+"""The template of a project in an installed wheel; setup.py puts it there."""
 CHECKOUT = Path(__file__).parents[2]
-"""In a source checkout, the folder that is itself a project."""
+"""The root of a source checkout, which serves as the template instead."""
 RECORD = Path(".crossfade.json")
-"""In a project, the hashes of its files as crossfade wrote them."""
+"""The file in a project that holds the hashes of its files as crossfade wrote them."""
 RELEASED = Path(__file__).parent / "released_project.json"
-"""The same for projects of release 0.1.0, which have no record."""
+"""The hashes of the files of release 0.1.0, whose projects have no `RECORD`."""
 
 
 @dataclass(frozen=True)
 class Update:
-    """What `update_project` did; all files are relative to the project.
+    """The result of `update_project`; all paths are relative to the project.
 
     Attributes:
-        written: files that are as in the library now; `kept`: those that the user has changed, and that are as they
-            were.
-        beside: files with the library's version of some of those, to be compared.
+        written: the files that were updated to the installed version.
+        kept: the files that were left alone because the user has changed them.
+        beside: the `.new` files that hold the installed version of kept files, for a manual merge.
     """
 
     written: list[str] = field(default_factory=list)
@@ -37,10 +37,15 @@ class Update:
 
 
 def create_project(folder: Path, experiment: str = DEFAULT, text: str | None = None) -> list[Path]:
-    """Write the files of a project, with an experiment as its params.yaml, and see that it is in a git repository.
+    """Create a project with an experiment as its params.yaml, and run `git init` unless it is in a repository.
 
-    The folder may exist if it has none of the files, whose paths in it are returned; otherwise there is a UserError.
-    `text` is a params.yaml in place of that experiment's.
+    `text` is used as params.yaml instead of the experiment's, if given.
+
+    Returns:
+        The paths of the written files, relative to the folder.
+
+    Raises:
+        UserError: the folder already has one of these files.
     """
     text = text or experiment_text(experiment)
     files = dict(_project_files())
@@ -57,9 +62,10 @@ def create_project(folder: Path, experiment: str = DEFAULT, text: str | None = N
 
 
 def update_project(folder: Path) -> Update:
-    """Bring a project's copies of crossfade's files up to date with the library, except for those the user has changed.
+    """Update a project's pipeline files to the installed version, except those that the user has changed.
 
-    UserError if the folder is no project, or the source of crossfade.
+    Raises:
+        UserError: the folder is not a project, or is crossfade's source checkout.
     """
     if not (folder / "dvc.yaml").is_file():
         raise UserError(
@@ -98,12 +104,12 @@ def _copy(source: Path, path: Path) -> None:
 
 
 def _record(folder: Path) -> None:
-    """Note the hashes of the files that crossfade has written, or wrote beside changed ones."""
+    """Record the hashes of the installed version's files, by which a later update detects the user's changes."""
     write_json(folder / RECORD, {name.as_posix(): sha256(source) for name, source in _project_files()})
 
 
 def _project_files() -> Iterator[tuple[Path, Path]]:
-    """(path in a project, file to copy)."""
+    """Yield each template file as (path within a project, path to copy from)."""
     if PACKAGED.is_dir():
         root, patterns = PACKAGED, ["**/*"]
     else:
@@ -117,7 +123,7 @@ def _project_files() -> Iterator[tuple[Path, Path]]:
 
 
 def _use_git(folder: Path) -> None:
-    """Make the folder part of a git repository, which DVC expects; without git, tell DVC to do without."""
+    """Run `git init` unless the folder is in a repository; if git is missing, configure DVC to work without it."""
     try:
         inside = ["git", "-C", str(folder), "rev-parse", "--is-inside-work-tree"]
         if subprocess.run(inside, capture_output=True, check=False).returncode:

@@ -1,4 +1,4 @@
-"""Results from papers, one file for each published setting, which the comparison shows beside the measured ones."""
+"""Read the results of papers, one file per benchmark, which the report shows beside the measured ones."""
 
 from pathlib import Path
 from typing import Annotated, Self
@@ -16,9 +16,9 @@ Percent = Annotated[float, Field(ge=0.0, le=100.0)]
 
 
 class PublishedResult(BaseModel):
-    """One published number: the mean IoU, and that of each of the setting's `classes` where it was printed, in percent.
+    """One published result: the mIoU and, where the paper gives it, the IoU of each class, in percent.
 
-    `note` says what a reader has to know to compare it with a measured number.
+    `note` says what a reader must know to compare it with a measured number.
     """
 
     model_config = ConfigDict(extra="forbid", frozen=True)
@@ -29,7 +29,7 @@ class PublishedResult(BaseModel):
 
 
 class Published(BaseModel):
-    """The published results for one setting, by recipe or method; that of a recipe is shown in its row.
+    """The published results on one benchmark, by the name of the recipe or method.
 
     Attributes:
         source: where the numbers were printed.
@@ -52,18 +52,18 @@ class Published(BaseModel):
         return self
 
     def class_iou(self, name: str) -> dict[str, float]:
-        """{class: IoU in percent} of a recipe; empty where it was not printed."""
+        """Return a recipe's published IoU by class in percent; the result is empty if the paper gives none."""
         result = self.results.get(name)
         return dict(zip(self.classes, result.iou, strict=True)) if result is not None and result.iou else {}
 
 
 def published_names() -> list[str]:
-    """The settings that have published results, sorted."""
+    """Return the sorted names of the benchmarks that have published results."""
     return sorted(path.stem for path in FOLDER.glob("*.yaml"))
 
 
 def read_published(name: str | None) -> Published | None:
-    """Read the published results of a setting, one of `published_names()`, or None for None."""
+    """Read the published results of a benchmark in `published_names()`; None gives None."""
     if name is None:
         return None
     if name not in published_names():

@@ -1,4 +1,4 @@
-"""params.yaml as typed objects. Each section is validated once, by the model of the package that reads it."""
+"""The schema of params.yaml. Each section is validated by the pydantic model of the package that uses it."""
 
 import re
 from collections import Counter
@@ -52,14 +52,13 @@ NAME = re.compile(r"[A-Za-z0-9_][\w-]*", re.ASCII)
 """Valid names of pairs, data sets, networks and recipes: they become folders, names of stages and options."""
 
 CAPTIONS = ("frame", "truth")
-"""What the report shows beside the predictions of the recipes, under these names."""
+"""The captions of the report's image and label panels, which recipes therefore cannot use as names."""
 
 
 def _or_extension(key: str, known: Mapping[str, Any], config: str) -> WrapValidator:
-    """Accept a section whose name was registered by an extension, beside those that come with crossfade.
+    """Return a validator that accepts the sections of extensions as well as the built-in ones.
 
-    The section has the name under `key`, and the attribute `config` of the entries `known` is the pydantic model of
-    one.
+    A section's `key` names an entry of the registry `known`, whose attribute `config` is its pydantic model.
     """
     included = frozenset(known)
 
@@ -106,11 +105,11 @@ class Pair(_Section):
         source, target: keys of `data_sets`. `source: none`: there is no source data, and every network starts from a
             model (`start`).
         label_space: one of `label_space_names()`, an entry of `label_spaces`, or a file that lists classes.
-        size: [H, W] of the frames that networks read, pixels.
+        size: the input size [H, W] in pixels, to which frames are resized.
         source_split: the split of the source that is trained on.
         adapt_on: the splits of the target that methods see, without labels.
         evaluate_on: the split of the target that is scored.
-        evaluation: how models are scored, where a publication does it in another way.
+        evaluation: the evaluation protocol, for publications that deviate from the default.
         published: one of `published_names()`; the comparison shows these results beside the measured ones.
     """
 
@@ -149,18 +148,18 @@ class Pair(_Section):
 
     @property
     def space(self) -> LabelSpace:
-        """The label space that `label_space` names."""
+        """Return the label space that `label_space` names."""
         known = self._space
         return known if known is not None and known.name == self.label_space else load_label_space(self.label_space)
 
     @property
     def data_sets(self) -> tuple[str, ...]:
-        """The data sets of both sides; of the target alone if there is no source."""
+        """Return the names of the source and target data sets, or only the target's if there is no source."""
         return (self.target,) if self.source == NO_SOURCE else (self.source, self.target)
 
     @property
     def notes(self) -> list[str]:
-        """What a reader of the comparison has to know about this pair."""
+        """Return the caveats that the report shows for this pair, such as a transductive evaluation."""
         if self.evaluate_on not in self.adapt_on:
             return self.evaluation.notes
         return [
@@ -184,12 +183,12 @@ class Network(FrameModelConfig):
 
     @property
     def model(self) -> VideoNetworkConfig:
-        """The same as the configuration of a video network."""
+        """Return this section as the configuration of a video network."""
         return VideoNetworkConfig(frame=FrameModelConfig(kind=self.kind, **self.arguments), temporal=self.temporal)
 
 
 class Recipe(_Section):
-    """One row of the comparison.
+    """A recipe: a network, an adaptation method and its hyperparameters. It is one row of the comparison.
 
     Attributes:
         network: a key of `networks`; training starts from that network pretrained on the source.
@@ -199,8 +198,8 @@ class Recipe(_Section):
         train_labels: how many labeled frames of the target the method learns from beside the source; evenly spread over
             those of the splits `adapt_on` other than `evaluate_on`. None: no label of the target is read, except by the
             oracle, which reads all of them.
-        training: the values in which the training differs from `adaptation`.
-        steady: whether its model is steady on video by default, and is scored so; the training is the same.
+        training: the training hyperparameters that override those in `adaptation`.
+        steady: whether the model uses temporal smoothing by default, also in evaluation; training is unaffected.
     """
 
     network: str
@@ -212,16 +211,16 @@ class Recipe(_Section):
 
 
 class Continued(Recipe):
-    """A recipe that starts from the model of another recipe: STCL after TPS, key frames on an adapted network.
+    """A recipe that starts from another recipe's model, such as STCL after TPS.
 
-    Until the last step, the batch-norm statistics of the other model count as the source's in `batch_norm`; the
-    deployed statistics are estimated again.
+    During training, that model's BatchNorm statistics take the role of the source statistics in `batch_norm`. The
+    statistics of the final model are estimated again.
 
     Attributes:
         name: the recipe's name.
-        start: the key of `recipes` whose model, of the same pair and seed, training starts from. A `temporal` of this
-            recipe replaces the temporal module of that model. With a teacher of kind "recipe" that model is the teacher
-            instead, and training starts from the pretrained network.
+        start: the key in `recipes` whose model (of the same pair and seed) provides the initial weights. This recipe's
+            `temporal` replaces that model's temporal module. With a teacher of kind "recipe", that model is the teacher
+            instead, and training starts from the source model.
     """
 
     name: str
@@ -229,7 +228,7 @@ class Continued(Recipe):
 
     @property
     def continues(self) -> bool:
-        """Whether the model of `start` is trained further, and not the teacher."""
+        """Return True if the model of `start` is trained further, and False if it serves as the teacher."""
         teacher = self.method.other_teacher
         return teacher is None or teacher.kind != "recipe"
 
@@ -247,7 +246,8 @@ class Params(_Section):
     Attributes:
         seeds: every recipe is trained once with each.
         pairs, data_sets, optical_flow, networks, recipes: by name.
-        pretraining: of all networks; `adaptation`: the training of all recipes, unless they override it.
+        pretraining: the supervised training of all networks on the source.
+        adaptation: the training hyperparameters of all recipes, unless they override them.
         continued: recipes that start from another one's model.
         extensions: modules of one's own that add methods, networks, teachers, kinds of data sets or metrics, found
             in the project's folder or among installed packages.
@@ -277,38 +277,38 @@ class Params(_Section):
 
     @property
     def recipe_names(self) -> list[str]:
-        """The rows of the comparison: all recipes, those that continue another one last."""
+        """Return the names of all recipes, with those of `continued` last."""
         return [*self.recipes, *(recipe.name for recipe in self.continued)]
 
     def recipe(self, name: str) -> Recipe:
-        """The recipe of that name, from `recipes` or `continued`."""
+        """Return the recipe with this name, from `recipes` or `continued`."""
         return next((recipe for recipe in self.continued if recipe.name == name), None) or self.recipes[name]
 
     def training_of(self, recipe: str) -> TrainingConfig:
-        """`adaptation` with the overrides of a recipe."""
+        """Return a recipe's training configuration: the section `adaptation` with the recipe's overrides."""
         return TrainingConfig.model_validate(self.training_values(self.recipe(recipe)))
 
     def training_values(self, recipe: Recipe) -> dict[str, Any]:
-        """The values of `training_of`, before they are validated."""
+        """Return the values of `training_of` as a dictionary, before validation."""
         return _merged(self.adaptation.model_dump(), recipe.training)
 
     def start_of(self, recipe: Recipe) -> Recipe | None:
-        """The recipe that a recipe continues; None for one that starts from the pretrained network."""
+        """Return the recipe whose model this one continues, or None if it starts from the source model."""
         return self.recipes[recipe.start] if isinstance(recipe, Continued) and recipe.continues else None
 
     def temporal_of(self, recipe: Recipe) -> TemporalModuleConfig:
-        """The temporal module of the network that a recipe trains."""
+        """Return the temporal module of the network that a recipe trains."""
         start = self.start_of(recipe)
         earlier = None if start is None else start.temporal
         return recipe.temporal or earlier or self.networks[recipe.network].temporal
 
 
 def read_params(path: Path = FILE, only: Iterable[str] | None = None) -> Params:
-    """Read and check params.yaml and the paths.yaml beside it; UserError for the first mistake.
+    """Read and validate params.yaml and the paths.yaml beside it; the first mistake raises a UserError.
 
-    `only` names the sections ("networks") and entries ("data_sets.street_plain") that a stage depends on. The result
-    then has nothing else: reading another section raises AttributeError, another entry KeyError. `continued` is empty
-    if it is not named, as in a file without that section.
+    `only` restricts the result to the sections ("networks") and entries ("data_sets.street_plain") that a stage depends
+    on. Reading another section then raises AttributeError, and another entry KeyError. `continued` is empty unless it
+    is listed.
     """
     params = check_params(read_text(path), read_paths(path.with_name(PATHS.name)), path.parent)
     if only is None:
@@ -317,7 +317,7 @@ def read_params(path: Path = FILE, only: Iterable[str] | None = None) -> Params:
 
 
 def check_params(text: str, paths: Paths | None = None, root: Path = Path()) -> Params:
-    """Check the text of a params.yaml with the content of paths.yaml; errors as in `read_params`.
+    """Validate the text of a params.yaml with the content of paths.yaml; the first mistake raises a UserError.
 
     Relative model folders are relative to the project's folder `root`.
     """
@@ -340,25 +340,25 @@ def check_params(text: str, paths: Paths | None = None, root: Path = Path()) -> 
 
 
 def data_set_fields(section: Mapping[str, Any]) -> list[str]:
-    """The keys that a data set's section may have, those of paths.yaml included; UserError if its kind is unknown."""
+    """Return the keys that a data set's kind accepts, including paths; raises UserError for an unknown kind."""
     return list(data_set_spec(section).config.model_fields)
 
 
 def _entries(raw: Mapping[str, Any], section: str) -> dict[str, dict[str, Any]]:
-    """The entries of a section; what is malformed is left to the validation."""
+    """Return the entries of a section that are mappings; malformed ones are left for the validation to report."""
     entries = raw.get(section)
     return {k: v for k, v in entries.items() if isinstance(v, dict)} if isinstance(entries, dict) else {}
 
 
 def _add_paths(raw: dict[str, Any], paths: Paths) -> None:
-    """Complete the data sets by where their files are."""
+    """Merge the entries of paths.yaml into the data sets' sections, in place."""
     for name, section in _entries(raw, "data_sets").items():
         if str(section.get("kind")) in DATASETS:
             raw["data_sets"][name] = with_path(name, section, data_set_fields(section), paths)
 
 
 def _add_start_models(raw: dict[str, Any], root: Path) -> None:
-    """Complete the networks that name a model to start from and no kind by the configuration of that model."""
+    """Fill in, from the model's own configuration, each network that has a `start` model but no `kind`."""
     for name, section in _entries(raw, "networks").items():
         if isinstance(section.get("start"), str) and "kind" not in section:
             with error_context(f"networks.{name}.start"):
@@ -367,7 +367,7 @@ def _add_start_models(raw: dict[str, Any], root: Path) -> None:
 
 
 def _find_label_spaces(params: Params, root: Path) -> None:
-    """Read the classes of every pair, of params.yaml or of a file in the project's folder."""
+    """Resolve every pair's label space, which is built in, defined in params.yaml, or a file in the project."""
     for name in params.label_spaces.keys() & {*label_space_names()}:
         raise UserError(f"label_spaces: '{name}' comes with crossfade: choose another name")
     for name, pair in params.pairs.items():
@@ -376,7 +376,7 @@ def _find_label_spaces(params: Params, root: Path) -> None:
 
 
 def _restricted(sections: Mapping[str, Any], only: Iterable[str]) -> dict[str, Any]:
-    """The named sections; of a section whose entries are named, these alone."""
+    """Select the sections and entries that the dotted keys in `only` name."""
     kept: dict[str, Any] = {"continued": []}
     for key in only:
         section, _, entry = key.partition(".")
@@ -388,7 +388,7 @@ def _restricted(sections: Mapping[str, Any], only: Iterable[str]) -> dict[str, A
 
 
 def _merged(base: Mapping[str, Any], over: Mapping[str, Any]) -> dict[str, Any]:
-    """`base` with the values of `over`, mapping by mapping."""
+    """Merge `over` into a copy of `base`, recursing into nested mappings."""
     result = dict(base)
     for key, value in over.items():
         both = isinstance(value, Mapping) and isinstance(result.get(key), Mapping)
@@ -464,7 +464,7 @@ def _check_data_sets(params: Params) -> None:
 
 
 def _check_without_source(params: Params, pair: str) -> None:
-    """Check that every network has a model to start from, which is not trained any further before the adaptation."""
+    """Check a source-free pair: every network needs a `start` model, and pretraining must have zero steps."""
     for name, network in params.networks.items():
         if network.start is None:
             raise UserError(
@@ -555,7 +555,7 @@ def _known(what: str, name: str, known: Iterable[str]) -> None:
 
 
 def _located(where: str, check: Callable[[], object]) -> None:
-    """Run a check whose errors begin with a key, and put the place of that key in front."""
+    """Run a check, and prefix the key in its error message with the location `where`."""
     try:
         check()
     except UserError as error:

@@ -1,8 +1,8 @@
-"""The kinds of data sets, and how each is rendered or indexed.
+"""The registry of data set kinds, and the function that renders or indexes a data set.
 
-A new kind takes one file that defines a `DatasetSpec` and one line in `_SPECS`; examples/new_dataset.py is such a
-file. Importing this package imports every kind, so `import crossfade` does not do it. No kind imports torch, for which
-every process that renders would wait.
+A new kind needs one file that defines a `DatasetSpec` and one line in `_SPECS`; see examples/new_dataset.py. Importing
+this package imports every kind, so `import crossfade` avoids it. No kind imports torch, which would delay every
+rendering process.
 """
 
 import os
@@ -46,16 +46,18 @@ ARTIFACTS = Path("artifacts")
 
 
 def data_set_config(raw: Mapping[str, Any]) -> BaseModel:
-    """Validate one section of `data_sets` in params.yaml, whose key `kind` selects the model.
+    """Validate one entry of `data_sets` in params.yaml against the schema that its `kind` selects.
 
-    UserError for an unknown kind; pydantic.ValidationError for an unknown key or a value out of range.
+    Raises:
+        UserError: the kind is unknown.
+        pydantic.ValidationError: a key is unknown, or a value is out of range.
     """
     config: BaseModel = data_set_spec(raw).config.model_validate(raw)
     return config
 
 
 def data_set_spec(raw: Mapping[str, Any]) -> DatasetSpec[Any]:
-    """The entry of `DATASETS` that a section of params.yaml names by `kind`; UserError if there is none."""
+    """Return the `DatasetSpec` for a section's `kind`; raises UserError if the kind is unknown."""
     kind = str(raw.get("kind"))
     if kind not in DATASETS:
         raise unknown_name("kind of data set", kind, DATASETS, extensible=True)
@@ -63,14 +65,15 @@ def data_set_spec(raw: Mapping[str, Any]) -> DatasetSpec[Any]:
 
 
 def prepare_data_set(section: Mapping[str, Any] | BaseModel, folder: Path, workers: int = 1) -> Manifest:
-    """Render a data set, or download, extract and index it: afterwards `folder`/manifest.parquet exists.
-
-    The number of `workers`, processes or threads, changes no result. Errors as in `data_set_config`, and a UserError
-    that begins with the data set's name if something that it needs is missing or damaged.
+    """Render a data set, or download, extract and index it, and write `folder`/manifest.parquet.
 
     Args:
-        section: its section of params.yaml, validated or not.
-        folder: where the manifest is written; its last part is the data set's name.
+        section: the data set's section of params.yaml, validated or not.
+        folder: where the manifest is written; its last component is the data set's name.
+        workers: the number of processes or threads, which does not affect the result.
+
+    Raises:
+        UserError: a needed file is missing or damaged. See also the errors of `data_set_config`.
     """
     with error_context(f"data set '{folder.name}'"):
         config = section if isinstance(section, BaseModel) else data_set_config(section)
@@ -86,7 +89,7 @@ def prepare_data_set(section: Mapping[str, Any] | BaseModel, folder: Path, worke
 
 
 def input_states(config: BaseModel) -> list[FileState]:
-    """The present states of the user's files that a data set is made of; none if they are not on this machine."""
+    """Return the current states of a data set's input files; the list is empty if they are not on this machine."""
     extracted = index_path(expanded(config.root).resolve()) if isinstance(config, FolderConfig) else Path()
     paths: list[Path] = []
     for key, path in data_set_spec(vars(config)).inputs(config):
@@ -101,7 +104,7 @@ def input_states(config: BaseModel) -> list[FileState]:
 
 
 def _is_older(archive: Path, extracted: Path) -> bool:
-    """Whether an archive has not changed since its members were extracted; it may have been deleted, too."""
+    """Return whether an archive is unchanged since its members were extracted, or has been deleted since."""
     return extracted.is_file() and (not archive.is_file() or archive.stat().st_ctime <= extracted.stat().st_mtime)
 
 
@@ -117,7 +120,7 @@ def check_places(data_sets: Mapping[str, BaseModel]) -> None:
 
 
 def _is_below(path: Path, folder: Path) -> bool:
-    """Whether `path` is `folder` or lies in it, as written or after links are followed."""
+    """Return whether `path` is `folder` or inside it, either literally or after resolving links."""
     return any(find(path).is_relative_to(find(folder)) for find in (_absolute, real_path))
 
 

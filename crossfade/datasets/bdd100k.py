@@ -78,11 +78,11 @@ class BddConfig(FolderConfig):
 
     @property
     def indices(self) -> tuple[int, ...]:
-        """The frames of a video that are indexed, in order."""
+        """Return the numbers of the video frames that are indexed for each still, in order."""
         return tuple(self.frame + self.stride * k for k in range(-self.before, self.after + 1))
 
     def folder_of(self, split: Split) -> str:
-        """The folder within `images` and `labels` that contains the stills of a split."""
+        """Return the subfolder of `images` and `labels` that contains a split's stills."""
         return self.listed_from if split in self.lists else split
 
 
@@ -106,7 +106,7 @@ def prepare(config: BddConfig, folder: Path, workers: int = 1) -> Manifest:
 
 
 def _stills(root: Path, split: Split, config: BddConfig) -> dict[str, str]:
-    """{id: label image} of a split's stills that have a label."""
+    """Map the id of each labeled still of a split to the path of its label."""
     inside = config.folder_of(split)
     images = list_files(root / config.images / inside, ".jpg", "extract bdd100k_images_10k there")
     labels = list_files(root / config.labels / inside, ".png", "extract bdd100k_sem_seg_labels there")
@@ -133,7 +133,7 @@ def _listed_id(line: str, config: BddConfig) -> str:
 
 
 def _videos(folder: Path) -> dict[str, Path]:
-    """{id: its video, or the folder that contains its frames}."""
+    """Map each id to its video file, or to the folder that contains its extracted frames."""
     if not folder.is_dir():
         raise UserError(f"there is no folder {folder}: extract the videos there, or set `videos`")
     found: dict[str, Path] = {}
@@ -147,7 +147,7 @@ def _videos(folder: Path) -> dict[str, Path]:
 
 
 def _video(root: Path, folder: Path, config: BddConfig, place: Path, split: Split, still: str, label: str) -> Video:
-    """A still and its neighbors as one short video; `place` is the original video or the folder of its frames."""
+    """Index a still and its neighboring frames as one short video; `place` is the video or a folder of frames."""
     inside = config.folder_of(split)
     image = root / config.images / inside / f"{still}.jpg"
     size = read_image(root, str(image)).shape[:2]
@@ -171,7 +171,7 @@ def _video(root: Path, folder: Path, config: BddConfig, place: Path, split: Spli
 
 
 def _extract_frames(video: Path, wanted: Sequence[int], shown: int, still: np.ndarray, path: Path) -> None:
-    """Extract the `wanted` frames of a video into a zip file, rotated as the still is, which shows frame `shown`."""
+    """Extract the `wanted` frames into a zip file, rotated to match the still, which corresponds to frame `shown`."""
     source = open_frames(video)
     fitting = [turn for turn in ROTATIONS if _rotated_size(source.size, turn) == still.shape[:2]]
     if not fitting:
@@ -200,7 +200,7 @@ def _path_of(config: BddConfig, name: str) -> str | None:
 
 
 def _needed(config: BddConfig, paths: set[str], lines: ListReader) -> set[str]:
-    """Stills and labels of the splits, or of the listed stills, and their videos or frames of these."""
+    """Select the archive members to extract: the splits' (or listed) stills, their labels, and their videos."""
     files: dict[str, set[str]] = {}  # by id
     for split in config.splits:
         inside = config.folder_of(split)

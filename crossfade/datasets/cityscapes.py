@@ -24,7 +24,7 @@ from crossfade.errors import UserError
 
 
 class LabelFiles(NamedTuple):
-    """A kind of label files: their folder, the end of their names (<frame>_gtFine_<ending>.png), their table of ids."""
+    """A kind of label files: their folder, their suffix (<frame>_gtFine_<ending>.png) and their label mapping."""
 
     folder: str
     ending: str
@@ -68,7 +68,7 @@ class CityscapesConfig(FolderConfig):
 
     @property
     def label_files(self) -> LabelFiles:
-        """The label files that are read."""
+        """Return the kind of label files that `labels` selects."""
         return LABEL_FILES[self.labels]
 
 
@@ -104,7 +104,7 @@ def _split(root: Path, split: Split, config: CityscapesConfig) -> list[Video]:
 def _city(
     root: Path, split: Split, city: str, config: CityscapesConfig, listed: dict[str, int] | None, missing: list[Path]
 ) -> list[Video]:
-    """The short videos of one city; listed frames are removed from `listed`, missing images appended to `missing`."""
+    """Index one city's snippets; found frames are removed from `listed`, and missing images added to `missing`."""
     tree, ending, _ = config.label_files
     hint = f"extract gtFine_trainvaltest.zip there, or choose other `labels` than {config.labels}"
     labels = list_files(root / tree / split / city, f"_gtFine_{ending}.png", hint)
@@ -133,7 +133,7 @@ def _city(
 
 
 def _listed(path: Path) -> dict[str, int]:
-    """{<city>_<sequence>_<frame>: line number} of a list file."""
+    """Read a list file as {<city>_<sequence>_<frame>: line number}."""
     found: dict[str, int] = {}
     for number, line in read_lines(path, "correct `lists`", lambda line: PurePosixPath(listed_paths(line)[0]).name):
         stems = []
@@ -157,7 +157,7 @@ def _path_of(config: CityscapesConfig, name: str) -> str | None:
 
 
 def _needed(config: CityscapesConfig, paths: set[str], lines: ListReader) -> set[str]:
-    """The labels of the splits, or those of the listed frames, and `before` and `after` frames around each."""
+    """Select the archive members to extract: the splits' (or listed) labels, and the frames around each."""
     tree, ending, _ = config.label_files
     label = re.compile(rf"{tree}/(?P<split>\w+)/(?P<city>[\w-]+)/{_SNIPPET}_gtFine_{ending}\.png")
     word = re.compile(rf"{_SNIPPET}(?:_\w+)?(?:\.png)?")

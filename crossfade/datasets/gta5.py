@@ -22,7 +22,7 @@ from crossfade.datasets.stills import still_videos
 from crossfade.errors import UserError
 
 BLANK = ("15188", "17705")
-"""Images without content, whose labels show a scene."""
+"""The images that are blank although their labels show a scene; they are skipped."""
 
 _log = logging.getLogger(__name__)
 

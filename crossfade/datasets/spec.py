@@ -1,4 +1,4 @@
-"""What crossfade knows about one kind of data set."""
+"""The description of one kind of data set, which every entry of `DATASETS` provides."""
 
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
@@ -18,7 +18,7 @@ Config = TypeVar("Config", bound=BaseModel)
 
 
 def input_paths(config: BaseModel) -> Iterator[tuple[str, Path]]:
-    """(key, path) of everything that a configuration refers to: its `root`, and other paths, absolute or below it."""
+    """Yield (key, path) for every file or folder that a data set's configuration refers to."""
     if not isinstance(config, FolderConfig):
         return
     root = expanded(config.root)

@@ -1,4 +1,4 @@
-"""Data sets of single images: each image is a video of one frame, so that no image has a neighbor."""
+"""Index data sets of single images, each of which becomes a video of one frame."""
 
 from collections.abc import Collection
 from pathlib import Path
@@ -9,9 +9,9 @@ from crossfade.data.manifest import Frame, Video
 
 
 def still_videos(root: Path, images: str, labels: str, hint: str, left_out: Collection[str] = ()) -> list[Video]:
-    """One video of split "train" for each PNG in `images`, a folder in `root`, with its label in `labels`.
+    """Return a one-frame video of the split "train" for each PNG in `root`/`images`, labeled from `root`/`labels`.
 
-    Names in `left_out`, without .png, are not used. If a file is missing, the error ends in `hint`: what to do.
+    Names in `left_out` (without .png) are skipped. `hint` tells the user what to do if a file is missing.
     """
     names, known = (
         [name for name in list_files(root / folder, ".png", hint) if name.removesuffix(".png") not in left_out]

@@ -68,7 +68,7 @@ def _sequence(root: Path, name: str, config: SynthiaConfig) -> Video:
 
 
 def _path_of(config: SynthiaConfig, name: str) -> str | None:
-    """The path from <sequence>/ on; the archives name SEQS-04-DAWN "SYNTHIA-SEQS-04-DAWN"."""
+    """Map an archive member to its path from <sequence>/ on, dropping the prefix "SYNTHIA-" of the sequence."""
     parts = PurePosixPath(name).parts
     for k, part in enumerate(parts[:-1]):
         for sequence in (part, part.removeprefix("SYNTHIA-")):
@@ -78,7 +78,7 @@ def _path_of(config: SynthiaConfig, name: str) -> str | None:
 
 
 def _needed(config: SynthiaConfig, paths: set[str], _: ListReader) -> set[str]:
-    """The images and labels of the configured camera, without depth."""
+    """Select the archive members to extract: the images and labels of the configured camera, without depth."""
     folders = ("rgb", "label", f"RGB/{config.camera}", f"GT/LABELS/{config.camera}")
     wanted = {f"{sequence}/{folder}" for sequence in config.sequences for folder in folders}
     return {path for path in paths if path.endswith(".png") and path.rpartition("/")[0] in wanted}

@@ -24,7 +24,7 @@ from crossfade.datasets.spec import DatasetSpec
 from crossfade.errors import UserError
 
 CAR = 24
-"""The id of the class "car", of which the camera's own car is a part."""
+"""The id of the class "car", which includes the ego vehicle."""
 _NAME = re.compile(r"(?P<sequence>\d+)_(?P<number>\d+)\.(?:jpg|png)$")
 
 
@@ -35,8 +35,7 @@ class ViperConfig(FolderConfig):
         splits: the splits to index.
         step: distance between the frames that are taken (published settings: 10).
         before: number of earlier frames that are indexed with each taken frame.
-        without_ego: whether the camera's own car is ignored: the piece of "car" that touches the middle of the bottom
-            row.
+        without_ego: whether to ignore the ego vehicle, the region of "car" that touches the middle of the bottom row.
         rate: frames per second.
     """
 
@@ -67,7 +66,7 @@ def prepare(config: ViperConfig, folder: Path, workers: int = 1) -> Manifest:
 
 
 def _sequence(root: Path, split: str, sequence: str, config: ViperConfig, missing: list[Path]) -> Iterator[Video]:
-    """The short videos of one sequence; missing images are appended to `missing`."""
+    """Yield the short videos of one sequence; missing images are appended to `missing`."""
     labels = set(list_files(root / split / "cls" / sequence, ".png", f"extract {split}_cls.zip there"))
     folder = root / split / "img" / sequence
     images = set(list_files(folder, ".jpg", f"extract {split}_img.zip there"))
@@ -93,7 +92,7 @@ _LABEL = re.compile(r"(?P<split>\w+)/cls/(?P<sequence>\d+)/\d+_(?P<number>\d+)\.
 
 
 def _needed(config: ViperConfig, paths: set[str], _: ListReader) -> set[str]:
-    """Every `step`-th labeled frame and `before` earlier ones, with the labels that exist."""
+    """Select the archive members to extract: every `step`-th labeled frame, its predecessors and their labels."""
     needed: set[str] = set()
     for path in paths:
         label = _LABEL.fullmatch(path)

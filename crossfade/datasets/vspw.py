@@ -45,7 +45,7 @@ def _listed_video(line: str) -> str:
 
 
 def _video(root: Path, split: str, video: str, rate: float) -> Video:
-    """One video. The times of its frames follow from their positions, not from the numbers in their names."""
+    """Index one video; its timestamps come from the order of the frames, not from the numbers in their names."""
     base = f"data/{video}"
     hint = f"{split}.txt lists this video: extract it there, or remove the line"
     images = list_files(root / base / "origin", ".jpg", hint)
@@ -65,7 +65,7 @@ _MEMBER = re.compile(r"(?:^|/)(data/[^/]+/(?:origin|mask)/[^/.][^/]*\.(?:jpg|png
 
 
 def _needed(config: VspwConfig, paths: set[str], lines: ListReader) -> set[str]:
-    """The lists of the splits, and the files of the videos that they list."""
+    """Select the archive members to extract: the splits' lists, and the files of the videos that they name."""
     lists = {f"{split}.txt" for split in config.splits}
     videos = {video for path in sorted(lists) for video in map(_listed_video, lines(Path(path)))}
     return {path for path in paths if path in lists or (path.startswith("data/") and path.split("/")[1] in videos)}

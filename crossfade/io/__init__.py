@@ -1,1 +1,1 @@
-"""Reading and writing files whole, outputs that a user names, and which process holds a folder."""
+"""Atomic file I/O, checks of the output paths that users give, and locks on folders."""

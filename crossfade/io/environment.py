@@ -1,15 +1,15 @@
-"""Environment variables that switch something on or off, and those that name a proxy."""
+"""Read on/off environment variables, and exempt localhost from proxies."""
 
 import os
 
 from crossfade.errors import UserError
 
 LOOPBACK = "localhost,127.0.0.1,::1"
-"""The names of this machine."""
+"""The host names and addresses of the loopback interface."""
 
 
 def is_on(name: str, default: bool) -> bool:
-    """Whether an environment variable is "on" rather than "off", or the default if it is not set; else UserError."""
+    """Read an environment variable that is "on" or "off"; raises UserError for any other value."""
     value = os.environ.get(name, "on" if default else "off")
     if value not in ("on", "off"):
         raise UserError(f"the environment variable {name} is '{value}': set it to on or off, or unset it")
@@ -17,7 +17,7 @@ def is_on(name: str, default: bool) -> bool:
 
 
 def connect_directly_to_this_machine() -> None:
-    """Have all libraries connect to servers on this machine directly, also where a proxy is set."""
+    """Add localhost to $no_proxy, so that all libraries bypass a proxy for local servers."""
     given = os.environ.get("no_proxy", os.environ.get("NO_PROXY", ""))
     if given != "*" and not given.endswith(LOOPBACK):
         os.environ["no_proxy"] = os.environ["NO_PROXY"] = f"{given},{LOOPBACK}".lstrip(",")

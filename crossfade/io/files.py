@@ -1,4 +1,4 @@
-"""Reading and writing of files. Everything crossfade writes is written completely or not at all."""
+"""Read and write files. Every write is atomic: a file appears completely or not at all."""
 
 import ctypes
 import hashlib
@@ -24,22 +24,22 @@ if TYPE_CHECKING:
     import numpy as np
 
 CHECKSUM = "checksum"
-"""The entry of a JSON file by which damage is noticed."""
+"""The key under which a JSON file stores its own checksum."""
 
 MEMBER_DATE = (1980, 1, 1, 0, 0, 0)
 """The date of every member of a zip file, so that the same content gives the same bytes."""
 
 DAMAGED_ZIP = (OSError, KeyError, ValueError, RuntimeError, EOFError, struct.error, zipfile.BadZipFile, zlib.error)
-"""What zipfile raises for damaged files, by where the damage is."""
+"""The exceptions that zipfile raises for a damaged file, depending on where the damage is."""
 _COMMA = re.compile(r'("(?:[^"\\]|\\.)*")|,(?=\s*[}\]])')
-"""A string, which is kept, or a comma behind the last entry, which people type."""
+"""Matches a JSON string, which is kept, or a trailing comma, which is removed."""
 _PART = re.compile(r"\.(?P<process>\w+-\d+-\d+)-\w+\.part(\.\w+)?")
 
 
 def expanded(path: str | Path) -> Path:
-    """The path, with the home folder for a leading `~`, which shells leave as it is in `--out=~/x`.
+    """Expand a leading `~` to the home folder, which shells do not do in `--out=~/x`.
 
-    Where there is no such folder, `~` is part of the name, as in "~drive.mp4".
+    If there is no such user, as in "~drive.mp4", the path is returned unchanged.
     """
     try:
         return Path(path).expanduser()
@@ -49,10 +49,10 @@ def expanded(path: str | Path) -> Path:
 
 @contextmanager
 def writing(path: Path, *also: Path) -> Iterator[None]:
-    """Turn errors of the operating system while writing `path` into a `UserError`.
+    """Turn an OSError from writing `path` inside the block into a `UserError`.
 
-    It says that the disk is full or fails, or that `path`, a folder above it, or one of the paths `also` (for example
-    temporary files) cannot be written to.
+    This covers a full or failing disk, and missing permissions for `path`, its parents or the paths in `also` (such as
+    temporary files). Other errors pass through.
     """
     try:
         yield
@@ -75,9 +75,10 @@ def writing(path: Path, *also: Path) -> Iterator[None]:
 
 @contextmanager
 def atomic_path(path: Path) -> Iterator[Path]:
-    """Yield a temporary path beside `path`. On success it replaces `path`, also if power fails; else it is removed.
+    """Yield a temporary path that atomically and durably replaces `path` on success, and is removed on failure.
 
-    UserError if the disk is full, or nothing can be written there; so do all functions below that write.
+    Raises:
+        UserError: the disk is full or the folder is not writable. The same holds for all writing functions below.
     """
     temporary = part_of(path)
     with writing(path, temporary):
@@ -92,9 +93,9 @@ def atomic_path(path: Path) -> Iterator[Path]:
 
 @contextmanager
 def atomic_folder(path: Path) -> Iterator[Path]:
-    """Yield an empty temporary folder beside `path`. On success it replaces `path`; on failure it is removed.
+    """Yield an empty temporary folder that replaces `path` on success, and is removed on failure.
 
-    What was at `path` is removed only after that, so that at any moment one of the two is complete.
+    The previous folder is deleted only after the swap, so one of the two is complete at any moment.
     """
     with temporary_folder(path) as temporary:
         yield temporary
@@ -109,7 +110,7 @@ def atomic_folder(path: Path) -> Iterator[Path]:
 
 @contextmanager
 def temporary_folder(path: Path) -> Iterator[Path]:
-    """Yield an empty folder beside `path` that is removed at the end or, after a kill, by the next writer there."""
+    """Yield an empty temporary folder beside `path`; if a kill leaves it behind, the next writer removes it."""
     temporary = part_of(path)
     with writing(path, temporary):
         temporary.mkdir()
@@ -120,9 +121,9 @@ def temporary_folder(path: Path) -> Iterator[Path]:
 
 
 def part_of(path: Path, suffix: str = "") -> Path:
-    """A new hidden path beside `path` for an unfinished result, in a folder that exists afterwards.
+    """Return a unique hidden path beside `path` for a temporary file, creating the parent folder if needed.
 
-    The name tells the process, and is short whatever the name of `path` is. .dvcignore hides such files from DVC.
+    The name identifies this process, and is short however long that of `path` is. .dvcignore excludes such files.
     """
     with writing(path):
         path.parent.mkdir(parents=True, exist_ok=True)
@@ -132,7 +133,7 @@ def part_of(path: Path, suffix: str = "") -> Path:
 
 @cache
 def _sweep(folder: Path) -> None:
-    """Remove what killed processes were writing in a folder; done once, before this process first writes there."""
+    """Delete the temporary files that dead processes left in a folder; runs once per folder and process."""
     for left in folder.glob(".*.part*"):
         match = _PART.fullmatch(left.name)
         if match and has_ended(match["process"]):
@@ -140,7 +141,7 @@ def _sweep(folder: Path) -> None:
 
 
 def sync(path: Path) -> None:
-    """Wait until the disk holds a file, or the names in a folder."""
+    """Flush a file, or the entries of a folder, to disk with fsync."""
     descriptor = os.open(path, os.O_RDONLY)
     try:
         os.fsync(descriptor)
@@ -149,7 +150,7 @@ def sync(path: Path) -> None:
 
 
 def _exchange(new: Path, old: Path) -> None:
-    """Swap two folders: in one step where the system can, otherwise by way of a third name."""
+    """Swap two folders, atomically where the system has renameat2 and through a third name otherwise."""
     rename = getattr(ctypes.CDLL(None, use_errno=True), "renameat2", None)
     here, exchange = -100, 2  # AT_FDCWD, RENAME_EXCHANGE
     if rename is not None and rename(here, os.fsencode(new), here, os.fsencode(old), exchange) == 0:
@@ -165,9 +166,9 @@ def _exchange(new: Path, old: Path) -> None:
 
 
 def write_json(path: Path, value: Any, checked: bool = False) -> None:
-    """Write `value` as indented JSON, atomically.
+    """Write `value` atomically as indented JSON.
 
-    If it is `checked`, a mapping gets an entry with its checksum, which `read_json` compares and leaves out.
+    With `checked`, a checksum is added to the mapping, which `read_json` verifies and removes.
     """
     if checked:
         value = {**value, CHECKSUM: _checksum(json.loads(json.dumps(value)))}
@@ -176,7 +177,7 @@ def write_json(path: Path, value: Any, checked: bool = False) -> None:
 
 
 def read_json(path: Path) -> Any:
-    """Read a JSON file; UserError if it is missing or not JSON, has a key twice, or its checksum differs."""
+    """Read a JSON file; raises UserError if it is missing or invalid, or has a duplicate key or wrong checksum."""
 
     def unique(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
         found = dict(pairs)
@@ -202,7 +203,7 @@ def read_json(path: Path) -> Any:
 
 
 def _without_checksum(path: Path, value: dict[str, Any]) -> dict[str, Any]:
-    """Compare the checksum of a file that has one; it is the last entry, so that damage to its name does no harm."""
+    """Verify and remove the checksum, if any. It is the last entry, so it is found even if its key is damaged."""
     name = CHECKSUM if CHECKSUM in value else next(reversed(value))
     noted = value.pop(name)
     if noted == _checksum(value):
@@ -220,7 +221,7 @@ def _checksum(value: dict[str, Any]) -> str:
 
 
 def png_bytes(image: "np.ndarray", level: int | None = None) -> bytes:
-    """Encode uint8 ids or gray values (H, W), or RGB (H, W, 3), as PNG; `level` 0 … 9 is zlib's."""
+    """Encode a uint8 label map or gray image (H, W), or RGB image (H, W, 3), as PNG; `level` is zlib's, 0 to 9."""
     return _encoded(".png", image, {} if level is None else {"IMWRITE_PNG_COMPRESSION": level})
 
 
@@ -257,6 +258,6 @@ def write_zip(path: Path, members: Iterable[tuple[str, bytes]]) -> None:
 
 
 def sha256(path: Path) -> str:
-    """The SHA-256 of a file's content as 64 hexadecimal digits."""
+    """Return the SHA-256 of a file's content as 64 hexadecimal digits."""
     with path.open("rb") as file:
         return hashlib.file_digest(file, "sha256").hexdigest()

@@ -1,4 +1,4 @@
-"""Which process holds a folder, and whether a process that left something behind has ended."""
+"""Lock a folder with a lease that works across machines, and detect dead processes."""
 
 import hashlib
 import os
@@ -13,25 +13,25 @@ from pathlib import Path
 from crossfade.errors import UserError
 
 HEARTBEAT = 30.0
-"""Seconds after which the holder of a folder renews its lease."""
+"""Seconds between two renewals of a lease."""
 
 SILENCE = 180.0
-"""Seconds without a heartbeat after which a process of another machine, or of this one before it was restarted, counts
-as ended."""
+"""Seconds without a heartbeat after which a process on another machine (or before a reboot) is assumed to be dead."""
 
 PATIENCE = 60.0
-"""Seconds in which a process that was asked to stop may finish what it is doing."""
+"""Seconds to wait for a live holder of the lease, which may be shutting down."""
 
 
 @contextmanager
 def lease(folder: Path) -> Iterator[None]:
-    """Keep every other process out of a folder, which is created if missing, inside a `with` block.
+    """Lock a folder against other processes inside a `with` block; the folder is created if it is missing.
 
-    The lease is a file whose name identifies the process, and whose time is the last heartbeat. It needs no lock of the
-    file system, so that it also holds between machines that share a disk.
+    The lease is a file whose name identifies the process and whose modification time is the last heartbeat. It needs no
+    file system lock, so it also works between machines that share a disk. If the holder stops sending heartbeats, this
+    function waits until its lease has expired.
 
-    UserError if another process is at work in the folder for longer than `PATIENCE`. One that has gone silent is waited
-    for, until it is clear that it has ended.
+    Raises:
+        UserError: a live process holds the lease for longer than `PATIENCE`.
     """
     folder.mkdir(parents=True, exist_ok=True)
     own = folder / f"{this_process()}.lease"
@@ -60,14 +60,14 @@ def lease(folder: Path) -> Iterator[None]:
 
 
 def _is_held(other: Path, own: Path) -> bool:
-    """Whether the process of another lease may be at work; if not, the lease is removed."""
+    """Return whether another process's lease is still valid, and delete it if it is not."""
     if has_ended(other.stem) or _is_silent(other, own, SILENCE):
         other.unlink(missing_ok=True)
     return other.exists()
 
 
 def _is_silent(other: Path, own: Path, seconds: float) -> bool:
-    """Whether a process of another machine has not renewed its lease for so long."""
+    """Return whether a process on another machine has not renewed its lease for `seconds`."""
     own.touch()  # also creates it anew, if this process was stopped for so long that another one removed it
     try:
         silence = own.stat().st_mtime - other.stat().st_mtime  # both by the clock of the disk
@@ -77,19 +77,19 @@ def _is_silent(other: Path, own: Path, seconds: float) -> bool:
 
 
 def this_process() -> str:
-    """A name for this process that no other has, on any machine and after any restart: machine-number-start."""
+    """Return an identifier of this process that is unique across machines and reboots: machine-pid-starttime."""
     return f"{_machine()}-{os.getpid()}-{_start(os.getpid())}"
 
 
 def has_ended(process: str) -> bool:
-    """Whether the process with this name has ended; False if it ran on another machine, where that cannot be seen."""
+    """Return whether an identified process has exited; False if it ran on another machine, which is unknowable."""
     machine, number, start = process.split("-")
     return machine == _machine() and _start(int(number)) != start
 
 
 @cache
 def _machine() -> str:
-    """A hash of what distinguishes process numbers: the host, its last start, and the container."""
+    """Hash what makes process ids unique: the host name, the boot id and the PID namespace."""
     facts = [platform.node()]
     if Path("/proc/self/ns/pid").is_symlink():
         facts += [Path("/proc/sys/kernel/random/boot_id").read_text(), str(Path("/proc/self/ns/pid").readlink())]
@@ -97,7 +97,7 @@ def _machine() -> str:
 
 
 def _start(number: int) -> str:
-    """When a process was started, in clock ticks since the machine was; "0" if it has ended, or without /proc."""
+    """Return a process's start time in clock ticks since boot; "0" if it has exited or there is no /proc."""
     try:
         state, *fields = Path(f"/proc/{number}/stat").read_text().rpartition(")")[2].split()
     except (FileNotFoundError, ProcessLookupError):

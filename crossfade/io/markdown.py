@@ -1,11 +1,11 @@
-"""Text that Markdown shows literally."""
+"""Escape text so that Markdown shows it literally."""
 
 import re
 
 _SPECIAL = re.compile(r"[\\`*\[\]<>|~&]|(?<![A-Za-z0-9])_|_(?![A-Za-z0-9])")
-"""Characters with a meaning inside a line; an underscore within a word has none."""
+"""Matches the characters that are inline markup; an underscore within a word is not."""
 _LINE_START = re.compile(r"^(?:[#=]|[+-](?=\s|$)|---|\d+(?=[.)](?:\s|$)))")
-"""What makes a line a heading, an item of a list, or the underline of a heading."""
+"""Matches the start of a line that Markdown would read as a heading, a list item or a heading's underline."""
 
 
 def escape(text: str, line_start: bool = True) -> str:

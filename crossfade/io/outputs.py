@@ -1,4 +1,4 @@
-"""Files and folders that a user names for results: checked before the work, and replaced when it is complete."""
+"""Check a user's output path before the work starts, and move the result there once it is complete."""
 
 import os
 import secrets
@@ -15,7 +15,7 @@ MOUNTS = Path("/proc/self/mountinfo")
 
 
 class NotReplacedError(UserError):
-    """A result is complete but could not get its name; the message says where it is."""
+    """A complete result could not be moved to its output path; the message says where it is."""
 
 
 def check_file(path: Path) -> None:
@@ -28,7 +28,7 @@ def check_file(path: Path) -> None:
 
 
 def check_folder(path: Path) -> None:
-    """Raise a UserError unless `path` can become a folder of results: it is new, or an empty folder to be replaced."""
+    """Raise a UserError unless `path` is usable as an output folder: writable, and either new or empty."""
     if path.is_symlink():
         raise UserError(f"{path} is a link and cannot be replaced: choose a new folder")
     if path.exists() and (not path.is_dir() or any(path.iterdir())):
@@ -48,7 +48,7 @@ def _check_place(path: Path) -> None:
 
 
 def _is_mounted(path: Path) -> bool:
-    """Whether a file system, or a single file or folder of another place, is mounted at `path`."""
+    """Return whether `path` is a mount point, including a bind mount of a single file or folder."""
     if not MOUNTS.is_file():
         return path.is_mount()
     places = (line.split(b" ")[4] for line in MOUNTS.read_bytes().splitlines())
@@ -60,7 +60,7 @@ def _is_mounted(path: Path) -> bool:
 
 @contextmanager
 def new_folder(path: Path) -> Iterator[Path]:
-    """Yield a temporary folder that becomes `path` on success, and is removed on failure; errors of `check_folder`."""
+    """Check `path` with `check_folder`, and yield a temporary folder that is renamed to it on success."""
     check_folder(path)
     part = part_of(path)
     with writing(path, part):
@@ -74,11 +74,11 @@ def new_folder(path: Path) -> Iterator[Path]:
 
 
 def publish(part: Path, path: Path) -> None:
-    """Give a complete result its name; NotReplacedError if `path` cannot be replaced: the result is kept beside it."""
+    """Rename a complete result to `path`; if that fails, keep it beside `path` and raise NotReplacedError."""
     try:
         part.replace(path)
     except OSError as error:
-        with suppress(OSError):  # a name under which no later process takes it for unfinished
+        with suppress(OSError):  # under its temporary name, a later process would delete it
             part = part.replace(part.with_name(f"result-{secrets.token_hex(4)}{path.suffix}"))
         raise NotReplacedError(
             f"{path} cannot be replaced ({error.strerror}): the result is complete, move it from {part}"

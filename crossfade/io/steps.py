@@ -1,4 +1,4 @@
-"""Steps that write a folder, and are skipped when it already holds their result."""
+"""Cache a step's result in a folder, and skip the step if its inputs have not changed."""
 
 import shutil
 from collections.abc import Callable, Mapping
@@ -12,10 +12,10 @@ NOTE = "inputs.json"
 
 
 def make_once(folder: Path, inputs: Mapping[str, Any], make: Callable[[], object]) -> None:
-    """Call `make`, which fills the folder, unless that was done with the same inputs.
+    """Call `make` to fill a folder, unless the folder already holds the result for the same inputs.
 
-    `inputs` are plain values that determine the result. What an interrupted call with the same inputs has left stays in
-    the folder, so that `make` can resume; what other inputs have left is removed.
+    `inputs` are JSON values that determine the result. The files of an interrupted call with the same inputs are kept,
+    so that `make` can resume; files from other inputs are deleted first.
     """
     known = read_json(folder / NOTE) if (folder / NOTE).is_file() else {}
     if not up_to_date(known.get("inputs"), inputs):
@@ -29,5 +29,5 @@ def make_once(folder: Path, inputs: Mapping[str, Any], make: Callable[[], object
 
 
 def inputs_of(folder: Path) -> Any:
-    """The inputs that `make_once` has made a folder from, for the inputs of a later step."""
+    """Return the inputs that `make_once` recorded for a folder, so that a later step can depend on them."""
     return read_json(folder / NOTE)["inputs"]

@@ -1,4 +1,4 @@
-"""Text files as people, Windows and spreadsheets save them."""
+"""Read text files in any Unicode encoding and with any line endings, as editors and spreadsheets save them."""
 
 import codecs
 from pathlib import Path
@@ -12,13 +12,15 @@ _MARKS = {
     codecs.BOM_UTF16_BE: "utf-16",
     codecs.BOM_UTF8: "utf-8-sig",
 }
-"""{mark at the beginning of a file: its encoding}."""
+"""The encoding that each byte order mark indicates."""
 
 
 def read_text(path: Path) -> str:
-    """Read a text file in any of Unicode's encodings, without its byte order mark, with line ends as Unix has them.
+    """Read a text file in UTF-8, UTF-16 or UTF-32, dropping its byte order mark and normalizing its line endings.
 
-    FileNotFoundError if there is none; UserError if it cannot be read, or is in another encoding.
+    Raises:
+        FileNotFoundError: the file does not exist.
+        UserError: the file cannot be read, or is in another encoding.
     """
     try:
         return decoded(path.read_bytes(), str(path))
@@ -27,7 +29,7 @@ def read_text(path: Path) -> str:
 
 
 def decoded(content: bytes, where: str) -> str:
-    """The text in the content of a file, as `read_text` returns it; `where` names the file in the error."""
+    """Decode a file's bytes as `read_text` does; `where` names the file in the error message."""
     encoding = next((name for mark, name in _MARKS.items() if content.startswith(mark)), "utf-8")
     if encoding == "utf-8" and b"\0" in content:  # UTF-16 without a mark: every other byte of Latin text is zero
         encoding = "utf-16-be" if content[:1] == b"\0" else "utf-16-le"

@@ -1,6 +1,6 @@
-"""Check a project, unless nothing has changed since that was last done.
+"""Validate a project's configuration, and skip that if no relevant file has changed since the last time.
 
-To check it takes seconds, most of them for loading torch, and every run begins with it.
+Every run begins with this check, which takes seconds, mostly for importing torch.
 """
 
 import hashlib
@@ -29,7 +29,7 @@ LIBRARY = Path(__file__).parents[1]
 
 
 def check(workspace: Workspace) -> None:
-    """Check params.yaml, and do what `update_versions` does.
+    """Validate params.yaml and call `update_versions`, unless the result of the last check is still valid.
 
     Raises:
         UserError: for the first mistake in params.yaml or paths.yaml.
@@ -47,14 +47,14 @@ def check(workspace: Workspace) -> None:
     state = _state(workspace, names)
     # What has changed before `state` was taken is found now, and what changes after it, the next time.
     update_versions(workspace)
-    warned = warn_once.cache_info().currsize  # of earlier names, which is to be repeated
+    warned = warn_once.cache_info().currsize  # warnings about deprecated names must be repeated
     if params == read_params(workspace.root / FILE) and not warned and _are_all(workspace, params, names):
         with suppress(UserError), atomic_path(note) as temporary:  # a project that can only be read is checked, too
             temporary.write_text(state, encoding="utf-8")
 
 
 def _state(workspace: Workspace, names: Iterable[str]) -> str:
-    """A digest of the names, sizes and times of change of all files that the check reads and writes, then `names`."""
+    """Return a hash of the name, size and modification time of every file that the check uses, then `names`."""
     written = (workspace.versions, workspace.data(NO_SOURCE), workspace.optical_flow(NO_SOURCE))
     read = (workspace.root / FILE, workspace.root / PATHS, LIBRARY, *map(expanded, names))
     files = [file[:3] for file in file_states([*written, *read]) if "__pycache__" not in file[0]]
@@ -62,7 +62,7 @@ def _state(workspace: Workspace, names: Iterable[str]) -> str:
 
 
 def _named(params: "Params") -> Iterator[str]:
-    """Every file that params.yaml may name: all texts in it, and where the files of data sets are."""
+    """Yield every path that params.yaml might refer to: all of its strings, and the data sets' input files."""
     from crossfade.datasets import data_set_spec
 
     yield from _texts(params.model_dump(mode="json"))
@@ -79,9 +79,9 @@ def _texts(value: Any) -> Iterator[str]:
 
 
 def _are_all(workspace: Workspace, params: "Params", names: Iterable[str]) -> bool:
-    """Whether the check reads no other file of the user.
+    """Return whether `names` covers all user files that the check reads, so that its result can be cached.
 
-    It may read modules, what a pattern matches, and what is found only in a project that this one is a copy of.
+    It does not if the project has extensions, glob patterns, or files in an original project of which it is a copy.
     """
     paths = [expanded(name) for name in names]
     copied = any(path.is_relative_to(original) for original in originals(workspace.root) for path in paths)

@@ -1,4 +1,4 @@
-"""The comparison of a pair: all recipes of params.yaml side by side."""
+"""Compare all recipes of params.yaml on a domain pair."""
 
 from pathlib import Path
 
@@ -23,7 +23,7 @@ def read_comparison(workspace: Workspace, params: Params, name: str) -> Comparis
 
 
 def compare_pair(workspace: Workspace, params: Params, name: str) -> Path:
-    """Write the report of a pair, print its table, and return the report's folder; errors as of `read_comparison`."""
+    """Write a pair's report, print its table and return its folder; raises the errors of `read_comparison`."""
     comparison, folder = read_comparison(workspace, params, name), workspace.report(name)
     write_report(comparison, workspace.pair_evaluations(name), folder, params.pairs[name].space)
     print_table(comparison)

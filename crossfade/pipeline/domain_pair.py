@@ -1,4 +1,4 @@
-"""A domain pair as the index stage has checked it: both sides, their hashes, splits and class counts."""
+"""Open an indexed domain pair: its source and target domains, their splits, hashes and class counts."""
 
 import os
 from collections.abc import Mapping
@@ -38,18 +38,16 @@ class DomainPair:
 
     @staticmethod
     def open(workspace: Workspace, name: str, params: Params | None = None, workers: int = 1) -> "DomainPair":
-        """Open a pair that has been checked and indexed.
+        """Open a domain pair that has been checked and indexed.
 
-        Without `params` whatever is out of date of the pair is made again first, and a pair of rendered data sets, such
-        as the built-in pair "street", is also made if it is missing. A folder without params.yaml has the pair of the
-        default experiment.
+        Without `params`, outdated data of the pair are rebuilt first, and a pair of rendered data sets, such as the
+        built-in pair "street", is rendered if it is missing. A folder without params.yaml uses the default experiment.
 
         Args:
             name: a key of `pairs` in params.yaml.
-            params: the project's params.yaml. Stages give it, because the graph, and not this function, makes what they
-                read.
-            workers: processes that render; more than one require that the calling script is guarded by `if __name__ ==
-                "__main__"`.
+            params: the project's params.yaml. Stages pass it, because DVC builds their inputs.
+            workers: the number of rendering processes. With more than one, the calling script needs an `if __name__ ==
+                "__main__"` guard.
 
         Raises:
             UserError: params.yaml has no such pair, or the pair has not been indexed and its data cannot be rendered.
@@ -67,41 +65,41 @@ class DomainPair:
 
     @cached_property
     def label_space(self) -> LabelSpace:
-        """The classes that both sides share."""
+        """Return the label space that the source and the target share."""
         return self.config.space
 
     @property
     def classes(self) -> tuple[str, ...]:
-        """The names of the classes, in the order of their ids."""
+        """Return the class names in the order of their ids."""
         return self.label_space.classes
 
     @property
     def sides(self) -> tuple[str, ...]:
-        """The sides that exist: "source" and "target", or "target" alone if there is no source data."""
+        """Return the domains that exist: ("source", "target"), or ("target",) in source-free adaptation."""
         return (SOURCE, TARGET)[-len(self.config.data_sets) :]
 
     @cached_property
     def source(self) -> Domain | None:
-        """The labeled split that methods are trained on; None if there is no source data."""
+        """Return the labeled source split for training, or None if there is no source data."""
         return self._domain(SOURCE, (self.config.source_split,)) if SOURCE in self.sides else None
 
     @cached_property
     def target(self) -> Domain:
-        """The splits that methods adapt to; none of their frames has a label here."""
+        """Return the target splits that methods adapt to, with all labels removed."""
         domain = self._domain(TARGET, self.config.adapt_on)
         return replace(domain, manifest=domain.manifest.with_labels_of(()))
 
     @cached_property
     def labeled_target(self) -> Domain:
-        """The adaptation splits except the evaluation split, for the oracle and for diagnosis, which read labels."""
+        """Return the target's adaptation splits with labels, minus the evaluation split; for oracle and diagnosis."""
         splits = tuple(split for split in self.config.adapt_on if split != self.config.evaluate_on)
         return self._domain(TARGET, splits)
 
     def few_labels(self, count: int) -> Domain:
-        """`labeled_target` with the labels of `count` frames alone, evenly spread over the labeled ones.
+        """Return `labeled_target` with only `count` labeled frames, evenly spaced among those that have labels.
 
         Raises:
-            UserError: there are fewer, or a labeled frame is a copy of one that is scored.
+            UserError: fewer frames have labels, or a labeled frame is a duplicate of an evaluation frame.
         """
         domain, target = self.labeled_target, self.config.target
         labeled = [frame for video in domain.videos for frame in video.frames if frame.label is not None]
@@ -128,13 +126,13 @@ class DomainPair:
 
     @cached_property
     def evaluation(self) -> EvaluationDomain:
-        """The target's split that models are evaluated on, in the way that the pair's `evaluation` sets."""
+        """Return the target's evaluation split, with the pair's evaluation protocol."""
         domain = self._domain(TARGET, (self.config.evaluate_on,))
         return EvaluationDomain(**vars(domain), scoring=self.config.evaluation)
 
     @property
     def class_pixels(self) -> tuple[int, ...]:
-        """How many pixels of each class the labels of the source have; empty if there is no source data."""
+        """Return the pixel count of each class in the source labels; the result is empty without source data."""
         counts: Mapping[str, int] = self._index(SOURCE)["class_pixels"]
         if SOURCE in self.sides and tuple(counts) != self.classes:
             raise UserError(
@@ -144,12 +142,12 @@ class DomainPair:
         return tuple(counts.values())
 
     def facts(self, *sides: str) -> dict[str, dict[str, Any]]:
-        """Name and hashes of the data and the optical flow of the given sides, for run.json and the tracker."""
+        """Return the data set name and the hashes of data and optical flow of each given domain, for provenance."""
         keys = ("data_set", "data_hash", "optical_flow_hash", "estimator")
         return {side: {key: self._index(side)[key] for key in keys} for side in sides}
 
     def indexed(self, side: str) -> Domain:
-        """All the splits of a side that the index stage has checked, read from the data set and not from shards."""
+        """Return all indexed splits of the domain "source" or "target", read from the data set and not from shards."""
         return self._unsharded(side, tuple(self._index(side)["splits"]))
 
     def _domain(self, side: str, splits: tuple[str, ...]) -> Domain:
@@ -160,7 +158,7 @@ class DomainPair:
         return Domain(self._manifest(side), optical_flow, self.label_space, self.config.size, splits)
 
     def _shards(self, side: str) -> Path | None:
-        """The folder with copies of the side's frames in the pair's size, if CROSSFADE_SHARDS names one."""
+        """Return the folder of a domain's resized frame copies (shards), or None if CROSSFADE_SHARDS is unset."""
         root = os.environ.get("CROSSFADE_SHARDS")
         if root is None:
             return None
@@ -179,7 +177,7 @@ class DomainPair:
         return {}
 
     def _index(self, side: str) -> dict[str, Any]:
-        """What the index stage wrote about a side; read when it is first needed."""
+        """Return a domain's index file, which is read on first use."""
         if side not in self._indices:
             self._indices[side] = read_json(self.workspace.side(self.name, side))
         return self._indices[side]
@@ -189,14 +187,14 @@ class DomainPair:
         return {}
 
     def _manifest(self, side: str) -> Manifest:
-        """The manifest of a side's data set; read when it is first needed."""
+        """Return the manifest of a domain's data set, which is read on first use."""
         if side not in self._manifests:
             self._manifests[side] = Manifest.load(self.workspace.root / self._index(side)["data"])
         return self._manifests[side]
 
 
 def indexed_pair(workspace: Workspace, params: Params, name: str) -> DomainPair:
-    """A pair of params.yaml whose index is there; UserError if it is not, or there is no such pair."""
+    """Open a pair without rebuilding anything; raises UserError if it is unknown or has not been indexed."""
     if name not in params.pairs:
         raise unknown_name("pair (of those that are active in params.yaml)", name, params.pairs)
     index = workspace.side(name, SOURCE)
@@ -206,13 +204,13 @@ def indexed_pair(workspace: Workspace, params: Params, name: str) -> DomainPair:
 
 
 def _is_rendered(params: Params, name: str) -> bool:
-    """Whether both data sets of a pair are made from their parameters alone, without any file of the user's."""
+    """Return whether all data sets of a pair are generated from their parameters, without any user file."""
     configs = [params.data_sets[data_set] for data_set in params.pairs[name].data_sets]
     return not any([*DATASETS[vars(config)["kind"]].inputs(config)] for config in configs)
 
 
 def _read_params(workspace: Workspace, name: str) -> Params:
-    """The project's params.yaml, or the default experiment if there is none and it has the pair."""
+    """Read the project's params.yaml; without that file, use the default experiment if it has the pair."""
     path = workspace.root / FILE
     if not path.is_file() and name in (default := check_params(experiment_text(DEFAULT))).pairs:
         return default

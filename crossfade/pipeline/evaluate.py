@@ -38,24 +38,24 @@ from crossfade.training.checkpoint import fingerprint
 from crossfade.versions import TRAINED_BY
 
 SCORES = ("miou", "temporal_consistency")
-"""Metrics for `dvc metrics show`, whose table has a column for each; the others are in the metrics file."""
+"""The metrics that `dvc metrics show` lists; all others are only in the metrics file."""
 FRAMES = 48
-"""Frames of each domain in which the domain gap is measured; two networks take seconds for them."""
+"""Number of frames per domain on which the domain gap is measured."""
 BATCH_PIXELS = 2**17
-"""Pixels of the frames that a network reads at once for it."""
+"""Maximum number of pixels in one batch when features are extracted for the domain gap."""
 MIN_PIXELS = 4
-"""A class with fewer pixels in a frame, on the embedding's grid, has no vector there."""
+"""Minimum area of a class in a frame, in pixels of the feature map, for its mean feature to be used."""
 
 Gaps = tuple[dict[str, float | None], dict[str, np.ndarray]]
-"""The domain gap of each network, and the arrays that its figure needs."""
+"""The domain gap of each network, and the feature arrays for the t-SNE figure."""
 
 
 def score(
     workspace: Workspace, params: Params, pair_name: str, recipe: str, seed: int, device: str | None = None
 ) -> str:
-    """Evaluate the model of a recipe on the pair's evaluation split, and return a line to print.
+    """Evaluate a recipe's model on the pair's evaluation split, and return a summary line.
 
-    Strips and video also show the pretrained network of the same seed as "source_only".
+    The sample frames and the video also show the source model of the same seed, as "source_only".
     """
     folder = workspace.model(pair_name, recipe, seed)
     metrics_file, pictures = workspace.metrics(pair_name, recipe, seed), workspace.evaluation(pair_name, recipe, seed)
@@ -131,13 +131,13 @@ def score_frames(
     device: str | None = None,
     steady: bool | None = None,
 ) -> tuple[list[Evaluation], LabeledFrames]:
-    """Evaluate models on labeled frames of the user, each at the size at which it reads them in `crossfade predict`.
+    """Evaluate models on the user's labeled frames, each at the input size that `crossfade predict` uses.
 
-    All models are scored in the same classes; others than a model's own are merged from these. The other arguments and
-    the errors are those of `find_labeled_frames`, whose result is returned, too.
+    All models are evaluated on the same classes, onto which their own classes are mapped. The other arguments and the
+    errors are those of `find_labeled_frames`, whose result is returned as well.
 
-    `steady` is as in `Model.with_steady`. Where it is given, or a model is steady, temporal consistency is measured
-    for all models, because that is what the blending changes.
+    `steady` turns temporal smoothing on or off, as in `Model.with_steady`. If it is given, or any model uses smoothing,
+    temporal consistency is measured for all models.
     """
     found = find_labeled_frames(frames, labels, table, models)
     return score_labeled(models, found, device, steady), found
@@ -180,7 +180,7 @@ def _evaluated(
     reference: VideoNetwork | None = None,
     options: Options | None = None,
 ) -> Evaluation:
-    """All that is measured of the network of a model, whose classes may be merged; arguments as in `evaluate`."""
+    """Run `evaluate` on a model's network, whose classes may be merged, and add the mIoU by key frame distance."""
     result = evaluate(
         network,
         domain,
@@ -194,7 +194,7 @@ def _evaluated(
 
 
 def measure_gaps(pair: DomainPair, reference: Model, model: Model, device: torch.device) -> Gaps:
-    """`measure_gap` before and after adaptation; the former is kept for other recipes with the same network."""
+    """Measure the domain gap before and after adaptation; the source model's gap is cached for other recipes."""
     assert pair.source is not None
     sides = [sha256(pair.workspace.side(pair.name, side)) for side in pair.sides]
     inputs = [*sides, pair.config.model_dump_json(), reference.description["weights"]["sha256"], FRAMES, TRAINED_BY]
@@ -213,12 +213,12 @@ def measure_gaps(pair: DomainPair, reference: Model, model: Model, device: torch
 
 
 def measure_gap(networks: dict[str, VideoNetwork], source: Domain, target: Domain, device: torch.device) -> Gaps:
-    """Measure the domain gap in the features of each network, which is on `device` and in eval mode.
+    """Measure the domain gap in the features of each network, which must be on `device` and in eval mode.
 
-    Classes are the labeled ones in the source and the predicted ones in the target, whose labels are not read.
+    Classes come from the labels in the source and from the predictions in the target, whose labels are not read.
 
     Returns:
-        {network: proxy A-distance in [0, 2], None with too few features}, and {name: features}.
+        The proxy A-distance of each network, in [0, 2] or None with too few features, and the feature arrays by name.
     """
     gap: dict[str, float | None] = {}
     arrays: dict[str, np.ndarray] = {}
@@ -239,16 +239,15 @@ def measure_gap(networks: dict[str, VideoNetwork], source: Domain, target: Domai
 def category_features(
     network: VideoNetwork, domain: Domain, labels: bool, device: torch.device | str = "cpu", frames: int = FRAMES
 ) -> CategoryFeatures:
-    """Mean embedding of each class in each of a few frames, spread evenly over the domain's splits.
+    """Compute the mean feature of each class in each of `frames` evenly spaced frames of a domain.
 
     Args:
-        network: in eval mode, on `device`; the embedding is that of its frame model, or the logits of one without any.
-        labels: whether classes are the labeled ones (frames without labels are skipped) or the predicted ones (no label
-            is read).
+        network: in eval mode, on `device`. The features are its frame model's embedding, or its logits if it has none.
+        labels: True takes classes from the labels and skips unlabeled frames; False takes them from the predictions.
 
     Returns:
-        One vector for each frame and each class with at least `MIN_PIXELS` pixels there. Groups are videos, or
-        stretches of the frames where those are of fewer than `FOLDS` videos.
+        One vector per frame and class with at least `MIN_PIXELS` pixels. The groups are the videos, or consecutive
+            segments of the frames if there are fewer than `FOLDS` videos.
     """
     known = [
         (number, frame)
@@ -278,7 +277,7 @@ def category_features(
 def _embedded(
     network: VideoNetwork, domain: Domain, frames: Sequence[Frame], device: torch.device | str
 ) -> Iterator[tuple[torch.Tensor, torch.Tensor]]:
-    """Embedding (1, D, h, w) and logits (1, K, h', w') of each frame; small frames are faster several at a time."""
+    """Yield each frame's embedding (1, D, h, w) and logits (1, K, h', w'); small frames are run in batches."""
     batch = max(1, BATCH_PIXELS // math.prod(domain.size))
     for first in range(0, len(frames), batch):
         images = [
@@ -290,7 +289,7 @@ def _embedded(
 
 
 def _record(tracker: Tracker, result: Evaluation, pictures: Path) -> None:
-    """Log every number as a metric, and the tables, figures and files."""
+    """Log an evaluation's metrics, tables, figures and files to the tracker."""
     values = {f"eval/{number.name}": number.read(result.metrics) for number in NUMBERS.values()}
     tracker.metrics({name: value for name, value in values.items() if value is not None})
     scored = result.metrics["frames"] > 0

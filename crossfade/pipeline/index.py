@@ -1,4 +1,4 @@
-"""The index of a pair: checks of both data sets, and the hashes that later stages depend on."""
+"""Index a domain pair: check both data sets, and write the hashes that later stages depend on."""
 
 from collections.abc import Sequence
 from typing import Any
@@ -18,10 +18,10 @@ NO_COMMON_CLASS = "no pixel of '{}' has a class of label space '{}': choose anot
 
 
 def index_pair(workspace: Workspace, name: str, pair: Pair) -> list[str]:
-    """Check both sides, write source.json and target.json to the pair's folder, and return the lines to print.
+    """Check both domains, write source.json and target.json to the pair's folder, and return the lines to print.
 
-    Only the *source's* labels are counted. The target's are checked for ids outside their table, and nothing about them
-    is recorded. The first problem is a UserError.
+    Class statistics are recorded for the source only. The target's labels are checked for unknown ids, and nothing
+    about them is recorded. The first problem found raises a UserError.
     """
     space, domains = pair.space, _domains(workspace, pair)
     counts, target = [_check(workspace, domain) for domain in domains], domains[-1].manifest
@@ -41,7 +41,7 @@ def index_pair(workspace: Workspace, name: str, pair: Pair) -> list[str]:
 
 
 def is_indexed(workspace: Workspace, name: str, pair: Pair) -> bool:
-    """Whether the index of a pair is that of its present data sets, splits and classes."""
+    """Return whether a pair's index matches its current data sets, splits and classes."""
     files = [workspace.side(name, side) for side in (SOURCE, TARGET)]
     if not all(file.is_file() for file in files):
         return False
@@ -50,7 +50,7 @@ def is_indexed(workspace: Workspace, name: str, pair: Pair) -> bool:
 
 
 def _domains(workspace: Workspace, pair: Pair) -> list[Domain]:
-    """The source, if there is one, and the target, each with all splits that are read of it."""
+    """Return the source domain, if there is one, and the target domain, each with all splits that the pair uses."""
     splits = ((pair.source_split,), tuple(dict.fromkeys((*pair.adapt_on, pair.evaluate_on))))[-len(pair.data_sets) :]
     return [
         Domain(Manifest.load(workspace.data(name)), workspace.optical_flow(name), pair.space, pair.size, read)
@@ -70,7 +70,7 @@ def _check(workspace: Workspace, domain: Domain) -> list[int]:
 
 
 def _check_apart(pair: Pair, domains: Sequence[Domain]) -> None:
-    """Check that no label is both scored and trained on: the source's by methods, the target's by some recipes."""
+    """Raise a UserError if a label of the evaluation split also occurs in a split that is trained on."""
     scored = _labeled(domains[-1].manifest, (pair.evaluate_on,))
     others = tuple(split for split in pair.adapt_on if split != pair.evaluate_on)
     for domain, splits in zip(domains, ((pair.source_split,), others)[-len(domains) :], strict=True):
@@ -87,14 +87,14 @@ def _check_apart(pair: Pair, domains: Sequence[Domain]) -> None:
 
 
 def _labeled(manifest: Manifest, splits: tuple[str, ...]) -> set[tuple[str, str]]:
-    """The paths of the image and of the label of each labeled frame of the named splits."""
+    """Return the (image path, label path) of every labeled frame in these splits."""
     root = manifest.root.resolve()
     frames = (frame for video in manifest.split(*splits) for frame in video.frames) if splits else ()
     return {(str(root / frame.image), str(root / frame.label)) for frame in frames if frame.label is not None}
 
 
 def _records(workspace: Workspace, pair: Pair, domains: Sequence[Domain]) -> list[dict[str, Any]]:
-    """What the index records of the source, if there is one, and of the target: their content, by hashes."""
+    """Build the index records of source and target, which identify their content by hashes."""
     records = []
     for domain in (None, *domains)[-2:]:
         ids, record = UNLABELED, {}

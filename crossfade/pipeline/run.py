@@ -1,6 +1,6 @@
-"""What a training is, as plain values: read once from params.yaml and from the model that it starts from.
+"""Describe one training run, resolved from params.yaml and from its initial model.
 
-The same values are what is recorded of it, in run.json, in the model card and in MLflow.
+The same description is recorded in run.json, in the model card and in MLflow.
 """
 
 from dataclasses import dataclass
@@ -37,19 +37,19 @@ RENDERED_LICENSE, OTHER_LICENSE = "rendered by crossfade, Apache-2.0", "see the 
 
 @dataclass(frozen=True)
 class Run:
-    """One training of the pipeline.
+    """The complete description of one training run of the pipeline.
 
     Attributes:
-        stage: the stage of dvc.yaml that the training belongs to.
-        name: of the network (pretrain) or of the recipe (adapt).
+        stage: the stage of dvc.yaml that the run belongs to.
+        name: the name of the network (pretrain) or of the recipe (adapt).
         parameters: the sections of params.yaml that determine the result, besides the pair's.
-        start: the model whose weights it starts from; None: ImageNet weights or a file with an encoder's.
-        pretrained: the weights that it starts from, the MLflow run that made them, and the hash of another model that
-            teaches; None: no weights of a file or of another model.
-        initial_weights: where the weights of the very first training come from, for the model card.
-        train_labels: how many labeled frames of the target it learns from, if that is limited.
-        teacher: another model that teaches, or the label images of one; None: the student itself does.
-        steady: whether its model records that it is steady on video.
+        start: the model that provides the initial weights; None for ImageNet weights or an encoder's weight file.
+        pretrained: the hash of the initial weights, the MLflow run that produced them, and the teacher's hash; None if
+            the weights come from neither a file nor a model.
+        initial_weights: the origin of the weights before any training here, for the model card.
+        train_labels: the number of labeled target frames that the run may use, if it is limited.
+        teacher: a separate teacher model or its pseudo-labels; None if the student or its EMA is the teacher.
+        steady: whether the resulting model uses temporal smoothing by default.
     """
 
     stage: Literal["pretrain", "adapt"]
@@ -70,7 +70,7 @@ class Run:
 
     @staticmethod
     def pretraining(pair: DomainPair, params: Params, network: str, seed: int) -> "Run":
-        """The training of a network on the labeled source, from ImageNet weights or from the model that it names."""
+        """Describe the supervised training of a network on the source, from ImageNet weights or its `start` model."""
         section, (method, training) = params.networks[network], (params.pretraining.method, params.pretraining.training)
         model, start, pretrained, initial = section.model, None, None, section.initial_weights()
         if section.start is not None:
@@ -89,9 +89,10 @@ class Run:
 
     @staticmethod
     def adaptation(pair: DomainPair, params: Params, recipe_name: str, seed: int) -> "Run":
-        """The adaptation of a pretrained network, or of the model of another recipe, to the target.
+        """Describe the adaptation of a source model, or of another recipe's model, to the target.
 
-        Raises a LeftOutError if the model that it starts from, or the one that teaches, was left out.
+        Raises:
+            LeftOutError: the initial model or the teacher was left out, so this run cannot be trained either.
         """
         workspace, recipe, training = pair.workspace, params.recipe(recipe_name), params.training_of(recipe_name)
         origin = workspace.pretrained(pair.name, recipe.network, seed)
@@ -130,7 +131,7 @@ class Run:
         )  # fmt: skip
 
     def built_network(self) -> VideoNetwork:
-        """The network with the weights that training starts from."""
+        """Build the network and load its initial weights."""
         torch.manual_seed(self.seed)
         if self.start is None:
             return build_video_network(self.model, len(self.pair.classes))
@@ -138,43 +139,43 @@ class Run:
 
     @property
     def sides(self) -> tuple[str, ...]:
-        """The sides of the pair that are read."""
+        """Return the domains that the run reads: the source in pretraining, and both in adaptation."""
         return self.pair.sides if self.stage == "adapt" else self.pair.sides[:-1]
 
     @property
     def folder(self) -> Path:
-        """The model folder that it writes."""
+        """Return the model folder that the run writes."""
         place = self.pair.workspace
         of_stage = place.model if self.stage == "adapt" else place.pretrained
         return of_stage(self.pair.name, self.name, self.seed)
 
     @property
     def title(self) -> str:
-        """The name of the training for its progress."""
+        """Return the run's title for progress messages."""
         return f"{self.prefix}{self.pair.name} {self.name} seed {self.seed}"
 
     @property
     def prefix(self) -> str:
-        """Tells the training of a network from that of a recipe of the same name."""
+        """Return the title's prefix, which distinguishes pretraining from a recipe of the same name."""
         return "pretrain " if self.stage == "pretrain" else ""
 
     @property
     def checkpoints(self) -> Path:
-        """The folder of the checkpoints."""
+        """Return the folder of the run's checkpoints."""
         return self.pair.workspace.checkpoints(self.stage, self.pair.name, self.name, f"seed-{self.seed}")
 
     @property
     def offline_labels(self) -> Path:
-        """The folder of the labels that a teacher writes before the training; removed with the checkpoints."""
+        """Return the folder of pseudo-labels written before training, which is deleted with the checkpoints."""
         return self.checkpoints / f"labels-{fingerprint(self.facts())}"
 
     def is_done(self) -> bool:
-        """Whether the model folder holds the result of the same training."""
+        """Return whether the model folder already holds the complete result of an identical run."""
         facts, known = self.facts() | {"code": TRAINED_BY}, read_run(self.folder)
         return up_to_date({key: known[key] for key in facts if key in known}, facts) and is_whole(self.folder)
 
     def facts(self) -> dict[str, Any]:
-        """What run.json and the tracker record."""
+        """Return the provenance that run.json and the tracker record: names, seed, data hashes and parameters."""
         facts: dict[str, Any] = {"stage": self.stage, "pair": self.pair.name}
         if self.stage == "adapt":
             facts["recipe"] = self.name
@@ -188,7 +189,7 @@ class Run:
         return facts if self.pretrained is None else facts | {"pretrained": self.pretrained}
 
     def inputs(self) -> dict[str, Any]:
-        """What determines the result besides the method, the training's options and the seed, for checkpoints."""
+        """Return the inputs that a checkpoint must match to be resumed, besides method, training options and seed."""
         known = {
             "pair": options_of(self.pair.config),
             "network": options_of(self.model),
@@ -202,12 +203,12 @@ class Run:
 
     @property
     def _own_classes(self) -> dict[str, str]:
-        """The version of classes of the user's own, which the name of their label space does not tell."""
+        """Return the hash of a user-defined label space, whose name alone does not identify its classes."""
         space = self.pair.label_space
         return {"label_space": label_space_version(space)} if OWN in space.tables else {}
 
     def card(self, method: Method) -> dict[str, Any]:
-        """What the model card says about the training; `method` is that after the last step."""
+        """Return the model card's description of the run; `method` is the method after its last step."""
         pair, steps = self.pair, method.kept_step(self.training.steps)
         manifests = [getattr(pair, side).manifest for side in self.sides]
         card: dict[str, Any] = {
@@ -230,7 +231,7 @@ class Run:
         return card | ({"steady": True} if self.steady else {})
 
     def _target(self, method: Method) -> dict[str, str]:
-        """The target and what was read of its labels, for the model card."""
+        """Describe for the model card which target data and target labels the run used."""
         target = self.pair.config.target
         if self.train_labels is not None:
             return {"target": f"{target}, with the labels of {self.train_labels} frames"}
@@ -241,7 +242,7 @@ class Run:
         return {} if self.stage == "pretrain" else {"target": f"{target}, without labels"}
 
     def announce(self, tracker: Tracker) -> None:
-        """Record the parameters, tags and data sets of the run."""
+        """Log the run's parameters, tags and data sets to the tracker."""
         facts = self.facts()
         tracker.parameters(facts["parameters"])
         tags = {key: str(facts[key]) for key in ("stage", "pair", "recipe", "network", "seed") if key in facts}
@@ -253,4 +254,4 @@ class Run:
 
 
 class LeftOutError(Exception):
-    """A training that cannot be done with these data, and why; the comparison shows the reason."""
+    """A recipe cannot be trained on this data; the comparison shows the message in place of its result."""

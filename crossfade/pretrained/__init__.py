@@ -1,4 +1,4 @@
-"""Published weights that `crossfade import-weights SYSTEM FILE` converts: one entry for each system."""
+"""Converters for published checkpoints, one per method, as used by `crossfade import-weights SYSTEM FILE`."""
 
 from crossfade.pretrained.base import System
 from crossfade.registry import load_objects
@@ -17,4 +17,4 @@ _SYSTEMS = {
 }
 
 IMPORTERS = load_objects(__name__, _SYSTEMS, System)
-"""Name of the system → how its checkpoints are converted to video networks."""
+"""The converter of each published method's checkpoints, by name."""

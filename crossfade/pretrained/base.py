@@ -1,4 +1,4 @@
-"""Description of a published system's checkpoints. This package loads without torch, for the help of its command."""
+"""Describe how to convert a published method's checkpoints. This module avoids torch so that --help is fast."""
 
 import re
 from collections.abc import Callable, Mapping
@@ -9,7 +9,7 @@ if TYPE_CHECKING:
     from torch import Tensor
 
 State = Mapping[str, "Tensor"]
-"""A checkpoint: key → tensor."""
+"""A state dict: key → tensor."""
 
 Size = tuple[int, int]
 """(H, W) in pixels."""
@@ -17,20 +17,19 @@ Size = tuple[int, int]
 
 @dataclass(frozen=True)
 class System:
-    """How the checkpoints of a published system are converted to video networks.
+    """The rules for converting a published method's checkpoints to a video network.
 
     Attributes:
-        title: the name of the system as published.
-        sign: keys that identify its checkpoints.
-        classifier: the key whose first dimension is the number of classes.
-        model: checkpoint → the content of a `VideoNetworkConfig`, read from shapes where checkpoints differ; without
-            pretrained weights.
-        rename: published key → key of the video network (`frame.…` or `temporal.…`), or None for a weight that the
-            published code never uses. An unknown key is returned unchanged and later reported as left over.
-        published: number of classes → (label space, size of the frames), the usual one first.
-        prefixes: beginnings of keys that are removed, besides `module.`.
-        spelling: names of classes in its checkpoints that are misspelled → the right ones.
-        prepare: checkpoint → the same with as many tensors as the video network has, where those differ.
+        title: the method's published name.
+        sign: the keys that identify its checkpoints.
+        classifier: the key of the tensor whose first dimension is the number of classes.
+        model: returns the values of a `VideoNetworkConfig` for a state dict, inferring variants from tensor shapes.
+        rename: maps a published key to the video network's (`frame.…` or `temporal.…`), or to None for a weight that
+            the published code never uses. An unknown key is returned unchanged and later reported as left over.
+        published: the published (label space, input size) for each number of classes, the most common first.
+        prefixes: the key prefixes that are stripped, besides `module.`.
+        spelling: corrections of misspelled class names in its checkpoints.
+        prepare: merges or splits the tensors of a state dict where the video network's layers differ.
     """
 
     title: str
@@ -45,7 +44,7 @@ class System:
 
 
 def renamer(*rules: tuple[str, str], dead: tuple[str, ...] = ()) -> Callable[[str], str | None]:
-    """Make a `System.rename` that drops keys that match `dead`, and applies rules for `re.sub`, one after the other."""
+    """Build a `System.rename` that drops keys matching `dead` and applies the `re.sub` rules in order."""
 
     def rename(key: str) -> str | None:
         if any(re.search(pattern, key) for pattern in dead):

@@ -24,7 +24,7 @@ _log = logging.getLogger(__name__)
 
 @dataclass(frozen=True)
 class Imported:
-    """A converted checkpoint: the network in eval mode, its number of classes, and keys that its code never uses."""
+    """A converted checkpoint: the network in eval mode, its configuration, class count and dropped unused keys."""
 
     network: VideoNetwork
     config: VideoNetworkConfig
@@ -68,7 +68,7 @@ def import_weights(
 
 
 def converted(system: System, state: State, where: str) -> Imported:
-    """Build a video network with the weights of a checkpoint, without prefixes; `where` is its file, for messages.
+    """Build a video network from a state dict with stripped prefixes; `where` names the file in error messages.
 
     Raises:
         UserError: a tensor is missing, left over, or has another shape.
@@ -119,7 +119,7 @@ def _recognize(system: str, state: State, file: Path) -> None:
 
 
 def _meaning(system: System, weights: Weights, name: str | None, file: Path) -> tuple[LabelSpace, list[int]]:
-    """The label space of a checkpoint, by `name` if the user has chosen one, and the places of its classes there."""
+    """Determine a checkpoint's label space (`name`, if given), and the checkpoint's index of each of its classes."""
     classes = weights.state[system.classifier].shape[0]
     usual = system.published[classes][0] if classes in system.published else None
     if weights.classes is not None:
@@ -139,7 +139,7 @@ def _meaning(system: System, weights: Weights, name: str | None, file: Path) -> 
 
 
 def _named(names: list[str], classes: int, spaces: list[str], file: Path) -> tuple[LabelSpace, list[int]]:
-    """The first of several label spaces that has the named classes, and their places; as `_meaning`."""
+    """Find the first label space whose classes match the checkpoint's class names; the result is as in `_meaning`."""
     if len(names) == classes + 1:  # mmsegmentation also names the background that `reduce_zero_label` takes out
         names = names[1:]
     if len(names) != classes:
@@ -159,15 +159,15 @@ def _named(names: list[str], classes: int, spaces: list[str], file: Path) -> tup
 
 
 def _long(shape: torch.Size) -> list[int]:
-    """A shape without its dimensions of length 1, because a linear layer is a 1x1 convolution."""
+    """Drop a shape's dimensions of size 1, so that a linear layer matches a 1x1 convolution."""
     return [n for n in shape if n != 1]
 
 
 def _few(names: list[str]) -> str:
-    """The first three names and how many more there are."""
+    """List the first three names, followed by the number of remaining ones."""
     return ", ".join(names[:3]) + (f" and {len(names) - 3} more" if len(names) > 3 else "")
 
 
 def _are(names: list[str]) -> str:
-    """The same with the verb."""
+    """List names as `_few` does, followed by "is" or "are"."""
     return _few(names) + (" is" if len(names) == 1 else " are")

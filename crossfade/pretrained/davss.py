@@ -1,4 +1,4 @@
-"""DAVSS (Zhuang et al., TCSVT 2021): DeepLabv3+ on Xception-65 and three further networks; 1041 tensors."""
+"""Convert checkpoints of DAVSS (Zhuang et al., TCSVT 2021): DeepLabv3+ on Xception-65, FlowNet, DMNet and CFNet."""
 
 import re
 

@@ -1,4 +1,4 @@
-"""Systems on the DeepLab-v2 of ADVENT: they differ by head and memory."""
+"""Convert checkpoints of methods built on ADVENT's DeepLab-v2, which differ in their head and temporal module."""
 
 from typing import Any
 

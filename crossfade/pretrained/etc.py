@@ -1,4 +1,4 @@
-"""ETC (Liu et al., ECCV 2020): PSPNet-18, without memory; 160 tensors, besides those that only training needed."""
+"""Convert checkpoints of ETC (Liu et al., ECCV 2020), a PSPNet-18 without a temporal module."""
 
 from crossfade.pretrained.base import System, renamer
 

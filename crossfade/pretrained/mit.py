@@ -1,13 +1,13 @@
-"""Systems on SegFormer's encoder (MiT), whose blocks each of them names in its own way."""
+"""Convert checkpoints of methods built on SegFormer's encoder (MiT), each of which names its blocks differently."""
 
 from crossfade.pretrained.base import State, System, renamer
 
 _DEPTHS = {6: "mit_b2", 18: "mit_b3", 27: "mit_b4", 40: "mit_b5"}
-"""Number of blocks of the third stage → encoder; mit_b0 and mit_b1 have two."""
+"""The MiT variant by the number of blocks in its third stage; mit_b0 and mit_b1 both have two."""
 
 
 def mit_rules(theirs: str) -> tuple[tuple[str, str], ...]:
-    """Rules for `renamer` that map the keys of a MiT under the prefix `theirs` to timm's names in `frame.encoder`."""
+    """Return `renamer` rules that map the keys of a MiT under the prefix `theirs` to timm's names."""
     ours = "frame.encoder.body."
     rules = [(rf"^{theirs}\.patch_embed1\.", f"{ours}patch_embed.")]
     for k in range(1, 5):
@@ -20,14 +20,14 @@ def mit_rules(theirs: str) -> tuple[tuple[str, str], ...]:
 
 
 def mit_of(state: State, theirs: str) -> str:
-    """The encoder, mit_b0 … mit_b5, that a checkpoint holds under the prefix `theirs`."""
+    """Detect which variant, mit_b0 to mit_b5, a checkpoint holds under the prefix `theirs`."""
     start = f"{theirs}.block3."
     blocks = {key.removeprefix(start).split(".")[0] for key in state if key.startswith(start)}
     return mit_named(len(blocks), state[f"{theirs}.patch_embed1.proj.weight"].shape[0])
 
 
 def mit_named(blocks: int, width: int) -> str:
-    """The encoder with this number of blocks in its third stage and this number of channels in its first."""
+    """Name the MiT variant with this many blocks in its third stage and channels in its first."""
     return _DEPTHS.get(blocks, "mit_b0" if width == 32 else "mit_b1")
 
 
@@ -37,7 +37,7 @@ _ENCODER, _OURS = "segformer.encoder.", "frame.encoder.body."
 
 
 def _keys_with_values(state: State) -> State:
-    """The checkpoint with one layer for the keys and values of an attention, which are two layers there."""
+    """Concatenate each attention layer's key and value projections into the single `kv` layer that timm has."""
     import torch  # not above: the help of import-weights reads this module
 
     joined = {key: value for key, value in state.items() if ".self.key." not in key and ".self.value." not in key}

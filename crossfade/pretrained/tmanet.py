@@ -1,12 +1,12 @@
-"""TMANet (Wang et al., ICIP 2021), an mmcv checkpoint: 418 tensors with two frames of memory, 466 with four.
+"""Convert mmcv checkpoints of TMANet (Wang et al., ICIP 2021), with a memory of two or four frames.
 
-For Cityscapes its logits are resized with align_corners=True, for CamVid (twelve classes, including void) without.
+Its Cityscapes models resize logits with align_corners=True, and its CamVid models (twelve classes with void) without.
 """
 
 from crossfade.pretrained.base import State, System, renamer
 
 CITYSCAPES = 19
-"""Number of classes."""
+"""The number of classes of a Cityscapes checkpoint."""
 
 
 def _model(state: State) -> dict[str, object]:

@@ -1,4 +1,4 @@
-"""Getting the files of a data set into its folder, by download or out of archives, before the data set is indexed."""
+"""Download a data set's files, or extract them from archives, before the data set is indexed."""
 
 from pathlib import Path
 
@@ -42,10 +42,12 @@ class FolderConfig(BaseModel):
 
 
 def acquire(config: FolderConfig, selection: ArchiveSelection, workers: int = 1) -> None:
-    """Download and extract what a data set needs into its folder; see `extract_members` for files that exist already.
+    """Download and extract the files that a data set needs; `extract_members` says how existing files are treated.
 
-    The selection says which members of archives the kind of data set needs, and `config` which frames. UserError if a
-    file cannot be downloaded, an archive is damaged, dangerous or contains nothing that is needed, or the disk is full.
+    `selection` picks the archive members for this kind of data set, and `config` narrows them to the frames in use.
+
+    Raises:
+        UserError: a download fails; an archive is damaged, unsafe or has nothing that is needed; or the disk is full.
     """
     root = expanded(config.root).resolve()
     downloaded = download_files(config.fetch, root, workers)

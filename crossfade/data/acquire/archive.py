@@ -1,10 +1,10 @@
-"""Archives: listed, checked for dangerous content, and read member by member.
+"""List zip and tar archives, check them for unsafe content, and read selected members.
 
-A zip file and an uncompressed tar file state where each member lies, so only the bytes of the selected ones are read. A
-compressed tar file has to be read from its beginning, twice (for the names, then for the members).
+Zip and uncompressed tar files allow random access, so only the selected members are read. A compressed tar file must be
+read sequentially twice, first for the names and then for the members.
 
-Nothing in an archive is trusted. Names must stay inside the folder; links, devices and encrypted members are refused;
-declared sizes are bounded here, and the sizes of the content where it is extracted.
+Nothing in an archive is trusted. Names must stay inside the target folder, and links, devices and encrypted members are
+refused. Declared sizes are limited here, and actual sizes during extraction.
 """
 
 import lzma
@@ -26,13 +26,13 @@ from crossfade.io.text import decoded
 LARGEST_RATIO = 200
 """Largest allowed ratio of extracted to compressed size. Photographs have about 1, label images about 10."""
 SMALL = 1 << 20
-"""Bytes below which the ratio is not checked."""
+"""Size in bytes below which the compression ratio is not checked."""
 LARGEST_MEMBER = 16 << 30
-"""Bytes; the largest single file of the supported data sets has a few GB."""
+"""Maximum size of a member in bytes; the largest file in the supported data sets has a few GB."""
 LONGEST_TEXT = 1 << 24
-"""Bytes of the largest list file."""
+"""Maximum size in bytes of a list file in an archive."""
 CHUNK = 1 << 20
-"""Bytes that are read at once."""
+"""Size of one read, in bytes."""
 DAMAGED = (
     zipfile.BadZipFile, tarfile.TarError, zlib.error, lzma.LZMAError, struct.error, EOFError, RuntimeError, ValueError,
     OSError,
@@ -40,15 +40,15 @@ DAMAGED = (
 """Exceptions of the readers for archives that are truncated, corrupt, encrypted or compressed in an unknown way."""
 
 UNREADABLE = {b"Rar!": "rar", b"7z\xbc\xaf": "7z", b"\x28\xb5\x2f\xfd": "zst"}
-"""First bytes of archives of other kinds, and their names."""
+"""The magic bytes of unsupported archive formats, with the formats' names."""
 EXTRACT = "extract it with another program (7z, unar, tar) into this data set's `root`, and remove it from `archives`"
 
 
 @dataclass(frozen=True)
 class Member:
-    """One file in an archive: its size and, where the archive states them, compressed size and CRC-32 of the content.
+    """One file in an archive: its size and, if the archive states them, its compressed size and CRC-32.
 
-    It is `regular` if it is a plain file.
+    `regular` is False for links, devices and other special files.
     """
 
     name: str
@@ -59,9 +59,9 @@ class Member:
 
 
 class Archive(ABC):
-    """An archive that has been listed and whose names have been checked.
+    """An archive whose members have been listed and whose names have been checked.
 
-    Its `members` lack folders, and several threads may read it at once if it is `parallel`.
+    `members` contains no folders. If `parallel` is true, several threads may read the archive at once.
     """
 
     path: Path
@@ -70,7 +70,7 @@ class Archive(ABC):
 
     @abstractmethod
     def read(self, names: Sequence[str]) -> Iterator[tuple[Member, Iterator[bytes]]]:
-        """Yield each of the named members, in any order, with its content, to be consumed before the next one."""
+        """Yield each named member with an iterator over its content, which must be consumed before the next one."""
 
 
 @final
@@ -87,7 +87,7 @@ class ZipArchive(Archive):
         self.members = {name: _zip_member(name, entry) for name, entry in self._entries.items()}
 
     def read(self, names: Sequence[str]) -> Iterator[tuple[Member, Iterator[bytes]]]:
-        """See `Archive.read`. The checksum is verified at the end of the content."""
+        """Yield the named members with their content, whose checksum is verified when it has been read."""
         for name in names:
             yield self.members[name], self._chunks(name)
 
@@ -132,7 +132,7 @@ class TarArchive(Archive):
                     self._places[entry.name] = entry.offset_data, entry.offset
 
     def read(self, names: Sequence[str]) -> Iterator[tuple[Member, Iterator[bytes]]]:
-        """See `Archive.read`."""
+        """Yield the named members with their content, by seeking if the file is uncompressed and else in one pass."""
         if not names:
             return
         if self.parallel:
@@ -164,7 +164,7 @@ def _is_uncompressed(path: Path) -> bool:
 
 
 def _chunks(read: Callable[[int], bytes], size: int) -> Iterator[bytes]:
-    """The next `size` bytes of a file, chunk by chunk."""
+    """Yield the next `size` bytes of a file in chunks."""
     while size:
         chunk = read(min(CHUNK, size))
         if not chunk:
@@ -174,7 +174,7 @@ def _chunks(read: Callable[[int], bytes], size: int) -> Iterator[bytes]:
 
 
 def open_archive(path: Path) -> Archive:
-    """List an archive and check its members' names; UserError if it is damaged, dangerous, or neither zip nor tar."""
+    """List an archive and check its names; raises UserError if it is damaged, unsafe, or neither zip nor tar."""
     try:
         with path.open("rb") as file:
             magic = file.read(6)
@@ -197,7 +197,7 @@ def open_archive(path: Path) -> Archive:
 
 
 def read_text(archive: Archive, member: str) -> str:
-    """Read a member that is a short text; UserError if it is a link, too long or no text, or damaged."""
+    """Read a short text member; raises UserError if it is a link, too long, not text, or damaged."""
     check_member(archive, archive.members[member])
     if archive.members[member].size > LONGEST_TEXT:
         raise bomb(archive.path, member)
@@ -209,7 +209,7 @@ def read_text(archive: Archive, member: str) -> str:
 
 
 def damaged(archive: Archive, where: str, error: Exception) -> UserError:
-    """The error for an archive that cannot be read at `where` because of `error`."""
+    """Build the UserError for an archive whose reading failed at `where` with `error`."""
     if isinstance(error, NotImplementedError):  # a zip file may compress each member in another way
         return UserError(f"{archive.path} is compressed in a way that cannot be read ({error}): {EXTRACT}")
     return UserError(
@@ -227,7 +227,7 @@ def _check_name(path: Path, member: str) -> None:
 
 
 def bomb(path: Path, member: str) -> UserError:
-    """The error for a member that would grow too much when it is extracted."""
+    """Build the UserError for a member that expands suspiciously much (a decompression bomb)."""
     return UserError(
         f"{path} contains {member!r}, which would grow more than {LARGEST_RATIO}-fold when it is extracted, as no "
         "supported data set does: do not use this archive"

@@ -1,4 +1,4 @@
-"""Extraction of selected members from large archives, without unpacking the rest.
+"""Extract selected members from large archives, without unpacking the rest.
 
 Declared and actual sizes are bounded, and every member is written completely or not at all. An index beside the folder
 records which files were extracted, so that they need not be compared with the archives again.
@@ -30,7 +30,7 @@ from crossfade.progress import ProgressBar, readable
 
 
 class ExtractedFile(NamedTuple):
-    """Size, time of the last change (ns since 1970) and the archive's CRC-32 of a file right after its extraction."""
+    """The state of a file right after its extraction: size, modification time in ns, and the archive's CRC-32."""
 
     size: int
     changed: int
@@ -38,20 +38,20 @@ class ExtractedFile(NamedTuple):
 
 
 BATCH = 32
-"""Members that a thread extracts at a time."""
+"""Number of members in one job of an extraction thread."""
 RESERVE = 64 << 20
 """Bytes that must remain free on the disk."""
 
 
 def extract_members(archives: Sequence[Archive], selected: Mapping[str, str], folder: Path, workers: int = 1) -> int:
-    """Write the selected members below `folder`, several at a time, and return how many files were written.
+    """Extract the selected members in parallel, and return the number of files written.
 
-    A file that exists is kept, unless it was extracted from another version of the archive and has not changed since.
-    Files that differ from the archive's because the user edited them are kept, and their number is printed. A file that
-    two archives contain is taken from the first.
+    `selected` maps each member's name to its path below `folder`. An existing file is overwritten only if it came
+    unchanged from another version of the archive. Files that the user has edited are kept, and their number is printed.
+    A file that occurs in two archives is taken from the first.
 
-    `selected` is {name of a member: path below `folder`}. UserError if one is a link or a device, grows too much, or is
-    damaged, or if the disk is full.
+    Raises:
+        UserError: a member is a link, a device, a decompression bomb or damaged; or the disk is full.
     """
     jobs, taken, total = _jobs(archives, selected, folder)
     known = read_index(folder)
@@ -87,7 +87,7 @@ def extract_members(archives: Sequence[Archive], selected: Mapping[str, str], fo
 def _jobs(
     archives: Sequence[Archive], selected: Mapping[str, str], folder: Path
 ) -> tuple[list[tuple[Archive, list[str]]], set[str], int]:
-    """Batches of members, the paths they are written to, and their size in bytes; everything is checked first."""
+    """Check the members and the free space, then return the extraction jobs, their paths and total bytes."""
     jobs: list[tuple[Archive, list[str]]] = []
     taken: set[str] = set()
     missing = total = 0
@@ -111,7 +111,7 @@ def _jobs(
 
 @dataclass(frozen=True)
 class _Target:
-    """Where members are written.
+    """The destination and the shared state of an extraction.
 
     Attributes:
         folder: the data set's folder.
@@ -175,7 +175,7 @@ def _write_members(archive: Archive, names: list[str], to: _Target) -> int:
 
 
 def _bounded(archive: Archive, member: Member, to: _Target, chunks: Iterator[bytes]) -> Iterator[bytes]:
-    """The content of a member, which must have the declared size."""
+    """Yield a member's chunks, raising an error if they do not add up to its declared size."""
     size = 0
     for chunk in chunks:
         size += len(chunk)
@@ -191,7 +191,7 @@ State = Literal["write", "same", "compare", "edited"]
 
 
 def _state(member: Member, to: _Target) -> State:
-    """Whether a member's file is to be written, equals the member, must be compared with it, or was edited."""
+    """Classify a member's file: to be written, unchanged, to be compared by content, or edited by the user."""
     path = to.folder / to.selected[member.name]
     try:
         found = path.stat()
@@ -216,7 +216,7 @@ def _entry(member: Member, path: Path) -> ExtractedFile:
 
 
 def _has_content(path: Path, chunks: Iterator[bytes]) -> bool:
-    """Whether a file, whose size is known to fit, has this content; the content is consumed."""
+    """Compare a file of the right size with the chunks, all of which are consumed."""
     with path.open("rb") as file:
         equal = [file.read(len(chunk)) == chunk for chunk in chunks]
     return all(equal)
@@ -231,12 +231,12 @@ def _file_crc(path: Path) -> int:
 
 
 def index_path(folder: Path) -> Path:
-    """The index of the files that were extracted into a folder, a hidden file beside it."""
+    """Return the path of the index of extracted files, a hidden file beside the folder."""
     return folder.with_name(f".{folder.name}.extracted.parquet")
 
 
 def read_index(folder: Path) -> dict[str, ExtractedFile]:
-    """{path below the folder: its entry} of the index; empty where the index is missing or damaged."""
+    """Read the index of extracted files by relative path; the result is empty if it is missing or damaged."""
     if not index_path(folder).is_file():
         return {}
     try:
@@ -249,7 +249,7 @@ def read_index(folder: Path) -> dict[str, ExtractedFile]:
 
 
 def write_index(folder: Path, files: Mapping[str, ExtractedFile]) -> None:
-    """Write what `read_index` reads."""
+    """Write the index of extracted files as a Parquet table beside the folder."""
     import pyarrow as pa
 
     columns = {

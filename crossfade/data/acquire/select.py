@@ -1,4 +1,4 @@
-"""Selects the members of archives that a data set needs, by their names and by the data set's lists of frames."""
+"""Select the archive members that a data set needs, by their names and by the data set's lists of frames."""
 
 import os
 import re
@@ -38,17 +38,17 @@ class ArchiveSelection:
 
 
 ALL_MEMBERS = ArchiveSelection(lambda _, name: name, lambda _, paths, __: paths, "any file")
-"""Extracts everything."""
+"""The selection that extracts every member."""
 
 
 def matched_path(pattern: re.Pattern[str], name: str) -> str | None:
-    """The first group of a pattern that is searched in a member's name; None if it is not found."""
+    """Return the first group of the pattern's match in a member's name, or None if there is no match."""
     found = pattern.search(name)
     return found[1] if found else None
 
 
 def path_from(name: str, *folders: str | Path | None) -> str | None:
-    """The part of a member's name that begins with the first of the folders that it contains; None if it has none."""
+    """Strip everything before the first of `folders` from a member's name; return None if it contains none."""
     for folder in map(str, filter(None, folders)):
         _, found, rest = f"/{name}".partition(f"/{folder}/")
         if found:
@@ -59,10 +59,13 @@ def path_from(name: str, *folders: str | Path | None) -> str | None:
 def select_members(
     selection: ArchiveSelection, config: BaseModel, archives: Sequence[Archive], folder: Path
 ) -> dict[str, str]:
-    """Name of each member that is needed of all archives together → path below `folder`.
+    """Map each needed member of the archives to its path below `folder`.
 
-    The configuration decides which frames are needed, and the folder may contain some of the files already (the labels,
-    for example). UserError if nothing is needed, or a list that decides what is needed is missing.
+    The configuration decides which frames are needed. Files that are already in the folder, such as labels, are taken
+    into account.
+
+    Raises:
+        UserError: no member is needed, or a list file that decides the selection is missing.
     """
     paths = {m: path for a in archives for m in a.members if (path := selection.path_of(config, m)) is not None}
     lines = partial(_read_list, archives, paths, folder)
@@ -78,7 +81,7 @@ def select_members(
 
 
 def _read_list(archives: Sequence[Archive], paths: Mapping[str, str], folder: Path, path: Path) -> list[str]:
-    """The lines of a list that lies in the folder or in an archive."""
+    """Read the lines of a list file, from the folder or else from an archive."""
     where = folder / expanded(path)
     if where.is_file():
         return [line for _, line in read_lines(where, "correct it")]

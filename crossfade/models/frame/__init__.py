@@ -1,4 +1,4 @@
-"""Frame models by name. A new one is a file in this folder and a line of `_CLASSES`."""
+"""The registry of frame models (single-image segmentation networks). A new one is a file and a line in `_CLASSES`."""
 
 from collections.abc import Mapping
 from pathlib import Path
@@ -26,26 +26,26 @@ _CLASSES = {
 }
 
 FRAME_MODELS = load_classes(__name__, _CLASSES, FrameModel)  # type: ignore[type-abstract]
-"""Name (`kind` in params.yaml and model.json) → class; the class's `config_class` holds its arguments."""
+"""The frame model classes by `kind`, as used in params.yaml and model.json; `config_class` defines their arguments."""
 
 
 class FrameModelConfig(ComponentConfig):
     """The `kind` of a frame model and its arguments: {kind: deeplab, encoder: tf_efficientnet_lite0, …}."""
 
     def untrained(self) -> "FrameModelConfig":
-        """The same configuration without pretrained weights, for a network whose weights are loaded afterwards."""
+        """Return this configuration without pretrained weights, for a network whose weights are loaded afterwards."""
         fields = FRAME_MODELS[self.kind].config_class.model_fields if self.kind in FRAME_MODELS else {}
         without = {key: value for key, value in (("pretrained", False), ("encoder_weights", None)) if key in fields}
         return self.model_validate({**self.model_dump(), **without})
 
     @property
     def weight_file(self) -> str | None:
-        """The file with the encoder's weights, also of a frame model inside this one; None if there is none."""
+        """Return the path of the encoder's weight file, looking into a wrapped (`inner`) model too, or None."""
         inner = self.arguments.get("inner")
         return (inner if isinstance(inner, Mapping) else self.arguments).get("encoder_weights")
 
     def initial_weights(self) -> str:
-        """Where the weights come from with which this network begins, for the model card."""
+        """Describe the origin of the network's initial weights for the model card."""
         inner = self.arguments.get("inner")
         if isinstance(inner, Mapping):
             return self.model_validate(inner).initial_weights()

@@ -1,4 +1,4 @@
-"""Interface of frame models: networks that segment one image at a time and normalize it themselves."""
+"""The interface of frame models: networks that segment one image at a time and normalize their own input."""
 
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Collection
@@ -12,11 +12,11 @@ from crossfade.errors import UserError
 from crossfade.models.config import Arguments
 
 Edits = dict[int, Callable[[Tensor], Tensor]]
-"""Stride → function applied to that encoder stage's output before later stages and the head see it."""
+"""Maps a stride to a function that modifies the encoder's feature map at that stride before later layers see it."""
 
 
 def check_edits(edits: Edits | None, strides: Collection[int]) -> Edits:
-    """The edits of an encoder's stages; a ValueError if it lacks one of them."""
+    """Return `edits`, or {} for None; raises ValueError if it names a stride that the encoder does not have."""
     unknown = set(edits or ()) - set(strides)
     if unknown:
         raise ValueError(f"the encoder has no stride {sorted(unknown)}; it has {sorted(strides)}")
@@ -24,7 +24,7 @@ def check_edits(edits: Edits | None, strides: Collection[int]) -> Edits:
 
 
 def without_middle(features: dict[int, Tensor]) -> dict[int, Tensor]:
-    """Features by stride, without key 0: the stage before the last, which only an auxiliary head reads."""
+    """Drop key 0 from features by stride; it holds the penultimate stage, which only an auxiliary head uses."""
     return {stride: maps for stride, maps in features.items() if stride}
 
 
@@ -47,13 +47,13 @@ class FrameOutput:
 
     @classmethod
     def without_head(cls, features: dict[int, Tensor]) -> "FrameOutput":
-        """The output where only `features` are needed: logits and embedding have no elements, so using them fails."""
+        """Build an output that has only `features`; its logits and embedding are empty tensors, so using them fails."""
         nothing = features[1].new_empty(0)
         return cls(nothing, without_middle(features), nothing)
 
 
 class FrameModel(nn.Module, ABC):
-    """Base class: image → FrameOutput, in two steps (encode, decode) so that methods can edit features in between.
+    """The base class of frame models; `encode` and `decode` are separate so that methods can modify features.
 
     A subclass is constructed as `Model(config, num_classes)`.
     """
@@ -62,33 +62,35 @@ class FrameModel(nn.Module, ABC):
     """The pydantic class of its arguments."""
 
     num_classes: int
-    """K."""
+    """The number of classes, K."""
 
     classifier: nn.Conv2d
     """The last layer of most heads."""
 
     unknown: tuple[int, ...] = ()
-    """Ids of classes that it was trained without; to predict one of them means to see something else."""
+    """Ids of the classes that were absent from the model's training data; its predictions of them are meaningless."""
 
     align_corners: bool = False
-    """How logits are resized to the image (`torch.nn.functional.interpolate`)."""
+    """The `align_corners` setting with which logits are upsampled to the image size."""
 
     @property
     @abstractmethod
     def channels(self) -> dict[int, int]:
-        """Stride → number of channels of the encoder's features, without the image."""
+        """Return the number of channels of the encoder's feature map at each stride."""
 
     @property
     def embedding_channels(self) -> int:
-        """Number of channels of the embedding; by default those that `classifier` reads."""
+        """Return the number of channels of the embedding, by default the input channels of `classifier`."""
         return self.classifier.in_channels
 
     @abstractmethod
     def encode(self, image: Tensor, edits: Edits | None = None) -> dict[int, Tensor]:
-        """Encoder features of images (B, 3, H, W), RGB in [0, 1], which `edits` replace, by stride.
+        """Run the encoder on images (B, 3, H, W), RGB in [0, 1].
+
+        `edits` maps a stride to a function that is applied to that feature map before the later stages.
 
         Returns:
-            Stride → (B, C, H / stride, W / stride). Key 0, where present, is for the auxiliary head only.
+            The feature maps by stride, (B, C, H / stride, W / stride). Key 0, if present, is for the auxiliary head.
         """
 
     @abstractmethod
@@ -97,14 +99,14 @@ class FrameModel(nn.Module, ABC):
 
     @abstractmethod
     def parameter_groups(self) -> dict[str, list[nn.Parameter]]:
-        """{"encoder": pretrained parameters, "head": new parameters}; the head may have a higher learning rate."""
+        """Split the parameters into "encoder" (pretrained) and "head" (new), each with its own learning rate."""
 
     def freeze(self, stride: int) -> None:
-        """Take the gradients from the encoder's stages up to a stride; their batch-norm statistics still move."""
+        """Freeze the encoder's stages up to this stride; their BatchNorm running statistics are still updated."""
         raise UserError(f"the stages of a {type(self).__name__} cannot be frozen: set frozen_stride: 0")
 
     def published_encoder(self) -> nn.Module | None:
-        """A new encoder with its published ImageNet weights (image → features by stride), or None without any."""
+        """Build a new copy of the encoder with its ImageNet weights, or return None if there are none."""
         return None
 
     def forward(self, image: Tensor, edits: Edits | None = None) -> FrameOutput:
@@ -113,16 +115,16 @@ class FrameModel(nn.Module, ABC):
 
 
 def upsample(logits: Tensor, size: tuple[int, int], align_corners: bool = False) -> Tensor:
-    """Resize maps (B, K, h, w) to (B, K, *size), bilinear."""
+    """Resize maps (B, K, h, w) to (B, K, *size) bilinearly."""
     if logits.shape[-2:] == size:
         return logits
     return F.interpolate(logits, size, mode="bilinear", align_corners=align_corners)
 
 
 def best_classes(logits: Tensor) -> Tensor:
-    """Class ids (B, H, W), int64, with the highest of the logits (B, K, H, W), or of the probabilities.
+    """Return the argmax over classes of logits or probabilities (B, K, H, W), as (B, H, W) int64.
 
-    `argmax` does the same, but takes four times as long on a CPU.
+    `max` is used because `argmax` takes four times as long on a CPU.
     """
     return logits.max(1).indices
 

@@ -1,4 +1,4 @@
-"""The networks of DAVSS beside its frame model: one corrects frames between key frames, FlowNetS finds optical flow."""
+"""The auxiliary networks of DAVSS: CFNet corrects frames between key frames, and FlowNetS estimates optical flow."""
 
 from typing import final
 
@@ -10,34 +10,34 @@ from crossfade.models.frame.base import Edits, FrameModel, FrameOutput, check_ed
 
 _NAMES = ("conv1", "conv2", "conv3", "conv3_1", "conv4", "conv4_1", "conv5", "conv5_1", "conv6", "conv6_1")
 STRIDES = {name: 1 if name.endswith("_1") else 2 for name in _NAMES}
-"""Published name of each encoder convolution, in order → its stride."""
+"""The stride of each encoder convolution, by its published name and in order."""
 STAGES = {2: "conv1", 4: "conv2", 8: "conv3_1", 16: "conv4_1", 32: "conv5_1", 64: "conv6_1"}
-"""Stride → name of the last convolution at that stride."""
+"""The name of the last convolution at each stride."""
 
 
 def scaled(channels: int, width: float) -> int:
-    """Number of channels in a network `width` times as wide as published, at least 4."""
+    """Scale a published number of channels by the width multiplier, to at least 4."""
     return max(4, round(channels * width))
 
 
 def convolution(inputs: int, outputs: int, size: int, stride: int, norm: bool) -> nn.Sequential:
-    """Convolution and leaky ReLU 0.1; `norm` puts batch norm in place of the convolution's bias."""
+    """Build a convolution with leaky ReLU 0.1; with `norm`, BatchNorm replaces the bias."""
     conv = nn.Conv2d(inputs, outputs, size, stride, padding=size // 2, bias=not norm)
     return nn.Sequential(conv, *([nn.BatchNorm2d(outputs)] if norm else []), nn.LeakyReLU(0.1, inplace=True))
 
 
 def deconvolution(inputs: int, outputs: int) -> nn.Sequential:
-    """Transposed convolution that doubles the size, and leaky ReLU 0.1."""
+    """Build a transposed convolution that doubles the resolution, followed by leaky ReLU 0.1."""
     return nn.Sequential(doubling(inputs, outputs), nn.LeakyReLU(0.1, inplace=True))
 
 
 def doubling(inputs: int, outputs: int) -> nn.ConvTranspose2d:
-    """4x4 transposed convolution of stride 2 without bias: (B, inputs, h, w) → (B, outputs, 2h, 2w)."""
+    """Build a 4x4 transposed convolution of stride 2 without bias: (B, inputs, h, w) → (B, outputs, 2h, 2w)."""
     return nn.ConvTranspose2d(inputs, outputs, 4, stride=2, padding=1, bias=False)
 
 
 def cropped(maps: Tensor, like: Tensor) -> Tensor:
-    """Crop maps to the size of `like`: doubling exceeds a skip of odd size by one."""
+    """Crop upsampled maps to the size of `like`, which is one pixel smaller where its size is odd."""
     return maps[..., : like.shape[-2], : like.shape[-1]]
 
 
@@ -49,7 +49,7 @@ class CorrectionConfig(Arguments):
     """Arguments of `Correction`.
 
     Attributes:
-        width: factor of all numbers of channels; 1 is the published network (9.49 million parameters).
+        width: the multiplier of all channel counts; 1 is the published network (9.49 million parameters).
     """
 
     width: Factor = 1.0
@@ -57,7 +57,7 @@ class CorrectionConfig(Arguments):
 
 @final
 class Correction(FrameModel):
-    """Encoder down to stride 64 and decoder up to stride 4, with skips; logits at stride 4.
+    """The correction network of DAVSS: a U-Net that goes down to stride 64 and predicts logits at stride 4.
 
     The input, RGB in [0, 1], is not normalized any further. Nothing is pretrained.
     """
@@ -80,16 +80,16 @@ class Correction(FrameModel):
 
     @property
     def channels(self) -> dict[int, int]:
-        """See FrameModel."""
+        """Return the encoder's channels at strides 2 to 64."""
         return {stride: self.widths[name] for stride, name in STAGES.items()}
 
     @property
     def embedding_channels(self) -> int:
-        """See FrameModel."""
+        """Return the number of channels of the last decoder stage."""
         return self.predict_cc.in_channels
 
     def encode(self, image: Tensor, edits: Edits | None = None) -> dict[int, Tensor]:
-        """See FrameModel."""
+        """Return the feature maps at strides 2 to 64, with `edits` applied."""
         edits = check_edits(edits, STAGES)
         strides = {name: stride for stride, name in STAGES.items()}
         x, features = image, {}
@@ -102,7 +102,7 @@ class Correction(FrameModel):
         return features
 
     def decode(self, features: dict[int, Tensor]) -> FrameOutput:
-        """See FrameModel."""
+        """Upsample through the skip connections, and predict logits at stride 4."""
         x = features[64]
         for level, stride in zip((5, 4, 3, 2), DECODED, strict=True):
             up = self.get_submodule(f"deconv{level}")(x)
@@ -110,7 +110,7 @@ class Correction(FrameModel):
         return FrameOutput(self.predict_cc(x), features, x)
 
     def parameter_groups(self) -> dict[str, list[nn.Parameter]]:
-        """See FrameModel. All parameters are new ones."""
+        """Put all parameters into the group "head", since none is pretrained."""
         return {"encoder": [], "head": list(self.parameters())}
 
 
@@ -139,9 +139,9 @@ class FlowNetS(nn.Module):
             self.add_module(f"predict_flow{level}", nn.Conv2d(inputs, 2, 3, padding=1))
 
     def pyramid(self, now: Tensor, past: Tensor) -> list[Tensor]:
-        """Optical flow now → past of images (B, 3, H, W), RGB in [0, 1], at strides 64, 32, 16, 8 and 4.
+        """Estimate the optical flow from `now` to `past`, both (B, 3, H, W) RGB in [0, 1], at five resolutions.
 
-        It is (B, 2, h, w) for each stride, in units of 20 pixels of the full frame.
+        The result has one (B, 2, h, w) tensor for each of the strides 64, 32, 16, 8 and 4, in units of 20 input pixels.
         """
         x, skips = torch.cat([now, past], 1), {}
         for name in STRIDES:
@@ -157,5 +157,5 @@ class FlowNetS(nn.Module):
         return optical_flows
 
     def forward(self, now: Tensor, past: Tensor) -> Tensor:
-        """Optical flow now → past, (B, 2, ⌈H/4⌉, ⌈W/4⌉), in pixels of that grid; arguments as in `pyramid`."""
+        """Estimate the optical flow from `now` to `past` as (B, 2, ⌈H/4⌉, ⌈W/4⌉), in pixels of that resolution."""
         return self.pyramid(now, past)[-1] * 5

@@ -1,4 +1,4 @@
-"""DAFormer (Hoyer et al., CVPR 2022): all levels of a feature pyramid at one size, then a separable ASPP over them."""
+"""DAFormer (Hoyer et al., CVPR 2022), whose head fuses all feature levels with a depthwise separable ASPP."""
 
 from typing import final
 
@@ -58,7 +58,7 @@ class DAFormer(EncoderNetwork):
         self.classifier = nn.Conv2d(channels, num_classes, 1)
 
     def decode(self, features: dict[int, Tensor]) -> FrameOutput:
-        """See FrameModel."""
+        """Project all feature levels to stride 4, fuse them with the ASPP, and predict logits."""
         maps = at_one_size([embed(features[s]) for embed, s in zip(self.embed, self.levels, strict=True)])
         levels = torch.cat(maps, 1)
         fused = self.fuse(torch.cat([branch(levels) for branch in self.branches], 1))

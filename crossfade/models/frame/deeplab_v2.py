@@ -41,7 +41,7 @@ class Bottleneck(nn.Module):
         )
 
     def forward(self, x: Tensor) -> Tensor:
-        """(B, inputs, H, W) → (B, 4 * width, H / stride, W / stride)."""
+        """Apply the block: (B, inputs, H, W) → (B, 4 * width, H / stride, W / stride)."""
         y = self.relu(self.bn1(self.conv1(x)))
         y = self.relu(self.bn2(self.conv2(y)))
         y = self.bn3(self.conv3(y))
@@ -56,7 +56,7 @@ class DilatedSum(nn.Module):
         self.conv2d_list = nn.ModuleList([nn.Conv2d(inputs, outputs, 3, padding=d, dilation=d) for d in dilations])
 
     def forward(self, x: Tensor) -> Tensor:
-        """(B, inputs, H, W) → (B, outputs, H, W)."""
+        """Sum the branches: (B, inputs, H, W) → (B, outputs, H, W)."""
         return torch.stack([conv(x) for conv in self.conv2d_list]).sum(0)
 
 
@@ -65,11 +65,11 @@ class DeepLabV2Config(Arguments):
 
     Attributes:
         head: the main head.
-        dilations: of the convolutions that are summed in each head; published for images: 6 and 12.
+        dilations: the dilations of the convolutions that are summed in each head; published for images: 6 and 12.
         pretrained: start from torchvision's ImageNet weights (downloaded once); False: draw weights from N(0, 0.01).
         encoder_weights: a file with Caffe's ImageNet weights, from which the published trainings start
             (DeepLab_resnet_pretrained_imagenet.pth); used instead.
-        freeze_bn: keep scale and shift of batch norm fixed.
+        freeze_bn: freeze the affine parameters of BatchNorm.
         align_corners: how logits are resized to the image; True as published.
     """
 
@@ -125,7 +125,7 @@ class DeepLabV2(FrameModel):
             self.load_state_dict(self.state_dict() | _imagenet_weights())
 
     def _load_caffe(self, file: Path) -> None:
-        """Load the encoder from a file with its own key names, for BGR in 0…255; a head in the file is not used."""
+        """Load the encoder's Caffe weights, which expect BGR input in 0…255; a head in the file is ignored."""
         state = read_state(file, ("module.", "Scale."))
         encoder = {key: value for key, value in self.state_dict().items() if re.match(r"conv1|bn1|layer[1-4]\.", key)}
         for key, value in encoder.items():
@@ -142,11 +142,11 @@ class DeepLabV2(FrameModel):
 
     @property
     def embedding_channels(self) -> int:
-        """See FrameModel."""
+        """Return the number of channels that the main head's classifier takes."""
         return 2048 if self.head == "layer6" else 256
 
     def encode(self, image: Tensor, edits: Edits | None = None) -> dict[int, Tensor]:
-        """See FrameModel. Strides 4 (layer1) and 8 (layer4); key 0 holds layer3 for the auxiliary head."""
+        """Return the features at strides 4 (layer1) and 8 (layer4); key 0 holds layer3 for the auxiliary head."""
         edits = check_edits(edits, self.channels)
         bgr = image.flip(1) * 255 - self.mean
         x = self.layer1(self.maxpool(self.relu(self.bn1(self.conv1(bgr)))))
@@ -156,7 +156,7 @@ class DeepLabV2(FrameModel):
         return {4: low, 0: middle, 8: edits[8](deep) if 8 in edits else deep}
 
     def decode(self, features: dict[int, Tensor]) -> FrameOutput:
-        """See FrameModel. The embedding is layer7's 256 channels, or layer4's 2048 with layer6."""
+        """Apply the heads; the embedding has layer7's 256 channels, or layer4's 2048 if the head is layer6."""
         deep, aux = features[8], self.layer5(features[0]) if self.training else None
         strided = without_middle(features)
         if self.head == "layer6":
@@ -165,14 +165,14 @@ class DeepLabV2(FrameModel):
         return FrameOutput(self.layer7.get_submodule("head.1")(embedding), strided, embedding, aux)
 
     def freeze(self, stride: int) -> None:
-        """See FrameModel."""
+        """Freeze the stem and layer1; stride 4 is the only choice for this network."""
         if stride != 4:
             raise UserError(f"a DeepLabV2 has no stage of frozen_stride {stride}: choose 0 or 4")
         for module in (self.conv1, self.bn1, self.layer1):
             module.requires_grad_(False)
 
     def parameter_groups(self) -> dict[str, list[nn.Parameter]]:
-        """See FrameModel."""
+        """Put layer5 to layer7 into the group "head", and the ResNet into "encoder"."""
         heads = ("layer5.", "layer6.", "layer7.")
         return encoder_groups(self, [p for name, p in self.named_parameters() if not name.startswith(heads)])
 
@@ -183,7 +183,7 @@ def _layer(inputs: int, width: int, blocks: int, stride: int, dilation: int) -> 
 
 
 def _imagenet_weights() -> dict[str, Tensor]:
-    """Weights of torchvision's ResNet-101, the first layer adapted to BGR in 0…255.
+    """Return torchvision's ResNet-101 weights, with the first layer converted to BGR input in 0…255.
 
     They were trained with the stride on the 3x3 convolution.
     """

@@ -20,7 +20,7 @@ class DeepLabConfig(EncoderArguments):
         channels: width of the head's layers.
         skips: strides of the encoder's features that the head joins, coarse to fine; with `output_stride: 32` add 16.
         skip_channels: width of each skip connection.
-        dilations: of the separable 3x3 branches of the ASPP.
+        dilations: the dilations of the separable 3x3 branches of the ASPP.
         dropout: probability of dropping a channel before the classifier.
     """
 
@@ -59,7 +59,7 @@ class DeepLab(EncoderNetwork):
         self.classifier = nn.Conv2d(channels, num_classes, 1)
 
     def decode(self, features: dict[int, Tensor]) -> FrameOutput:
-        """See FrameModel."""
+        """Apply the ASPP, refine through the skip connections, and predict logits."""
         deep = features[self.deep]
         pooled = self.pooled(deep.mean((2, 3), keepdim=True)).expand(-1, -1, *deep.shape[-2:])
         x = self.project(torch.cat([*(branch(deep) for branch in self.branches), pooled], 1))
@@ -71,5 +71,5 @@ class DeepLab(EncoderNetwork):
         return FrameOutput(self.classifier(x), features, x)
 
     def published_encoder(self) -> Encoder:
-        """See FrameModel."""
+        """Build a new copy of the encoder with its ImageNet weights."""
         return Encoder(EncoderArguments(encoder=self.encoder.name, pretrained=True), self.encoder.output_stride)

@@ -58,7 +58,7 @@ class XceptionDeepLab(FrameModel):
         self.classifier = nn.Conv2d(256, num_classes, 1)
 
     def encode(self, image: Tensor, edits: Edits | None = None) -> dict[int, Tensor]:
-        """See FrameModel. Strides 4 (the skip) and 16."""
+        """Return the features at strides 4 (the skip connection) and 16, with `edits` applied."""
         edits = check_edits(edits, self.channels)
         first, second, *others = self.body.blocks
         entry = first(self.body.stem(image))
@@ -71,7 +71,7 @@ class XceptionDeepLab(FrameModel):
         return {4: low, 16: edits[16](x) if 16 in edits else x}
 
     def decode(self, features: dict[int, Tensor]) -> FrameOutput:
-        """See FrameModel."""
+        """Apply the ASPP, merge the low-level features, and predict logits at stride 4."""
         deep, low = features[16], features[4]
         check_statistics("deeplab_xception", self.pool, len(deep))
         pooled = self.pool(deep.mean((2, 3), keepdim=True)).expand(-1, -1, *deep.shape[-2:])
@@ -81,5 +81,5 @@ class XceptionDeepLab(FrameModel):
         return FrameOutput(self.classifier(x), features, x)
 
     def parameter_groups(self) -> dict[str, list[nn.Parameter]]:
-        """See FrameModel."""
+        """Put the Xception into the group "encoder", and everything else into "head"."""
         return encoder_groups(self, list(self.body.parameters()))

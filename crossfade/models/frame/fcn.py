@@ -31,7 +31,7 @@ class FCNConfig(EncoderArguments):
 
 @final
 class FCN(EncoderNetwork):
-    """FCN head (Long et al., CVPR 2015, in the form of PSPNet's auxiliary head) on the stage before the encoder's last.
+    """An FCN head (Long et al., CVPR 2015) on the encoder's penultimate stage, like PSPNet's auxiliary head.
 
     The last stage, `features[output_stride]`, is for the temporal module (TMANet). Logits have the stride of the stage
     that the head reads.
@@ -50,6 +50,6 @@ class FCN(EncoderNetwork):
         draw_head(self.embed, classifier=self.classifier)
 
     def decode(self, features: dict[int, Tensor]) -> FrameOutput:
-        """See FrameModel."""
+        """Predict logits from the encoder's penultimate stage."""
         embedding = self.embed(features[0])
         return FrameOutput(self.classifier(self.dropout(embedding)), without_middle(features), embedding)

@@ -1,8 +1,8 @@
-"""HRDA (Hoyer et al., ECCV 2022): the whole frame at half resolution for context, windows at full for detail.
+"""HRDA (Hoyer et al., ECCV 2022): a low-resolution context view of the frame, fused with high-resolution detail crops.
 
-One inner frame model predicts both. Inside a window, a learned scale attention, computed from the context, weighs the
-two predictions per class. In training there is one random window; in evaluation windows slide over the whole frame, and
-predictions are averaged where windows overlap.
+One inner frame model predicts both. Within a crop, a scale attention that is learned from the context weights the two
+predictions per class. Training uses one random crop. Evaluation uses sliding windows over the whole frame, and averages
+the predictions where they overlap.
 """
 
 import itertools
@@ -37,12 +37,12 @@ class HRDAConfig(Arguments):
 
 @final
 class HRDA(FrameModel):
-    """Two resolutions of a frame, fused by attention; another frame model predicts both.
+    """Multi-resolution fusion with scale attention, wrapped around another frame model.
 
-    Features are those of the context, so strides are twice those of the inner model; logits and embedding are fused at
-    the inner model's resolution on the full frame. The auxiliary logits are those of the detail, and of the context
-    outside windows: with an auxiliary weight of 0.1 they give the published detail loss, λ_d = 0.1. Frames are resized
-    to the nearest size that fits the windows (multiples of twice the deepest stride).
+    The features are those of the half-resolution context, so their strides are twice the inner model's. Logits and
+    embedding are fused at the inner model's stride on the full frame. The auxiliary logits are the detail prediction
+    inside the crops and the context prediction elsewhere; an auxiliary weight of 0.1 gives the published detail loss,
+    λ_d = 0.1. Frames are resized to the nearest multiple of twice the deepest stride.
     """
 
     config_class = HRDAConfig
@@ -69,22 +69,22 @@ class HRDA(FrameModel):
 
     @property
     def channels(self) -> dict[int, int]:
-        """See FrameModel. Strides are twice those of the inner model, which sees half the resolution."""
+        """Return the channels by stride; strides are twice those of the inner model, which sees half the resolution."""
         return {2 * stride: width for stride, width in self.inner.channels.items()}
 
     @property
     def embedding_channels(self) -> int:
-        """See FrameModel."""
+        """Return the number of channels of the inner model's embedding."""
         return self.inner.embedding_channels
 
     def encode(self, image: Tensor, edits: Edits | None = None) -> dict[int, Tensor]:
-        """See FrameModel. These are the features of the context."""
+        """Encode the context, which is the frame at half resolution."""
         halved = {stride // 2: edit for stride, edit in check_edits(edits, self.channels).items()}
         features = self.inner.encode(_halved(_fitted(image, self.unit)), halved)
         return {2 * stride: maps for stride, maps in features.items()}
 
     def decode(self, features: dict[int, Tensor]) -> FrameOutput:
-        """See FrameModel. The detail is predicted here, from the frame under key 1."""
+        """Predict the detail crops from the frame under key 1, and fuse them with the context prediction."""
         image = _fitted(features[1], self.unit)
         halved = {stride // 2: maps for stride, maps in features.items() if stride != 1}
         context = self.inner.decode({1: _halved(image), **halved})
@@ -107,21 +107,21 @@ class HRDA(FrameModel):
         return FrameOutput(fused, without_middle(features), embedding, aux)
 
     def parameter_groups(self) -> dict[str, list[nn.Parameter]]:
-        """See FrameModel."""
+        """Return the inner model's groups, with the scale attention added to "head"."""
         groups = self.inner.parameter_groups()
         return {"encoder": groups["encoder"], "head": [*groups["head"], *self.attention.parameters()]}
 
     def freeze(self, stride: int) -> None:
-        """See FrameModel."""
+        """Freeze the inner model's encoder up to this stride."""
         self.inner.freeze(stride)
 
     def published_encoder(self) -> nn.Module | None:
-        """See FrameModel. It sees the context."""
+        """Build the inner model's ImageNet encoder, wrapped to run on the half-resolution context."""
         encoder = self.inner.published_encoder()
         return None if encoder is None else _OfContext(self.unit, encoder)
 
     def _windows(self, height: int, width: int) -> tuple[list[tuple[int, int]], tuple[int, int]]:
-        """Upper left corners (y, x) of the windows, and their size (h, w), half that of the frame."""
+        """Return the top left corners (y, x) of the detail crops, and their size (h, w), half that of the frame."""
         size = (height // 2, width // 2)
         if self.training:
             last = [(whole - part) // self.unit for whole, part in zip((height, width), size, strict=True)]
@@ -143,7 +143,7 @@ class _OfContext(nn.Module):
         self.encoder = encoder
 
     def forward(self, image: Tensor) -> dict[int, Tensor]:
-        """(B, 3, H, W) → features by stride."""
+        """Encode images (B, 3, H, W) at half resolution, and return the features by stride."""
         return {2 * stride: maps for stride, maps in self.encoder(_halved(_fitted(image, self.unit))).items()}
 
 
@@ -159,12 +159,12 @@ def _halved(image: Tensor) -> Tensor:
 
 
 def _spread(parts: Tensor, places: list[tuple[int, int]], grid: tuple[int, int]) -> tuple[Tensor, Tensor]:
-    """Place windows (windows·B, C, h, w) on the frame's grid (H, W), and average them where they overlap.
+    """Paste crop predictions (crops·B, C, h, w) into a map of size `grid`, averaging where they overlap.
 
-    `places` are their upper left corners (y, x).
+    `places` are the crops' top left corners (y, x).
 
     Returns:
-        (B, C, H, W), 0 outside all windows, and a mask (1, 1, H, W), True inside windows.
+        The map (B, C, H, W), which is 0 outside all crops, and a mask (1, 1, H, W) that is True inside them.
     """
     height, width = parts.shape[-2:]
     total: Tensor | None = None

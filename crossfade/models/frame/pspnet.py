@@ -68,7 +68,7 @@ class PSPNet(EncoderNetwork):
         draw_head(self.aux, classifier=aux_classifier)
 
     def pooled(self, deep: Tensor) -> Tensor:
-        """Concatenate features, (B, C, h, w), with their pooled, projected and resized forms: (B, 2C, h, w)."""
+        """Apply pyramid pooling to features (B, C, h, w), and concatenate the result to them: (B, 2C, h, w)."""
         for side, branch in zip(self.bins, self.pyramid, strict=True):
             check_statistics("psp", branch, len(deep) * side**2)
         size = (deep.shape[-2], deep.shape[-1])
@@ -79,7 +79,7 @@ class PSPNet(EncoderNetwork):
         return torch.cat([deep, *parts], 1)
 
     def decode(self, features: dict[int, Tensor]) -> FrameOutput:
-        """See FrameModel."""
+        """Apply the pyramid pooling head, and in training also the auxiliary head."""
         embedding = self.dropout(self.project(self.pooled(features[self.deep])))
         aux = self.aux(features[0]) if self.training else None
         return FrameOutput(self.classifier(embedding), without_middle(features), embedding, aux)

@@ -1,6 +1,6 @@
-"""SegFormer (Xie et al., NeurIPS 2021): all levels of a feature pyramid projected to one width and fused.
+"""SegFormer (Xie et al., NeurIPS 2021), whose head projects all feature levels to one width and fuses them.
 
-One of the library transformers is loaded by `crossfade.models.own`.
+A SegFormer from the transformers library is loaded by `crossfade.models.own` instead.
 """
 
 from typing import final
@@ -54,7 +54,7 @@ class SegFormer(EncoderNetwork):
         self.classifier = nn.Conv2d(config.channels, num_classes, 1)
 
     def decode(self, features: dict[int, Tensor]) -> FrameOutput:
-        """See FrameModel."""
+        """Project all feature levels to stride 4, fuse them, and predict logits."""
         maps = at_one_size([embed(features[s]) for embed, s in zip(self.embed, self.levels, strict=True)])
         fused = self.fuse(torch.cat(maps[::-1], 1))  # deepest first, as published
         return FrameOutput(self.classifier(self.dropout(fused)), features, fused)
