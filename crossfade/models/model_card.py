@@ -104,13 +104,13 @@ def _interface(description: Mapping[str, Any]) -> dict[str, str]:
 
 
 def _temporal(description: Mapping[str, Any]) -> Mapping[str, Any]:
-    """The temporal module; hand-written files leave it out where there is none."""
+    """Get the entry of the temporal module, which hand-written files may leave out."""
     found: Mapping[str, Any] = description["model"].get("temporal", {"kind": "none"})
     return found
 
 
 def _call(component: Mapping[str, Any]) -> str:
-    """A component with its arguments: "deeplab(channels=96)"."""
+    """Format a component with its arguments: "deeplab(channels=96)"."""
     shown = {key: "…" if key == "config" else value for key, value in component.items() if key != "kind"}
     arguments = ", ".join(f"{key}={value}" for key, value in shown.items())
     return f"{component['kind']}({arguments})"
@@ -140,7 +140,7 @@ def _licenses(description: Mapping[str, Any]) -> Iterable[str]:
 
 
 def _text(value: object) -> str:
-    """What a user has named, as part of a line."""
+    """Escape a user's text for use inside a line of Markdown."""
     return escape(str(value), line_start=False)
 
 

@@ -19,7 +19,7 @@ from crossfade.io.files import expanded, read_json, sha256
 
 @dataclass(frozen=True)
 class Weights:
-    """The tensors of a file, and its classes in the order of the network's output; None where nothing tells them."""
+    """The tensors of a checkpoint, and its class names in the order of the outputs, or None if it has no names."""
 
     state: dict[str, Tensor]
     classes: tuple[str, ...] | None
@@ -78,7 +78,7 @@ def _tensors(content: Any, file: Path, prefixes: tuple[str, ...]) -> dict[str, T
 
 
 def class_names(entries: Any) -> tuple[str, ...] | None:
-    """The names of classes among the entries of a checkpoint or of a configuration, also in those that describe it."""
+    """Find the class names in a checkpoint or a configuration, also in its metadata; return None if it has none."""
     if not isinstance(entries, Mapping):
         return None
     for key in ("id2label", "CLASSES", "classes", "class_names"):
@@ -93,7 +93,7 @@ def class_names(entries: Any) -> tuple[str, ...] | None:
 
 
 def module_hash(module: torch.nn.Module) -> str:
-    """The SHA-256 of the weights and buffers of a module, wherever they are."""
+    """Compute the SHA-256 of a module's weights and buffers, on any device."""
     digest = hashlib.sha256()
     for value in module.state_dict().values():
         digest.update(value.cpu().contiguous().reshape(-1).view(torch.uint8).numpy().data)
@@ -101,7 +101,7 @@ def module_hash(module: torch.nn.Module) -> str:
 
 
 def weights_hash(file: Path) -> str:
-    """SHA-256 of a file of weights, whose name may begin with `~`; a UserError if there is none."""
+    """Compute the SHA-256 of a checkpoint, whose path may begin with `~`; raise a UserError if it is missing."""
     file = expanded(file)
     _check_exists(file)
     return sha256(file)

@@ -1,4 +1,4 @@
-"""A frame model for the classes of one label space, used for the coarser classes of another."""
+"""Use a frame model for coarser classes than it was trained for, by adding up the probabilities of its classes."""
 
 from typing import final
 
@@ -14,8 +14,8 @@ class ClassMerging(Section):
     """How classes are merged.
 
     Attributes:
-        classes: how many the frame model has.
-        merged: for each new class, the ids of those that it consists of; none if the frame model does not know it.
+        classes: the number of classes of the inner frame model.
+        merged: for each new class, the ids of the inner model's classes that it consists of; empty if there are none.
     """
 
     classes: PositiveInt
@@ -28,9 +28,10 @@ NEVER = -1e4
 
 @final
 class MergedClasses(FrameModel):
-    """Another frame model, whose probabilities are added within each new class. Training changes the other model.
+    """Wraps a frame model and adds up its probabilities within each new class. Training updates the inner model.
 
-    The first class that it does not know has the probability of what it knows and the new classes do not.
+    If some new classes are unknown to the inner model, the first of them gets the probability of all inner classes that
+    belong to no new class.
     """
 
     def __init__(self, inner: FrameModel, merging: ClassMerging) -> None:
@@ -77,6 +78,6 @@ class MergedClasses(FrameModel):
         return self.inner.published_encoder()
 
     def _merge(self, logits: Tensor) -> Tensor:
-        """Logits whose softmax is the sum of the probabilities of the merged classes."""
+        """Compute logits whose softmax is the sum of the probabilities of the merged classes."""
         never = torch.full_like(logits[:, 0], NEVER)
         return torch.stack([logits[:, list(ids)].logsumexp(1) if ids else never for ids in self.merged], 1)

@@ -8,7 +8,7 @@ from crossfade.models.own.libraries import is_own, is_repository
 from crossfade.models.own.load import load_own_model, own_model, own_model_folder
 from crossfade.models.own.preprocessing import PREPROCESSING_FILES
 from crossfade.models.own.probe import TRIED
-from crossfade.models.own.save import NOTES, save_own_model, trained_own_model, write_start
+from crossfade.models.own.save import NOTES, save_own_model, trained_own_model, with_distinct_classes, write_start
 
 __all__ = [
     "CONFIG",
@@ -25,5 +25,6 @@ __all__ = [
     "own_model_folder",
     "save_own_model",
     "trained_own_model",
+    "with_distinct_classes",
     "write_start",
 ]

@@ -14,7 +14,7 @@ from crossfade.data.input_size import InputSize
 from crossfade.data.label_space import LabelSpace, plain
 from crossfade.io.files import atomic_folder, write_json
 from crossfade.models.checkpoint_io import WEIGHTS, Model, save_model
-from crossfade.models.frame.merged_classes import MergedClasses
+from crossfade.models.frame.merged_classes import ClassMerging, MergedClasses
 from crossfade.models.frame.own import OwnModel, library
 from crossfade.models.own import preprocessing
 from crossfade.models.own.found import GIVEN, SETTINGS, Found
@@ -31,6 +31,27 @@ RECORDED = ("classes", "size", "mean", "std", "bgr", "output", "activation")
 
 _PROCESSORS = {"mask2former": "Mask2FormerImageProcessor", "maskformer": "MaskFormerImageProcessor"}
 """The processors for models that have none. SegFormer's serves all others: it resizes, normalizes and takes logits."""
+
+
+def with_distinct_classes(model: Model) -> Model:
+    """Merge the outputs of one name into one class, for a training; `trained_own_model` takes the weights back.
+
+    The result shares the model's weights. A model without such outputs is returned as it is.
+    """
+    outputs: dict[str, tuple[int, ...]] = {}
+    for k, name in enumerate(map(plain, model.classes)):
+        outputs[name] = (*outputs.get(name, ()), k)
+    if len(outputs) == len(model.classes):
+        return model
+    merging = ClassMerging(classes=len(model.classes), merged=tuple(outputs.values()))
+    first, config = [ids[0] for ids in merging.merged], model.config.model_copy(update={"merging": merging})
+    return replace(
+        model,
+        network=VideoNetwork(MergedClasses(model.network.frame, merging), model.network.temporal).eval(),
+        classes=tuple(model.classes[k] for k in first),
+        colors=model.colors[first],
+        description=model.description | {"model": config.model_dump()},
+    )
 
 
 def trained_own_model(model: Model, network: VideoNetwork) -> Model:
