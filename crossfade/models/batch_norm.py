@@ -128,7 +128,12 @@ def following_statistics(
                 "`batch` in params.yaml to 2 or more"
             )
         with torch.no_grad():
-            torch.batch_norm_update_stats(inputs[0], mean, variance, momentum * (1 - share))
+            if mean.is_cpu or mean.is_cuda:
+                torch.batch_norm_update_stats(inputs[0], mean, variance, momentum * (1 - share))
+            else:  # Apple's GPU has no kernel for the update alone
+                nn.functional.batch_norm(
+                    inputs[0].float(), mean, variance, training=True, momentum=momentum * (1 - share)
+                )
 
     @torch.no_grad()
     def hold(layer: nn.Module, _inputs: object, _output: object) -> None:
