@@ -31,7 +31,7 @@ def main() -> None:
                 writer.add(frame.image)
         out.parent.mkdir(exist_ok=True)
         predict_video(Request(clip, model, out), progress=False)
-    print(f"first pictures: {out} (a rendered clip, segmented by the small model that comes with crossfade)")
+    print(f"preview: {out} (a rendered clip, segmented by the small model that comes with crossfade)")
 
 
 if __name__ == "__main__":

@@ -68,4 +68,4 @@ def _failure(name: str, lines: list[str]) -> str:
     own = [line for line in lines if line.startswith("error: ")]
     if own or any(line.startswith("ERROR: ") for line in lines[-1:]):
         return "\n".join(dict.fromkeys([*(own or lines[-6:-1]), *lines[-1:]]))
-    return "\n".join([f"it ended, but dvc.lock does not record it: see dvc status {name}", *lines[-6:]])
+    return "\n".join([f"the stage ended, but dvc.lock does not record it: see dvc status {name}", *lines[-6:]])

@@ -77,7 +77,7 @@ def _ends(file: Path, stages: Collection[str]) -> list[float]:
     except OSError as error:
         raise GraphError(f"--expect {file} cannot be read ({error.strerror}): {advice}") from error
     except (KeyError, TypeError, ValueError, csv.Error) as error:
-        raise GraphError(f"--expect {file} is no timeline: {advice}") from error
+        raise GraphError(f"--expect {file} is not a timeline: {advice}") from error
     for name in stages:
         if not 0 <= known.get(name, math.nan) < 1e8:
             raise GraphError(f"--expect {file} does not say when {name} ended: {advice}")

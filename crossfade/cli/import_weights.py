@@ -30,5 +30,5 @@ def main(options: argparse.Namespace) -> int:
     count = sum(parameter.numel() for parameter in imported.network.parameters())
     print(f"{options.out}: {IMPORTERS[options.system].title}, {imported.classes} classes, {count:,} parameters")
     if imported.dropped:
-        print(f"left out, because the published code never uses them: {', '.join(imported.dropped)}")
+        print(f"weights dropped because the published code never uses them: {', '.join(imported.dropped)}")
     return 0

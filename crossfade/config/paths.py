@@ -98,14 +98,14 @@ def with_path(name: str, section: Mapping[str, Any], fields: Iterable[str], path
     entry = paths.get(name) or {}
     for key in entry:
         if key not in known:
-            allowed = f"it has {', '.join(known)}" if known else "it has no files to be found"
+            allowed = f"it has {', '.join(known)}" if known else "it is generated and needs no paths"
             kind = section.get("kind")
             raise UserError(f"paths.yaml: {name}.{key}: a data set of kind '{kind}' has no {key}; {allowed}")
     here = {key: value for key, value in section.items() if key in known}
     if here and name in paths:  # before that, a command that writes paths.yaml is at work
         place = f"params.yaml: data_sets.{name}.{next(iter(here))}"
         warn_once(
-            f"{place} does not count, because paths.yaml says where the data are: remove it"
+            f"{place} is ignored, because paths.yaml says where the data are: remove it"
             if entry
             else f"{place} still works, but its place is paths.yaml: type crossfade use {name}=PATH, and remove it here"
         )

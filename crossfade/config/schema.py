@@ -407,14 +407,14 @@ def _check_references(params: Params) -> None:
         _check_network(f"networks.{name}", network)
     method = params.pretraining.method
     if method.name != "supervised" or getattr(method, "domain", None) != "source":
-        raise UserError("pretraining.method is {name: supervised, domain: source}: adaptation comes after it")
+        raise UserError("pretraining.method is {name: supervised, domain: source}: put other methods into `recipes`")
     for name, recipe in params.recipes.items():
         _check_recipe(params, f"recipes.{name}", recipe)
         teacher = recipe.method.other_teacher
         if teacher is not None and teacher.kind == "recipe":
             raise UserError(
-                f"recipes.{name}.method: a recipe that another one teaches comes after it: move this one to "
-                "`continued`, and name its teacher there as `start`"
+                f"recipes.{name}.method: a recipe whose teacher is another recipe's model must run after it: move this "
+                "recipe to `continued`, and name its teacher there as `start`"
             )
     for k, continued in enumerate(params.continued):
         where = f"continued[{k}]"
@@ -481,7 +481,7 @@ def _check_network(where: str, network: Network) -> None:
     for key in network.arguments:
         if key not in config.model_fields:
             raise UserError(unknown_key(f"{where}.{key}", [*config.model_fields, "temporal"]))
-    _located(where, lambda: validated(config, network.arguments))
+    _check_at(where, lambda: validated(config, network.arguments))
     _check_temporal(f"{where}.temporal", network.temporal)
     method = TEMPORAL_MODULES[network.temporal.kind].trained_by
     if method is not None and network.start is None:
@@ -497,7 +497,7 @@ def _check_temporal(where: str, temporal: TemporalModuleConfig) -> None:
     for key in temporal.arguments:
         if key not in known:
             raise UserError(unknown_key(f"{where}.{key}", known))
-    _located(where, temporal.checked)
+    _check_at(where, temporal.checked)
 
 
 def _check_recipe(params: Params, where: str, recipe: Recipe) -> None:
@@ -513,7 +513,7 @@ def _check_recipe(params: Params, where: str, recipe: Recipe) -> None:
     _check_trainable(where, recipe.method.name, kind)
     training = validated(TrainingConfig, params.training_values(recipe), f"{where}.training")
     if recipe.train_labels is not None and (training.steps == 0 or not METHODS[recipe.method.name].trains):
-        raise UserError(f"{where}.train_labels: this recipe has no training steps and learns from no label; remove it")
+        raise UserError(f"{where}.train_labels: this recipe has no training steps and uses no labels; remove it")
     before = params.networks[recipe.network].temporal if start is None else params.temporal_of(start)
     if TEMPORAL_MODULES[kind].trained_by is not None and before.kind != kind and training.steps == 0:
         raise UserError(f"{where}.training.steps: 0 would leave the temporal module '{kind}' untrained; give it some")
@@ -527,7 +527,7 @@ def _check_added_module(where: str, recipe: Recipe, added: TemporalModuleConfig,
     method = TEMPORAL_MODULES[added.kind].trained_by
     if method is not None and recipe.method.name != method:
         raise UserError(
-            f"{where}.temporal: '{added.kind}' is trained by method {method} alone; set {where}.method to it"
+            f"{where}.temporal: '{added.kind}' can only be trained by method {method}; set {where}.method to it"
         )
     if method is None and not TEMPORAL_MODULES[added.kind].starts_as_identity:
         raise UserError(
@@ -554,7 +554,7 @@ def _known(what: str, name: str, known: Iterable[str]) -> None:
         raise unknown_name(what, name, known)
 
 
-def _located(where: str, check: Callable[[], object]) -> None:
+def _check_at(where: str, check: Callable[[], object]) -> None:
     """Run a check, and prefix the key in its error message with the location `where`."""
     try:
         check()

@@ -157,7 +157,7 @@ def _full(root: Path, folder: Path, config: CamvidConfig) -> Manifest:
     """Index the 701 stills: as one video per sequence, or with neighboring frames as one video per still."""
     stills = _stills(root, config)
     labels = _labels(root, folder, stills, config)
-    division = _division(root, stills, config)
+    division = _splits(root, stills, config)
     size = read_image(root, stills[0].image).shape[:2]
     neighbors: dict[str, dict[int, str]] = {}
     bases = {"raw": root}
@@ -228,7 +228,7 @@ def _labels(root: Path, folder: Path, stills: Sequence[Still], config: CamvidCon
     return refs
 
 
-def _division(root: Path, stills: Sequence[Still], config: CamvidConfig) -> dict[str, list[Still]]:
+def _splits(root: Path, stills: Sequence[Still], config: CamvidConfig) -> dict[str, list[Still]]:
     """Group the stills by split, according to the user's lists or else the published splits."""
     division: dict[str, list[Still]] = defaultdict(list)
     if config.lists is None:

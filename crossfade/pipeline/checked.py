@@ -43,12 +43,12 @@ def check(workspace: Workspace) -> None:
 
     params = read_params(workspace.root / FILE)
     update_versions(workspace)
-    names = sorted({*_named(params)} - {""})
+    names = sorted({*_referenced_paths(params)} - {""})
     state = _state(workspace, names)
     # What has changed before `state` was taken is found now, and what changes after it, the next time.
     update_versions(workspace)
     warned = warn_once.cache_info().currsize  # warnings about deprecated names must be repeated
-    if params == read_params(workspace.root / FILE) and not warned and _are_all(workspace, params, names):
+    if params == read_params(workspace.root / FILE) and not warned and _is_cacheable(workspace, params, names):
         with suppress(UserError), atomic_path(note) as temporary:  # a project that can only be read is checked, too
             temporary.write_text(state, encoding="utf-8")
 
@@ -61,24 +61,24 @@ def _state(workspace: Workspace, names: Iterable[str]) -> str:
     return "\n".join([hashlib.sha256(repr(files).encode()).hexdigest(), *names])
 
 
-def _named(params: "Params") -> Iterator[str]:
+def _referenced_paths(params: "Params") -> Iterator[str]:
     """Yield every path that params.yaml might refer to: all of its strings, and the data sets' input files."""
     from crossfade.datasets import data_set_spec
 
-    yield from _texts(params.model_dump(mode="json"))
+    yield from _strings(params.model_dump(mode="json"))
     for config in params.data_sets.values():
         yield from (str(path) for _, path in data_set_spec(vars(config)).inputs(config))
 
 
-def _texts(value: Any) -> Iterator[str]:
+def _strings(value: Any) -> Iterator[str]:
     if isinstance(value, str):
         yield value
     elif isinstance(value, dict | list):
         for each in value.values() if isinstance(value, dict) else value:
-            yield from _texts(each)
+            yield from _strings(each)
 
 
-def _are_all(workspace: Workspace, params: "Params", names: Iterable[str]) -> bool:
+def _is_cacheable(workspace: Workspace, params: "Params", names: Iterable[str]) -> bool:
     """Return whether `names` covers all user files that the check reads, so that its result can be cached.
 
     It does not if the project has extensions, glob patterns, or files in an original project of which it is a copy.

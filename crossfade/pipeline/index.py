@@ -30,7 +30,7 @@ def index_pair(workspace: Workspace, name: str, pair: Pair) -> list[str]:
     absent = [c for c, n in class_pixels.items() if n == 0]
     if len(absent) == len(space.classes):
         raise UserError(NO_COMMON_CLASS.format(pair.source, space.name))
-    lines = [f"{name}: the source never shows {', '.join(absent)}, which therefore cannot be learned"] if absent else []
+    lines = [f"{name}: the source labels lack {', '.join(absent)}, which therefore cannot be learned"] if absent else []
     if target.labels != UNLABELED:
         space.table(target.labels)  # raises an error if the label space does not map these ids
     source_record, target_record = _records(workspace, pair, domains)

@@ -46,13 +46,13 @@ def update_versions(workspace: Workspace) -> bool:
     Returns:
         Whether a previously recorded version has changed. Adding a label mapping to a label space does not count.
     """
-    _take_over(workspace)
+    _copy_hashes_from_original(workspace)
     write_sections(workspace.root / PARAMS.name)
     params = read_params(workspace.root / PARAMS.name)
     add_missing(params.data_sets, workspace.root / PATHS.name)
     now = {
         "data_sets": {name: data_set_version(workspace, name, config) for name, config in params.data_sets.items()},
-        "label_spaces": _by_parts(
+        "label_spaces": _nest_dotted_names(
             {name: label_space_version(load_label_space(name)) for name in label_space_names()}
             | {pair.label_space: label_space_version(pair.space) for pair in params.pairs.values()}
         ),
@@ -113,7 +113,7 @@ def table_version(space: LabelSpace, ids: str | None) -> str:
     return next((name for name, known in RELEASED_LABEL_SPACES.items() if digest in known.split()), digest)
 
 
-def _by_parts(versions: Mapping[str, str]) -> dict[str, Any]:
+def _nest_dotted_names(versions: Mapping[str, str]) -> dict[str, Any]:
     """Nest dotted names as DVC reads them: {"classes.txt": v} becomes {"classes": {"txt": v}}."""
     nested: dict[str, Any] = {}
     for name, version in versions.items():
@@ -131,7 +131,7 @@ def _recorded(workspace: Workspace) -> Versions:
     return read_json(workspace.versions) if workspace.versions.is_file() else {}
 
 
-def _take_over(workspace: Workspace) -> None:
+def _copy_hashes_from_original(workspace: Workspace) -> None:
     """Copy the cached file hashes from the original project into a copy that git or DVC has made of it."""
     for original in [] if workspace.versions.is_file() else originals(workspace.root):
         known = Workspace(original)

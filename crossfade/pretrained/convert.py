@@ -53,12 +53,12 @@ def import_weights(
     chosen = IMPORTERS[system]
     check_model_folder(out)
     weights = read_weights(file, ("module.", *chosen.prefixes))
-    _recognize(system, weights.state, file)
-    space, order = _meaning(chosen, weights, label_space, file)
+    _check_signature(system, weights.state, file)
+    space, order = _resolve_label_space(chosen, weights, label_space, file)
     imported = converted(chosen, weights.state, str(file))
     if order != sorted(order):
         imported.network.load_state_dict(reordered_weights(imported.network, imported.config, order))
-        _log.warning("%s names its classes in another order than '%s': they are put into that one", file, space.name)
+        _log.warning("%s orders its classes differently from '%s': they are reordered to match", file, space.name)
     usual = next(iter(chosen.published.values()))
     at = size or chosen.published.get(imported.classes, usual)[1]
     source = {"system": system, "file": file.name, "sha256": sha256(file)}
@@ -95,19 +95,19 @@ def converted(system: System, state: State, where: str) -> Imported:
         if name.endswith(".num_batches_tracked") and name not in ours:  # missing in files of early versions of torch
             ours[name] = torch.zeros_like(wanted[name])
     if missing := [name for name in wanted if name not in ours]:
-        raise refused(f"{_are(missing)} missing (names of the converted network)")
+        raise refused(f"{_listed_with_verb(missing)} missing (names of the converted network)")
     if left := [k for k, name in named.items() if name is not None and not (name in wanted and published[name] == k)]:
-        raise refused(f"{_are(left)} left over")
+        raise refused(f"{_listed_with_verb(left)} left over")
     for name, value in ours.items():
         shape = wanted[name].shape
-        if _long(value.shape) != _long(shape):
+        if _squeezed(value.shape) != _squeezed(shape):
             raise refused(f"{published[name]} has shape {tuple(value.shape)}, expected {tuple(shape)}")
         ours[name] = value.reshape(shape)
     network.load_state_dict(ours)
     return Imported(network, config, classes, dropped)
 
 
-def _recognize(system: str, state: State, file: Path) -> None:
+def _check_signature(system: str, state: State, file: Path) -> None:
     """Refuse a file that lacks the system's identifying keys; the message names systems whose keys it has."""
     chosen = IMPORTERS[system]
     lacking = [key for key in (*chosen.sign, chosen.classifier) if key not in state]
@@ -118,33 +118,37 @@ def _recognize(system: str, state: State, file: Path) -> None:
         raise UserError(f"{file} is not a checkpoint of {chosen.title} (there is no {lacking[0]}): {hint}")
 
 
-def _meaning(system: System, weights: Weights, name: str | None, file: Path) -> tuple[LabelSpace, list[int]]:
+def _resolve_label_space(
+    system: System, weights: Weights, name: str | None, file: Path
+) -> tuple[LabelSpace, list[int]]:
     """Determine a checkpoint's label space (`name`, if given), and the checkpoint's index of each of its classes."""
     classes = weights.state[system.classifier].shape[0]
     usual = system.published[classes][0] if classes in system.published else None
     if weights.classes is not None:
         names = [system.spelling.get(each, each) for each in weights.classes]
-        return _named(names, classes, [name] if name else [*filter(None, [usual]), *label_space_names()], file)
+        return _match_class_names(
+            names, classes, [name] if name else [*filter(None, [usual]), *label_space_names()], file
+        )
     if name is None and usual is None:
         raise UserError(
-            f"{file} has {classes} classes: choose their meaning with --label-space (`crossfade labels` lists them)"
+            f"{file} has {classes} classes: say which they are with --label-space (`crossfade labels` lists them)"
         )
     space = find_label_space(name or str(usual), {})
     if len(space.classes) != classes:
         raise UserError(f"{file} has {classes} classes, but label space '{space.name}' has {len(space.classes)}")
     if name is None:
         order = ", ".join(space.classes)
-        _log.warning("%s does not name its classes: taken for those of '%s', in this order: %s", file, usual, order)
+        _log.warning("%s does not name its classes: assuming those of '%s', in this order: %s", file, usual, order)
     return space, list(range(classes))
 
 
-def _named(names: list[str], classes: int, spaces: list[str], file: Path) -> tuple[LabelSpace, list[int]]:
-    """Find the first label space whose classes match the checkpoint's class names; the result is as in `_meaning`."""
+def _match_class_names(names: list[str], classes: int, spaces: list[str], file: Path) -> tuple[LabelSpace, list[int]]:
+    """Find the first label space whose classes match the checkpoint's class names, and the index of each class."""
     if len(names) == classes + 1:  # mmsegmentation also names the background that `reduce_zero_label` takes out
         names = names[1:]
     if len(names) != classes:
         raise UserError(
-            f"{file} has {classes} classes, but {len(names)} names come with it ({_few(names)}): if the config.json "
+            f"{file} has {classes} classes, but {len(names)} names come with it ({_listed(names)}): if the config.json "
             "beside it belongs to another model, move the file to a folder of its own"
         )
     for space in (find_label_space(name, {}) for name in spaces):
@@ -153,21 +157,21 @@ def _named(names: list[str], classes: int, spaces: list[str], file: Path) -> tup
             return space, [ids.index(k) for k in range(classes)]
     which = f"label space '{spaces[0]}' has" if len(spaces) == 1 else "any label space has (`crossfade labels`)"
     raise UserError(
-        f"the names that come with {file} are not the classes that {which}: {_few(names)}; correct the names, or "
+        f"the names that come with {file} are not the classes that {which}: {_listed(names)}; correct the names, or "
         "list them in a file and name it with --label-space"
     )
 
 
-def _long(shape: torch.Size) -> list[int]:
+def _squeezed(shape: torch.Size) -> list[int]:
     """Drop a shape's dimensions of size 1, so that a linear layer matches a 1x1 convolution."""
     return [n for n in shape if n != 1]
 
 
-def _few(names: list[str]) -> str:
+def _listed(names: list[str]) -> str:
     """List the first three names, followed by the number of remaining ones."""
     return ", ".join(names[:3]) + (f" and {len(names) - 3} more" if len(names) > 3 else "")
 
 
-def _are(names: list[str]) -> str:
-    """List names as `_few` does, followed by "is" or "are"."""
-    return _few(names) + (" is" if len(names) == 1 else " are")
+def _listed_with_verb(names: list[str]) -> str:
+    """List names as `_listed` does, followed by "is" or "are"."""
+    return _listed(names) + (" is" if len(names) == 1 else " are")

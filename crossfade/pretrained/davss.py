@@ -31,7 +31,7 @@ _head = renamer(
 def _rename(key: str) -> str:
     body = re.sub(_XCEPTION, "", key)
     if body == key:
-        return _within(str(_head(key)), _LAYERS)
+        return _rename_separable(str(_head(key)), _LAYERS)
     if stem := re.match(r"entry_flow_(conv|bn)1_(\d)\.(.*)", body):
         place = f"frame.body.stem.{int(stem[2]) - 1}."
         return place + (stem[3] if stem[1] == "conv" else f"bn.{stem[3]}")
@@ -40,10 +40,10 @@ def _rename(key: str) -> str:
         return key
     rest = re.sub(r"^separable_conv(\d)\.", r"stack.conv\1.", block[3])
     rest = re.sub(r"^shortcut\.0\.", "shortcut.conv.", re.sub(r"^shortcut\.1\.", "shortcut.bn.", rest))
-    return _within(f"frame.body.blocks.{int(block[2]) + _BLOCKS[block[1]]}.{rest}", _PARTS)
+    return _rename_separable(f"frame.body.blocks.{int(block[2]) + _BLOCKS[block[1]]}.{rest}", _PARTS)
 
 
-def _within(key: str, names: dict[str, str]) -> str:
+def _rename_separable(key: str, names: dict[str, str]) -> str:
     """Rename the parts of a separable convolution."""
     return re.sub(r"\b(depthwise_bn|depthwise|pointwise_bn|pointwise)\.", lambda part: names[part[1]] + ".", key)
 

@@ -78,7 +78,7 @@ class Comparison:
         pair: name of the pair.
         recipes: those with results, baseline first and upper bound last.
         left_out: those without results, with the reason.
-        notes: sentences for the reader (for example that the evaluation split was seen without labels in training).
+        notes: caveats for the reader, for example that the evaluation is transductive.
         title: the pair in words, for example "street_plain → street_camera".
         published: published results for this setting, if there are any.
     """
@@ -213,7 +213,7 @@ def read_results(
         pair=pair,
         recipes=[row for row in rows if row.runs],
         left_out=[row for row in rows if not row.runs],
-        notes=[*notes, *_missing_seeds(rows), *_mixed_code(rows), *_steady(rows)],
+        notes=[*notes, *_missing_seeds_note(rows), *_code_versions_note(rows), *_smoothing_note(rows)],
         title=title or pair,
         published=published,
     )
@@ -257,7 +257,7 @@ def _check_metrics(file: Path, content: Any) -> None:
         raise UserError(f"{file} has no valid '{place}': delete it and evaluate the recipe again")
 
 
-def _missing_seeds(recipes: Sequence[Recipe]) -> list[str]:
+def _missing_seeds_note(recipes: Sequence[Recipe]) -> list[str]:
     """Return a note if some recipes have fewer seeds than others, which makes their means incomparable."""
     every = sorted({seed for recipe in recipes for seed in recipe.runs})
     missing = {recipe.name: set(every) - set(recipe.runs) for recipe in recipes if recipe.runs}
@@ -268,7 +268,7 @@ def _missing_seeds(recipes: Sequence[Recipe]) -> list[str]:
     return [f"The means are over different seeds, because results are missing: {named}. Run the pair again."]
 
 
-def _mixed_code(recipes: Sequence[Recipe]) -> list[str]:
+def _code_versions_note(recipes: Sequence[Recipe]) -> list[str]:
     """Return a note if runs were made by different versions of the code, which DVC does not detect."""
     notes = []
     for when in ("trained", "scored"):
@@ -286,7 +286,7 @@ def _mixed_code(recipes: Sequence[Recipe]) -> list[str]:
     return notes
 
 
-def _steady(recipes: Sequence[Recipe]) -> list[str]:
+def _smoothing_note(recipes: Sequence[Recipe]) -> list[str]:
     """Return a note that names the recipes evaluated with temporal smoothing, which raises their TC."""
     names = [recipe.name for recipe in recipes if any(metrics.get("steady") for metrics in recipe.runs.values())]
     return [f"Evaluated with temporal smoothing along optical flow (steady): {', '.join(names)}."] if names else []

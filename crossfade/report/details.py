@@ -161,7 +161,7 @@ class Ranking:
         runs: number of runs.
         picked: name of the run that the score would select.
         miou: its mIoU, in [0, 1].
-        lost: mIoU of the best run minus its own.
+        lost: the regret, which is the mIoU of the best run minus that of the selected one.
     """
 
     score: str

@@ -127,11 +127,11 @@ def name_points(axes: Any, points: dict[str, tuple[float, float]], spreads: dict
             taken.append(Bbox.from_extents(here - wide, there - tall, here + wide, there + tall))
     for name, point in points.items():
         words = axes.annotate(name, point, (0, 0), textcoords="offset points", fontsize=8, color=INK)
-        best = min(PLACES, key=lambda place: _shared(_put(words, place), taken))
-        taken.append(_put(words, best))
+        best = min(PLACES, key=lambda place: _overlap_area(_place_label(words, place), taken))
+        taken.append(_place_label(words, best))
 
 
-def _put(words: "Annotation", place: tuple[str, str, float, float]) -> "Bbox":
+def _place_label(words: "Annotation", place: tuple[str, str, float, float]) -> "Bbox":
     """Move a label to one of `PLACES`, and return its bounding box in pixels."""
     across, along, x, y = place
     words.set(ha=across, va=along)
@@ -139,7 +139,7 @@ def _put(words: "Annotation", place: tuple[str, str, float, float]) -> "Bbox":
     return words.get_window_extent()
 
 
-def _shared(box: "Bbox", others: Sequence["Bbox"]) -> float:
+def _overlap_area(box: "Bbox", others: Sequence["Bbox"]) -> float:
     """Return the summed area, in square pixels, in which the other boxes overlap a box."""
     both = [box.intersection(box, other) for other in others]
     return sum(common.width * common.height for common in both if common is not None)

@@ -76,7 +76,7 @@ def test_a_path_in_params_yaml_counts_until_paths_yaml_has_one(caplog):
     assert with_path("mine", section, FIELDS, {"mine": {}}) == section
     assert "data_sets.mine.root still works, but its place is paths.yaml: type crossfade use mine=PATH" in caplog.text
     assert with_path("mine", section, FIELDS, {"mine": {"root": "/new"}}) == {"kind": "camvid", "root": "/new"}
-    assert "data_sets.mine.root does not count" in caplog.text
+    assert "data_sets.mine.root is ignored" in caplog.text
 
 
 def test_an_entry_has_the_keys_of_its_kind():

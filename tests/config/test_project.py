@@ -77,6 +77,6 @@ def test_the_command_ends_with_one_sentence(tmp_path, monkeypatch, capsys):
     write_json(tmp_path / RECORD, record | {"stages/show.py": project.sha256(tmp_path / "stages/show.py")})
     assert main(["update"]) == 0
     assert capsys.readouterr().out.splitlines()[-1] == (
-        "updated stages/show.py, kept dvc.yaml as you have changed it: take over what you need from dvc.yaml.new, "
+        "updated stages/show.py, kept dvc.yaml as you have changed it: merge what you need from dvc.yaml.new, "
         "delete it, and type crossfade run"
     )

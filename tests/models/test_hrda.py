@@ -8,7 +8,7 @@ import torch
 from crossfade.errors import UserError
 from crossfade.methods import build_method
 from crossfade.models.frame import FrameModelConfig, build_frame_model
-from crossfade.models.frame.hrda import HRDA, HRDAConfig, _spread
+from crossfade.models.frame.hrda import HRDA, HRDAConfig, _paste_crops
 from crossfade.models.temporal.base import NoMemory
 from crossfade.models.video_network import VideoNetwork
 
@@ -44,13 +44,13 @@ def test_attention_blends_context_and_detail():
 
 def test_windows_cover_the_frame_and_overlap():
     network = hrda().eval()
-    corners, size = network._windows(128, 192)
+    corners, size = network._detail_crops(128, 192)
     assert size == (64, 96)
     assert len(corners) == 9
-    laid, seen = _spread(torch.ones(9, 1, 16, 24), [(y // 4, x // 4) for y, x in corners], (32, 48))
+    laid, seen = _paste_crops(torch.ones(9, 1, 16, 24), [(y // 4, x // 4) for y, x in corners], (32, 48))
     assert seen.all()
     torch.testing.assert_close(laid, torch.ones(1, 1, 32, 48))
-    assert len(hrda(overlap=False).eval()._windows(128, 192)[0]) == 4
+    assert len(hrda(overlap=False).eval()._detail_crops(128, 192)[0]) == 4
 
 
 def test_training_uses_one_random_window():
@@ -58,7 +58,7 @@ def test_training_uses_one_random_window():
     corners = set()
     for seed in range(12):
         torch.manual_seed(seed)
-        corner, size = network._windows(128, 192)
+        corner, size = network._detail_crops(128, 192)
         assert len(corner) == 1
         corners |= set(corner)
         assert all(place % 16 == 0 for place in corner[0])
@@ -67,7 +67,7 @@ def test_training_uses_one_random_window():
     assert len(corners) > 6
     image = torch.rand(2, 3, 128, 192)
     torch.manual_seed(1)
-    ((y, x),), _ = network._windows(128, 192)
+    ((y, x),), _ = network._detail_crops(128, 192)
     torch.manual_seed(1)
     output = network(image)
     inside = torch.zeros(32, 48, dtype=torch.bool)

@@ -15,7 +15,7 @@ from crossfade.models.starting_weights import reordered_weights
 from crossfade.models.weight_files import Weights, class_names, read_weights
 from crossfade.optical_flow.field import OpticalFlow
 from crossfade.pretrained import IMPORTERS
-from crossfade.pretrained.convert import _meaning
+from crossfade.pretrained.convert import _resolve_label_space
 
 CITYSCAPES = load_label_space("cityscapes19").classes
 
@@ -40,7 +40,7 @@ def test_a_segformer_with_classes_by_alphabet_predicts_the_same_names(segformer,
     theirs = imported(segformer, tmp_path / "theirs", CITYSCAPES)
     assert not caplog.messages
     ours = imported(segformer, tmp_path / "ours", [name.title() for name in names])
-    assert "names its classes in another order than 'cityscapes19'" in caplog.text
+    assert "orders its classes differently from 'cityscapes19'" in caplog.text
     image = torch.rand(1, 3, 64, 96)
     with torch.no_grad():
         output, sorted_output = theirs.network.frame(image).logits[0], ours.network.frame(image).logits[0]
@@ -67,7 +67,7 @@ def test_other_classes_are_refused(segformer, tmp_path, capsys, names, words):
 @pytest.mark.parametrize("names", [None, [f"LABEL_{k}" for k in range(19)]])
 def test_without_names_the_assumed_order_is_said(segformer, tmp_path, caplog, names):
     assert imported(segformer, tmp_path / "model", names).classes == CITYSCAPES
-    assert "taken for those of 'cityscapes19', in this order: road, sidewalk" in caplog.text
+    assert "assuming those of 'cityscapes19', in this order: road, sidewalk" in caplog.text
 
 
 def test_names_in_a_file_of_mmsegmentation(tmp_path):
@@ -85,10 +85,10 @@ def test_every_system_takes_the_names_that_come_with_a_checkpoint(system, tmp_pa
     for count, (space, _) in known.published.items():
         classes = load_label_space(space).classes
         state = {known.classifier: torch.zeros(count, 1)}
-        found, order = _meaning(known, Weights(state, classes[::-1]), None, tmp_path)
+        found, order = _resolve_label_space(known, Weights(state, classes[::-1]), None, tmp_path)
         assert (found.name, order) == (space, [*range(count)][::-1])
         with pytest.raises(UserError, match="are not the classes that label space"):
-            _meaning(known, Weights(state, ("nose", *classes[1:])), space, tmp_path)
+            _resolve_label_space(known, Weights(state, ("nose", *classes[1:])), space, tmp_path)
 
 
 def test_names_of_the_published_tmanet_and_the_background_that_networks_leave_out(tmp_path):
@@ -107,11 +107,11 @@ def test_names_of_the_published_tmanet_and_the_background_that_networks_leave_ou
         "bicyclist",
     ]
     state = {IMPORTERS["tmanet"].classifier: torch.zeros(12, 1)}
-    space, order = _meaning(IMPORTERS["tmanet"], Weights(state, tuple(names)), None, tmp_path)
+    space, order = _resolve_label_space(IMPORTERS["tmanet"], Weights(state, tuple(names)), None, tmp_path)
     assert (space.name, order) == ("camvid12", [*range(12)])
     classes = load_label_space("vspw124").classes
     state = {IMPORTERS["dtern"].classifier: torch.zeros(124, 1)}
-    space, order = _meaning(IMPORTERS["dtern"], Weights(state, ("others", *classes)), None, tmp_path)
+    space, order = _resolve_label_space(IMPORTERS["dtern"], Weights(state, ("others", *classes)), None, tmp_path)
     assert (space.name, order) == ("vspw124", [*range(124)])
 
 

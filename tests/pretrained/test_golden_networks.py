@@ -74,7 +74,7 @@ def test_dtern_predicts_a_video(tmp_path, capsys):
     assert main([*imported, "--label-space", "camvid11"]) == 2
     assert "has 19 classes, but label space 'camvid11' has 11" in capsys.readouterr().err
     assert main([*imported, "--size", "64", "96"]) == 0
-    assert "left out, because the published code never uses them: decode_head.conv_seg" in capsys.readouterr().out
+    assert "dropped because the published code never uses them: decode_head.conv_seg" in capsys.readouterr().out
     with VideoWriter(tmp_path / "in.mp4", 5.0) as writer:
         for k in range(5):
             writer.add(COLORS[scene(k)])

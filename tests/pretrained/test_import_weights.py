@@ -111,7 +111,7 @@ def test_label_space_follows_from_the_number_of_classes(tps, tmp_path, monkeypat
     five = {key: value[:5] if key.startswith(("layer5", "layer6")) else value for key, value in tps.items()}
     five["sf_layer.weight"] = tps["sf_layer.weight"][:5, :10]
     torch.save(five, tmp_path / "five.pth")
-    with pytest.raises(UserError, match="has 5 classes: choose their meaning with --label-space"):
+    with pytest.raises(UserError, match="has 5 classes: say which they are with --label-space"):
         import_weights("tps", tmp_path / "five.pth", tmp_path / "model")
 
 

@@ -38,7 +38,7 @@ def write(folder, name):
     (folder / "params.yaml").write_text(yaml.safe_dump(raw), "utf-8")
 
 
-def test_dvc_repro_stops_at_a_name_that_is_a_command(project, warm_path):
+def test_dvc_repro_stops_at_a_name_that_is_a_command(project):
     write(project, NAMES[0])
     done = dvc(project, "repro")
     assert done.returncode

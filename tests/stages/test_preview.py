@@ -9,6 +9,6 @@ def test_the_preview_is_written_once(tmp_path, monkeypatch, capsys):
     monkeypatch.setattr(preview, "FRAMES", 2)
     preview.main()
     assert len(list(open_frames(tmp_path / "artifacts/preview.mp4"))) == 2
-    assert capsys.readouterr().out.startswith("first pictures: artifacts/preview.mp4")
+    assert capsys.readouterr().out.startswith("preview: artifacts/preview.mp4")
     preview.main()
     assert capsys.readouterr().out == ""

@@ -55,8 +55,8 @@ def test_stages_that_were_up_to_date_say_nothing_of_the_pace(clock):
     ("text", "sentence"),
     [
         (None, "cannot be read"),
-        ("name\na\n", "is no timeline"),
-        ("stage,start,end\na\n", "is no timeline"),
+        ("name\na\n", "is not a timeline"),
+        ("stage,start,end\na\n", "is not a timeline"),
         (EARLIER.replace("150", "inf"), "does not say when c ended"),
         (EARLIER.replace("b,", "d,"), "does not say when b ended"),
     ],

@@ -80,16 +80,16 @@ class HRDA(FrameModel):
     def encode(self, image: Tensor, edits: Edits | None = None) -> dict[int, Tensor]:
         """Encode the context, which is the frame at half resolution."""
         halved = {stride // 2: edit for stride, edit in check_edits(edits, self.channels).items()}
-        features = self.inner.encode(_halved(_fitted(image, self.unit)), halved)
+        features = self.inner.encode(_halved(_resize_to_multiple(image, self.unit)), halved)
         return {2 * stride: maps for stride, maps in features.items()}
 
     def decode(self, features: dict[int, Tensor]) -> FrameOutput:
         """Predict the detail crops from the frame under key 1, and fuse them with the context prediction."""
-        image = _fitted(features[1], self.unit)
+        image = _resize_to_multiple(features[1], self.unit)
         halved = {stride // 2: maps for stride, maps in features.items() if stride != 1}
         context = self.inner.decode({1: _halved(image), **halved})
         attention = self.attention(context.embedding).sigmoid()
-        corners, size = self._windows(image.shape[-2], image.shape[-1])
+        corners, size = self._detail_crops(image.shape[-2], image.shape[-1])
         crops = [image[:, :, y : y + size[0], x : x + size[1]] for y, x in corners]
         detail = self.inner(torch.cat(crops))
         stride = round(size[0] / detail.logits.shape[-2])
@@ -98,8 +98,8 @@ class HRDA(FrameModel):
         wide, embedding, weight = (upsample(x, grid, aligned) for x in (context.logits, context.embedding, attention))
         places = [(y // stride, x // stride) for y, x in corners]
         window = (size[0] // stride, size[1] // stride)
-        logits, seen = _spread(upsample(detail.logits, window, aligned), places, grid)
-        fine, _ = _spread(upsample(detail.embedding, window, aligned), places, grid)
+        logits, seen = _paste_crops(upsample(detail.logits, window, aligned), places, grid)
+        fine, _ = _paste_crops(upsample(detail.embedding, window, aligned), places, grid)
         weight = weight * seen
         fused = wide + weight * (logits - wide)
         embedding = embedding + weight.mean(1, keepdim=True) * (fine - embedding)
@@ -118,9 +118,9 @@ class HRDA(FrameModel):
     def published_encoder(self) -> nn.Module | None:
         """Build the inner model's ImageNet encoder, wrapped to run on the half-resolution context."""
         encoder = self.inner.published_encoder()
-        return None if encoder is None else _OfContext(self.unit, encoder)
+        return None if encoder is None else _ContextEncoder(self.unit, encoder)
 
-    def _windows(self, height: int, width: int) -> tuple[list[tuple[int, int]], tuple[int, int]]:
+    def _detail_crops(self, height: int, width: int) -> tuple[list[tuple[int, int]], tuple[int, int]]:
         """Return the top left corners (y, x) of the detail crops, and their size (h, w), half that of the frame."""
         size = (height // 2, width // 2)
         if self.training:
@@ -134,7 +134,7 @@ class HRDA(FrameModel):
         return list(itertools.product(*starts)), size
 
 
-class _OfContext(nn.Module):
+class _ContextEncoder(nn.Module):
     """An encoder applied to the context; its features are keyed by their stride relative to the full frame."""
 
     def __init__(self, unit: int, encoder: nn.Module) -> None:
@@ -144,10 +144,12 @@ class _OfContext(nn.Module):
 
     def forward(self, image: Tensor) -> dict[int, Tensor]:
         """Encode images (B, 3, H, W) at half resolution, and return the features by stride."""
-        return {2 * stride: maps for stride, maps in self.encoder(_halved(_fitted(image, self.unit))).items()}
+        return {
+            2 * stride: maps for stride, maps in self.encoder(_halved(_resize_to_multiple(image, self.unit))).items()
+        }
 
 
-def _fitted(image: Tensor, unit: int) -> Tensor:
+def _resize_to_multiple(image: Tensor, unit: int) -> Tensor:
     """Resize the frame to the nearest multiple of twice `unit`."""
     size = [max(2 * unit, round(length / (2 * unit)) * 2 * unit) for length in image.shape[-2:]]
     return upsample(image, (size[0], size[1]))
@@ -158,7 +160,7 @@ def _halved(image: Tensor) -> Tensor:
     return F.avg_pool2d(image, 2)
 
 
-def _spread(parts: Tensor, places: list[tuple[int, int]], grid: tuple[int, int]) -> tuple[Tensor, Tensor]:
+def _paste_crops(parts: Tensor, places: list[tuple[int, int]], grid: tuple[int, int]) -> tuple[Tensor, Tensor]:
     """Paste crop predictions (crops·B, C, h, w) into a map of size `grid`, averaging where they overlap.
 
     `places` are the crops' top left corners (y, x).
