@@ -11,7 +11,8 @@ import numpy as np
 import torch
 
 from crossfade.config.schema import Params
-from crossfade.data.dataset import Domain, frame_to_tensor, resize_labels
+from crossfade.data.dataset import Domain, fitted_size, frame_to_tensor, resize_labels
+from crossfade.data.input_size import InputSize
 from crossfade.data.manifest import Frame
 from crossfade.data.spacing import spread_evenly
 from crossfade.device import choose_device
@@ -167,8 +168,8 @@ def score_model(model: Model, domain: Domain, device: torch.device) -> Evaluatio
             f"the model has the classes of '{model.label_space}', and the labels those of '{domain.label_space.name}': "
             "choose a model or a pair with the same label space"
         )
-    if domain.size != model.size:
-        domain = replace(domain.without_shards(), size=model.size)
+    has_rule = isinstance(model.size, InputSize)  # such as "the shorter side to 512", of a model of another library
+    domain = domain.at(fitted_size(domain.videos[0].size, model.size) if has_rule else model.size)
     return _evaluated(model, model.network, domain, device)
 
 
