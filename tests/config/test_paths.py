@@ -84,7 +84,7 @@ def test_an_entry_has_the_keys_of_its_kind():
         UserError, match=r"paths\.yaml: mine\.videos: a data set of kind 'camvid' has no videos; it has root"
     ):
         with_path("mine", {"kind": "camvid"}, FIELDS, {"mine": {"videos": "x"}})
-    with pytest.raises(UserError, match="no root; it has no files"):
+    with pytest.raises(UserError, match="no root; it is generated"):
         with_path("mine", {"kind": "street"}, ["kind"], {"mine": {"root": "x"}})
 
 
