@@ -10,6 +10,7 @@ import os
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
+from typing import Any
 
 from crossfade.adaptation.compare import compare
 from crossfade.adaptation.config import RECIPE, USUAL, AdaptConfig
@@ -28,6 +29,8 @@ from crossfade.evaluation.difference import sentence
 from crossfade.io.files import atomic_path, expanded, read_json
 from crossfade.legacy.verdicts import WithEarlierRecipes
 from crossfade.models.checkpoint_io import Model
+from crossfade.models.own import with_distinct_classes
+from crossfade.models.understood import understood
 from crossfade.pipeline.named_models import load_named_model
 from crossfade.teachers.config import TeacherOptions
 from crossfade.training.config import Runtime
@@ -91,6 +94,7 @@ def adapt_footage(
     teacher: str | TeacherOptions | None = None,
     source: str | Path | None = None,
     labels: Path | None = None,
+    model_options: Mapping[str, Any] | None = None,
 ) -> Adapted:
     """Adapt a model to videos and write it, with a page and a before/after video, to a folder.
 
@@ -113,6 +117,7 @@ def adapt_footage(
         source: a folder of labeled images in the model's classes, or "none"; None: rendered towns, if they show all of
             these classes.
         labels: a folder of label images for some frames of the videos, from which teacher and student learn.
+        model_options: arguments of `crossfade.load_model`, such as `size` and `mean`, for a model given by its name.
 
     Raises:
         UserError: a video cannot be read, `out` holds something else, there is too little footage, or nothing can
@@ -121,7 +126,11 @@ def adapt_footage(
     if isinstance(model, str) and expanded(model).resolve() == out.resolve():
         raise UserError("--model and --out are the same folder: choose a new --out, so that the start model is kept")
     _check_out(out)
-    given = model if isinstance(model, Model) else load_named_model(model or USUAL, classes=classes)
+    if isinstance(model, Model):
+        given = model
+    else:
+        given = load_named_model(model or USUAL, **{"classes": classes, **(model_options or {})})
+        print(understood(given, model or USUAL), flush=True)
     patterns = [str(expanded(video).absolute()) for video in videos]
     opened, _ = open_videos(patterns)
     paths, shape = [*opened], next(iter(opened.values())).size
@@ -135,6 +144,7 @@ def adapt_footage(
     work = Work(out / WORK, seed, runtime, workers)
     work.folder.mkdir(parents=True, exist_ok=True)
     start = replace(given, network=copy.deepcopy(given.network))  # the caller's stays on its device
+    start = with_distinct_classes(start)
     write_first_look(paths[:4], start, out / "first_look.png", runtime.device)
 
     frames = select_frames(config, work)

@@ -3,7 +3,16 @@
 import argparse
 from shlex import quote
 
-from crossfade.cli.options import a_path, above_zero, add_runtime, at_least, columns, runtime_of
+from crossfade.cli.options import (
+    a_path,
+    above_zero,
+    add_model_options,
+    add_runtime,
+    at_least,
+    columns,
+    model_options,
+    runtime_of,
+)
 from crossfade.errors import UserError
 
 
@@ -12,7 +21,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("videos", nargs="+", metavar="VIDEO", help="video files, or folders of videos or frames")
     parser.add_argument("--out", type=a_path, required=True, metavar="DIR", help="the model folder to write")
     parser.add_argument("--model", help="a folder, name or repository; default: street-lite0")
-    parser.add_argument("--classes", nargs="+", metavar="NAME", help="for a model that does not name its classes")
+    add_model_options(parser)
     parser.add_argument(
         "--minutes",
         type=above_zero,
@@ -43,7 +52,7 @@ def main(options: argparse.Namespace) -> int:
         options.workers,
         options.force,
         options.model,
-        options.classes,
+        model_options=model_options(options),
         steps=options.steps,
         teacher=options.teacher,
         source=options.source,
