@@ -48,7 +48,7 @@ def main() -> None:
     parser.add_argument("--expect", metavar="FILE", help="timeline.csv of an earlier run, to estimate the time left")
     parser.add_argument("--launch", help=argparse.SUPPRESS)
     options = parser.parse_args()
-    if vars(options).pop("launch") is not None:  # its present form is `--on`, and `crossfade run` knows which
+    if vars(options).pop("launch") is not None:  # `crossfade run` translates this former option to `--on`
         os.execv(sys.executable, [sys.executable, "-m", "crossfade.cli.main", "run", *sys.argv[1:]])
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))  # so that the server below is stopped in any case
     check_writable()

@@ -62,7 +62,7 @@ class Threads(Engine):
         self._threads, self._share = threads, max(1, self._cores // self._workers)
         self._change = threading.Condition()
         self._urgency: dict[str, tuple[int, int]] = {}
-        self._rivals: dict[str, set[str]] = {}  # of stages that become ready together with more than can run at once
+        self._rivals: dict[str, set[str]] = {}  # stages that become ready together and compete for slots
         self._come: set[str] = set()
         self._waiting: dict[str, int] = {}  # the GPUs that each stage waits for
         self._running: set[int] = set()
@@ -99,7 +99,7 @@ class Threads(Engine):
             given = {} if gpus is None else {"CUDA_VISIBLE_DEVICES": ",".join(gpus)}
             if self._threads is not None:  # the option overrides the environment
                 given["OMP_NUM_THREADS"] = str(self._threads)
-            share = max(self._share, self._cores * len(gpus or ()) // max(self._total, 1))  # GPUs wait for slow readers
+            share = max(self._share, self._cores * len(gpus or ()) // max(self._total, 1))  # data loading must keep up
             threads = self._threads or (self._cores if stage.alone else share)
             python, *words = REPRO
             variables = environment(threads) | given
@@ -205,6 +205,6 @@ def visible_gpus(count: int | None) -> list[str]:
         done = subprocess.run(query, capture_output=True, text=True, check=False)
         listed = ",".join(done.stdout.split()) if done.returncode == 0 else ""
     found = [name.strip() for name in (listed or "").split(",") if name.strip()]
-    if "-1" in found:  # CUDA sees those before it
+    if "-1" in found:  # CUDA ignores every entry from -1 on
         found = found[: found.index("-1")]
     return found[:count]

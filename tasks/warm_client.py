@@ -36,7 +36,7 @@ def wait(server: socket.socket) -> int:
     for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
         if signal.getsignal(number) is not signal.SIG_IGN:
             signal.signal(number, pass_on)
-    with suppress(ConnectionResetError):  # tells of a signal that came too late; the status follows
+    with suppress(ConnectionResetError):  # a signal arrived too late; the status can still be read
         return int(server.recv(8) or -signal.SIGKILL)
     return int(server.recv(8) or -signal.SIGKILL)
 

@@ -106,9 +106,9 @@ def watch(program: int, client: socket.socket) -> None:
     def pass_on() -> None:
         with suppress(OSError):  # one of them has ended
             while numbers := client.recv(1):
-                os.killpg(program, numbers[0])  # what it has started would have been in the client's group
+                os.killpg(program, numbers[0])  # its children get the signal, too
         with suppress(ProcessLookupError):
-            os.killpg(program, signal.SIGKILL)  # as the client was
+            os.killpg(program, signal.SIGKILL)  # the client was killed
 
     os.setpgid(program, program)
     threading.Thread(target=pass_on, daemon=True).start()

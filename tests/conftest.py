@@ -107,16 +107,6 @@ def towns_once(request) -> Iterator[None]:
         yield
 
 
-@pytest.fixture(scope="session")
-def warm():
-    return Path(sys.executable)
-
-
-@pytest.fixture
-def warm_path():
-    return os.environ["PATH"]
-
-
 @pytest.fixture(scope="module")
 def hints_once():
     return None

@@ -70,7 +70,7 @@ def use(name: str | None, given: Sequence[str], force: bool = False) -> None:
     data_sets = parse(text)["data_sets"]
     paths = read_paths()
     for data_set, values in _by_data_set(given, data_sets).items():
-        known = location_keys(data_set_fields(data_sets[data_set]))  # others are of the kind that it had before
+        known = location_keys(data_set_fields(data_sets[data_set]))  # other keys are left from an earlier kind
         kept = {key: value for key, value in paths.get(data_set, {}).items() if key in known}
         paths[data_set] = kept | _entry(data_set, data_sets[data_set], values)
     check_params(text, paths)
@@ -84,7 +84,7 @@ def use(name: str | None, given: Sequence[str], force: bool = False) -> None:
     update_versions(Workspace())
     if name is not None:
         print(f"params.yaml is the experiment {name}")
-    paths = read_paths()  # has what was missing, too
+    paths = read_paths()  # now with the default entries
     for data_set, section in data_sets.items():
         complete = with_path(data_set, section, data_set_fields(section), paths)
         for key in KEYS:

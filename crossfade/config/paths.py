@@ -102,7 +102,7 @@ def with_path(name: str, section: Mapping[str, Any], fields: Iterable[str], path
             kind = section.get("kind")
             raise UserError(f"paths.yaml: {name}.{key}: a data set of kind '{kind}' has no {key}; {allowed}")
     here = {key: value for key, value in section.items() if key in known}
-    if here and name in paths:  # before that, a command that writes paths.yaml is at work
+    if here and name in paths:  # without an entry, a command is about to write paths.yaml
         place = f"params.yaml: data_sets.{name}.{next(iter(here))}"
         warn_once(
             f"{place} is ignored, because paths.yaml says where the data are: remove it"

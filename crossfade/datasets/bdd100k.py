@@ -97,7 +97,7 @@ def prepare(config: BddConfig, folder: Path, workers: int = 1) -> Manifest:
     alone = len(stills) - len(known)
     if not known:
         raise UserError(f"none of {alone} stills has a video in {root / config.videos}: extract some videos there")
-    with ThreadPoolExecutor(max(1, workers)) as pool:  # decoding releases Python's lock
+    with ThreadPoolExecutor(max(1, workers)) as pool:  # decoding releases the GIL
         videos = list(pool.map(lambda it: _video(root, folder, config, places[it[1]], *it), known))
     bases = {"raw": root, "videos": root / expanded(config.videos)}
     manifest = Manifest(folder.name, "cityscapes19", folder, tuple(videos), bases=bases).save(folder)

@@ -45,7 +45,7 @@ def check(workspace: Workspace) -> None:
     update_versions(workspace)
     names = sorted({*_referenced_paths(params)} - {""})
     state = _state(workspace, names)
-    # What has changed before `state` was taken is found now, and what changes after it, the next time.
+    # A file that changed before `state` was taken is noticed here; a later change invalidates `state`.
     update_versions(workspace)
     warned = warn_once.cache_info().currsize  # warnings about deprecated names must be repeated
     if params == read_params(workspace.root / FILE) and not warned and _is_cacheable(workspace, params, names):

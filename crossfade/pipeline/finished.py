@@ -35,7 +35,7 @@ def entered_into_graph(workspace: Workspace, params: Params) -> Iterator[list[Pa
     The block appends the folders that it creates, which must be outputs in dvc.yaml, to the yielded list.
     """
     made: list[Path] = []
-    alone = os.environ.get("RANK", "0") == "0"  # or the first of several processes
+    alone = os.environ.get("RANK", "0") == "0"  # in distributed training, only rank 0
     if not (alone and (workspace.root / "dvc.yaml").is_file() and importlib.util.find_spec("dvc")):
         yield made
         return
@@ -63,7 +63,7 @@ def keep_until_recorded(workspace: Workspace, checkpoints: Path, fingerprint: st
 
     Checkpoints with another fingerprint are deleted now. Outside a DVC stage, all of them are.
     """
-    if "DVC_STAGE" not in os.environ:  # which DVC sets; without it, nothing removes the model
+    if "DVC_STAGE" not in os.environ:  # outside DVC, nothing can remove the model
         shutil.rmtree(checkpoints, ignore_errors=True)
         return
     for file in checkpoints.glob("*-*"):

@@ -75,7 +75,7 @@ def _check_apart(pair: Pair, domains: Sequence[Domain]) -> None:
     others = tuple(split for split in pair.adapt_on if split != pair.evaluate_on)
     for domain, splits in zip(domains, ((pair.source_split,), others)[-len(domains) :], strict=True):
         data_set, known = domain.manifest.data_set, {label for _, label in scored}
-        if data_set != pair.target:  # which has its own copies of converted labels
+        if data_set != pair.target:  # another data set may hold converted copies of the labels
             known |= {image for image, _ in scored}
         shared = sorted(frame[1] for frame in _labeled(domain.manifest, splits) if not known.isdisjoint(frame))
         if shared:

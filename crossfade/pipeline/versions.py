@@ -65,7 +65,7 @@ def update_versions(workspace: Workspace) -> bool:
         if not (folder / "about.json").is_file():  # DVC warns of empty folders
             write_json(folder / "about.json", "dvc.yaml names this folder as the source of a pair that has none")
     for name, config in params.optical_flow.items():
-        if not is_estimated(workspace.optical_flow(name), config):  # DVC makes again what is missing
+        if not is_estimated(workspace.optical_flow(name), config):  # a missing file makes DVC rerun
             (workspace.optical_flow(name) / "index.json").unlink(missing_ok=True)
     before = _recorded(workspace)
     if now != before:
@@ -88,7 +88,7 @@ def data_set_version(workspace: Workspace, name: str, config: BaseModel) -> str:
     head = place if number == 1 else f"{name_of(kind, number)} {place}"
     known, files = _recorded(workspace).get("data_sets", {}).get(name, ""), input_states(config)
     same = f"{known} ".startswith(f"{head} ")
-    if not files and same:  # another machine has them
+    if not files and same:  # the files are on another machine
         return known
     content = files_version(workspace.data(name), files, known.removeprefix(head).strip() if same else None)
     return f"{head} {content}".strip()

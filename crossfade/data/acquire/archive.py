@@ -113,13 +113,13 @@ class TarArchive(Archive):
     def __init__(self, path: Path) -> None:
         self.path = path
         self.members = {}
-        self._places: dict[str, tuple[int, int]] = {}  # of the content, and of the entry that holds it
+        self._places: dict[str, tuple[int, int]] = {}  # the offsets of a member's data and header
         limit = LARGEST_RATIO * path.stat().st_size + SMALL
         with tarfile.open(path) as tar:
             self.parallel = _is_uncompressed(path)
             total = 0
             for entry in tar:
-                linked = self.members.get(entry.linkname) if entry.islnk() else None  # the same file by a second name
+                linked = self.members.get(entry.linkname) if entry.islnk() else None  # a hard link
                 total += entry.size if linked is None else linked.size
                 if total > limit:  # checked while listing, because skipping a compressed member decompresses it
                     raise bomb(path, entry.name)

@@ -168,7 +168,7 @@ def _downloaded(repository: str, again: bool = False) -> Path:
     _log.warning("downloading the weights of %s from huggingface.co", repository)
     try:
         return Path(hf_hub_download(repository, "model.safetensors", force_download=again))
-    except Exception as error:  # of the disk, of the server or of a connection that broke off: they have no common base
+    except Exception as error:  # errors of the disk, the server and the connection have no common base
         raise DownloadError(
             f"the weights of {repository} cannot be downloaded from huggingface.co: run this once where there is a "
             "connection, and copy the cache (HF_HOME, by default ~/.cache/huggingface) to this machine"
