@@ -1,37 +1,41 @@
-"""`crossfade evaluate`: score a model on labeled frames of your own, or on a pair; two models say which is better."""
+"""`crossfade evaluate`: score a model on your labeled frames or on a pair, or compare two models."""
 
 import argparse
 from collections.abc import Iterable, Mapping, Sequence
+from pathlib import Path
+from tempfile import TemporaryDirectory
 from typing import TYPE_CHECKING, Any
 
-from crossfade.cli.options import a_path, add_device, add_steady
+from crossfade.cli.options import a_path, add_device, add_model_options, add_steady, read_model_folders, read_models
 from crossfade.errors import UserError
 from crossfade.io.outputs import check_file, check_folder
 
 if TYPE_CHECKING:
+    from crossfade.evaluation.labeled_frames import LabeledFrames
     from crossfade.evaluation.result import Evaluation
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     """Declare the options of `crossfade evaluate`."""
     parser.add_argument("model", metavar="MODEL", help="a folder, or a name that `crossfade models` lists")
-    parser.add_argument("--frames", nargs="+", metavar="PATH", help="a folder of frames, or videos, of your own")
-    parser.add_argument("--labels", type=a_path, metavar="DIR", help="PNGs of class ids, each named like its frame")
-    parser.add_argument("--table", help="what these ids mean, a table or a JSON file; default: what fits the model")
-    parser.add_argument("--pair", help="instead of --frames: a pair of params.yaml that has been indexed")
-    parser.add_argument("--beside", metavar="MODEL", help="a second model: is the first one better?")
+    parser.add_argument("--frames", nargs="+", metavar="PATH", help="your images or videos")
+    parser.add_argument("--labels", type=a_path, metavar="PATH", help="their label images, or a tool's export")
+    parser.add_argument("--table", help="what the ids mean: a list of classes, or a table")
+    parser.add_argument("--pair", help="instead of --frames: an indexed pair of params.yaml")
+    parser.add_argument("--beside", metavar="MODEL", help="a second model to compare the first one with")
+    add_model_options(parser)
     add_steady(parser)
     parser.add_argument("--out", type=a_path, metavar="DIR", help="also write tables, pictures and a video")
-    parser.add_argument("--json", type=a_path, metavar="FILE", help="also write all numbers")
+    parser.add_argument("--json", type=a_path, metavar="FILE", help="also write all metrics")
     add_device(parser)
 
 
 def main(options: argparse.Namespace) -> int:
-    """Print the numbers of the report's tables and the IoU of each class, and which of two models is better."""
+    """Print what was understood, the metrics, the IoU of each class, and which of two models is better."""
     if (options.pair is None) == (options.frames is None):
         raise UserError("say what to score on: --frames DIR --labels DIR, or --pair with a pair of params.yaml")
-    if (options.frames is None) != (options.labels is None) or (options.table is not None and options.labels is None):
-        raise UserError("--frames, --labels and --table belong together: name frames, and the folder of their labels")
+    if options.frames is None and (options.labels is not None or options.table is not None):
+        raise UserError("--frames, --labels and --table belong together: a pair has its own labels")
     if options.out is not None:
         check_folder(options.out)
     if options.json is not None:
@@ -40,9 +44,14 @@ def main(options: argparse.Namespace) -> int:
     from crossfade.io.files import write_json
 
     names = [options.model] if options.beside is None else [options.model, options.beside]
-    results, unscored = _on_frames(options, names) if options.pair is None else _on_pair(options, names)
+    labeled = None
+    if options.pair is None:
+        results, labeled = _on_frames(options, names)
+        unscored: Sequence[str] = labeled.label_space.unscored
+    else:
+        results, unscored = _on_pair(options, names)
     result, numbers = results[0], dict(results[0].metrics)
-    place = options.pair or options.labels
+    place = options.pair or options.labels or options.frames[0]
     print("\n".join(_summary(f"{' and '.join(names)} on {place}", [one.metrics for one in results], unscored)))
     for name, one in zip(names, results, strict=True):
         if one.metrics.get("steady"):
@@ -60,37 +69,52 @@ def main(options: argparse.Namespace) -> int:
     if options.json is not None:  # after the folder, in which it may be
         write_json(options.json, numbers)
         print(f"numbers: {options.json}")
+    if labeled is not None:
+        _write_sheet(labeled, options.out or (Path() if options.json is None else options.json.parent))
     return 0
 
 
-def _on_frames(options: argparse.Namespace, names: Sequence[str]) -> "tuple[list[Evaluation], Sequence[str]]":
-    """Score models on frames of the user; returns the results, and the classes that are not scored."""
-    from crossfade.pipeline.evaluate import score_frames
-    from crossfade.pipeline.named_models import load_named_model
+def _on_frames(options: argparse.Namespace, names: Sequence[str]) -> "tuple[list[Evaluation], LabeledFrames]":
+    """Say how the user's frames and labels are understood, and score models on them."""
+    from crossfade.evaluation.labeled_frames import find_labeled_frames
+    from crossfade.pipeline.evaluate import score_labeled
 
-    models = [load_named_model(name) for name in names]
-    results, found = score_frames(models, options.frames, options.labels, options.table, options.device, options.steady)
-    print(f"the ids of the labels are those of {found.table.where}; classes: {found.label_space.name}")
-    return results, found.label_space.unscored
+    models = read_models(options, *names)
+    found = find_labeled_frames(options.frames, options.labels, options.table, models)
+    print("\n".join(found.sentences), end="\n\n", flush=True)
+    return score_labeled(models, found, options.device, options.steady), found
+
+
+def _write_sheet(labeled: "LabeledFrames", folder: Path) -> None:
+    """Write the sheet of frames with their labels. The scores stand even if the folder cannot be written to."""
+    from crossfade.datasets.labeled.overview import SHEET
+    from crossfade.io.files import write_png
+
+    try:
+        write_png(folder / SHEET, labeled.sheet())
+    except UserError as error:
+        print(f"no sheet of the labels was written: {error}")
+    else:
+        print(f"check the labels on {folder / SHEET}")
 
 
 def _on_pair(options: argparse.Namespace, names: Sequence[str]) -> "tuple[list[Evaluation], Sequence[str]]":
-    """Score models on a pair; returns the results, and the classes that are not scored."""
+    """Score models on a pair, and return the results and the classes that are not scored."""
     from crossfade.config.schema import read_params
     from crossfade.pipeline.evaluate import score_folder
-    from crossfade.pipeline.named_models import model_folder
     from crossfade.pipeline.workspace import Workspace
 
     params = read_params()
-    folders = [model_folder(name) for name in names]
     how = (options.device, options.steady)
-    results = [score_folder(Workspace(), params, options.pair, folder, *how) for folder in folders]
+    with TemporaryDirectory() as copies:
+        folders = read_model_folders(options, Path(copies), *names)
+        results = [score_folder(Workspace(), params, options.pair, folder, *how) for folder in folders]
     pair = params.pairs[options.pair]
     return results, () if pair.evaluation.every_class else pair.space.unscored
 
 
 def _summary(title: str, results: Sequence[Mapping[str, Any]], unscored: Sequence[str]) -> Iterable[str]:
-    """The lines to print: every number that a table of the report would show, and the IoU of each class."""
+    """Yield the lines to print: every metric that a table of the report would show, and the IoU of each class."""
     from crossfade.metrics.numbers import NUMBERS
 
     numbers, checkpoint = results[0], results[0]["checkpoint"]

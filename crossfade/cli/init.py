@@ -15,28 +15,27 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     own.add_argument("--source", type=a_path, metavar="DIR", help="labeled images")
     own.add_argument("--target", type=a_path, metavar="DIR", help="images or videos to adapt to, which need no labels")
     own.add_argument("--classes", type=a_path, metavar="FILE", help="the list of your classes (default: in --source)")
-    for side in ("source", "target"):
-        own.add_argument(f"--{side}-labels", type=a_path, metavar="DIR", help=f"labels of the {side}, if elsewhere")
-    own.add_argument(
-        "--target-classes", metavar="FILE", help="what the ids in labels of the target mean, if they differ"
-    )
+    own.add_argument("--source-labels", type=a_path, metavar="PATH", help="label images or an export, if elsewhere")
+    own.add_argument("--target-labels", type=a_path, metavar="PATH", help="the same for the target, or none")
+    own.add_argument("--target-classes", metavar="FILE", help="what the target's ids mean, if they differ")
 
 
 def main(options: argparse.Namespace) -> int:
-    """Write the project's files and print what to type next."""
+    """Write the project's files and print what was understood and what to type next."""
     from crossfade.config.paths import FILE, Paths, write_paths
     from crossfade.config.project import create_project
     from crossfade.pipeline.versions import update_versions
     from crossfade.pipeline.workspace import Workspace
 
-    name, text, paths = options.experiment, None, Paths()
-    found: list[str] = []
+    name, text, paths, own = options.experiment, None, Paths(), None
     if _is_own(options):
-        from crossfade.config.own_data import Side, own_experiment
+        from crossfade.config.own_data import Side, plan_experiment
 
         source = Side(options.source, options.source_labels)
-        target = Side(options.target, options.target_labels, options.target_classes)
-        text, paths, found = own_experiment(source, target, options.classes)
+        labels = False if str(options.target_labels) == "none" else options.target_labels
+        own = plan_experiment(source, Side(options.target, labels, options.target_classes), options.classes)
+        text, paths = own.text, own.paths
+        print("\n".join(own.sentences), end="\n\n")
     files = create_project(options.folder, name, text)
     if paths:
         write_paths(paths, options.folder / FILE)
@@ -44,8 +43,12 @@ def main(options: argparse.Namespace) -> int:
     print(
         f"{options.folder}: {len(files)} files, params.yaml is {'for your data' if text else f'the experiment {name}'}"
     )
-    for sentence in found:
-        print(sentence)
+    if own is not None:
+        from crossfade.datasets.labeled.overview import SHEET
+        from crossfade.io.files import write_png
+
+        write_png(options.folder / SHEET, own.sheet)
+        print(f"check the labels:     {options.folder / SHEET}")
     print(f"run it:               cd {quote(str(options.folder))} && crossfade run")
     if text:
         print("see the table again:  python -m stages.show")
@@ -55,14 +58,14 @@ def main(options: argparse.Namespace) -> int:
 
 
 def _is_own(options: argparse.Namespace) -> bool:
-    """Whether the project is for data of the user's own; UserError for options that do not go together."""
+    """Tell whether the project is for data of the user's own; UserError for options that do not go together."""
     from crossfade.config.experiments import DEFAULT
 
     given = [key for key in ("classes", "source_labels", "target_labels", "target_classes") if getattr(options, key)]
     if options.source is None and options.target is None and not given:
         return False
     if options.source is None or options.target is None:
-        raise UserError("data of your own have two sides: name labeled images by --source, and others by --target")
+        raise UserError("your own data have two sides: name labeled images by --source, and others by --target")
     if options.experiment != DEFAULT:
         raise UserError("--experiment has data of its own: leave it out, or --source and --target")
     return True

@@ -1,6 +1,6 @@
-"""The experiment that `crossfade init` writes for data and classes of the user's own.
+"""Writes the experiment of `crossfade init` for the user's own data and classes.
 
-Some images and labels of both sides are read before anything is written, so that mistakes are known at once.
+Some images and labels of both domains are read before anything is written, so that mistakes show at once.
 """
 
 import json
@@ -9,26 +9,30 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 from string import Template
-from tempfile import TemporaryDirectory
-from typing import Any, NamedTuple
+from typing import Any, Literal, NamedTuple
 
+import numpy as np
 import yaml
 
+from crossfade import visualization
 from crossfade.config.paths import Paths
 from crossfade.config.schema import check_params
-from crossfade.data.checks import count_classes
-from crossfade.data.class_list import LISTS, find_classes, read_classes
+from crossfade.data.annotations import EXPORTS, read_annotations
+from crossfade.data.class_list import LISTS, ClassList, find_classes, read_classes
 from crossfade.data.clip import IGNORE
 from crossfade.data.dataset import fitted_size
 from crossfade.data.folders import existing_folder
+from crossfade.data.images import image_size, read_image
 from crossfade.data.label_space import NO_CLASS, OWN, LabelSpace, plain, published_table
-from crossfade.data.manifest import UNLABELED
-from crossfade.datasets import prepare_data_set
+from crossfade.data.spacing import spread_evenly
 from crossfade.datasets.folder.config import OwnFolderConfig
 from crossfade.datasets.folder.index import as_footage, find_files
-from crossfade.datasets.folder.labels import table_of
-from crossfade.datasets.footage.files import open_videos
-from crossfade.datasets.footage.labels import find_labels
+from crossfade.datasets.folder.labels import id_table
+from crossfade.datasets.folder.splits import find_videos
+from crossfade.datasets.labeled.matching import short
+from crossfade.datasets.labeled.opening import open_footage
+from crossfade.datasets.labeled.overview import SHOWN, Example, mapping_lines, read_examples, sheet_rows
+from crossfade.datasets.labeled.reader import LabelReader
 from crossfade.datasets.street.towns import street_classes, street_synonyms
 from crossfade.errors import UserError, error_context
 
@@ -69,64 +73,89 @@ FRAMES = (96, 200)
 LARGE = 480 * 640
 """Pixels from which on images count as large."""
 SAMPLE = 24
-"""Images of each split that are looked at."""
+"""Number of labels of each domain that are read."""
+CHECKED = 2000
+"""Largest number of labeled photos of a domain whose orientation is looked up."""
 
 
 @dataclass(frozen=True)
 class Side:
-    """Data of one side of the pair: its folder of images or videos, and that of their labels if it is not found there.
+    """The data of the source or the target.
 
-    `table` is what their ids mean, as the key `table` of the data set, but a file is relative to the present folder;
-    without it, the list of classes says it.
+    Attributes:
+        root: the folder of its images or videos.
+        labels: its label images or an export, if they are not found below `root`; False: it has none.
+        table: what their ids mean, like the key `table` of the data set, except that a file is relative to the current
+            folder; None: the list of classes says it.
     """
 
     root: Path
-    labels: Path | None = None
+    labels: Path | Literal[False] | None = None
     table: str | None = None
 
     @property
     def section(self) -> dict[str, Any]:
         """Its keys in params.yaml, with paths as seen from the root."""
         root = existing_folder(self.root, "--source and --target")
-        keys = {} if self.labels is None else {"labels": os.path.relpath(self.labels.resolve(), root)}
+        keys: dict[str, Any] = {}
+        if self.labels is not None:
+            keys["labels"] = self.labels and os.path.relpath(self.labels.resolve(), root)
         if self.table is not None:
             is_file = Path(self.table).suffix.lower() in LISTS
             keys["table"] = os.path.relpath(Path(self.table).resolve(), root) if is_file else self.table
         return keys
 
 
+class Experiment(NamedTuple):
+    """The text of params.yaml, the entries of paths.yaml, what was understood, and a picture of frames with labels."""
+
+    text: str
+    paths: Paths
+    sentences: list[str]
+    sheet: np.ndarray
+
+
 class _Found(NamedTuple):
-    """What one side has: the height and width of its images, whether it has labels, its splits, and missing classes."""
+    """What one domain has: the (H, W) of its frames, its splits, examples, their reader if it has labels, and notes."""
 
     size: tuple[int, int]
-    labeled: bool
-    splits: tuple[str, ...] = ("train", "val")
-    absent: tuple[str, ...] = ()
+    splits: tuple[str, ...]
+    examples: Sequence[Example]
+    reader: LabelReader | None
+    notes: Sequence[str]
 
 
 def own_experiment(source: Side, target: Side, classes: Path | None) -> tuple[str, Paths, list[str]]:
-    """Write a params.yaml for labeled images, and images or videos whose labels are only used for scores.
+    """Return the text, the paths and the sentences of `plan_experiment`."""
+    return plan_experiment(source, target, classes)[:3]
 
-    Returns its text, the entries of paths.yaml, and sentences on what was found. `classes` is the file that lists the
-    classes, if it is not in the folder of the source. UserError if something is missing, or labels and classes do not
-    fit.
+
+def plan_experiment(source: Side, target: Side, classes: Path | None) -> Experiment:
+    """Plan the adaptation from labeled images to images or videos whose labels, if any, are only used for scores.
+
+    `classes` is the file that lists the classes; None: the source has it.
+
+    Raises:
+        UserError: something is missing, or labels and classes do not fit.
     """
     sections = {"source": source.section, "target": target.section}
-    file = classes or find_classes(source.root)
-    if file is None:
+    known = _look("source", source)
+    if known.reader is None:
+        reasons = "".join(f" ({note})" for note in known.notes[1:])
         raise UserError(
-            f"no file in {source.root} lists the classes: name one, with a class in each line, by --classes"
+            f"there are no labels in {source.root}{reasons}: name their folder or export by --source-labels, or put "
+            "PNGs with the images' names into labels/ there"
         )
-    space = read_classes(file).label_space(OWN)
+    listed, file = _classes(source, known.reader, classes)
+    space = listed.label_space(OWN)
     also = _also(target, space, file)
     space = _with_names(space, also)
     synonyms = street_synonyms(space)
     space = _with_names(space, synonyms)
     street = [name for name, parts in zip(space.classes, street_classes(space), strict=True) if parts]
-    known = _look("source", source, space)
-    if not known.labeled:
-        raise UserError(f"there are no labels in {source.root}: put PNGs with the images' names there, into labels/")
-    found = _look("target", target, space)
+    said = _understood("source", known, space)
+    found = _look("target", target)
+    said += _understood("target", found, space)
     size = fitted_size(found.size, SIZE)
     values = {
         "size": [*size],
@@ -134,7 +163,7 @@ def own_experiment(source: Side, target: Side, classes: Path | None) -> tuple[st
         **(STREET if len(street) == len(space.classes) else OTHER),
         "frames": max(FRAMES[0], min(FRAMES[1], FRAMES[1] * LARGE // (found.size[0] * found.size[1]))),
         "scored": "" if "val" in found.splits else ", evaluate_on: test",
-        "oracle": ORACLE if found.labeled else "",
+        "oracle": ORACLE if found.reader else "",
         "classes": "\n".join(f"      - {_flow(entry)}" for entry in _entries(space)),
         "ignored": _flow([k for table in (space.tables[OWN], space.also) for k, to in table.items() if to == IGNORE]),
     }
@@ -143,28 +172,50 @@ def own_experiment(source: Side, target: Side, classes: Path | None) -> tuple[st
     text = Template(TEMPLATE.read_text(encoding="utf-8")).substitute(values).replace(": \n", ":\n")
     paths: Paths = {name: {"root": str(side.root.resolve())} for name, side in (("source", source), ("target", target))}
     check_params(text, paths)
-    said = [f"classes: {', '.join(space.classes)}", *(f"'{name}' counts as '{own}'" for name, own in also.items())]
-    said.append(_towns_sentence(space, street, synonyms))
-    if known.absent:
+    said.append(f"classes, from {short(file)}: {', '.join(space.classes)}")
+    said += [f"'{name}' counts as '{own}'" for name, own in also.items()]
+    present = space.table(known.reader.labels)[np.flatnonzero(np.sum([e.counts for e in known.examples], 0))]
+    if absent := [name for k, name in enumerate(space.classes) if k not in present]:
         said.append(
-            f"not in the labels of the source that were looked at: {', '.join(known.absent)}; where these should be, "
+            f"not in the labels of the source that were looked at: {', '.join(absent)}; where these should be, "
             "correct the ids in the list of classes (255 is ignored unless a class has it)"
         )
-    if not found.labeled:
+    said.append(_towns_sentence(space, street, synonyms))
+    if found.reader is None:
         said.append(
             "the target has no labels, so the table will have no mIoU: to get one, label some of its images like those "
             "of the source, and put these PNGs into labels/ there"
         )
-    return text, paths, said
+    elif target.table is None and not found.reader.is_named:
+        said.append("assumed: the target's labels use the source's ids; --target-classes corrects it")
+    rows = [
+        sheet_rows(name, each.examples, each.reader, space) for name, each in (("source", known), ("target", found))
+    ]
+    return Experiment(text, paths, said, visualization.stacked(rows, gap=12))
+
+
+def _classes(source: Side, reader: LabelReader, given: Path | None) -> tuple[ClassList, Path]:
+    """Return the classes and their origin: the given file, the source's export, or a list in its folders."""
+    export = read_annotations(given) if given and given.suffix.lower() in EXPORTS else None
+    if given is None and reader.exports:
+        export = reader.exports[0]
+    if export is not None:
+        return export.class_list(export.has_background()), export.path
+    file = given or (source.labels and find_classes(source.labels)) or find_classes(source.root)
+    if not file:
+        raise UserError(
+            f"no file in {source.root} lists the classes: name one, with a class in each line, by --classes"
+        )
+    return read_classes(file), file
 
 
 def _with_names(space: LabelSpace, names: Mapping[str, str]) -> LabelSpace:
-    """A label space that knows its classes by further names, given as {further name: class}."""
+    """Return a label space that knows its classes by further names, given as {further name: class}."""
     return replace(space, also={**space.also, **{plain(name): space.classes.index(own) for name, own in names.items()}})
 
 
 def _towns_sentence(space: LabelSpace, street: Sequence[str], synonyms: Mapping[str, str]) -> str:
-    """What crossfade's rendered towns add to the source, given the classes that they show."""
+    """Say what crossfade's rendered towns add to the source, given the classes that they show."""
     if not street:
         return "no class has the name of a street's, so the teacher learns from your source alone"
     meant = ", ".join(f"{name} as {own}" for name, own in synonyms.items())
@@ -176,10 +227,10 @@ def _towns_sentence(space: LabelSpace, street: Sequence[str], synonyms: Mapping[
 
 
 def _also(target: Side, space: LabelSpace, file: Path) -> dict[str, str]:
-    """{class in the labels of the target: that of the user's own which other label spaces call so}."""
+    """Return {class of the target's labels: the user's class that is its synonym in a built-in label space}."""
     if target.table is None:
         return {}
-    table = table_of(OwnFolderConfig(root=target.root, **target.section))
+    table = id_table(OwnFolderConfig(root=target.root, **target.section)).labels
     names = json.loads(table) if table.startswith("{") else published_table(table)
     others = [name for name in dict.fromkeys(names.values()) if name and plain(name) not in space.names]
     also = {name: space.synonym(name) for name in others if not NO_CLASS.fullmatch(plain(name))}
@@ -192,27 +243,42 @@ def _also(target: Side, space: LabelSpace, file: Path) -> dict[str, str]:
     return {name: own for name, own in also.items() if own is not None}
 
 
-def _look(name: str, side: Side, space: LabelSpace) -> _Found:
-    """Read some of the images and labels of one side."""
+def _look(name: str, side: Side) -> _Found:
+    """Find the frames and labels of one domain, and read some of them."""
     config = OwnFolderConfig.model_validate({"root": str(side.root), "frames": SAMPLE, **side.section})
-    if find_files(config).images:
-        with TemporaryDirectory() as folder:
-            manifest = prepare_data_set(config, Path(folder) / name)
-            splits = tuple({video.split for video in manifest.videos})
-            with error_context(f"data set '{name}'"):
-                counts = count_classes(manifest, splits, space)
-            absent = tuple(name for name, pixels in zip(space.classes, counts, strict=True) if not pixels)
-            return _Found(manifest.videos[0].size, manifest.labels != UNLABELED, splits, absent)
-    with error_context(f"data set '{name}'"):
-        footage = as_footage(config)
-        sources, _ = open_videos(footage.patterns)
-        if footage.labels is not None:
-            find_labels(footage.labels, [*sources], [*sources.values()])
-        return _Found(next(iter(sources.values())).size, footage.labels is not None)
+    with error_context(name):
+        files, splits = find_files(config), ("train", "val")
+        if files.images:
+            splits = tuple({split for split, _ in find_videos(config, files)})
+            labels, notes = [*files.matched.values()], files.notes
+            photos = [files.root / image.path for image in spread_evenly(files.images, SHOWN)]
+            frames = [Example.of(photo.name, read_image(photo.parent, photo.name)) for photo in photos]
+            size = image_size(photos[0])
+        else:
+            footage = as_footage(config)
+            opened = open_footage(footage.patterns, footage.labels)
+            labels, notes, size = [*opened.labels], opened.notes, opened.sources[0].size
+            firsts = (frame for source in spread_evenly(opened.sources, SHOWN) for _, _, frame in source.picked({0}))
+            frames = [Example.of("first frame of a video", frame) for frame in firsts]
+        if not labels:
+            return _Found(size, splits, frames, None, notes)
+        reader = LabelReader(spread_evenly(labels, CHECKED), id_table(config))
+        return _Found(size, splits, read_examples(labels, reader, SAMPLE), reader, [*notes, *reader.sentences()])
+
+
+def _understood(name: str, found: _Found, space: LabelSpace) -> list[str]:
+    """Say what one domain holds, and which id is which class; UserError if its labels do not fit the classes."""
+    try:
+        mapping = [] if found.reader is None else mapping_lines(found.examples, found.reader, space)
+    except UserError as error:
+        options = "; see --target-classes, or leave the labels out by --target-labels none" if name == "target" else ""
+        raise UserError(f"{name}: {error}{options}") from error
+    first, *others = *found.notes, *mapping
+    return [f"{name}: {first}", *(f"  {sentence}" for sentence in others)]
 
 
 def _entries(space: LabelSpace) -> Iterator[dict[str, Any]]:
-    """The classes as params.yaml has them."""
+    """Yield the classes as params.yaml has them."""
     for k, name in enumerate(space.classes):
         ids = [raw for raw, to in space.tables[OWN].items() if to == k]
         entry = {"name": name, "id": ids[0] if len(ids) == 1 else ids, "color": space.colors[k].tolist()}
@@ -221,5 +287,5 @@ def _entries(space: LabelSpace) -> Iterator[dict[str, Any]]:
 
 
 def _flow(value: Any) -> str:
-    """YAML in one line."""
+    """Write a value as YAML in one line."""
     return yaml.safe_dump(value, default_flow_style=True, allow_unicode=True, sort_keys=False, width=1 << 20).strip()

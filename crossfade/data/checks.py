@@ -90,14 +90,14 @@ def count_classes(manifest: Manifest, splits: tuple[str, ...], space: LabelSpace
             mapped = space.map(raw, manifest.labels, str(manifest.root / frame.label))
             counts += np.bincount(mapped.ravel(), minlength=256)
     if manifest.labels == OWN:
-        _check_colors(palette.colors, space, manifest)
+        check_colors(palette.colors, space, f"label images of '{manifest.data_set}'")
     return counts[: len(space.classes)]
 
 
-def _check_colors(colors: Mapping[int, tuple[int, ...]], space: LabelSpace, manifest: Manifest) -> None:
-    """Check that the indices of label images mean the classes whose colors they have, where all have such a color.
+def check_colors(colors: Mapping[int, tuple[int, ...]], space: LabelSpace, subject: str) -> None:
+    """Raise a UserError if a palette, {index: color}, shows ids in the colors of other classes of a label space.
 
-    Programs that shrink images turn colors into indices in an order of their own.
+    Programs that compress images turn colors into indices in an order of their own. `subject` names the images.
     """
     by_id, by_color = space.table(OWN), {k: space.names.get(bytes(color).hex()) for k, color in colors.items()}
     if any(by_color[k] is None and any(color) and by_id[k] != IGNORE for k, color in colors.items()):
@@ -106,7 +106,7 @@ def _check_colors(colors: Mapping[int, tuple[int, ...]], space: LabelSpace, mani
         if found is not None and found != by_id[k]:
             name = "an ignored class" if found == IGNORE else f"'{space.classes[found]}'"
             raise UserError(
-                f"label images of '{manifest.data_set}' show id {k} in the color of {name}, {colors[k]}, which has "
+                f"{subject} show id {k} in the color of {name}, {colors[k]}, which has "
                 "another id: save them as RGB without a palette, or correct the ids or colors of the classes"
             )
 

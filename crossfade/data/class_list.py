@@ -163,8 +163,8 @@ def find_label_space(name: str, own: Mapping[str, ClassList], root: Path = Path(
 
 
 def find_classes(folder: Path) -> Path | None:
-    """Find the file in a data set's folder that lists its classes, by the names that tools give it."""
-    files = (folder / name for name in USUAL if (folder / name).is_file())
+    """Find the file in a data set's folder, or in its labels/, that lists the classes, by its usual names."""
+    files = (file for place in (folder, folder / "labels") for name in USUAL if (file := place / name).is_file())
     return next((file for file in files if file.name != "config.json" or _lists_classes(file)), None)
 
 

@@ -1,41 +1,39 @@
-"""Labeled frames of the user as a domain to score models on: no project is needed, and no other footage."""
+"""The user's labeled frames as a domain to score models on, without a project."""
 
-import json
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field
 from pathlib import Path
 
 import cv2
 import numpy as np
-import torch
 
-from crossfade.data.clip import IGNORE
-from crossfade.data.dataset import Domain, fitted_size, frame_to_tensor
+from crossfade.data.class_list import find_classes
+from crossfade.data.dataset import STRETCHED, Domain, fitted_size, stretch
 from crossfade.data.estimate_optical_flow import estimate_data_set
-from crossfade.data.images import read_label
-from crossfade.data.label_space import OWN, LabelSpace, label_space_names, load_label_space, published_table
+from crossfade.data.label_space import OWN, LabelSpace
 from crossfade.data.manifest import Frame, Manifest, Video
 from crossfade.data.spacing import spread_evenly
-from crossfade.data.synonyms import with_synonyms
-from crossfade.data.video.reader import FrameSource, open_frames
-from crossfade.datasets.footage.config import FootageLabels
-from crossfade.datasets.footage.files import find_videos
-from crossfade.datasets.footage.labels import IdTable, LabeledClip, find_labels, read_labels, read_table
+from crossfade.data.video.reader import FrameSource
 from crossfade.datasets.footage.survey import SMALLEST_CUT, THUMBNAIL
+from crossfade.datasets.labeled.matching import Label
+from crossfade.datasets.labeled.opening import open_labeled
+from crossfade.datasets.labeled.overview import Example, mapping_lines, read_examples, sheet_rows
+from crossfade.datasets.labeled.reader import LabelReader
+from crossfade.datasets.labeled.table import IdTable, read_table
 from crossfade.errors import UserError
+from crossfade.evaluation.agreement import agreement, predictions_by_id
+from crossfade.evaluation.label_mapping import ASK, LEAST_ALIKE, guess_table, scored_space
 from crossfade.inference.predict import FOLDER_RATE
-from crossfade.inference.stream import labels_at
-from crossfade.io.files import write_png
+from crossfade.io.files import expanded, write_png
 from crossfade.models.checkpoint_io import Model
-from crossfade.models.starting_weights import class_merging
 from crossfade.optical_flow.config import OpticalFlowConfig
 
+__all__ = ["LEAST_ALIKE", "MEMORY", "TRIED", "LabeledFrames", "find_labeled_frames"]
+
 MEMORY = 11
-"""Frames before a labeled one that a network with a memory sees, where the footage has them."""
-TRIED = 5
-"""Labeled frames by which their table of ids is found."""
-LEAST_ALIKE = 0.3
-"""Smallest share of the pixels on which labels and a model agree if the ids are read as they are meant."""
+"""Number of frames before a labeled one that a network with a temporal module gets, where the footage has them."""
+TRIED = 8
+"""Number of labeled frames on which the label mapping is compared with a model's predictions."""
 SPLIT = "labeled"
 
 
@@ -47,12 +45,22 @@ class LabeledFrames:
         labels: {index of the frame: its label image} of each of them.
         table: what the ids of the label images mean.
         label_space: the classes that models are scored in.
+        reader: reads the labels; None if they are label images of ids.
+        examples: some of the frames with their labels.
+        sentences: what was understood and what was assumed, for the user.
     """
 
     sources: Sequence[FrameSource]
     labels: Sequence[Mapping[int, Path]]
     table: IdTable
     label_space: LabelSpace
+    reader: LabelReader | None = None
+    examples: Sequence[Example] = field(default=(), repr=False)
+    sentences: Sequence[str] = ()
+
+    def sheet(self) -> np.ndarray:
+        """Draw a few frames with their labels in the colors of the classes, (H, W, 3) uint8."""
+        return sheet_rows("frame", self.examples, self.reader, self.label_space)
 
     def domain(self, model: Model, folder: Path, device: str, optical_flow: str | None = None) -> Domain:
         """Write the frames that a model reads, with their labels, as a data set.
@@ -67,8 +75,9 @@ class LabeledFrames:
             UserError: a frame or a label image cannot be read, or a label belongs to a frame that its video lacks.
         """
         memory = MEMORY if model.network.past or model.steady or optical_flow else 0
-        videos = tuple(video for v in range(len(self.sources)) for video in self._videos(v, memory, folder))
-        manifest, archives = Manifest("labeled frames", self.table.labels, folder, videos), None
+        reader = self.reader or LabelReader([Label(path) for own in self.labels for path in own.values()], self.table)
+        videos = tuple(video for v in range(len(self.sources)) for video in self._videos(v, memory, reader, folder))
+        manifest, archives = Manifest("labeled frames", reader.labels, folder, videos), None
         if model.network.uses_optical_flow or optical_flow:
             manifest, archives = manifest.save(folder), folder / "optical_flow"
             config = OpticalFlowConfig(estimator=optical_flow or "dis", spans=(1,))
@@ -76,8 +85,8 @@ class LabeledFrames:
         size = fitted_size(self.sources[0].size, model.size)
         return Domain(manifest, archives, self.label_space, size, (SPLIT,))
 
-    def _videos(self, v: int, memory: int, folder: Path) -> list[Video]:
-        """The labeled frames of a source, each after up to `memory` others; no memory reaches over a gap or a cut."""
+    def _videos(self, v: int, memory: int, reader: LabelReader, folder: Path) -> list[Video]:
+        """Write the labeled frames of a source, each after up to `memory` others; a gap or a cut begins a new video."""
         source, labels = self.sources[v], self.labels[v]
         videos: list[list[Frame]] = []
         last, before = -1, np.empty(0, np.float32)
@@ -89,8 +98,9 @@ class LabeledFrames:
             write_png(folder / f"{name}.png", image)
             if k in labels:
                 label = f"{name}-label.png"
-                ids = read_labels(LabeledClip(v, (k,), {k: labels[k]}), self.table, source.size)
-                write_png(folder / label, ids[k])
+                ids = reader.read(labels[k], source.size)
+                self.label_space.map(np.unique(ids), reader.labels, str(labels[k]))  # an error names the user's file
+                write_png(folder / label, ids)
             videos[-1].append(Frame(f"{name}.png", label, k / FOLDER_RATE if seconds is None else seconds))
             last, before = k, small
         if last < max(labels, default=-1):
@@ -99,91 +109,59 @@ class LabeledFrames:
 
 
 def find_labeled_frames(
-    frames: Sequence[str], labels: Path, table: str | None, models: Sequence[Model]
+    frames: Sequence[str], labels: Path | None, table: str | None, models: Sequence[Model]
 ) -> LabeledFrames:
-    """Find the label image of each frame by its name, and what its ids mean.
+    """Find the label of each frame by its name, what its ids mean, and the classes to score in.
 
     Args:
-        frames: videos, folders of videos or of frames, or patterns.
-        labels: the folder of the label images, named as `crossfade.datasets.footage.labels` says.
-        table: what their ids mean, as in `FootageLabels`; None: that of the known tables by which the labels agree most
-            with what one of the models sees.
+        frames: videos, folders of videos or of images, or patterns.
+        labels: a folder of label images, or the export of a labeling tool; None: they are below the folder of frames.
+        table: what the ids mean, as in `FootageLabels`. None: a list of classes beside the labels says it, or else a
+            built-in table that the models' predictions confirm.
         models: those to be scored.
 
     Raises:
-        UserError: a file cannot be read, or a label image belongs to no frame; no known table fits; or there are no
-            classes that the labels and all models know.
+        UserError: a file cannot be read, or labels and frames do not fit; the predictions contradict the assumed
+            table; or there are no classes that the labels and all models know.
     """
-    paths = find_videos(frames)
-    sources = [open_frames(path) for path in paths]
-    found = find_labels(FootageLabels(folder=labels, table=table or ""), paths, sources)
-    if len(models) > 1 and sum(map(len, found)) < 2:
-        raise UserError(f"{labels} has one label image, which cannot tell two models apart: label more frames")
-    ids = read_table(table or _fitting_table(models, sources, found))
-    spaces = _label_spaces(models[0])
-    for space in spaces:
-        if space.knows(ids.labels) and all(_knows(model, space) for model in models):
-            return LabeledFrames(sources, found, ids, space)
-    if ids.labels.startswith("{"):
-        spaces[0].own_table(json.loads(ids.labels), ids.where)  # says which class is unknown, if one is
-    raise UserError(f"there is no label space for the ids of {ids.where} and the classes of the model: see the docs")
-
-
-def _label_spaces(model: Model) -> list[LabelSpace]:
-    """All label spaces, that of the model first; one with all tables of ids is made for classes of its own."""
-    spaces = sorted(map(load_label_space, label_space_names()), key=lambda space: space.name != model.label_space)
-    if spaces[0].name == model.label_space:
-        return spaces
-    own = with_synonyms(model.classes, model.colors.tolist()).label_space(model.label_space)
-    tables = {title: own.own_table(published_table(title), title) for space in spaces for title in space.tables}
-    return [replace(own, tables=tables | own.tables | {own.name: own.tables[OWN]}), *spaces]
-
-
-def _knows(model: Model, space: LabelSpace) -> bool:
-    """Whether a model can be used for the classes of a label space."""
-    try:
-        class_merging(model, space)
-    except UserError:
-        return False
-    return True
-
-
-def _fitting_table(
-    models: Sequence[Model], sources: Sequence[FrameSource], labels: Sequence[Mapping[int, Path]]
-) -> str:
-    """The known table of ids by which a few label images agree most with what a model sees; 3 is a car in some."""
-    shares: dict[str, float] = {}
-    for model in models:
-        for table, share in _agreement(model, sources, labels).items():
-            shares[table] = max(share, shares.get(table, 0.0))
-    best = max(shares, key=lambda table: shares[table], default="")
-    if shares.get(best, 0.0) < LEAST_ALIKE:
+    listed = None if table else _class_list(expanded(frames[0]), labels)
+    name = table or str(listed or OWN)
+    opened = open_labeled(frames, labels, name)
+    if len(models) > 1 and len(opened.labels) < 2:
         raise UserError(
-            "by no known table of ids do the labels agree with what the model sees: say what the ids mean, with "
-            "--table and the name of a table (crossfade labels NAME shows them) or a JSON file such as "
-            '{"0": "road", "1": "car", "2": null}'
+            f"{labels or frames[0]} has one label image, which cannot tell two models apart: label more frames"
         )
-    return best
+    reader = LabelReader(opened.labels, read_table(name))
+    examples = read_examples(opened.labels, reader)
+    tried = spread_evenly(examples, TRIED)
+    counts = [] if reader.exports else [predictions_by_id(model, tried) for model in models]
+    origin = f"the labels are read by {reader.table.where}"
+    if listed is not None:
+        origin = f"assumed: the labels are read by {listed}; --table corrects it"
+    elif table is None and not reader.exports:
+        reader.table = read_table(guess_table(models, counts, examples, reader))
+        guess = "the model's own classes" if reader.table.labels == OWN else reader.table.where
+        origin = f"assumed: the labels are read by {guess}, which the predictions confirm; --table corrects it"
+    space = scored_space(models, reader)
+    said = [*opened.notes, *reader.sentences(), *([] if reader.exports else [origin])]
+    said += mapping_lines(examples, reader, space)
+
+    doubts = [agreement(seen, model, space, reader.labels, reader) for seen, model in zip(counts, models, strict=False)]
+    if doubts and all(doubt.contradictions for doubt in doubts):
+        problem = f"by {reader.table.where}, {'; '.join(doubts[0].contradictions)}"
+        if listed is not None:
+            raise UserError(f"{problem}: {ASK}")
+        said.append(f"warning: {problem}")
+    first = opened.sources[0].size
+    if any(stretch(source.size, first) > STRETCHED for source in opened.sources):
+        said.append(f"warning: all frames are resized like the first ones ({first[1]}x{first[0]}), which distorts some")
+    said.append(f"scored in the {len(space.classes)} classes of '{space.name}'")
+    return LabeledFrames(opened.sources, opened.by_source, reader.table, space, reader, examples, said)
 
 
-@torch.inference_mode()
-def _agreement(model: Model, sources: Sequence[FrameSource], labels: Sequence[Mapping[int, Path]]) -> dict[str, float]:
-    """{known table of ids: share of the labeled pixels of a few frames on which they then agree with a model}."""
-    chosen = spread_evenly([(v, k) for v, known in enumerate(labels) for k in sorted(known)], TRIED)
-    size = fitted_size(sources[0].size, model.size)
-    counts = np.zeros((256, len(model.classes)), np.int64)
-    for v, source in enumerate(sources):
-        for k, _, frame in source.picked({k for other, k in chosen if other == v}):
-            label = read_label(labels[v][k].parent, labels[v][k].name, "palette").astype(np.int64)
-            logits = model.network.frame(frame_to_tensor(frame, size)[1]).logits
-            seen = labels_at(logits, (label.shape[0], label.shape[1]), model.network.align_corners)[0].numpy()
-            counts += np.bincount((label * counts.shape[1] + seen).ravel(), minlength=counts.size).reshape(counts.shape)
-    used = set(np.flatnonzero(counts[:IGNORE].any(1)).tolist())
-    alike: dict[str, float] = {}
-    for space in sorted(_label_spaces(model), key=lambda space: space.name):
-        if model.label_space in space.tables:
-            classes = space.table(model.label_space)[: len(model.classes)]
-            for name in (name for name, ids in space.tables.items() if used and ids.keys() >= used):
-                same = (space.table(name)[:, None] == classes) & (classes != IGNORE)
-                alike[name] = max(alike.get(name, 0.0), float(counts[same].sum() / counts[:IGNORE].sum()))
-    return alike
+def _class_list(frames: Path, labels: Path | None) -> Path | None:
+    """Find a list of classes in the folder of the labels, in that of the frames, or in the one that holds both."""
+    folders = [frames] if labels is None else [labels, frames]
+    if labels is not None and labels.absolute().parent == frames.absolute().parent:
+        folders.append(labels.parent)
+    return next(filter(None, map(find_classes, folders)), None)

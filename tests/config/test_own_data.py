@@ -132,14 +132,14 @@ def test_what_does_not_fit_is_refused_before_anything_is_written(here, capsys):
     assert "has id 7, which no class of 'own' has (it has 0, 1, 2): add it" in refused()
     (here / "classes.txt").write_text("0 void\n1 ground\n2 plants\n7 sky\n")
     assert "have classes that classes.txt lacks (building, pole, road" in refused("--target-classes", "camvid11")
+    assert main(["init", "mine", "--source", "sim", "--target", "drives"]) == 2
+    assert "no file in sim lists the classes" in capsys.readouterr().err
     assert "there is no folder" in refused("--target-labels", "nowhere")
     assert "--experiment has data of its own" in refused("--experiment", "street_camvid")
     write_png(here / "sim/labels/3.png", IDS[:32])
-    assert "is 128x32, and its image 128x64" in refused()
+    assert "is 128x32, its frame 128x64" in refused()
     for file in (here / "sim/labels").iterdir():
         file.rename(file.with_name(f"x{file.name}"))
     assert "none of 6 images has a label of its name" in refused()
     assert main(["init", "mine", "--source", "sim"]) == 2
     assert "have two sides" in capsys.readouterr().err
-    assert main(["init", "mine", "--source", "sim", "--target", "drives"]) == 2
-    assert "no file in sim lists the classes" in capsys.readouterr().err

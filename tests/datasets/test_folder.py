@@ -261,6 +261,6 @@ def test_user_errors(tmp_path):
     (root / "empty").mkdir()
     assert "there are no PNGs in" in message(labels="empty")
     write(root, [], ["labels/a.png"], IDS[:12])
-    assert "labels/a.png is 32x12, and its image 32x24: resize it" in message()
+    assert "labels/a.png is 32x12, its frame 32x24: resize it" in message()
     write(root, [], ["labels/a.png"], np.random.default_rng(0).integers(0, 255, (24, 32, 3), np.uint8))
     assert "a.png has too many colors to be classes" in message()

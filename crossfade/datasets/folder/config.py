@@ -19,8 +19,9 @@ class OwnFolderConfig(FolderConfig):
     """Configuration of a folder of images or videos. Paths are relative to `root`.
 
     Attributes:
-        images: the folder of the images, or a pattern of their paths; without it, they are found by their names.
-        labels: the folder of the labels; without it, they are found by their names; false: there are none.
+        images: the folder of the images, or a pattern of their paths; without it, names and pixels tell.
+        labels: the folder of the labels, or the export of a labeling tool. Without it, they are looked for below
+            `root`; false: there are none.
         table: what the ids in the labels mean: "own" (those of the pair's `label_space`), a table of ids that
             `crossfade labels NAME` shows, or a file that lists classes.
         splits: {split: a list of images, a pattern of their paths, or a share of them}. Without it, folders such as
@@ -47,7 +48,7 @@ class OwnFolderConfig(FolderConfig):
 
 
 def input_paths(config: OwnFolderConfig) -> Iterator[tuple[str, Path]]:
-    """(key, path) of everything that is read."""
+    """Yield (key, path) of everything that is read."""
     yield from usual_paths(config)
     if config.table_file is not None:
         yield "table", config.table_file

@@ -1,45 +1,45 @@
-"""Any folder of images, with or without labels, is indexed where it is; a folder of videos is read as footage."""
+"""Indexes any folder of images, with or without labels, where it is; a folder of videos is read as footage."""
 
+from collections.abc import Sequence
+from dataclasses import replace
+from functools import partial
 from itertools import groupby
 from pathlib import Path
 
-from crossfade.data.folders import existing_folder
+from crossfade.data.folders import existing_folder, real_path
 from crossfade.data.images import image_size
 from crossfade.data.manifest import Frame, Manifest, Reading, Video
-from crossfade.data.video.folder import IMAGE_SUFFIXES, in_order
+from crossfade.data.video.folder import in_order
 from crossfade.data.video.reader import VIDEO_SUFFIXES
 from crossfade.datasets.folder.config import OwnFolderConfig, input_paths
-from crossfade.datasets.folder.labels import check_classes, read_labels
-from crossfade.datasets.folder.pictures import describe, list_pictures, match, sort_out
+from crossfade.datasets.folder.labels import check_classes, id_table, read_labels
+from crossfade.datasets.folder.pictures import Picture, describe, list_pictures, match
+from crossfade.datasets.folder.sorting import Sorted, label_pictures, sort_pictures
 from crossfade.datasets.folder.splits import CLIP, SHARES, Files, find_videos
 from crossfade.datasets.footage import index as footage
 from crossfade.datasets.footage.config import FootageConfig, FootageLabels
+from crossfade.datasets.labeled.matching import Matches, counted, label_count, left_out, match_at, places, range_notes
 from crossfade.datasets.spec import DatasetSpec
 from crossfade.errors import UserError
 from crossfade.io.files import expanded
 
 
 def prepare(config: OwnFolderConfig, folder: Path, workers: int = 1) -> Manifest:
-    """Index the images: write `folder`/manifest.parquet, and beside it the ids of labels that store colors."""
+    """Index the images, print what was found, and write `folder`/manifest.parquet with any converted labels."""
     files = find_files(config)
     if not files.images:
         return footage.prepare(as_footage(config), folder, workers)
     root = files.root
     found = find_videos(config, files)
     used = [files.labels[image.path] for _, images in found for image in images if image.path in files.labels]
-    labels = read_labels(used, config, folder)
+    labels = read_labels([files.matched[path] for path in used], config, folder)
+    for sentence in (*files.notes, *labels.notes):
+        print(f"{folder.name}: {sentence}")
     videos = []
     for split, images in found:
         size, frames = image_size(root / images[0].path), []
         for k, image in enumerate(images):
-            label = files.labels.get(image.path)
-            if label is not None and image_size(label) != size:
-                height, width = image_size(label)
-                raise UserError(
-                    f"label image {label} is {width}x{height}, and its image {size[1]}x{size[0]}: resize it to the "
-                    "image's size"
-                )
-            ref = None if label is None else labels.refs[label]
+            ref = labels.refs[files.labels[image.path]] if image.path in files.labels else None
             frames.append(Frame(str(root / image.path), ref, round(k / config.rate, 6)))
         name = images[0].path.rpartition(".")[0].replace("/", "-")
         videos.append(Video(name, split, size, tuple(frames)))
@@ -49,26 +49,56 @@ def prepare(config: OwnFolderConfig, folder: Path, workers: int = 1) -> Manifest
 
 
 def find_files(config: OwnFolderConfig) -> Files:
-    """Find the images, in order, and their labels; UserError if there are labels, but none of an image."""
+    """Find the images, in order, and their labels; UserError if there are labels, but none of them fits an image."""
     root = existing_folder(config.root)
-    images, labels = sort_out(list_pictures(root, IMAGE_SUFFIXES), config.images)
-    place = root
-    if config.labels:
-        place = existing_folder(root / expanded(config.labels), "`labels`")
-        images = [image for image in images if not (root / image.path).is_relative_to(place)]
-        labels = [label for label in map(describe, list_pictures(place, [".png"])) if label.kind != "other"]
-        if not labels:
-            raise UserError(f"there are no PNGs in {place}: correct the folder of the labels")
-    ordered = []
-    for _, group in groupby(images, lambda image: image.path.rpartition("/")[0]):
+    place = real_path(root / expanded(config.labels)) if config.labels else root
+    if not place.exists():
+        raise UserError(f"there is no folder or file {place}: correct the path of the labels")
+    found = sort_pictures(root, config.images, None if place == root else place)
+    images = []
+    for _, group in groupby(found.images, lambda image: image.path.rpartition("/")[0]):
         known = {Path(image.path): image for image in group}
-        ordered += [known[path] for path in in_order([*known])]
-    matched = match(images, labels) if images and labels and config.labels is not False else {}
-    return Files(root, ordered, {image: place / label for image, label in matched.items()})
+        images += [known[path] for path in in_order([*known])]
+    if not images:
+        return Files(root, [], {})
+    matches = _matches(config, root, place, found)
+    matched = {label.path: replace(label, photo=root / image) for image, label in matches.labels.items()}
+    photos = [root / image.path for image in images]
+    notes = [f"{counted(len(images), 'image')} in {places(photos)}; {label_count(matched.values())}", *matches.notes]
+    notes += left_out(
+        [root / p.path for p in found.others], "picture", "its name says that it is no photo and no label"
+    )
+    if found.are_flat:
+        notes.append("the images consist of a few flat colors, like labels; assumed: they are frames nevertheless")
+    labels = {image: label.path for image, label in matches.labels.items()}
+    return Files(root, images, labels, matched, [*notes, *range_notes(photos[0])])
+
+
+def _matches(config: OwnFolderConfig, root: Path, place: Path, found: Sorted) -> Matches[str]:
+    """Match the images with the labels at the place that the user has named, or else with those among the pictures."""
+
+    def unused(pictures: Sequence[Picture], reason: str) -> list[str]:
+        return left_out([root / p.path for p in pictures], "picture", reason)
+
+    flat = "it consists of a few flat colors, like a label"
+    if config.labels is False:
+        return Matches({}, unused(found.masks, flat))
+    assign, table = partial(match, found.images), id_table(config)
+    if place == root:
+        required = bool(found.labels or config.labels)
+        matches = match_at(root, found.labels or found.masks, assign, table, required)
+        notes = unused(found.masks, flat) if found.labels else []
+    else:
+        pictures = label_pictures(place, [root / p.path for p in found.images])
+        matches = match_at(place, [p for p in pictures if p.kind != "other"], assign, table)
+        notes = unused([*found.labels, *found.masks] if not root.is_relative_to(place) else (), "it is no photo")
+    if config.labels and not matches.labels:
+        raise UserError(f"there are no PNGs in {place}, and no export of a labeling tool: correct the path")
+    return Matches(matches.labels, [*matches.notes, *notes])
 
 
 def as_footage(config: OwnFolderConfig) -> FootageConfig:
-    """The configuration of a folder of videos as footage; the share of "val" divides its labeled frames, too."""
+    """Configure a folder of videos as footage; the share of "val" also divides its labeled frames."""
     root = existing_folder(config.root)
     videos = list_pictures(root, VIDEO_SUFFIXES)
     if not videos:
@@ -91,4 +121,6 @@ def as_footage(config: OwnFolderConfig) -> FootageConfig:
     )
 
 
-FOLDER = DatasetSpec(config=OwnFolderConfig, prepare=prepare, inputs=input_paths, check_classes=check_classes)
+FOLDER = DatasetSpec(
+    config=OwnFolderConfig, prepare=prepare, inputs=input_paths, version=2, check_classes=check_classes
+)

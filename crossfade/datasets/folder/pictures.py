@@ -1,4 +1,4 @@
-"""Which pictures below a folder are images, and which of them are labels, by the words in their names.
+"""Reads from the paths of pictures which frame they show, whether they are photos or labels, and which belong together.
 
 Pictures of the same frame are, for example, "train/images/a.jpg" and "train/masks/a.png", "a.jpg" and "a_mask.png",
 "a.jpg" and "a.png", and "leftImg8bit/val/a_leftImg8bit.png" and "gtFine/val/a_gtFine_labelIds.png".
@@ -6,6 +6,7 @@ Pictures of the same frame are, for example, "train/images/a.jpg" and "train/mas
 
 import os
 import re
+import unicodedata
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
@@ -14,18 +15,15 @@ from functools import cache
 from pathlib import Path, PurePosixPath
 
 from crossfade.data.folders import is_hidden, real_path
+from crossfade.data.picture_names import LABEL, OTHER, WORD
 from crossfade.errors import UserError
 
-_OTHER = r"instance\w*|depth\w*|disp\w*|flow|normals|thumb\w*|preview\w*|overlay\w*|heatmap\w*|segmentationobject"
-_LABEL = r"masks?|labels?|label\w*ids?|ids?|annot\w*|seg\w*|sem|semantic\w*|gt|gt(?:fine|coarse)"
-_IMAGE = r"images?|imgs?|rgb|anon|photos?|frames?|stills?|jpegimages|leftimg8bit"
-_WORD = rf"(?:{_OTHER}|{_LABEL}|{_IMAGE}|colou?rs?|train)"
-_SPLIT = re.compile(rf"(train|val|test)(?:ing|id|idation)?(?:20\d\d)?(?:[_\-. ]*({_WORD}))?", re.IGNORECASE)
+_SPLIT = re.compile(rf"(train|val|test)(?:ing|id|idation)?(?:20\d\d)?(?:[_\-. ]*({WORD}))?", re.IGNORECASE)
 """The name of a folder that holds a split, or the images or labels of one."""
-_ONLY_WORDS = re.compile(rf"({_WORD}[_\-. ]+)*{_WORD}", re.IGNORECASE)
-_IS_OTHER = re.compile(_OTHER).fullmatch
-_IS_LABEL = re.compile(f"{_LABEL}|l").fullmatch
-_NAME = re.compile(rf"((?:{_WORD}[_\-. ]+)*)(.*?)((?:[_\-. ]+(?:{_WORD}|l))*)", re.IGNORECASE)
+_ONLY_WORDS = re.compile(rf"({WORD}[_\-. ]+)*{WORD}", re.IGNORECASE)
+_IS_OTHER = re.compile(OTHER).fullmatch
+_IS_LABEL = re.compile(f"{LABEL}|l").fullmatch
+_NAME = re.compile(rf"((?:{WORD}[_\-. ]+)*)(.*?)((?:[_\-. ]+(?:{WORD}|l))*)", re.IGNORECASE)
 """The name of a frame between words that say what a picture shows of it."""
 
 
@@ -50,8 +48,8 @@ class Picture:
 
 
 def describe(path: str) -> Picture:
-    """What the path of a picture says about it."""
-    above, _, file = path.rpartition("/")
+    """Read what the path of a picture says about it."""
+    above, _, file = unicodedata.normalize("NFC", path).rpartition("/")  # macOS stores é as two characters
     split, folder, words = _place(above)
     before, name, behind = _parts(PurePosixPath(file).stem)
     known = [word.lower() for word in re.split(r"[_\-. ]+", f"{words} {before} {behind}")]
@@ -59,9 +57,15 @@ def describe(path: str) -> Picture:
     return Picture(path, split, folder, name, kind, any(word.startswith("colo") for word in known))
 
 
+def is_named_by_chance(path: str) -> bool:
+    """Tell whether only a word inside a folder's longer name, as in "traffic_flow", says that a picture is no photo."""
+    *folders, file = path.split("/")
+    return describe("/".join([*filter(_ONLY_WORDS.fullmatch, folders), file])).kind == "image"
+
+
 @cache
 def _place(above: str) -> tuple[str | None, str, str]:
-    """The split, the other folders, and the words for kinds of pictures in the path of a folder."""
+    """Take the path of a folder apart: the split, the other folders, and the words for kinds of pictures."""
     split, folders, words = None, [], ""
     for part in PurePosixPath(above).parts:
         if found := _SPLIT.fullmatch(part):
@@ -76,7 +80,7 @@ def _place(above: str) -> tuple[str | None, str, str]:
 
 
 def list_pictures(root: Path, suffixes: Iterable[str]) -> list[str]:
-    """The paths of all files below a folder that end in one of `suffixes`, by folder; hidden ones are left out."""
+    """List the relative paths of the files below a folder that end in one of `suffixes`, without hidden ones."""
     found, endings, read = [], tuple(suffixes), set()
     for folder, folders, files in os.walk(root, followlinks=True):
         place = real_path(Path(folder))
@@ -89,14 +93,15 @@ def list_pictures(root: Path, suffixes: Iterable[str]) -> list[str]:
 
 
 def sort_out(paths: Sequence[str], chosen: str | None) -> tuple[list[Picture], list[Picture]]:
-    """The images and the labels among pictures, whose paths are relative to the data set's folder.
+    """Return the images and the labels among pictures, by their paths relative to the data set's folder.
 
     `chosen` is the folder of the images, or a pattern of their paths; without it, their names tell.
     """
     pictures = [describe(path) for path in paths]
     if chosen is not None:
         images = [p for p in pictures if p.path.startswith(f"{chosen.rstrip('/')}/") or fnmatch(p.path, chosen)]
-        return images, [p for p in pictures if p.kind == "label" and p not in images]
+        taken = {*images}
+        return images, [p for p in pictures if p.kind == "label" and p not in taken]
     images = [p for p in pictures if p.kind == "image"]
     if not images and not any(p.path.lower().endswith(".png") for p in pictures):  # no labels: "segment-7/a.jpg"
         return [p for p in pictures if p.kind == "label"], []
@@ -106,31 +111,44 @@ def sort_out(paths: Sequence[str], chosen: str | None) -> tuple[list[Picture], l
     twins = [p for group in same.values() if len(group) == 2 for p in group if p.path.lower().endswith(".png")]
     if len(twins) * 2 != len(images):  # "a.png" is the label of "a.jpg" if all images have one
         twins = []
-    return [p for p in images if p not in twins], [*(p for p in pictures if p.kind == "label"), *twins]
+    taken = {*twins}
+    return [p for p in images if p not in taken], [*(p for p in pictures if p.kind == "label"), *twins]
 
 
 def match(images: Sequence[Picture], labels: Sequence[Picture]) -> dict[str, str]:
-    """{path of an image: path of its label}, by split, folder and name, or by as many of these as both have.
+    """Return {path of an image: path of its label}, by split, folder and name, or by as many of these as both have.
 
-    UserError if no image has a label, or one has several in different folders.
+    Of several labels in one folder, that of ids is preferred to that of colors.
+
+    Raises:
+        UserError: no image has a label, one has several in different folders, or a label fits several images.
     """
+    folders = [{part for p in side for part in p.folder.split("/")} for side in (images, labels)]
+    shared = folders[0] & folders[1] - {""}  # not "left" and "truth" in "drive/left/0.png" and "drive/truth/0.png"
     keys: tuple[Callable[[Picture], object], ...] = (
         lambda p: (p.split, p.folder, p.name),
         lambda p: (p.folder, p.name),
-        lambda p: (PurePosixPath(p.folder).name, p.name),
+        lambda p: (p.split, *(part for part in p.folder.split("/") if part in shared), p.name),
+        lambda p: (p.folder.rpartition("/")[2], p.name),
         lambda p: p.name,
     )
     for key in keys:
         known = {key(p): p for p in sorted(labels, key=lambda p: (p.colored, p.path), reverse=True)}
-        if len({key(p) for p in images}) == len(images) and (found := known.keys() & {key(p) for p in images}):
-            for label in labels:
-                same = known[key(label)]
-                if key(label) in found and keys[0](label) != keys[0](same):
-                    raise UserError(
-                        f"{same.path} and {label.path} may both be the label of an image: name the folder of the right "
-                        "one, as `labels` of the data set or by --source-labels or --target-labels"
-                    )
-            return {p.path: known[key(p)].path for p in images if key(p) in found}
+        owners: dict[object, Picture] = {}
+        for image in (p for p in images if key(p) in known):
+            if (other := owners.setdefault(key(image), image)) is not image:
+                raise UserError(
+                    f"the label {known[key(image)].path} fits several images, {other.path} and {image.path}: put it "
+                    "into a folder with the name of its image's folder"
+                )
+        for label in labels:
+            if key(label) in owners and keys[0](label) != keys[0](same := known[key(label)]):
+                raise UserError(
+                    f"{same.path} and {label.path} may both be the label of an image: name the folder of the right "
+                    "one, as `labels` of the data set or by --labels, --source-labels or --target-labels"
+                )
+        if owners:
+            return {image.path: known[each].path for each, image in owners.items()}
     raise UserError(
         f"none of {len(images)} images has a label of its name: the first image is {images[0].path}, and the first "
         f"label {labels[0].path}; give both the same names"

@@ -1,9 +1,9 @@
-"""Which images of a folder belong to which split, and which of them are neighbors in time."""
+"""Divides the images of a folder into splits, and finds those that are consecutive frames of a video."""
 
 import re
 from collections import Counter
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from itertools import accumulate, groupby, pairwise
 from pathlib import Path, PurePosixPath
 
@@ -17,6 +17,7 @@ from crossfade.data.video.folder import IMAGE_SUFFIXES
 from crossfade.datasets.folder.config import OwnFolderConfig
 from crossfade.datasets.folder.pictures import Picture, describe, sort_out
 from crossfade.datasets.footage.survey import THUMBNAIL
+from crossfade.datasets.labeled.matching import Label
 from crossfade.errors import UserError
 
 SHARES: Mapping[str, float] = {"train": 0.8, "val": 0.2}
@@ -36,15 +37,25 @@ NEARBY = 0.1
 
 @dataclass(frozen=True)
 class Files:
-    """The images of a data set below `root`, in order, those of one folder together, and {path of one: its label}."""
+    """What a folder holds.
+
+    Attributes:
+        root: the folder.
+        images: its frames in order, those of one subfolder together.
+        labels: {path of an image: its label}.
+        matched: how each of these labels is read.
+        notes: sentences about what was found and what was left out.
+    """
 
     root: Path
     images: Sequence[Picture]
     labels: Mapping[str, Path]
+    matched: Mapping[Path, Label] = field(default_factory=dict)
+    notes: Sequence[str] = ()
 
 
 def find_videos(config: OwnFolderConfig, files: Files) -> list[tuple[str, Sequence[Picture]]]:
-    """(split, images) of every video; a single image is a video of one frame.
+    """Return (split, images) of every video; a single image is a video of one frame.
 
     UserError if a list names a missing image, or a split has no image.
     """
@@ -65,7 +76,7 @@ def find_videos(config: OwnFolderConfig, files: Files) -> list[tuple[str, Sequen
 
 
 def _splits(config: OwnFolderConfig, files: Files) -> dict[str, Sequence[Picture]]:
-    """{split: its images}."""
+    """Return {split: its images}."""
     found: dict[str, Sequence[Picture]] = {}
     named = {picture.split for picture in files.images if picture.split}
     if not config.splits and "train" in named and len(named) > 1:
@@ -87,7 +98,7 @@ def _splits(config: OwnFolderConfig, files: Files) -> dict[str, Sequence[Picture
 
 
 def _divided(images: Sequence[Picture], shares: Sequence[float], files: Files) -> list[Sequence[Picture]]:
-    """Consecutive parts of the images, by shares of the labeled ones, so that each part has some.
+    """Divide the images into consecutive parts, by shares of the labeled ones, so that each part has some.
 
     A part ends with a sequence if one ends nearby, so that parts do not share a street.
     """
@@ -107,7 +118,7 @@ def _divided(images: Sequence[Picture], shares: Sequence[float], files: Files) -
 
 
 def _listed(files: Files, value: str) -> Sequence[Picture]:
-    """The images that a list or a pattern names, or the one that is named."""
+    """Return the images that a list, a pattern or a single path names."""
     if Path(value).suffix.lower() in IMAGE_SUFFIXES or not (files.root / value).is_file():
         return sort_out([picture.path for picture in files.images], value)[0]
     times = Counter(image.name for image in files.images)
@@ -130,7 +141,7 @@ def _listed(files: Files, value: str) -> Sequence[Picture]:
 
 
 def _is_video(files: Files) -> bool:
-    """Whether neighboring images are much more alike than distant ones."""
+    """Tell whether neighboring images are much more alike than distant ones."""
     pairs = spread_evenly([(a, b) for a, b in pairwise(files.images) if _sequence(a) == _sequence(b)], COMPARED)
     if len(pairs) < 3:
         return False
@@ -146,5 +157,5 @@ def _is_video(files: Files) -> bool:
 
 
 def _sequence(picture: Picture) -> str:
-    """The folder of an image, and its name without the number of the frame."""
+    """Return the folder of an image, and its name without the number of the frame."""
     return re.sub(r"\d+$", "", f"{picture.path.rpartition('/')[0]}/{picture.name}")

@@ -1,29 +1,44 @@
-"""Labels of a few frames of the user's footage, for evaluation or for training: PNGs in one folder for each.
+"""Finds the labels of a few frames of the user's footage, and plans the clips around them.
 
-A PNG is named `<video's name>_<frame number>.png` (frames of the file are counted from 0), or, where the footage is a
-folder of frames, like its frame. Its number is enough if there is a single video, or in a folder with the video's name:
-`000012.png` (`crossfade predict --labels`) or `frame_000012.png` (CVAT).
+A label is named `<video's name>_<frame number>.png`, with frames counted from 0, or like its frame if the footage is a
+folder of frames. The number alone is enough for a single video, or in a folder with the video's name: `000012.png`
+(`crossfade predict --labels`) or `frame_000012.png` (CVAT). The images in an export are named in the same way.
 
 Around the labeled frames, clips are kept that no other clip overlaps; labeled frames that are close together share one.
 """
 
 import json
+import os
 import re
 import unicodedata
-from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
-from pathlib import Path
+from collections import defaultdict
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
+from functools import partial
+from pathlib import Path, PurePosixPath
 
 import numpy as np
 
-from crossfade.data.class_list import LISTS, read_classes
-from crossfade.data.folders import files_with_suffix
-from crossfade.data.images import Palette, read_label
-from crossfade.data.label_space import IGNORE, OWN, LabelSpace, published_table
-from crossfade.data.video.reader import FileFrames, FrameSource
+from crossfade.data.class_list import LISTS
+from crossfade.data.label_space import LabelSpace, plain
+from crossfade.data.picture_names import is_label_ending
+from crossfade.data.video.reader import FolderFrames, FrameSource
+from crossfade.datasets.folder.pictures import Picture, describe, match
+from crossfade.datasets.folder.sorting import label_pictures
 from crossfade.datasets.footage.config import FootageConfig, FootageLabels
+from crossfade.datasets.labeled.matching import Label, Matches, label_count, match_at
+from crossfade.datasets.labeled.reader import LabelReader
+from crossfade.datasets.labeled.table import IdTable, read_table
 from crossfade.errors import UserError
 from crossfade.io.files import expanded
+
+__all__ = [
+    "FEWEST", "LONGEST", "IdTable", "LabeledClip", "by_video", "check_apart", "check_classes", "find_labels",
+    "match_footage", "plan_clips", "read_clips", "read_labels", "read_table",
+]  # fmt: skip
+
+Place = tuple[int, int]
+"""The position of a video in the footage, and the index of a frame in it."""
 
 LONGEST = 5
 """Largest length of a clip around labeled frames, in lengths of other clips; such a clip is held in memory."""
@@ -34,37 +49,6 @@ FEWEST = 3
 
 _NUMBER = re.compile(r"(?:(?:frame|image|img|label|mask)s?[_\-. ]?)?(\d+)", re.IGNORECASE)
 """A name that says the frame, but not the video."""
-
-
-@dataclass(frozen=True)
-class IdTable:
-    """The meaning of the ids in the user's label images.
-
-    Attributes:
-        labels: name of the table of ids that the labels use after `translate`, or the user's own table.
-        ids: {id in a PNG: id in that table}; `where`: its source, for errors.
-        palette: the colors that the label images show the ids in, if they do.
-    """
-
-    labels: str
-    ids: Mapping[int, int]
-    where: str
-    palette: Palette = field(default_factory=Palette)
-
-    def translate(self, label: np.ndarray, file: Path) -> np.ndarray:
-        """Replace the ids of a label image, (H, W) uint8, by those of the table `labels`; 255 remains ignored.
-
-        UserError, with the file's name, if it has an id that is not in `ids`, or another palette than earlier ones.
-        """
-        self.palette.check(file.parent, file.name, label)
-        lookup = np.full(256, IGNORE, np.uint8)
-        lookup[list(self.ids)] = list(self.ids.values())
-        unknown = np.setdiff1d(np.unique(label), [*self.ids, IGNORE])
-        if unknown.size:
-            raise UserError(
-                f"label image {file} has id {unknown[0]}, which is not in {self.where}: correct one of them"
-            )
-        return lookup[label]
 
 
 @dataclass(frozen=True)
@@ -81,18 +65,6 @@ class LabeledClip:
     labels: Mapping[int, Path]
 
 
-def read_table(table: str) -> IdTable:
-    """Find or read a table of ids, see `FootageLabels.table`; UserError if it is unknown, or its file is wrong."""
-    path = expanded(table)
-    if path.suffix.lower() in LISTS:
-        named = dict(read_classes(path).ids())
-        text = json.dumps({str(k): named[k] for k in sorted(named) if named[k] is not None})
-        return IdTable(text, {k: IGNORE if name is None else k for k, name in named.items()}, str(path))
-    if table == OWN:  # only the pair knows it, which checks the labels when it is indexed
-        return IdTable(table, {k: k for k in range(256)}, "the label space")
-    return IdTable(table, {int(k): int(k) for k in published_table(table)}, f"the table '{table}'")
-
-
 def check_classes(config: FootageConfig, space: LabelSpace) -> None:
     """Raise a UserError if a label space lacks a class of a table that the user wrote, as far as the file is there."""
     for labels in (config.labels, config.train_labels):
@@ -102,64 +74,123 @@ def check_classes(config: FootageConfig, space: LabelSpace) -> None:
             space.own_table(table, str(path))
 
 
-def find_labels(labels: FootageLabels, paths: Sequence[Path], sources: Sequence[FrameSource]) -> list[dict[int, Path]]:
-    """Assign label images to frames by their names: {index of the frame: its PNG} of each video.
+def match_footage(labels: FootageLabels, paths: Sequence[Path], sources: Sequence[FrameSource]) -> Matches[Place]:
+    """Match labels with the frames of videos and of folders of frames, `paths`, which are opened as `sources`.
 
-    `paths` are the videos and folders of frames, and `sources` their frames. UserError if the folder is missing or
-    empty, or the name of a PNG fits no frame or several.
+    Raises:
+        UserError: there are no labels, or the name of one fits several frames, or no frame of any video.
     """
-    folder = expanded(labels.folder)
-    found: list[dict[int, Path]] = [{} for _ in sources]
-    by_frame: dict[str, list[tuple[int, int]]] = {}
-    by_video: dict[str, list[int]] = {}
-    for v, (path, source) in enumerate(zip(paths, sources, strict=True)):
-        if isinstance(source, FileFrames):
-            by_video.setdefault(_composed(path.stem), []).append(v)
-        else:
-            for k in range(source.count or 0):
-                by_frame.setdefault(_composed(source.name(k)), []).append((v, k))
-    files = _label_images(folder, by_video)
-    if not files:
-        raise UserError(f"there is no folder with PNGs at {folder}: correct the folder of the labels")
-    for file, name in files:
-        video, _, number = name.rpartition("_")
-        places = list(by_frame.get(name, ()))
-        if number.isdecimal():
-            places += [(v, int(number)) for v in by_video.get(video, ())]
-        alone = _NUMBER.fullmatch(name)
-        if alone and not places:
-            places = [(v, int(alone[1])) for videos in by_video.values() for v in videos]
-        if len(places) > 1:
-            raise UserError(
-                f"the name of {file} fits frames of several videos: put it into a folder with the name of its video"
-            )
-        if not places:
-            raise UserError(
-                f"the name of {file} fits no frame: name it <video's name>_<frame number>.png; videos: "
-                f"{', '.join(sorted(by_video)) or 'none'}"
-            )
-        v, k = places[0]
-        if k in found[v]:
-            raise UserError(f"{file} and {found[v][k]} label the same frame: remove one")
-        found[v][k] = file
+    place = expanded(labels.folder)
+    folders = {v: source for v, source in enumerate(sources) if isinstance(source, FolderFrames)}
+    photos = {(v, k): file for v, source in folders.items() for k, file in enumerate(source.files)}
+    videos = {v: path for v, path in enumerate(paths) if v not in folders}
+    table = read_table(labels.table) if labels.table else None
+    found = match_at(place, label_pictures(place, [*photos.values()]), partial(_assign, place, photos, videos), table)
+    if not found.labels:
+        raise UserError(
+            f"there is no folder with PNGs at {place}, and no export of a labeling tool: correct the path of the labels"
+        )
+    matched = {
+        (v, k): replace(label, photo=photos.get((v, k)), frame=None if v in folders else (sources[v], k))
+        for (v, k), label in sorted(found.labels.items())
+    }
+    return Matches(matched, [label_count(matched.values()), *found.notes])
+
+
+def by_video(matches: Matches[Place], count: int) -> list[dict[int, Path]]:
+    """Return {index of the frame: its label} for each of so many videos."""
+    found: list[dict[int, Path]] = [{} for _ in range(count)]
+    for (v, k), label in matches.labels.items():
+        found[v][k] = label.path
     return found
 
 
-def _label_images(folder: Path, videos: Collection[str]) -> list[tuple[Path, str]]:
-    """(file, name) of the PNGs in a folder, and of those in folders that are called like a video, with its name."""
-    if not folder.is_dir():
+def find_labels(labels: FootageLabels, paths: Sequence[Path], sources: Sequence[FrameSource]) -> list[dict[int, Path]]:
+    """Return {index of the frame: its label} for each video; arguments and errors as in `match_footage`."""
+    return by_video(match_footage(labels, paths, sources), len(sources))
+
+
+def _assign(
+    place: Path, photos: Mapping[Place, Path], videos: Mapping[int, Path], pictures: Sequence[Picture]
+) -> dict[Place, str]:
+    """Return {frame: path of its label}. The frames of folders are matched as in a data set of images."""
+    found: dict[Place, str] = {}
+    names, unknown = _video_names(videos), []
+    for picture in sorted(pictures, key=lambda picture: picture.colored) if videos else ():
+        frames = _video_frames(picture, names, [*videos])
+        if len(frames) > 1:
+            raise UserError(
+                f"the name of {place / picture.path} fits frames of several videos: put it into a folder with the name "
+                "of its video"
+            )
+        if not frames:
+            unknown.append(picture)
+        elif (first := found.setdefault(frames[0], picture.path)) != picture.path and not picture.colored:
+            raise UserError(f"{place / picture.path} and {place / first} label the same frame: remove one")
+    if photos:
+        root = os.path.commonpath([file.absolute().parent for file in photos.values()])
+        frames_of = {file.absolute().relative_to(root).as_posix(): frame for frame, file in photos.items()}
+        stems, left = {file.stem for file in photos.values()}, unknown if videos else pictures
+        left = [p for p in left if p.kind != "other" or PurePosixPath(p.path).stem in stems]
+        flat = {name: frame for name, frame in _flat_names(photos).items() if name not in stems}
+        own = {flat[stem]: p.path for p in left if (stem := PurePosixPath(_composed(p.path)).stem) in flat}
+        matched = match([*map(describe, frames_of)], left) if left and not own else {}
+        found |= own | {frames_of[image]: label for image, label in matched.items()}
+    used = {*found.values()}
+    wrong = [p for p in unknown if p.path not in used and p.kind != "other" and "/" not in p.path]
+    if wrong or not found:
+        raise UserError(
+            f"the name of {place / (wrong or pictures)[0].path} fits no frame: name it <video's name>_<frame "
+            f"number>.png; videos: {', '.join(sorted(path.stem for path in videos.values())) or 'none'}"
+        )
+    return found
+
+
+def _joined_names(folder: Path, name: str) -> list[str]:
+    """Return a name with ever more of the folders above it, as `crossfade pick` joins them: "0", "day_0", "a_day_0"."""
+    parts = [*folder.absolute().parts[1:], name]
+    return [_composed("_".join(parts[k:])) for k in reversed(range(len(parts)))]
+
+
+def _flat_names(photos: Mapping[Place, Path]) -> dict[str, Place]:
+    """Return {name: frame} for the joined names that mean one frame alone."""
+    names: dict[str, list[Place]] = defaultdict(list)
+    for frame, file in photos.items():
+        for name in _joined_names(file.parent, file.stem)[1:]:
+            names[name].append(frame)
+    return {name: frames[0] for name, frames in names.items() if len(frames) == 1}
+
+
+def _video_names(videos: Mapping[int, Path]) -> dict[str, list[int]]:
+    """Return {name: the videos that it may mean}: "drive", "monday_drive", and these as tools simplify them."""
+    names: dict[str, list[int]] = defaultdict(list)
+    for v, path in videos.items():
+        for name in _joined_names(path.parent, path.stem):
+            names[name].append(v)
+            names[f"/{plain(name)}"].append(v)  # no file's name has a slash
+    return names
+
+
+def _video_frames(picture: Picture, names: Mapping[str, Sequence[int]], videos: Sequence[int]) -> list[Place]:
+    """Return the frames of videos that the path of a label may mean."""
+    *folders, stem = PurePosixPath(_composed(picture.path)).with_suffix("").parts
+    if (found := re.fullmatch(r"(.*\d)(\D+)", stem)) and is_label_ending(found[2]):
+        stem = found[1]
+
+    def named(name: str) -> Sequence[int]:
+        return names.get(name) or (names.get(f"/{plain(name)}", ()) if plain(name) else ())
+
+    video, _, number = stem.rpartition("_")
+    if number.isdecimal() and (own := named(video)):
+        return [(v, int(number)) for v in dict.fromkeys(own)]
+    if not (alone := _NUMBER.fullmatch(stem)):
         return []
-    own = [(file, _composed(file.stem)) for file in files_with_suffix(folder, {".png"})]
-    for inner in sorted(path for path in folder.iterdir() if path.is_dir()):
-        if (video := _composed(inner.name)) in videos:
-            for file in files_with_suffix(inner, {".png"}):
-                alone = _NUMBER.fullmatch(_composed(file.stem))
-                own.append((file, f"{video}_{alone[1]}" if alone else _composed(file.stem)))
-    return own
+    own = next(filter(None, map(named, reversed(folders))), () if picture.folder else videos)
+    return [(v, int(alone[1])) for v in dict.fromkeys(own)]
 
 
 def _composed(name: str) -> str:
-    """The name in the usual one of Unicode's forms; macOS stores é as two characters, which look the same."""
+    """Return a name in the usual one of Unicode's forms; macOS stores é as two characters, which look the same."""
     return unicodedata.normalize("NFC", name)
 
 
@@ -181,7 +212,7 @@ def check_apart(labels: Mapping[int, Path], scored: Sequence[LabeledClip]) -> No
 def plan_clips(
     video: int, labels: Mapping[int, Path], step: int, length: int, cuts: Sequence[tuple[int, int]]
 ) -> list[LabeledClip]:
-    """Clips of one video in which every labeled frame occurs once, preceded by up to `length` - 1 others.
+    """Plan clips of one video in which every labeled frame occurs once, preceded by up to `length` - 1 others.
 
     Labeled frames are left out if fewer than `FEWEST` frames certainly belong to their shot.
 
@@ -244,7 +275,7 @@ def read_clips(
 def _complete(
     plan: LabeledClip, held: Mapping[int, tuple[float, np.ndarray]]
 ) -> tuple[LabeledClip, list[int], list[float], list[np.ndarray]]:
-    """A plan with its frames, of which only unlabeled ones may be missing."""
+    """Return a plan with its frames, of which only unlabeled ones may be missing."""
     absent = [k for k in plan.labels if k not in held]
     if absent:
         raise UserError(f"{plan.labels[absent[0]]} labels frame {absent[0]}, which its video does not have: rename it")
@@ -252,19 +283,12 @@ def _complete(
     return plan, existing, [held[k][0] for k in existing], [held[k][1] for k in existing]
 
 
-def read_labels(plan: LabeledClip, table: IdTable, size: tuple[int, int]) -> dict[int, np.ndarray]:
-    """Read the label images of a clip: {index: (H, W) uint8 ids of the table `table.labels`}.
+def read_labels(plan: LabeledClip, table: LabelReader | IdTable, size: tuple[int, int]) -> dict[int, np.ndarray]:
+    """Read the labels of a clip whose frames have `size` (H, W): {index: (H, W) uint8 ids of `table.labels`}.
 
-    UserError if a PNG is damaged, stores colors, differs in size from the video's frames, (H, W), or has an id that is
-    not in the table.
+    `table` is the reader of all labels or, for label images of ids, their table. Errors as in `LabelReader.read`.
     """
-    labels = {}
-    for k, path in plan.labels.items():
-        label = read_label(path.parent, path.name, "palette")
-        if label.shape != tuple(size):
-            raise UserError(
-                f"label image {path} is {label.shape[1]}x{label.shape[0]}, its frame {size[1]}x{size[0]}: resize it to "
-                "the frame's size"
-            )
-        labels[k] = table.translate(label, path)
-    return labels
+    reader = table if isinstance(table, LabelReader) else LabelReader([*map(Label, plan.labels.values())], table)
+    if reader is not table and reader.is_named:  # their ids would differ from clip to clip
+        raise UserError("the label images store colors, which only a LabelReader of all labels can convert: pass one")
+    return {k: reader.read(path, size) for k, path in plan.labels.items()}

@@ -1,0 +1,74 @@
+"""Checks the user's labels before an adaptation starts, and says how they were understood."""
+
+from collections.abc import Sequence
+from pathlib import Path
+
+from crossfade import visualization
+from crossfade.adaptation.config import AdaptConfig
+from crossfade.data.label_space import OWN
+from crossfade.datasets.folder.config import OwnFolderConfig
+from crossfade.datasets.folder.index import as_footage, find_files
+from crossfade.datasets.labeled.matching import Label
+from crossfade.datasets.labeled.opening import open_footage
+from crossfade.datasets.labeled.overview import mapping_lines, read_examples, sheet_rows
+from crossfade.datasets.labeled.reader import LabelReader
+from crossfade.datasets.labeled.table import read_table
+from crossfade.errors import UserError, error_context
+from crossfade.evaluation.agreement import agreement, predictions_by_id
+from crossfade.io.files import write_png
+from crossfade.models.checkpoint_io import Model
+
+TRIED = 8
+"""Number of labels of each folder that are read."""
+
+
+def check_labels(config: AdaptConfig, model: Model, sheet: Path) -> None:
+    """Print which id of `--labels` and `--source` is which class, and draw some of their labels on a sheet.
+
+    Without a list of classes, the ids are assumed to be those of the model.
+
+    Raises:
+        UserError: labels cannot be read, or the model's predictions contradict that assumption.
+    """
+    rows, space = [], config.label_space
+    for option, (labels, table) in _given(config).items():
+        with error_context(option):
+            reader = LabelReader(labels, read_table(table))
+            examples = read_examples(labels, reader, TRIED)
+            said = mapping_lines(examples, reader, space)
+            found = agreement(predictions_by_id(model, examples), model, space, reader.labels, reader)
+            is_assumed = table == OWN and not reader.exports
+            if is_assumed and found.contradictions:
+                raise UserError(
+                    f"the labels do not seem to use the model's ids ({'; '.join(found.contradictions)}): put a "
+                    "classes.txt with lines such as `3 sky` into their folder, or give --table"
+                )
+        if is_assumed:
+            said.insert(0, "assumed: the labels use the model's ids or colors; --table corrects it")
+        elif found.contradictions and not reader.exports:
+            said.append(f"warning: by {reader.table.where}, {'; '.join(found.contradictions)}")
+        print("\n".join(f"{option}: {sentence}" for sentence in said))
+        rows.append(sheet_rows(option, examples, reader, space))
+    if rows:
+        write_png(sheet, visualization.stacked(rows))
+        print(f"check the labels on {sheet}", flush=True)
+
+
+def _given(config: AdaptConfig) -> dict[str, tuple[Sequence[Label], str]]:
+    """Return {option: its labels, and their table} for the options that were given."""
+    given = {}
+    if (labels := config.footage.train_labels) is not None:
+        with error_context("--labels"):
+            given["--labels"] = open_footage(config.footage.patterns, labels).labels, labels.table
+    if isinstance(source := config.source, OwnFolderConfig):
+        with error_context("--source"):
+            files = find_files(source)
+            footage = None if files.images else as_footage(source)
+            found = (
+                [*files.matched.values()] if footage is None else open_footage(footage.patterns, footage.labels).labels
+            )
+            if not found:
+                reasons = "".join(f" ({note})" for note in files.notes[1:])
+                raise UserError(f"there are no labels in {source.root}{reasons}: put PNGs into labels/ there")
+        given["--source"] = found, str(source.table_file or source.table)
+    return given

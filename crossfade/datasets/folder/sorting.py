@@ -1,0 +1,79 @@
+"""Sorts the pictures below a folder into frames, labels and others, by their names and then by their pixels."""
+
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+from pathlib import Path
+
+from crossfade.data.picture_content import contents_of, is_jpeg
+from crossfade.data.video.folder import IMAGE_SUFFIXES
+from crossfade.datasets.folder.pictures import Picture, describe, is_named_by_chance, list_pictures, sort_out
+
+
+@dataclass(frozen=True)
+class Sorted:
+    """The pictures below a folder, each in the order of `list_pictures`.
+
+    Attributes:
+        images: the frames.
+        labels: the pictures that are called labels.
+        masks: the pictures that are not called labels, but look like them.
+        others: the rest, such as depth maps.
+        are_flat: whether all frames look like labels, as flat renderings do too.
+    """
+
+    images: Sequence[Picture]
+    labels: Sequence[Picture]
+    masks: Sequence[Picture]
+    others: Sequence[Picture]
+    are_flat: bool
+
+
+def sort_pictures(root: Path, chosen: str | None = None, without: Path | None = None) -> Sorted:
+    """Sort the pictures below `root`, except for those below `without`.
+
+    Names decide first, and pixels correct them: a picture of a few flat colors is no frame where there are photos, and
+    a photo is no label unless it shares its name with a frame. `chosen`, a folder or a pattern, names the frames.
+    """
+    paths = list_pictures(root, IMAGE_SUFFIXES)
+    if without is not None and without.is_relative_to(root):
+        paths = [path for path in paths if not path.startswith(f"{without.relative_to(root).as_posix()}/")]
+    pictures = [describe(path) for path in paths]
+    images, labels = map(set, sort_out(paths, chosen))
+    masks: set[Picture] = set()
+    are_flat = False
+    if chosen is None:
+        found = contents_of(root / p.path for p in pictures if not (p in images and is_jpeg(p.path)))
+        content = {p: found.get(root / p.path, "photo") for p in pictures}
+        photos = {p for p in pictures if content[p] == "photo" or (is_jpeg(p.path) and content[p] != "mask")}
+        frames = {(p.split, p.folder, p.name) for p in images if content[p] != "mask"}
+        alone = {p for p in photos if not {(p.split, p.folder, p.name), (p.split, "", p.name)} & frames}
+        images |= {p for p in alone if (p.kind == "label" and not p.colored) or is_named_by_chance(p.path)}
+        images = images or alone
+        flat = {p for p in images if content[p] == "mask"}
+        masks, are_flat = (flat, False) if images & photos else (set(), bool(images) and flat == images)
+        images, labels = images - masks, labels - images
+    return Sorted(
+        [p for p in pictures if p in images],
+        [p for p in pictures if p in labels],
+        [replace(p, kind="label") for p in pictures if p in masks],
+        [p for p in pictures if p not in images and p not in labels and p not in masks],
+        are_flat,
+    )
+
+
+def label_pictures(place: Path, frames: Sequence[Path] = ()) -> list[Picture]:
+    """List the pictures at a place that the user has named for labels, without the `frames` and other photos.
+
+    Where all look like photos or are JPEGs, all are listed, so that the reader says what is wrong with them.
+    """
+    folders = {folder: folder.resolve() for folder in {frame.parent for frame in frames}}
+    taken, real = {folders[frame.parent] / frame.name for frame in frames}, place.resolve()
+    paths = [path for path in list_pictures(place, IMAGE_SUFFIXES) if real / path not in taken]
+    contents = contents_of(place / path for path in paths if not is_jpeg(path))
+    pictures = [describe(path) for path in paths]
+    kept = [p for p in pictures if contents.get(place / p.path, "photo") != "photo" or _is_called_label(p)]
+    return kept or pictures
+
+
+def _is_called_label(picture: Picture) -> bool:
+    return picture.kind == "label" and not is_jpeg(picture.path)

@@ -1,0 +1,128 @@
+"""Finds the labels of frames: label images, or else the export of a labeling tool."""
+
+from collections.abc import Callable, Collection, Mapping, Sequence
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Generic, TypeVar
+
+from crossfade.data.annotations import AnnotatedImage, Annotations, read_annotations
+from crossfade.data.annotations.tree import without_suffix
+from crossfade.data.images import image_range
+from crossfade.data.video.reader import FrameSource
+from crossfade.datasets.folder.pictures import Picture, describe
+from crossfade.datasets.labeled.table import IdTable
+from crossfade.errors import UserError
+
+Key = TypeVar("Key")
+"""What names a frame."""
+
+
+@dataclass(frozen=True)
+class Label:
+    """The label of one frame.
+
+    Attributes:
+        path: its image file. An annotation in an export has none, and gets a name below the export.
+        photo: the frame's file, unless it belongs to a video.
+        frame: that video, and the index of the frame in it.
+        annotation: the export and its entry, from which the label is drawn.
+    """
+
+    path: Path
+    photo: Path | None = None
+    frame: tuple[FrameSource, int] | None = None
+    annotation: tuple[Annotations, AnnotatedImage] | None = field(default=None, compare=False)
+
+
+@dataclass(frozen=True)
+class Matches(Generic[Key]):
+    """The label of each frame that has one, and sentences about what was left out."""
+
+    labels: Mapping[Key, Label]
+    notes: Sequence[str] = ()
+
+
+def match_at(
+    place: Path,
+    pictures: Sequence[Picture],
+    assign: Callable[[Sequence[Picture]], Mapping[Key, str]],
+    table: IdTable | None = None,
+    required: bool = True,
+) -> Matches[Key]:
+    """Match frames with the label images at a place or, if these do not fit, with an export there.
+
+    Args:
+        place: a folder, or the file of an export.
+        pictures: the label images below it.
+        assign: returns {frame: path of its label} for some labels, or raises a UserError if they do not fit.
+        table: names the classes of an export that has only numbers.
+        required: whether labels that cannot be used are an error. Otherwise they are left out with a note.
+    """
+    problem: UserError | None = None
+    if pictures:
+        try:
+            assigned = assign(pictures)
+            labels = {key: Label(place / path) for key, path in assigned.items()}
+            return Matches(labels, _unused(place, pictures, {*assigned.values()}))
+        except UserError as error:
+            problem = error
+    try:
+        export = read_annotations(place, dict(table.listed.ids()) if table and table.listed else None)
+        if export is not None:
+            entries = {f"{without_suffix(image.name)}.png": image for image in export.images}
+            pictures = [describe(name) for name in entries]
+            assigned = assign(pictures)
+            labels = {key: Label(place / path, annotation=(export, entries[path])) for key, path in assigned.items()}
+            return Matches(labels, _unused(place, pictures, {*assigned.values()}))
+    except UserError as error:
+        problem = error
+    if problem is not None and required:
+        raise problem
+    what = f"what looks like labels ({counted(len(pictures), 'file')})" if pictures else "the annotations"
+    return Matches({}, [] if problem is None else [f"left out {what} in {short(place)}, because {problem}"])
+
+
+def counted(count: int, noun: str) -> str:
+    """Write "1 label" or "3 labels"."""
+    return f"{count} {noun}{'s' * (count != 1)}"
+
+
+def short(path: Path) -> Path:
+    """Return a path relative to the current folder if it lies below it."""
+    return path.relative_to(Path.cwd()) if path.is_relative_to(Path.cwd()) else path
+
+
+def left_out(files: Sequence[Path], noun: str, reason: str) -> list[str]:
+    """Write the sentence about files that are not read; none if there are no such files."""
+    return [f"left out {counted(len(files), noun)}, first {short(files[0])}: {reason}"] if files else []
+
+
+def places(files: Collection[Path]) -> str:
+    """Name the folders that hold some files: all of up to three folders, else their number and the first."""
+    folders = [str(short(folder)) for folder in dict.fromkeys(file.parent for file in files)]
+    return ", ".join(folders) if len(folders) <= 3 else f"{len(folders)} folders such as {folders[0]}"
+
+
+def label_count(labels: Collection[Label]) -> str:
+    """Say how many labels there are, and where."""
+    if not labels:
+        return "no labels"
+    annotation = next(iter(labels)).annotation
+    where = places([label.path for label in labels]) if annotation is None else short(annotation[0].path)
+    return f"{counted(len(labels), 'label')} in {where}"
+
+
+def range_notes(photo: Path) -> list[str]:
+    """Say how a frame of more than 8 bits, and the others in its folder, are converted."""
+    values = image_range(photo)
+    return [] if values is None else [f"the frames in {short(photo.parent)} have more than 8 bits: {values}"]
+
+
+def _unused(place: Path, pictures: Sequence[Picture], used: Collection[str]) -> list[str]:
+    frames = {(p.split, p.folder, p.name) for p in pictures if p.path in used}
+    unused = [p for p in pictures if p.path not in used]
+    doubles = [place / p.path for p in unused if (p.split, p.folder, p.name) in frames]
+    strays = [place / p.path for p in unused if (p.split, p.folder, p.name) not in frames]
+    return left_out(doubles, "picture", "the frame has another label") + left_out(
+        strays, "label", "no frame has its name"
+    )

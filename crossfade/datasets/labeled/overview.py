@@ -1,0 +1,140 @@
+"""Tells the user what was understood about frames and labels: in a few lines, and on a sheet of examples."""
+
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+from itertools import groupby
+from pathlib import Path
+
+import numpy as np
+
+from crossfade import visualization
+from crossfade.data.checks import check_colors
+from crossfade.data.images import read_image
+from crossfade.data.label_space import IGNORE, OWN, LabelSpace, plain
+from crossfade.data.spacing import spread_evenly
+from crossfade.datasets.labeled.matching import Label, counted
+from crossfade.datasets.labeled.reader import LabelReader
+from crossfade.errors import UserError
+
+SAMPLE = 24
+"""Number of labels that are read before the work."""
+HEIGHT = 720
+"""Height to which larger examples are reduced."""
+LISTED = 32
+"""Largest number of ids that a line lists."""
+SHEET = "labels_preview.png"
+"""The usual name of the sheet."""
+SHOWN, SHOWN_HEIGHT = 4, 240
+"""Number of frames in a row of the sheet, and their height."""
+
+
+@dataclass(frozen=True)
+class Example:
+    """A frame with its label.
+
+    Attributes:
+        name: the name of the frame.
+        path: its label; None if it has none.
+        image: (H, W, 3) uint8 RGB.
+        ids: (H, W) uint8, as `LabelReader.read` returns them.
+        counts: (256,) number of pixels of each id before the label was reduced to the size of `image`.
+    """
+
+    name: str
+    path: Path | None
+    image: np.ndarray
+    ids: np.ndarray
+    counts: np.ndarray
+
+    @classmethod
+    def of(cls, name: str, image: np.ndarray, path: Path | None = None, ids: np.ndarray | None = None) -> "Example":
+        """Keep a frame and its ids, reduced if they are large. Without ids, all pixels are ignored."""
+        ids = np.full(image.shape[:2], IGNORE, np.uint8) if ids is None else ids
+        height, counts = min(HEIGHT, len(image)), np.bincount(ids.ravel(), minlength=256)
+        return cls(name, path, visualization.fit(image, height), visualization.fit(ids, height, nearest=True), counts)
+
+
+def read_examples(labels: Sequence[Label], reader: LabelReader, count: int = SAMPLE) -> list[Example]:
+    """Read some evenly spaced labels with their frames; UserError if one of them cannot be used."""
+    examples = []
+    for label, image in _with_frames(spread_evenly(labels, count)):
+        name = label.photo.name if label.photo else label.path.stem
+        examples.append(Example.of(name, image, label.path, reader.read(label.path, (image.shape[0], image.shape[1]))))
+    return examples
+
+
+def _with_frames(labels: Sequence[Label]) -> Iterator[tuple[Label, np.ndarray]]:
+    """Yield labels with their frames, reading each video once."""
+    for source, group in groupby(labels, lambda label: label.frame and label.frame[0]):
+        members = [*group]
+        yield from ((label, read_image(label.photo.parent, label.photo.name)) for label in members if label.photo)
+        wanted = {label.frame[1]: label for label in members if label.frame}
+        for k, _, image in source.picked({*wanted}) if source else ():
+            yield wanted.pop(k), image
+        for k, label in wanted.items():
+            raise UserError(f"{label.path} labels frame {k}, which its video does not have: rename it")
+
+
+def classes_of(example: Example, reader: LabelReader, space: LabelSpace) -> np.ndarray:
+    """Map an example's label to the classes of a label space; UserError if it has an id that means none of them."""
+    space.map(np.flatnonzero(example.counts).astype(np.uint8), reader.labels, str(example.path))
+    return np.asarray(space.table(reader.labels)[example.ids])
+
+
+def mapping_lines(examples: Sequence[Example], reader: LabelReader, space: LabelSpace) -> list[str]:
+    """Say which id, color or name in the examples is which class, and what share of the pixels it has.
+
+    Raises:
+        UserError: an id means no class, or the palette of the labels contradicts the colors of the classes.
+    """
+    for example in examples:
+        classes_of(example, reader, space)
+    _check_palette(reader, space)
+    counts, table = np.sum([example.counts for example in examples], 0), space.table(reader.labels)
+    present = np.flatnonzero(counts)
+    entries = []
+    for k in sorted(present[np.argsort(-counts[present], kind="stable")[:LISTED]].tolist()):
+        stored, name = reader.stored_as(k), "ignored" if table[k] == IGNORE else space.classes[table[k]]
+        share = 100 * counts[k] / counts.sum()
+        meaning = name if plain(stored) == plain(name) else f"{stored} = {name}"
+        entries.append(f"{meaning} ({f'{share:.0f}' if share >= 1 else '<1'}%)")
+    more = f", and {len(present) - LISTED} more" if len(present) > LISTED else ""
+    has_background = space.names.get("background", IGNORE) != IGNORE
+    said = [sentence for export in reader.exports for sentence in export.sentences(has_background)]
+    return [*said, f"classes in {counted(len(examples), 'label')}: {', '.join(entries)}{more}"]
+
+
+def _check_palette(reader: LabelReader, space: LabelSpace) -> None:
+    """Compare the palette of the labels with the colors of the user's own classes."""
+    colors, listed, own = reader.table.palette.colors, reader.table.listed, None
+    if listed is not None and any(entry.color for entry in listed.classes):
+        with suppress(UserError):  # a list of one class is no label space, and leaves no room for confusion
+            own = listed.label_space(OWN)
+    elif reader.table.labels == OWN:
+        own = space
+    if colors and own is not None:
+        check_colors(colors, own, "the label images")
+
+
+def sheet_rows(title: str, examples: Sequence[Example], reader: LabelReader | None, space: LabelSpace) -> np.ndarray:
+    """Draw a few examples: a row of frames and, unless `reader` is None, the same with labels, and a legend."""
+    shown = spread_evenly(examples, SHOWN)
+    images = [visualization.fit(example.image, SHOWN_HEIGHT) for example in shown]
+    rows = [visualization.strip(images, [f"{title}: {example.name}" for example in shown])]
+    if reader is not None:
+        labels = [visualization.fit(classes_of(e, reader, space), SHOWN_HEIGHT, nearest=True) for e in shown]
+        painted = [visualization.overlay(*both, space.colors, 0.6) for both in zip(images, labels, strict=True)]
+        rows.append(visualization.strip(painted, ["with its label; ignored pixels have no color"] * len(shown)))
+        present = sorted({k for label in labels for k in np.unique(label).tolist()} - {IGNORE})
+        rows += _legend([space.classes[k] for k in present], space.colors[present], rows[0].shape[1])
+    return visualization.stacked(rows, gap=4)
+
+
+def _legend(names: Sequence[str], colors: np.ndarray, width: int) -> list[np.ndarray]:
+    """Draw rows of color swatches under the names of their classes."""
+    swatches = [np.full((12, 120, 3), color, np.uint8) for color in colors]
+    columns = max(1, width // 124)
+    return [
+        visualization.strip(swatches[k : k + columns], names[k : k + columns]) for k in range(0, len(names), columns)
+    ]

@@ -1,0 +1,263 @@
+"""Decodes labels to ids, in whichever form they are stored."""
+
+import json
+from collections.abc import Sequence
+from functools import cached_property
+from pathlib import Path
+from typing import final
+
+import numpy as np
+from PIL import Image
+
+from crossfade.data.images import image_orientation, image_size, read_image, read_label, read_stored
+from crossfade.data.label_space import IGNORE, plain
+from crossfade.data.orientation import UPRIGHT, is_sideways, upright
+from crossfade.data.spacing import spread_evenly
+from crossfade.datasets.labeled.matching import Label, counted
+from crossfade.datasets.labeled.table import IdTable
+from crossfade.datasets.labeled.turning import follow_stored_pixels
+from crossfade.errors import UserError
+
+COMPARED = 20
+"""Number of label images from which the form of all is determined."""
+DARK = 64
+"""Values below this are ids in a picture that also has white, which is then "ignored". In a mask of black and white,
+with or without a middle gray, they are colors."""
+
+_LOSSLESS = ("PNG", "BMP", "TIFF")
+_ONE_CHANNEL = ("1", "L", "P", "I", "I;16", "I;16B")
+_CHANNELS = ("red", "green", "blue")
+
+
+@final
+class LabelReader:
+    """Reads the labels of one data set as ids.
+
+    A label image may hold ids as gray values, as palette indices, or in one channel of a color image, as simulators
+    store them. It may also hold one color for each class. Such colors, and the class names of an export, get ids in
+    the order in which they are met, so `labels` is complete only after all labels have been read.
+
+    Attributes:
+        table: what the ids or colors mean; it may be replaced by a table that was guessed from the first labels.
+        exports: the exports that the labels are drawn from.
+    """
+
+    def __init__(self, labels: Sequence[Label], table: IdTable) -> None:
+        self.table, self._labels = table, {label.path: label for label in labels}
+        annotations = [label.annotation for label in labels if label.annotation is not None]
+        if 0 < len(annotations) < len(labels):
+            raise UserError("some labels are images and others are annotations: export all of them in one format")
+        self.exports = [*{id(export): export for export, _ in annotations}.values()]
+        used = [region.name for _, image in annotations for region in image.regions]
+        used += ["background"] if used else []  # the rest, which is ignored unless the label space has such a class
+        self._ids = {name: k for k, name in enumerate({plain(name): name for name in dict.fromkeys(used)}.values())}
+
+    @property
+    def is_named(self) -> bool:
+        """Whether the labels hold colors or class names, so that their ids are the reader's own."""
+        return bool(self.exports) or self._channel is None
+
+    @property
+    def labels(self) -> str:
+        """The table of the ids that `read` returns, as label spaces take it."""
+        return self.labels_by(self.table)
+
+    def labels_by(self, table: IdTable) -> str:
+        """Return what `labels` would be with another table."""
+        if not self.is_named:
+            return table.labels
+        colors = {f"#{color.hex()}": name for color, name in table.colors.items()}
+        return json.dumps({str(k): colors.get(name) or table.renamed(name) for name, k in self._ids.items()})
+
+    def stored_as(self, k: int) -> str:
+        """Return what stands for an id in the user's files: the id itself, a color, or a class name."""
+        return [*self._ids][k] if self.is_named and k < len(self._ids) else str(k)
+
+    def read(self, path: Path, size: tuple[int, int]) -> np.ndarray:
+        """Read the label of a frame of `size` (H, W), turned like that frame: (H, W) uint8 ids of the table `labels`.
+
+        Raises:
+            UserError: the label is damaged, has another size than its frame, or has an id that the table lacks.
+        """
+        label = self._labels[path]
+        ids = self._decoded(label, size)
+        if not self.is_named:
+            ids = self.table.translate(ids, path)
+        ids = upright(ids, self._turn(label, (ids.shape[0], ids.shape[1]), size))
+        _check_size(path, (ids.shape[0], ids.shape[1]), size)
+        return ids
+
+    def is_plain(self, path: Path, size: tuple[int, int]) -> bool:
+        """Tell whether a label is a PNG of ids that needs no conversion; UserError if its size is not its frame's."""
+        label = self._labels[path]
+        if self.is_named:
+            return False
+        format_, mode, shape = _header(path)
+        if format_ != "PNG" or mode not in _ONE_CHANNEL or self._turn(label, shape, size) != UPRIGHT:
+            return False
+        _check_size(path, shape, size)
+        return True
+
+    def sentences(self) -> list[str]:
+        """Say how the labels are stored, unless they are plain ids, and whether they are turned."""
+        said = []
+        if self._channel is None:
+            said.append("the labels store a color for each class")
+        elif self._colors is not None:
+            is_gray = bool((self._colors == self._colors[:, :1]).all())
+            said += [] if is_gray else [f"the labels store ids in their {_CHANNELS[self._channel]} channel"]
+        if not self._of_turned_photos:
+            return said
+        turned = sum(self._turn(label, *self._shapes(label)) != UPRIGHT for label in self._of_turned_photos)
+        photos = f"the EXIF orientation turns {len(self._of_turned_photos)} of {len(self._labels)} labeled photos"
+        if turned:
+            said.append(f"{photos}; {counted(turned, 'label')} of the stored pixels had to be turned, too")
+        elif self._ambiguous and self._follow_stored_pixels is None:
+            said.append(f"{photos}; assumed: the labels show them upright; if they do not, turn the label images")
+        else:
+            said.append(f"{photos}, and the labels show them upright")
+        return said
+
+    @cached_property
+    def _colors(self) -> np.ndarray | None:
+        """The colors in some label images, (N, 3); None if these have one channel."""
+        files = [] if self.exports else spread_evenly([*self._labels], COMPARED)
+        colored = [_distinct(_pixels(file))[0] for file in files if _header(file)[1] not in _ONE_CHANNEL]
+        return np.concatenate(colored) if colored else None
+
+    @cached_property
+    def _channel(self) -> int | None:
+        """The channel of a color image that holds the ids; None if each color is a class."""
+        seen = self._colors
+        if seen is None:
+            return 0
+        listed = self.table.colors
+        if seen.any() and all(color.tobytes() in listed for color in seen if color.any()):
+            return None
+        used = np.flatnonzero(seen.any(0))
+        if len(used) == 1 and used[0] > 0:  # the red channel of a simulator, saved in the order of OpenCV
+            return int(used[0]) if seen.max() < DARK else None
+        values = np.unique(seen[:, 0])
+        is_one_value = len(used) <= 1 or bool((seen == seen[:, :1]).all())
+        return 0 if is_one_value and (values[-1] < 255 or (len(values) > 2 and values[1] < DARK)) else None
+
+    def _decoded(self, label: Label, size: tuple[int, int]) -> np.ndarray:
+        """Read a label's ids as they are stored, before any turn."""
+        if label.annotation is not None:
+            export, image = label.annotation
+            names = [entry.name for entry in export.class_list(background=True).classes]
+            known = {plain(name): k for name, k in self._ids.items()}
+            lookup = np.full(256, IGNORE, np.uint8)
+            lookup[: len(names)] = [known.get(plain(name), IGNORE) for name in names]
+            return np.asarray(lookup[export.draw(image, image.size or size, background=True)])
+        format_, mode, _ = _header(label.path)
+        if self._channel is not None and mode in _ONE_CHANNEL:
+            return read_label(label.path.parent, label.path.name, "palette") if format_ == "PNG" else _ids(label.path)
+        colors, places = _distinct(_pixels(label.path))
+        if self._channel is not None:
+            others = np.delete(colors, self._channel, 1)
+            if others.any() and (colors != colors[:, :1]).any():
+                raise UserError(
+                    f"label image {label.path} stores colors, but other labels store ids: save all in the same form"
+                )
+            return np.asarray(colors[:, self._channel][places])
+        ids = [self._ids.setdefault(f"#{color.tobytes().hex()}", len(self._ids)) for color in colors[:256]]
+        if len(self._ids) > IGNORE:
+            raise UserError(
+                f"label image {label.path} has too many colors to be classes: use the original file, not resized or "
+                "compressed"
+            )
+        return np.asarray(np.array(ids, np.uint8)[places])
+
+    def _turn(self, label: Label, shape: tuple[int, int], size: tuple[int, int]) -> int:
+        """Return the orientation by which a label of `shape` has to be turned for its frame of `size`."""
+        orientation = UPRIGHT if label.photo is None else image_orientation(label.photo)
+        if orientation == UPRIGHT:
+            return UPRIGHT
+        if is_sideways(orientation) and size[0] != size[1]:
+            return orientation if shape == size[::-1] else UPRIGHT
+        return orientation if self._follow_stored_pixels else UPRIGHT
+
+    def _shapes(self, label: Label) -> tuple[tuple[int, int], tuple[int, int]]:
+        """Return the (H, W) of a label as stored, and of its photo upright."""
+        assert label.photo is not None
+        size = image_size(label.photo)
+        return _header(label.path)[2] if label.annotation is None else label.annotation[1].size or size, size
+
+    @cached_property
+    def _of_turned_photos(self) -> dict[Label, int]:
+        orientations = {label: image_orientation(label.photo) for label in self._labels.values() if label.photo}
+        return {label: orientation for label, orientation in orientations.items() if orientation != UPRIGHT}
+
+    @cached_property
+    def _ambiguous(self) -> list[Label]:
+        """The labels whose size fits their photo both upright and as stored."""
+        shapes = {label: self._shapes(label) for label in self._of_turned_photos}
+        return [
+            label
+            for label, (shape, size) in shapes.items()
+            if shape == size and (size[0] == size[1] or not is_sideways(self._of_turned_photos[label]))
+        ]
+
+    @cached_property
+    def _follow_stored_pixels(self) -> bool | None:
+        def pair(label: Label) -> tuple[np.ndarray, np.ndarray, int]:
+            assert label.photo is not None
+            photo = read_image(label.photo.parent, label.photo.name)
+            return photo, self._decoded(label, (photo.shape[0], photo.shape[1])), self._of_turned_photos[label]
+
+        return follow_stored_pixels(map(pair, spread_evenly(self._ambiguous, COMPARED)))
+
+
+def _check_size(path: Path, shape: tuple[int, int], size: tuple[int, int]) -> None:
+    if shape != tuple(size):
+        advice = "turn it as the frame is shown" if shape == size[::-1] else "resize it to the frame's size"
+        raise UserError(f"label image {path} is {shape[1]}x{shape[0]}, its frame {size[1]}x{size[0]}: {advice}")
+
+
+def _header(path: Path) -> tuple[str, str, tuple[int, int]]:
+    """Return the format, Pillow's mode and the (H, W) of a label image; UserError if the format changes pixels."""
+    try:
+        with Image.open(path) as image:
+            format_, mode, shape = str(image.format), image.mode, (image.height, image.width)
+    except (OSError, SyntaxError, ValueError, Image.DecompressionBombError) as error:
+        raise UserError(f"{path} is not an image that can be decoded: replace it") from error
+    if format_ not in _LOSSLESS:
+        raise UserError(
+            f"label image {path} is not a PNG but a {format_}, which changes ids and colors: export the labels as PNG"
+        )
+    return format_, mode, shape
+
+
+def _ids(path: Path) -> np.ndarray:
+    """Read the gray values or palette indices of a BMP or a TIFF."""
+    try:
+        with Image.open(path) as image:
+            return _small(np.array(image), path)
+    except (OSError, SyntaxError, ValueError) as error:
+        raise UserError(f"{path} is not an image that can be decoded: replace it") from error
+
+
+def _small(ids: np.ndarray, path: Path) -> np.ndarray:
+    odd = ids[(ids < 0) | (ids > IGNORE) | (ids != np.round(ids.astype(np.float32)))]
+    if odd.size:
+        raise UserError(f"label image {path} has id {odd[0]}, but ids are whole numbers from 0 to 255: convert it")
+    return ids.astype(np.uint8)
+
+
+def _pixels(path: Path) -> np.ndarray:
+    """Read a label image as (H, W, 3) uint8. Of deeper channels, the first has the ids, as in SYNTHIA."""
+    pixels = np.atleast_3d(read_stored(path))
+    if pixels.shape[2] == 4 and np.ptp(pixels[..., 3]) and not np.ptp(pixels[..., :3], axis=(0, 1)).any():
+        raise UserError(f"label image {path} has its mask in the alpha channel alone: save that channel as gray values")
+    if pixels.dtype != np.uint8 or pixels.shape[2] == 1:
+        return np.repeat(_small(pixels[..., :1], path), 3, 2)
+    return pixels[..., :3]
+
+
+def _distinct(pixels: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
+    """Return the colors of an image, (N, 3) uint8, and the position of each pixel's color among them, (H, W)."""
+    codes = pixels[..., 0].astype(np.int32) << 16 | pixels[..., 1].astype(np.int32) << 8 | pixels[..., 2]
+    flat = codes.ravel()
+    found = np.unique(flat[np.r_[True, flat[1:] != flat[:-1]]])  # sorting only where the color changes is much faster
+    return np.stack([found >> 16, found >> 8 & 255, found & 255], 1).astype(np.uint8), np.searchsorted(found, codes)

@@ -1,0 +1,77 @@
+"""The label mapping: what the ids and colors in the user's label images mean."""
+
+import json
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from pathlib import Path
+
+import numpy as np
+
+from crossfade.data.class_list import LISTS, ClassList, read_classes
+from crossfade.data.images import Palette
+from crossfade.data.label_space import IGNORE, OWN, label_space_names, load_label_space, plain, published_table
+from crossfade.errors import UserError
+from crossfade.io.files import expanded
+
+
+@dataclass(frozen=True)
+class IdTable:
+    """The meaning of the ids in the user's label images.
+
+    Attributes:
+        labels: the table as label spaces take it: the name of a built-in one, or the JSON text of the user's own.
+        ids: {id in a label image: id in that table}.
+        where: the table's origin, for messages.
+        palette: the colors that the label images read so far show the ids in, if they have a palette.
+        listed: the list of classes, if the table is a file.
+    """
+
+    labels: str
+    ids: Mapping[int, int]
+    where: str
+    palette: Palette = field(default_factory=Palette)
+    listed: ClassList | None = None
+
+    @property
+    def colors(self) -> dict[bytes, str]:
+        """{red, green and blue: name of the class}, as far as the table states colors."""
+        if self.labels in label_space_names():
+            space = load_label_space(self.labels)
+            return {color.tobytes(): name for color, name in zip(space.colors, space.classes, strict=True)}
+        return {bytes(entry.color): entry.name for entry in (self.listed.classes if self.listed else ()) if entry.color}
+
+    def renamed(self, name: str) -> str | None:
+        """Return the class that the user's list counts a name or a color as; None if the list ignores it."""
+        if self.listed is None:
+            return name
+        names: dict[str, str | None] = {plain(str(other)): None for other in self.listed.ignored}
+        names |= {plain(other): entry.name for entry in self.listed.classes for other in entry.also}
+        return names.get(plain(name), name)
+
+    def translate(self, label: np.ndarray, file: Path) -> np.ndarray:
+        """Replace the ids of a label image, (H, W) uint8, by those of the table `labels`; 255 remains ignored.
+
+        UserError, with the file's name, if it has an id that is not in `ids`, or another palette than earlier ones.
+        """
+        self.palette.check(file.parent, file.name, label)
+        lookup = np.full(256, IGNORE, np.uint8)
+        lookup[list(self.ids)] = list(self.ids.values())
+        unknown = np.setdiff1d(np.flatnonzero(np.bincount(label.ravel())), [*self.ids, IGNORE])
+        if unknown.size:
+            raise UserError(
+                f"label image {file} has id {unknown[0]}, which is not in {self.where}: correct one of them"
+            )
+        return lookup[label]
+
+
+def read_table(table: str) -> IdTable:
+    """Read a list of classes, or look up a built-in table or "own"; UserError if it is unknown or cannot be read."""
+    path = expanded(table)
+    if path.suffix.lower() in LISTS:
+        listed = read_classes(path)
+        named = dict(listed.ids())
+        text = json.dumps({str(k): name for k, name in named.items()})
+        return IdTable(text, {k: k for k in named}, str(path), listed=listed)
+    if table == OWN:  # only the label space knows these ids, and it checks them when it maps a label
+        return IdTable(table, {k: k for k in range(256)}, "the label space")
+    return IdTable(table, {int(k): int(k) for k in published_table(table)}, f"the table '{table}'")

@@ -1,0 +1,39 @@
+"""Finds out whether labels show photos upright or as their pixels are stored, because labeling tools differ in that."""
+
+from collections.abc import Iterable
+
+import cv2
+import numpy as np
+
+from crossfade.data.orientation import upright
+
+SIDE = 256
+"""Pixels of the longer side at which labels and photos are compared."""
+CLEAR = 1.15
+"""Factor by which the borders of the labels have to follow the photos' edges better in one way than in the other."""
+
+
+def follow_stored_pixels(pairs: Iterable[tuple[np.ndarray, np.ndarray, int]]) -> bool | None:
+    """Tell by the photos' edges whether labels have to be turned like their photos; None if the edges do not tell.
+
+    Each pair is an upright photo, (H, W, 3), its label as stored, (H, W), and the photo's EXIF orientation.
+    """
+    as_they_are = turned = 0.0
+    for photo, label, orientation in pairs:
+        scale = min(1.0, SIDE / max(label.shape))
+        size = [max(1, round(side * scale)) for side in label.shape[::-1]]
+        small = cv2.resize(photo, size, interpolation=cv2.INTER_AREA)
+        edges = np.atleast_3d(_spread(small)).max(2).astype(np.float32)
+        as_they_are += _strength(edges, label)
+        turned += _strength(edges, upright(label, orientation))
+    return True if turned > CLEAR * as_they_are else False if as_they_are > CLEAR * turned else None
+
+
+def _strength(edges: np.ndarray, label: np.ndarray) -> float:
+    """Return the mean strength of the edges on the borders between classes, relative to that in the whole photo."""
+    borders = _spread(cv2.resize(label, edges.shape[::-1], interpolation=cv2.INTER_NEAREST_EXACT)) > 0
+    return float(edges[borders].mean() / edges.mean()) if borders.any() and edges.any() else 0.0
+
+
+def _spread(image: np.ndarray) -> np.ndarray:
+    return cv2.morphologyEx(image, cv2.MORPH_GRADIENT, np.ones((3, 3), np.uint8))

@@ -1,0 +1,115 @@
+"""Chooses the classes that models are scored in, and guesses what the ids of labels mean where nothing says so."""
+
+import json
+from collections.abc import Sequence
+from contextlib import suppress
+from dataclasses import replace
+
+import numpy as np
+
+from crossfade.data.label_space import OWN, LabelSpace, label_space_names, load_label_space, published_table
+from crossfade.data.synonyms import with_synonyms
+from crossfade.datasets.labeled.overview import Example
+from crossfade.datasets.labeled.reader import LabelReader
+from crossfade.datasets.labeled.table import read_table
+from crossfade.errors import UserError
+from crossfade.evaluation.agreement import agreement, looks
+from crossfade.models.checkpoint_io import Model
+from crossfade.models.starting_weights import class_merging
+
+LEAST_ALIKE = 0.3
+"""Smallest share of the pixels on which labels and a model agree if the ids are read as they are meant."""
+
+ASK = (
+    'say what the ids mean, with --table and a list of classes, such as a JSON file {"0": "road", "1": "car", "2": '
+    "null}, or the name of a built-in table (`crossfade labels NAME` shows them)"
+)
+
+
+def shared_spaces(models: Sequence[Model]) -> list[LabelSpace]:
+    """List the label spaces in which all models can be scored, beginning with that of the first model."""
+    first = models[0]
+    spaces = sorted(map(load_label_space, label_space_names()), key=lambda space: space.name != first.label_space)
+    if spaces[0].name != first.label_space:  # classes of its own, which all built-in tables are mapped to by name
+        own = with_synonyms(first.classes, first.colors.tolist()).label_space(first.label_space)
+        tables = {title: own.own_table(published_table(title), title) for space in spaces for title in space.tables}
+        spaces.insert(0, replace(own, tables=tables | own.tables | {own.name: own.tables[OWN]}))
+    return [space for space in spaces if all(_knows(model, space) for model in models)]
+
+
+def scored_space(models: Sequence[Model], reader: LabelReader) -> LabelSpace:
+    """Choose the first label space that the labels and all models know; the last resort is the user's own list.
+
+    Raises:
+        UserError: there is none.
+    """
+    spaces, table = shared_spaces(models), reader.table
+    if table.listed is not None:
+        with suppress(UserError):  # a list of one class is no label space
+            listed = table.listed.label_space(table.where)
+            spaces += [listed] if all(_knows(model, listed) for model in models) else []
+    for space in spaces:
+        if space.knows(reader.labels):
+            return space
+    where = str(reader.exports[0].path) if reader.exports else table.where
+    if reader.labels.startswith("{"):
+        try:
+            shared_spaces(models[:1])[0].own_table(json.loads(reader.labels), where)
+        except UserError as error:
+            raise UserError(
+                f"{str(error).partition('. Add such names')[0]}. In a list for --table, a line such as `plants = "
+                "vegetation, terrain` joins classes, and `ignored = pole` leaves one out"
+            ) from error
+    names = " and ".join(f"'{model.label_space}'" for model in models)
+    raise UserError(
+        f"the ids of {where} cannot be mapped to classes that the model knows ({names}): give --table a list with the "
+        "names of the model's classes"
+    )
+
+
+def guess_table(
+    models: Sequence[Model], counts: Sequence[np.ndarray], examples: Sequence[Example], reader: LabelReader
+) -> str:
+    """Find the built-in table under which a model confirms every frequent id of the examples and contradicts none.
+
+    `counts` are the `predictions_by_id` of each model.
+
+    Raises:
+        UserError: there is no such table.
+    """
+    spaces, shares = shared_spaces(models), {}
+    present = np.flatnonzero(np.sum([example.counts for example in examples], 0)).astype(np.uint8)
+    first = [OWN] if models[0].label_space not in label_space_names() else [models[0].label_space]
+    built_in = sorted({name for title in label_space_names() for name in load_label_space(title).tables})
+    for name in dict.fromkeys([*first, *built_in]):
+        labels = reader.labels_by(read_table(name))
+        space = next((space for space in spaces if space.knows(labels)), None)
+        if space is None or not _lists(space, labels, present):
+            continue
+        for model, seen in zip(models, counts, strict=True):
+            found = agreement(seen, model, space, labels, reader)
+            if found.share >= LEAST_ALIKE and not found.unconfirmed and not found.contradictions:
+                shares[name] = max(found.share, shares.get(name, 0.0))
+    if not shares:
+        seen = looks(counts[0], models[0], reader) or "no labeled pixel"
+        raise UserError(f"no built-in table fits the labels, at which the model mostly predicts {seen}: {ASK}")
+    best = max(shares.values())
+    return next(name for name, share in shares.items() if share >= best - 0.01)  # tables of one meaning differ a little
+
+
+def _lists(space: LabelSpace, labels: str, ids: np.ndarray) -> bool:
+    """Tell whether a table of ids lists all of some ids."""
+    try:
+        space.map(ids, labels, "")
+    except UserError:
+        return False
+    return True
+
+
+def _knows(model: Model, space: LabelSpace) -> bool:
+    """Tell whether a model can be used for the classes of a label space."""
+    try:
+        class_merging(model, space)
+    except UserError:
+        return False
+    return True
