@@ -15,6 +15,9 @@ from crossfade.metrics.numbers import NUMBERS
 
 BASELINE, BOUND = "source_only", "oracle"
 """The names of the baseline recipe and of the upper bound, which is trained on the target's labels."""
+MIN_GAP = 0.01
+"""The smallest mIoU gap between baseline and oracle of which a share is reported; dividing by less amplifies noise."""
+
 REQUIRED = ("miou", "iou", "pixel_accuracy", "temporal_consistency", "frames_per_second", "checkpoint")
 """The keys that every metrics file must have; files of earlier versions may lack any other."""
 
@@ -138,18 +141,27 @@ class Comparison:
     def gap_closed(self, recipe: Recipe) -> Value:
         """Return the share of the domain gap that a recipe closes: (recipe - baseline) / (oracle - baseline).
 
-        Unknown for the baseline and the bound themselves, and for seeds where the bound is not above the baseline.
+        It is computed for each seed. It is unknown for the baseline and the oracle themselves, and without `has_gap`.
         """
         base, bound = self.recipe(BASELINE), self.recipe(BOUND)
-        if base is None or bound is None or recipe.name in (BASELINE, BOUND):
+        if base is None or bound is None or recipe.name in (BASELINE, BOUND) or not self.has_gap:
             return Value.of([])
         fractions = []
         for seed in sorted(set(recipe.runs) & set(base.runs) & set(bound.runs)):
             gap = _difference(bound.runs[seed]["miou"], base.runs[seed]["miou"])
             gained = _difference(recipe.runs[seed]["miou"], base.runs[seed]["miou"])
-            if gap is not None and gained is not None and gap > 0:
+            if gap is not None and gained is not None:
                 fractions.append(gained / gap)
         return Value.of(fractions)
+
+    @property
+    def has_gap(self) -> bool:
+        """Return whether the oracle beats the baseline by at least `MIN_GAP` in every seed that both have."""
+        base, bound = self.recipe(BASELINE), self.recipe(BOUND)
+        if base is None or bound is None:
+            return False
+        gaps = [gap for gap in _differences(bound, base, NUMBERS["miou"]) if gap is not None]
+        return bool(gaps) and min(gaps) >= MIN_GAP
 
     def clearly_better(self, number: Number) -> dict[str, list[str]]:
         """Return, for each recipe, the recipes that it clearly beats in a metric.

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 
 from crossfade.metrics.base import Number, TableName
 from crossfade.metrics.numbers import NUMBERS
-from crossfade.report.comparison import BASELINE, BOUND, Comparison, Recipe, Value
+from crossfade.report.comparison import BASELINE, BOUND, MIN_GAP, Comparison, Recipe, Value
 
 
 @dataclass(frozen=True)
@@ -263,6 +263,11 @@ def results_notes(comparison: Comparison) -> list[str]:
         notes.append("Published: the mIoU stated by a paper or its code. All other numbers are measured here.")
     if comparison.recipe(BOUND):
         notes.append(f"`{BOUND}` is trained on the target's labels: an upper bound, not a competitor.")
+        if comparison.scored and comparison.recipe(BASELINE) and not comparison.has_gap:
+            notes.append(
+                f"`{BOUND}` is not at least {MIN_GAP * 100:g} mIoU point above `{BASELINE}` in every seed, so the "
+                "share of the gap that a recipe closes is not shown."
+            )
     if comparison.optical_flow:
         notes.append(
             "TC, temporal consistency: mIoU between each prediction and the previous one warped onto it by optical "

@@ -38,6 +38,16 @@ def test_mean_spread_and_gap_over_seeds(tmp_path):
     assert comparison.gap_closed(comparison.recipe("oracle")).seeds == 0
 
 
+@pytest.mark.parametrize("oracle", [{0: 0.332, 1: 0.331}, {0: 0.40, 1: 0.32}], ids=["barely above", "once below"])
+def test_no_share_of_the_gap_is_given_unless_the_oracle_is_clearly_ahead(tmp_path, oracle):
+    runs = {"source_only": {0: 0.33, 1: 0.33}, "stcl": {0: 0.36, 1: 0.37}, "oracle": oracle}
+    comparison = read_results("toy", write(tmp_path, runs, pictures=False)[0])
+    table = results_table(comparison)
+    assert "gap closed" not in [column.heading for column in table.columns]
+    assert "closing" not in result_sentence(comparison)
+    assert any("not at least 1 mIoU point above" in note for note in table.notes)
+
+
 def test_a_missing_seed_is_named(tmp_path):
     found, _ = write(tmp_path, {"source_only": {1: 0.3}, "stcl": {0: 0.4, 1: 0.5}}, pictures=False)
     (note,) = read_results("toy", found).notes
