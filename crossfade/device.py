@@ -1,36 +1,137 @@
-"""The device to run on, and its name."""
+"""Choosing the torch device, and helpers for code that must not stall a GPU.
 
+The host queues work for a GPU and runs ahead of it. It has to wait for the queue to drain whenever it reads a value of
+a tensor (`bool`, `.item()`, `.cpu()`, indexing by a mask) or copies one from ordinary memory (`.to`, `torch.tensor`).
+Training steps therefore draw their random numbers on the device and use `constant` and `may_be_any`.
+"""
+
+import logging
 import os
-from collections.abc import Iterator
+import platform
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
+from functools import cache
 from pathlib import Path
 
 import torch
+from torch import Tensor
 
-from crossfade.errors import UserError
+from crossfade.errors import UserError, first_line
+
+NVIDIA_DRIVER = Path("/proc/driver/nvidia/version")
+"""A file that exists where Linux has loaded NVIDIA's driver."""
+SCHEDULED = ("DVC_STAGE", "SLURM_JOB_ID")
+"""Environment variables that mark a pipeline stage or a cluster job, whose warnings nobody reads in time."""
+
+_log = logging.getLogger(__name__)
 
 
 def choose_device(name: str | None = None) -> torch.device:
-    """The device to run on, by its name in torch ("cpu", "cuda", "cuda:1"); None: a GPU if there is one.
+    """Return the torch device with this name ("cpu", "cuda", "cuda:1", "mps") after checking that it works.
+
+    Without a name, the device is a CUDA GPU, else Apple's GPU, else the CPU. A stage or a Slurm job that was assigned a
+    GPU by CUDA_VISIBLE_DEVICES never falls back to the CPU. Any other process does, with a warning if the machine has a
+    GPU that torch cannot use.
 
     Raises:
-        UserError: torch does not find such a device.
+        UserError: torch cannot use the device or the assigned GPU. The message gives torch's reason.
     """
-    name = name or ("cuda" if torch.cuda.is_available() else "cpu")
+    name = name or _default_device()
     try:
         device = torch.device(name)
         if device == torch.device("cuda") and "LOCAL_RANK" in os.environ:  # else all processes use the first
             device = torch.device("cuda", int(os.environ["LOCAL_RANK"]) % max(torch.cuda.device_count(), 1))
             torch.cuda.set_device(device)
-        torch.empty(1, device=device).item()
-    except (RuntimeError, AssertionError) as error:
-        raise UserError(f"torch finds no device '{name}': use cpu, or cuda on a machine with a GPU") from error
+        torch.ones(1, device=device).item()  # runs a kernel, which fails if torch was not built for this GPU
+    except (RuntimeError, AssertionError, ImportError) as error:
+        advice = _cuda_advice() if name.startswith("cuda") else "choose cpu, cuda, cuda:N or mps"
+        raise UserError(f"torch finds no device '{name}' that it can use ({_reason(error)}): {advice}") from error
     return device
+
+
+def _default_device() -> str:
+    if torch.cuda.is_available():
+        return "cuda"
+    if torch.backends.mps.is_available():
+        return "mps"
+    visible = os.environ.get("CUDA_VISIBLE_DEVICES")
+    hidden = visible is not None and visible.split(",")[0].strip() in ("", "-1", "NoDevFiles")  # the last is Slurm's
+    if visible is not None and not hidden and any(name in os.environ for name in SCHEDULED):
+        raise UserError(
+            f"this job was given a GPU (CUDA_VISIBLE_DEVICES={visible}), but torch cannot use it ({_why_no_cuda()}): "
+            f"{_cuda_advice()}"
+        )
+    if not hidden and (visible is not None or NVIDIA_DRIVER.exists()):
+        _warn_once(f"running on the CPU, because torch cannot use the GPU ({_why_no_cuda()}): {_cuda_advice()}")
+    return "cpu"
+
+
+def _why_no_cuda() -> str:
+    """Return torch's reason for finding no CUDA device, which `torch.cuda.is_available` does not tell."""
+    try:
+        torch.cuda.init()  # type: ignore[no-untyped-call]
+    except (RuntimeError, AssertionError) as error:
+        return _reason(error)
+    return "it counts no CUDA devices"
+
+
+def _reason(error: Exception) -> str:
+    """Return the first sentence of torch's message; the following ones advertise downloads."""
+    return first_line(error).partition(". ")[0].removesuffix(".")
+
+
+def _cuda_advice() -> str:
+    if torch.version.cuda is None:
+        fix = f"install a CUDA build of torch in place of {torch.__version__} (https://pytorch.org)"
+    else:
+        fix = f"torch is built for CUDA {torch.version.cuda}; check that nvidia-smi lists the GPU and this CUDA version"
+    return f"{fix}, or set CROSSFADE_DEVICE=cpu or --device cpu to run on the CPU"
+
+
+@cache
+def _warn_once(message: str) -> None:
+    _log.warning("%s", message)
+
+
+def has_native_bf16(device: torch.device) -> bool:
+    """Return whether a device has instructions for bfloat16; others emulate it, usually more slowly than float32."""
+    if device.type == "cuda":
+        with torch.cuda.device(device):
+            return torch.cuda.is_bf16_supported(including_emulation=False)
+    if device.type == "cpu":
+        features = torch.cpu.get_capabilities()
+        return any(features.get(name, False) for name in ("avx512_bf16", "amx_bf16", "bf16"))
+    return False
+
+
+def widest_float(device: torch.device) -> torch.dtype:
+    """Return float64 for the CPU and float32 for GPUs, because Apple's have no float64."""
+    return torch.float64 if device.type == "cpu" else torch.float32
+
+
+def constant(values: Sequence[float], device: torch.device, dtype: torch.dtype = torch.float32) -> Tensor:
+    """Return a few numbers as a vector on a device; unlike `torch.tensor`, this does not make the host wait."""
+    if device.type == "cpu":
+        return torch.tensor(values, dtype=dtype, device=device)
+    return torch.stack([torch.full((), value, dtype=dtype, device=device) for value in values])
+
+
+def moved(tensor: Tensor, device: torch.device | str) -> Tensor:
+    """Return a tensor on a device; a copy to a CUDA GPU is queued, and the host does not wait for it.
+
+    Other copies block, because the host could otherwise read or free memory while it is being copied.
+    """
+    return tensor.to(device, non_blocking=torch.device(device).type == "cuda")
+
+
+def may_be_any(mask: Tensor) -> bool:
+    """Return `mask.any()` on the CPU, and True on a GPU, where skipping work would cost more than doing it."""
+    return mask.device.type != "cpu" or bool(mask.any())
 
 
 @contextmanager
 def deterministic_algorithms(wanted: bool) -> Iterator[None]:
-    """Have torch use none but deterministic algorithms inside a `with` block, if wanted."""
+    """Restrict torch to deterministic algorithms inside a `with` block, if `wanted`."""
     before = torch.are_deterministic_algorithms_enabled()
     torch.use_deterministic_algorithms(before or wanted)
     try:
@@ -40,7 +141,7 @@ def deterministic_algorithms(wanted: bool) -> Iterator[None]:
 
 
 def device_name(device: torch.device | str) -> str:
-    """The product name of a device: "NVIDIA H200", "Intel Xeon … (2 threads)"."""
+    """Return the product name of a device, such as "NVIDIA H200" or "Intel Xeon … (2 threads)"."""
     device = torch.device(device)
     if device.type == "cuda":
         return torch.cuda.get_device_name(device)
@@ -50,4 +151,5 @@ def device_name(device: torch.device | str) -> str:
 def _cpu_name() -> str:
     information = Path("/proc/cpuinfo")
     lines = information.read_text(encoding="utf-8", errors="replace").splitlines() if information.is_file() else []
-    return next((line.split(":", 1)[1].strip() for line in lines if line.startswith("model name")), "CPU")
+    names = (line.split(":", 1)[1].strip() for line in lines if line.startswith("model name"))
+    return next(names, f"{platform.machine()} CPU")

@@ -68,6 +68,8 @@ _REQUESTED = re.compile(r"tried to allocate ([\d.]+ \w+)|Unable to allocate ([\d
 _KILLED = re.compile(r"DataLoader worker .*(exited unexpectedly|killed by signal)|shared memory")
 _ONE_VALUE = re.compile(r"Expected more than 1 value per channel when training")
 _OTHER_GPU = re.compile(r"no kernel image is available")
+_NONDETERMINISTIC = re.compile(r"(\S+) does not have a deterministic implementation")
+_NOT_ON_MPS = re.compile(r"not (currently )?(implemented|supported) .{,8}MPS|MPS.*(nsupported|must be divisible)")
 _OTHER_TORCH = re.compile(r"operator torchvision::\w+ does not exist")
 
 
@@ -96,7 +98,8 @@ def message_for(error: Exception) -> str | None:
         amount = f" ({requested[1] or requested[2]} were requested)" if requested else ""
         return (
             f"memory ran out{amount}: lower the training's `batch` and raise `accumulate` by the same factor, set "
-            "`precision: bf16`, make the pair's `size` smaller, or check who else uses the machine (nvidia-smi)"
+            "`precision: bf16` if the GPU supports it (NVIDIA: A100, RTX 30 and newer; not T4 or V100), make the "
+            "pair's `size` smaller, or check who else uses the machine (nvidia-smi)"
         )
     if isinstance(error, ValueError) and _ONE_VALUE.search(text):
         return "batch norm cannot train on a single value: raise the training's `batch`, or the pair's `size`"
@@ -104,6 +107,16 @@ def message_for(error: Exception) -> str | None:
         return (
             "the installed torch does not support this GPU: install a build that does (https://pytorch.org), or use "
             "the CPU"
+        )
+    if isinstance(error, RuntimeError) and (operation := _NONDETERMINISTIC.search(text)):
+        return (
+            f"torch has no deterministic form of {operation[1]} on this device: set `deterministic: false`, or train "
+            "on the CPU"
+        )
+    if isinstance(error, RuntimeError) and _NOT_ON_MPS.search(text):
+        return (
+            f"torch cannot run this on Apple's GPU ({first_line(error).partition('. ')[0]}): set "
+            "PYTORCH_ENABLE_MPS_FALLBACK=1, or use the CPU with --device cpu or CROSSFADE_DEVICE=cpu"
         )
     if isinstance(error, RuntimeError) and _OTHER_TORCH.search(text):
         return (

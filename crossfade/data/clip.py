@@ -7,6 +7,7 @@ import torch
 from torch import Tensor
 
 from crossfade.data.label_space import IGNORE as IGNORE
+from crossfade.device import moved
 from crossfade.optical_flow.field import OpticalFlow
 
 
@@ -47,7 +48,7 @@ class Clip:
 
     def to(self, device: torch.device | str) -> "Clip":
         """The same clips on another device."""
-        return self._moved(lambda tensor: tensor.to(device, non_blocking=True))
+        return self._moved(lambda tensor: moved(tensor, device))
 
     def pin_memory(self) -> "Clip":
         """The same clips in memory from which a GPU copies while the CPU goes on; called by torch's DataLoader."""

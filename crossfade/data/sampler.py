@@ -1,9 +1,13 @@
 """Batches of clips in a reproducible order: the seed determines which clip is at which position of which step."""
 
 import signal
-from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, field
+from collections.abc import Iterable, Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
+from dataclasses import dataclass, field, replace
 from functools import cached_property
+from itertools import count, pairwise
+from typing import Any, final
 
 import cv2
 import numpy as np
@@ -94,27 +98,97 @@ def _permutation(length: int, seed: tuple[int, int], epoch: int) -> np.ndarray:
 
 
 def batches(dataset: Clips, order: StepSampler, workers: int = 0, pinned: bool = False) -> Iterator[Clip]:
-    """Endlessly yield batches of clips in an order. An error of a worker process is raised here.
+    """Yield batches of clips endlessly, in the given order. For the other arguments see `BatchReader`."""
+    with closing(BatchReader(dataset, workers, pinned)) as reader:
+        yield from reader.batches(order)
 
-    Args:
-        workers: processes that read ahead; their number changes nothing but the speed.
-        pinned: whether batches lie in page-locked memory, from which they are copied to a GPU during the step before.
+
+@final
+class BatchReader:
+    """Reads batches of one data set in any number of orders, with worker processes that are started only once.
+
+    Starting a worker takes seconds, because it imports torch. A training reads in several orders: to estimate BatchNorm
+    statistics, for its steps, and to estimate the statistics again.
     """
-    loader = DataLoader(
-        _ErrorsAsItems(dataset),
-        batch_sampler=order,
-        collate_fn=_collate_or_error,
-        num_workers=workers,
-        worker_init_fn=_prepare_worker if workers else None,
-        # A forked child of a process that runs threads (OpenMP, OpenCV, tracking) may wait forever for their locks.
-        multiprocessing_context="spawn" if workers else None,
-        generator=torch.Generator().manual_seed(order.seed),
-        pin_memory=pinned,
-    )
-    for read in loader:
-        if isinstance(read, Exception):
-            raise read
-        yield read
+
+    def __init__(self, dataset: Clips, workers: int = 0, pinned: bool = False, ahead: bool = False) -> None:
+        """Prepare to read; workers start with the first batch. None of the options changes the batches.
+
+        Args:
+            dataset: the clips.
+            workers: the number of processes that read ahead.
+            pinned: whether batches lie in page-locked memory, from which a GPU copies without blocking the host.
+            ahead: without workers, whether a thread reads the next batch while the caller works on this one. Unlike
+                worker processes, it needs no `if __name__ == "__main__"` in the calling script.
+        """
+        self.dataset, self._pinned, self._order = dataset, pinned, _CurrentOrder()
+        self._thread = ThreadPoolExecutor(1, "reader") if ahead and not workers else None
+        self._loader: DataLoader[Any] | None = None
+        self._loaded: Iterator[Clip | Exception] = iter(())
+        if workers:
+            self._loader = DataLoader(
+                _ErrorsAsItems(dataset),
+                batch_sampler=self._order,
+                collate_fn=_collate_or_error,
+                num_workers=workers,
+                persistent_workers=True,
+                worker_init_fn=_prepare_worker,
+                # A fork of a process that runs threads (OpenMP, OpenCV, tracking) may wait forever for their locks.
+                multiprocessing_context="spawn",
+                generator=torch.Generator(),  # or the loader would draw from the global one
+                pin_memory=pinned,
+            )
+
+    def batches(self, order: StepSampler) -> Iterator[Clip]:
+        """Yield batches endlessly, in the given order; errors of workers are raised here.
+
+        Several such iterators may be used in turns, at the cost of the batches that were read ahead.
+        """
+        if self._loader is not None:
+            return self._from_workers(order)
+        if self._thread is not None:
+            return self._from_thread(order, self._thread)
+        return (self._read(indices) for indices in order)
+
+    def close(self) -> None:
+        """End the worker processes or the thread."""
+        self._loader, self._loaded = None, iter(())  # torch ends the workers when their last reference is gone
+        if self._thread is not None:
+            self._thread.shutdown(cancel_futures=True)
+
+    def _read(self, indices: list[int], gpu: int | None = None) -> Clip:
+        clip = collate([self.dataset[index] for index in indices])
+        if not self._pinned:
+            return clip
+        with torch.cuda.device(gpu):
+            return clip.pin_memory()
+
+    def _from_thread(self, order: StepSampler, thread: ThreadPoolExecutor) -> Iterator[Clip]:
+        gpu = torch.cuda.current_device() if self._pinned else None  # a new thread would start using the first GPU
+        reads = (thread.submit(self._read, indices, gpu) for indices in order)
+        for read, _ in pairwise(reads):  # the next read is submitted before this one is awaited
+            yield read.result()
+
+    def _from_workers(self, order: StepSampler) -> Iterator[Clip]:
+        own = None
+        for step in count(order.first_step):
+            if own is None or self._order.sampler is not own:  # another iterator has used the workers
+                assert self._loader is not None, "the reader is closed"
+                own = self._order.sampler = replace(order, first_step=step)
+                self._loaded = iter(self._loader)
+            read = next(self._loaded)
+            if isinstance(read, Exception):
+                raise read
+            yield read
+
+
+class _CurrentOrder:
+    """A batch sampler whose order can be replaced; a DataLoader does not allow replacing the sampler itself."""
+
+    sampler: Iterable[list[int]] = ()
+
+    def __iter__(self) -> Iterator[list[int]]:
+        return iter(self.sampler)
 
 
 @dataclass(frozen=True)

@@ -74,22 +74,29 @@ def combine_spans(
     return (rows * share[:, :, None]).sum(0), present.any(0)
 
 
-def mmd(source: Tensor, target: Tensor, kernels: int = 5, factor: float = 2.0) -> Tensor:
+def mmd(source: Tensor, target: Tensor, kernels: int = 5, factor: float = 2.0, present: Tensor | None = None) -> Tensor:
     """Multi-kernel Gaussian MMD between the rows of two matrices (K, C), as in STCL's published code (`mmd_rbf`).
 
     With Z the 2K stacked rows, d_ij their squared distances, b = (Σ d_ij / ((2K)² − 2K)) / factor^(kernels // 2)
     (detached), k_ij = the sum of exp(−d_ij / (b·factor^s)) over s from 0 to kernels − 1: mean over i, j of k^SS + k^TT
-    − k^ST − k^TS. That is at least 0 up to rounding, and 0 if the rows are equal or K is 0.
+    − k^ST − k^TS. That is at least 0 up to rounding, and 0 if the rows are equal or K is 0. With `present`, (K,) bool,
+    only those rows of both matrices count.
     """
+    if present is not None and present.is_cpu:
+        source, target, present = source[present], target[present], None
     k = len(source)
     if k == 0:
         return (source.sum() + target.sum()) * 0.0
     rows = torch.cat([source, target])
     distance = (rows[None] - rows[:, None]).pow(2).sum(2)
-    bandwidth = distance.detach().sum() / ((2 * k) ** 2 - 2 * k) / factor ** (kernels // 2)
+    count: Tensor | int = k
+    if present is not None:  # selecting the rows would make the host wait for the GPU to count them
+        pairs, count = present[None] & present[:, None], present.sum().clamp_min(1)
+        distance = distance * pairs.repeat(2, 2)  # the four kernels of an absent pair are then equal and cancel
+    bandwidth = distance.detach().sum() / ((2 * count) ** 2 - 2 * count) / factor ** (kernels // 2)
     bandwidth = bandwidth.clamp_min(1e-12)
     kernel = torch.stack([torch.exp(-distance / (bandwidth * factor**s)) for s in range(kernels)]).sum(0)
-    return (kernel[:k, :k] + kernel[k:, k:] - kernel[:k, k:] - kernel[k:, :k]).mean()
+    return (kernel[:k, :k] + kernel[k:, k:] - kernel[:k, k:] - kernel[k:, :k]).sum() / count**2
 
 
 def attraction_separation(

@@ -6,6 +6,7 @@ import torch
 import torch.nn.functional as F
 from torch import Tensor
 
+from crossfade.device import constant
 from crossfade.optical_flow.field import OpticalFlow
 from crossfade.optical_flow.warp import warp
 
@@ -33,7 +34,7 @@ def likeness(now: Tensor, neighbor: Tensor, flow: Tensor) -> Tensor:
 
     Images are (B, 3, H, W) RGB in [0, 1]; `flow` leads from now to the neighbor, in pixels.
     """
-    difference = (now - warp(neighbor, flow)[0]) / now.new_tensor(DEVIATION).view(1, 3, 1, 1)
+    difference = (now - warp(neighbor, flow)[0]) / constant(DEVIATION, now.device, now.dtype).view(1, 3, 1, 1)
     return torch.exp(-difference.sum(1, keepdim=True).abs())
 
 

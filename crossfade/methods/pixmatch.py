@@ -103,5 +103,5 @@ class PixMatch(PseudoLabelMethod):
         if len(weight) < 2:
             raise UserError("perturbation: cutmix needs a batch of at least 2 clips: choose fourier, or a larger batch")
         neighbors = whole(rolled(clip), weight.roll(1, 0))
-        mask = box_mask(len(weight), (weight.shape[-2], weight.shape[-1]), self.config.box).to(weight.device)
+        mask = box_mask(len(weight), (weight.shape[-2], weight.shape[-1]), self.config.box, weight.device)
         return replace(neighbors, mask=mask[:, None].expand_as(neighbors.mask))

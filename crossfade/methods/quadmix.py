@@ -143,6 +143,6 @@ class QuadMix(SelfTrainingMethod):
     def load_state_dict(self, state: dict[str, Any]) -> None:
         """Restore a `state_dict`."""
         super().load_state_dict(state)
-        self.bank.load_state_dict(state["bank"])
         kept, device = state["templates"], next(self.network.parameters()).device
+        self.bank.load_state_dict(state["bank"], device)
         self.templates = None if kept is None else Templates.from_state(kept, device)

@@ -304,9 +304,9 @@ class STCL(PseudoLabelMethod):
         super().load_state_dict(state)
         if self.frozen is not None:
             self.frozen.load_state_dict(state["frozen"])
-        self.bank.load_state_dict(state["bank"])
         self.aligner.memory = dict(state["centroids"])
         kept, device = state["templates"], next(self.network.parameters()).device
+        self.bank.load_state_dict(state["bank"], device)
         self.templates = None if kept is None else Templates.from_state(kept, device)
 
 

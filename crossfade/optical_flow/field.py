@@ -11,6 +11,8 @@ import torch
 import torch.nn.functional as F
 from torch import Tensor
 
+from crossfade.device import constant, moved
+
 
 @dataclass(frozen=True)
 class OpticalFlow:
@@ -37,18 +39,18 @@ class OpticalFlow:
         if (h, w) == (new_h, new_w):
             return self
         flow = F.interpolate(self.flow, size, mode="bilinear", align_corners=False)
-        ratio = torch.tensor([new_w / w, new_h / h], dtype=flow.dtype, device=flow.device).view(1, 2, 1, 1)
+        ratio = constant([new_w / w, new_h / h], flow.device, flow.dtype).view(1, 2, 1, 1)
         valid = F.interpolate(self.valid.to(flow.dtype), size, mode="nearest-exact") > 0.5
         return OpticalFlow(flow * ratio, valid)
 
     def flipped(self) -> "OpticalFlow":
         """The optical flow between the horizontally mirrored frames: mirrored, with x negated."""
-        sign = torch.tensor([-1.0, 1.0], dtype=self.flow.dtype, device=self.flow.device).view(1, 2, 1, 1)
+        sign = constant([-1.0, 1.0], self.flow.device, self.flow.dtype).view(1, 2, 1, 1)
         return OpticalFlow(self.flow.flip(-1) * sign, self.valid.flip(-1))
 
     def to(self, device: torch.device | str) -> "OpticalFlow":
         """The same optical flow on another device."""
-        return OpticalFlow(self.flow.to(device, non_blocking=True), self.valid.to(device, non_blocking=True))
+        return OpticalFlow(moved(self.flow, device), moved(self.valid, device))
 
     def pin_memory(self) -> "OpticalFlow":
         """The same optical flow in page-locked memory."""

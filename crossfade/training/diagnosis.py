@@ -57,7 +57,7 @@ class PseudoLabelMonitor:
         known = [k for k, name in enumerate(record.names) if name in self._frames]
         if not known:
             return
-        placement = Placement(*(part[known] for part in record.placement))
+        placement = Placement(*(part.cpu()[known] for part in record.placement))
         if windows is not None:
             windows = Windows(windows.top[known], windows.left[known], windows.size)
         truth = self._truth(self.domain, [record.names[k] for k in known], placement, windows)

@@ -7,7 +7,7 @@ the global torch generator is seeded with it before each pass. A checkpoint ther
 
 import hashlib
 import logging
-from collections.abc import Callable, Generator, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import closing
 from dataclasses import dataclass, field
 from functools import cached_property
@@ -17,19 +17,20 @@ from typing import TYPE_CHECKING, Any, NamedTuple, final
 import numpy as np
 import torch
 
-from crossfade.data.clip import Clip
-from crossfade.data.dataset import Clips
-from crossfade.data.sampler import StepSampler, batches
+from crossfade.data.clip import Clip, ClipNeeds
+from crossfade.data.dataset import Domain
+from crossfade.data.sampler import BatchReader, StepSampler
 from crossfade.data.transforms.crop import crop_randomly
-from crossfade.device import deterministic_algorithms
+from crossfade.device import deterministic_algorithms, device_name, has_native_bf16
 from crossfade.errors import UserError, error_context
 from crossfade.methods.base import Method, StepOutput
 from crossfade.progress import StepProgress
 from crossfade.tracking.base import NoTracker, Tracker
 from crossfade.training.checkpoint import Checkpoints, open_checkpoints, training_inputs
 from crossfade.training.config import Runtime, TrainingConfig
+from crossfade.training.determinism import check_deterministic
 from crossfade.training.distributed import average_over_processes, make_accelerator
-from crossfade.training.domains import TrainingPair, dataset_for, set_class_pixels
+from crossfade.training.domains import TrainingPair, WithFewLabels, dataset_for, set_class_pixels
 from crossfade.training.optim import build_optimizer, set_learning_rate
 from crossfade.training.save_points import SavePoints
 
@@ -96,8 +97,11 @@ class Trainer:
             set_class_pixels(method, pair)
             method.to(self.accelerator.device)
             inputs = training_inputs(method, self.config, seed, self.accelerator, further or {})
-            with open_checkpoints(checkpoints, inputs, self.accelerator) as opened:
-                return _Training(self, method, pair, seed, opened).run()
+            with (
+                open_checkpoints(checkpoints, inputs, self.accelerator) as opened,
+                closing(_Training(self, method, pair, seed, opened)) as training,
+            ):
+                return training.run()
 
 
 class _Update(NamedTuple):
@@ -119,23 +123,25 @@ class _Training:
         self.accelerator, self.method, self.seed, self.checkpoints = trainer.accelerator, method, seed, checkpoints
         self.rank, self.is_main = self.accelerator.process_index, self.accelerator.is_main_process
         self.total = self.config.steps if method.trains else 0
-        self.source = None if method.source_needs is None else dataset_for(pair.source, method.source_needs)
-        self.target = None if method.target_needs is None else dataset_for(pair.target, method.target_needs)
+        self.device = self.accelerator.device
+        self.source = None if method.source_needs is None else self._reader(pair.source, method.source_needs)
+        self.target = None if method.target_needs is None else self._reader(pair.target, method.target_needs)
         if self.runtime.compile:
             method.network.frame.compile()
         self.optimizer = build_optimizer(method.network, self.config.optimizer)
 
     def run(self) -> int:
         """Train from the first unfinished step to the last one, or until the method is finished; see `Trainer.fit`."""
+        self._check_device()
         first = self._resume()
         if first == 0:
             self._run_once(self.method.prepare, number=1)
-        weights = None if self.source is None else self.method.sampling_weights(self.source)
+        weights = None if self.source is None else self.method.sampling_weights(self.source.dataset)
         sources = self._batches(self.source, first * self.config.accumulate, weights)
         targets = self._batches(self.target, first * self.config.accumulate)
         points = SavePoints(self.runtime.checkpoint_every, self.accelerator)
         bar = StepProgress(self.runtime.title, first, self.total, self.is_main)
-        with points, bar as progress, closing(sources), closing(targets):  # their processes end before others start
+        with points, bar as progress:
             for step in range(first, self.total):
                 if self.method.finished:
                     break
@@ -147,6 +153,34 @@ class _Training:
                 self.runtime.probe.take(step + 1, self.total, self.method, self._finish)
         self._finish(self.method)
         return first
+
+    def close(self) -> None:
+        """End the processes or threads that read batches."""
+        for reader in (self.source, self.target):
+            if reader is not None:
+                reader.close()
+
+    def _reader(self, domain: Domain | WithFewLabels | None, needs: ClipNeeds) -> BatchReader | None:
+        """Create the reader of a domain. For a GPU it always reads ahead; on the CPU the training needs all cores."""
+        dataset, kind = dataset_for(domain, needs), self.device.type
+        if dataset is None:
+            return None
+        return BatchReader(dataset, self.runtime.workers, pinned=kind == "cuda", ahead=kind != "cpu")
+
+    def _check_device(self) -> None:
+        """Warn if the device emulates the precision, and raise a UserError if it cannot be deterministic as asked."""
+        if self.config.precision == "bf16" and self.device.type in ("cpu", "cuda") and not has_native_bf16(self.device):
+            _log.warning(
+                "%s only emulates bf16, which is usually slower than `precision: fp32`", device_name(self.device)
+            )
+        if self.config.deterministic and self.device.type != "cpu" and self.total:
+            clips = (next(self._batches(reader, 0), None) for reader in (self.source, self.target))
+            source, target = (crop_randomly(clip, self.config.crop, device=self.device)[0] for clip in clips)
+            with self._autocast():
+                check_deterministic(self.method, self.total, source, target)
+
+    def _autocast(self) -> torch.autocast:
+        return torch.autocast(self.device.type, torch.bfloat16, self.config.precision == "bf16")
 
     def _resume(self) -> int:
         """Load the newest checkpoint that all processes have; returns its number of finished steps, 0 without one."""
@@ -162,14 +196,13 @@ class _Training:
         _log.warning("%s: resumed at step %d of %d", self.runtime.title, done, self.total)
         return done
 
-    def _batches(self, dataset: Clips | None, first: int, weights: np.ndarray | None = None) -> Generator[Clip]:
-        """Batches on the device from number `first` on; none without a data set."""
-        if dataset is None:
-            return
-        world, device, stream = self.accelerator.num_processes, self.accelerator.device, int(dataset is self.target)
-        order = StepSampler(len(dataset), self.config.batch, self.seed, first, self.rank, world, stream, weights)
-        for clip in batches(dataset, order, self.runtime.workers, pinned=device.type == "cuda"):
-            yield clip.to(device)
+    def _batches(self, reader: BatchReader | None, first: int, weights: np.ndarray | None = None) -> Iterator[Clip]:
+        """Return the batches of a domain from number `first` on, still on the CPU; none without a reader."""
+        if reader is None:
+            return iter(())
+        world, stream = self.accelerator.num_processes, int(reader is self.target)
+        order = StepSampler(len(reader.dataset), self.config.batch, self.seed, first, self.rank, world, stream, weights)
+        return reader.batches(order)
 
     def _finish(self, method: Method) -> None:
         """Perform the work that follows the last step, on the method or on the probe's copy of it."""
@@ -178,8 +211,11 @@ class _Training:
     def _run_once(self, work: Callable[..., None], number: int) -> None:
         """Run a method's `prepare` (number 1) or `finish` (number 2) with batches and random numbers of its own."""
         self._seed_generators(-number)
-        sides = (None if d is None else self._batches(d, _FAR * number) for d in (self.source, self.target))
-        work(*sides)
+        source, target = (
+            reader and (clip.to(self.device) for clip in self._batches(reader, _FAR * number))
+            for reader in (self.source, self.target)
+        )
+        work(source, target)
 
     def _update(self, step: int, sources: Iterator[Clip], targets: Iterator[Clip]) -> _Update:
         """Forward and backward passes of a step, and the optimizer's update."""
@@ -187,11 +223,12 @@ class _Training:
         self.optimizer.zero_grad(set_to_none=True)
         every, passes = self.runtime.figure_every, self.config.accumulate
         draw = every > 0 and (step + 1) % every == 0 and self.is_main
+        cropping = self.config.crop, self.config.balanced_crop, self.device
         for part in range(passes):
             self._seed_generators(step * passes + part)
-            source, _ = crop_randomly(next(sources, None), self.config.crop, self.config.balanced_crop)
-            target, windows = crop_randomly(next(targets, None), self.config.crop, self.config.balanced_crop)
-            with torch.autocast(self.accelerator.device.type, torch.bfloat16, self.config.precision == "bf16"):
+            source, _ = crop_randomly(next(sources, None), *cropping)
+            target, windows = crop_randomly(next(targets, None), *cropping)
+            with self._autocast():
                 output = self.method.step(step, self.total, source, target, draw=draw and part + 1 == passes)
                 loss = torch.stack([term.float() for term in output.terms.values()]).sum()
             (loss / passes).backward()  # type: ignore[no-untyped-call]

@@ -69,10 +69,14 @@ def crop(clip: Clip, windows: Windows) -> Clip:
 
 
 def crop_randomly(
-    clip: Clip | None, size: tuple[int, int] | None, balanced: bool = False
+    clip: Clip | None, size: tuple[int, int] | None, balanced: bool = False, device: torch.device | None = None
 ) -> tuple[Clip | None, Windows | None]:
-    """Cut each clip to a random window of `size` and return the windows; without a size, nothing is changed."""
-    if clip is None or size is None:
-        return clip, None
-    windows = draw_windows(clip, size, balanced)
-    return crop(clip, windows), windows
+    """Crop each clip at random to `size` (None: not at all), and return the result and the crop windows.
+
+    With a `device`, the clips are moved there after the windows are drawn, which reads their labels on the host.
+    """
+    if clip is None:
+        return None, None
+    windows = None if size is None else draw_windows(clip, size, balanced)
+    clip = clip if device is None else clip.to(device)
+    return clip if windows is None else crop(clip, windows), windows

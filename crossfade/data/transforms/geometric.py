@@ -13,6 +13,7 @@ from pydantic import BaseModel, ConfigDict, Field, model_validator
 from torch import Tensor
 
 from crossfade.data.clip import IGNORE, Clip
+from crossfade.device import constant, may_be_any
 from crossfade.optical_flow.field import OpticalFlow
 from crossfade.optical_flow.warp import warp
 
@@ -48,17 +49,25 @@ class Placement(NamedTuple):
 
 def geometric(clip: Clip, config: GeometricConfig) -> Clip:
     """Mirror and zoom each clip at random (drawn from torch's global generator), its labels and optical flow alike."""
-    return transform(clip, *draw_placement(clip, config))
+    return randomly_placed(clip, config)[0]
+
+
+def randomly_placed(clip: Clip, config: GeometricConfig) -> tuple[Clip, Placement]:
+    """Apply `geometric`, and also return the flips, zooms and shifts that were drawn."""
+    placement = draw_placement(clip, config)
+    if config.scale == (1, 1):
+        return _mirrored(clip, placement.mirror), placement
+    return transform(clip, *placement), placement
 
 
 def draw_placement(clip: Clip, config: GeometricConfig) -> Placement:
-    """Draw a mirror and a zoom for each clip of a batch from torch's global generator, on the CPU."""
-    batch, (height, width) = clip.frames.shape[0], clip.frames.shape[-2:]
+    """Draw a mirror and a zoom for each clip of a batch from torch's global generator, on the clips' device."""
+    batch, (height, width), device = clip.frames.shape[0], clip.frames.shape[-2:], clip.frames.device
     low, high = (math.log(s) for s in config.scale)
-    mirror = torch.rand(batch) < config.flip
-    scale = torch.exp(low + (high - low) * torch.rand(batch))
-    place = 2 * torch.rand(batch, 2) - 1
-    slack = torch.tensor([width - 1.0, height - 1.0]) / 2 * (1 - 1 / scale).abs()[:, None]
+    mirror = torch.rand(batch, device=device) < config.flip
+    scale = torch.exp(low + (high - low) * torch.rand(batch, device=device))
+    place = 2 * torch.rand(batch, 2, device=device) - 1
+    slack = constant([width - 1.0, height - 1.0], device) / 2 * (1 - 1 / scale).abs()[:, None]
     return Placement(mirror, scale, place * slack)
 
 
@@ -72,7 +81,7 @@ def transform(clip: Clip, mirror: Tensor, scale: Tensor, shift: Tensor) -> Clip:
     """
     device = clip.frames.device
     mirror, scale, shift = mirror.to(device), scale.to(device), shift.to(device)
-    if bool((scale == 1).all()) and bool((shift == 0).all()):
+    if not may_be_any(scale != 1) and not may_be_any(shift != 0):
         return _mirrored(clip, mirror)
     height, width = clip.frames.shape[-2:]
     sign = torch.where(mirror, -1.0, 1.0).to(scale)
@@ -102,7 +111,7 @@ def transform(clip: Clip, mirror: Tensor, scale: Tensor, shift: Tensor) -> Clip:
 
 def _mirrored(clip: Clip, mirror: Tensor) -> Clip:
     """Mirror the clips for which `mirror` is true, without interpolation."""
-    if not bool(mirror.any()):
+    if not may_be_any(mirror):
         return clip
     pick = mirror.view(-1, 1, 1, 1)
     optical_flow = {}

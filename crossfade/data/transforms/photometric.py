@@ -1,11 +1,11 @@
 """Random changes of color and sharpness of clips.
 
-All random numbers are drawn from torch's global generator on the CPU, so that the seed of a step determines them on any
-device. Only the blur is kornia's: its color augmentations draw in a different order and convert to HSV and back, at
-seventy times the cost.
+All random numbers are drawn on the frames' device, from torch's global generator. Only the blur comes from kornia: its
+color augmentations convert to HSV and back, which takes seventy times as long.
 """
 
 import math
+from collections.abc import Callable
 from dataclasses import replace
 
 import torch
@@ -13,8 +13,12 @@ from pydantic import BaseModel, ConfigDict, Field, NonNegativeFloat
 from torch import Tensor
 
 from crossfade.data.clip import Clip
+from crossfade.device import constant, may_be_any, widest_float
 
 CAFFE_MEAN_RGB = (122.67891434, 116.66876762, 104.00698793)
+RGB_TO_YIQ = torch.tensor(
+    [[0.299, 0.587, 0.114], [0.595716, -0.274453, -0.321263], [0.211456, -0.522591, 0.311135]], device="cpu"
+)
 
 
 class PhotometricConfig(BaseModel):
@@ -59,33 +63,37 @@ def photometric_frames(frames: Tensor, config: PhotometricConfig) -> Tensor:
     """Change color and sharpness of frames (B, T, 3, H, W) in [0, 1] at random, in full precision even under bf16."""
     batch, length = frames.shape[:2]
     draws = batch if config.shared else batch * length
-    images = frames.flatten(0, 1)
-    with torch.autocast(images.device.type, enabled=False):
-        matrix, offset, gamma = _color_draws(draws, config)
-        sigma = _uniform(draws, *config.blur_sigma)
-        sigma = torch.where(torch.rand(draws) < config.blur, sigma, 0.0)
-        strength = _uniform(draws, 0.0, config.noise)
+    images, device = frames.flatten(0, 1), frames.device
+
+    def uniform(low: float, high: float) -> Tensor:
+        return low + (high - low) * torch.rand(draws, device=device)
+
+    with torch.autocast(device.type, enabled=False):
+        matrix, offset, gamma = _color_draws(uniform, config)
+        sigma = uniform(*config.blur_sigma)
+        sigma = torch.where(uniform(0, 1) < config.blur, sigma, 0.0)
+        strength = uniform(0.0, config.noise)
         if config.shared:
             matrix, offset, gamma, sigma, strength = (
                 value.repeat_interleave(length, 0) for value in (matrix, offset, gamma, sigma, strength)
             )
-        to = images.device
-        images = _recolored(images, matrix.to(to), offset.to(to), gamma.to(to))
-        images = _blurred(images, sigma)
+        images = _recolored(images, matrix, offset, gamma)
+        if config.blur > 0:
+            images = _blurred(images, sigma) if images.is_cpu else _blurred_at_once(images, sigma, config.blur_sigma)
         if config.noise > 0:
-            images = (images + torch.randn(images.shape).to(to) * strength.to(to)[:, None, None, None]).clamp(0, 1)
+            images = (images + torch.randn(images.shape, device=device) * strength[:, None, None, None]).clamp(0, 1)
     return images.view_as(frames)
 
 
-def _color_draws(count: int, p: PhotometricConfig) -> tuple[Tensor, Tensor, Tensor]:
+def _color_draws(uniform: Callable[[float, float], Tensor], p: PhotometricConfig) -> tuple[Tensor, Tensor, Tensor]:
     """Draw color matrices (N, 3, 3), offsets relative to the mean brightness (N,) and gamma exponents (N,)."""
-    happens = torch.rand(count) < p.probability
+    happens = uniform(0, 1) < p.probability
     brightness, contrast, saturation = (
-        torch.where(happens, _uniform(count, 1 - x, 1 + x), 1.0) for x in (p.brightness, p.contrast, p.saturation)
+        torch.where(happens, uniform(1 - x, 1 + x), 1.0) for x in (p.brightness, p.contrast, p.saturation)
     )
-    saturation = torch.where(torch.rand(count) < p.grayscale, 0.0, saturation)
-    angle = torch.where(happens, _uniform(count, -p.hue, p.hue) * 2 * math.pi, 0.0)
-    gamma = torch.where(happens, torch.exp(_uniform(count, -1, 1) * math.log1p(p.gamma)), 1.0)
+    saturation = torch.where(uniform(0, 1) < p.grayscale, 0.0, saturation)
+    angle = torch.where(happens, uniform(-p.hue, p.hue) * 2 * math.pi, 0.0)
+    gamma = torch.where(happens, torch.exp(uniform(-1, 1) * math.log1p(p.gamma)), 1.0)
     matrix = hue_saturation_matrix(angle, saturation) * (brightness * contrast)[:, None, None]
     return matrix, brightness * (1 - contrast), gamma
 
@@ -95,19 +103,20 @@ def hue_saturation_matrix(angle: Tensor, saturation: Tensor) -> Tensor:
 
     They replace the hue and saturation of HSV by a linear operation, at a seventieth of the cost.
     """
-    to_yiq = torch.tensor([[0.299, 0.587, 0.114], [0.595716, -0.274453, -0.321263], [0.211456, -0.522591, 0.311135]])
+    to_yiq, to_rgb = (
+        constant(matrix.flatten().tolist(), angle.device).view(3, 3) for matrix in (RGB_TO_YIQ, RGB_TO_YIQ.inverse())
+    )
     cos, sin = saturation * torch.cos(angle), saturation * torch.sin(angle)
-    turn = torch.zeros(len(angle), 3, 3)
-    turn[:, 0, 0] = 1
-    turn[:, 1, 1], turn[:, 1, 2], turn[:, 2, 1], turn[:, 2, 2] = cos, -sin, sin, cos
-    return torch.linalg.inv(to_yiq) @ turn @ to_yiq
+    zero, one = torch.zeros_like(cos), torch.ones_like(cos)
+    turn = torch.stack([one, zero, zero, zero, cos, -sin, zero, sin, cos], 1).view(-1, 3, 3)
+    return to_rgb @ turn @ to_yiq
 
 
 def _recolored(images: Tensor, matrix: Tensor, offset: Tensor, gamma: Tensor) -> Tensor:
     mean = images.mean(dim=(1, 2, 3))
     changed = torch.einsum("bij,bjhw->bihw", matrix.to(images.dtype), images) + (offset * mean)[:, None, None, None]
     changed = changed.clamp(0, 1)
-    if bool((gamma == 1).all()):
+    if not may_be_any(gamma != 1):
         return changed
     return changed.clamp_min(1e-6).pow(gamma[:, None, None, None])
 
@@ -121,12 +130,18 @@ def _blurred(images: Tensor, sigma: Tensor) -> Tensor:
 
     size = 2 * math.ceil(2 * float(sigma.max())) + 1
     spread = sigma[chosen][:, None].expand(-1, 2).to(images)
-    chosen = chosen.to(images.device)
     return images.index_copy(0, chosen, gaussian_blur2d(images[chosen], (size, size), spread))
 
 
-def _uniform(count: int, low: float, high: float) -> Tensor:
-    return low + (high - low) * torch.rand(count)
+def _blurred_at_once(images: Tensor, sigma: Tensor, sigma_range: tuple[float, float]) -> Tensor:
+    """Compute the same as `_blurred` without reading `sigma` on the host, by filtering all images."""
+    from kornia.filters import filter2d_separable
+
+    radius = math.ceil(2 * max(sigma_range))
+    taps = torch.arange(-radius, radius + 1, device=images.device)
+    kernel = torch.exp(-0.5 * (taps / sigma.clamp_min(1e-6)[:, None]) ** 2) * (taps.abs() <= (2 * sigma.max()).ceil())
+    kernel = kernel / kernel.sum(1, keepdim=True)
+    return torch.where(sigma[:, None, None, None] > 0, filter2d_separable(images, kernel, kernel), images)
 
 
 def wrapped(images: Tensor) -> Tensor:
@@ -136,7 +151,8 @@ def wrapped(images: Tensor) -> Tensor:
     augmentation is then applied to these values, and `as_input` converts them to what the published code feeds into the
     network.
     """
-    byte = torch.remainder(torch.trunc(255 * (255 * images.double() - _caffe_mean(images))), 256)
+    mean = _caffe_mean(images.device)
+    byte = torch.remainder(torch.trunc(255 * (255 * images.to(mean.dtype) - mean)), 256)
     return (byte / 255).to(images.dtype)
 
 
@@ -146,8 +162,9 @@ def as_input(values: Tensor) -> Tensor:
     This is the other half of the range bug: the published code feeds them into a network that expects mean-subtracted
     values in [0, 255].
     """
-    return ((values.double() + _caffe_mean(values)) / 255).to(values.dtype)
+    mean = _caffe_mean(values.device)
+    return ((values.to(mean.dtype) + mean) / 255).to(values.dtype)
 
 
-def _caffe_mean(like: Tensor) -> Tensor:
-    return torch.tensor(CAFFE_MEAN_RGB, dtype=torch.float64, device=like.device).view(3, 1, 1)
+def _caffe_mean(device: torch.device) -> Tensor:
+    return constant(CAFFE_MEAN_RGB, device, widest_float(device)).view(3, 1, 1)

@@ -9,6 +9,7 @@ from pydantic import BaseModel, ConfigDict, Field, model_validator
 from torch import Tensor
 
 from crossfade.data.clip import Clip
+from crossfade.device import widest_float
 
 LEVELS = 256
 """Number of values of a channel."""
@@ -40,7 +41,7 @@ def with_target_style(source: Clip, target: Tensor, config: TargetStyleConfig | 
     if config is None:
         return source
     frames = source.frames
-    draw = torch.rand(len(frames)).to(frames.device).view(-1, 1, 1, 1, 1)
+    draw = torch.rand(len(frames), device=frames.device).view(-1, 1, 1, 1, 1)
     low, high = config.amplitude
     share = low + (high - low) * float(torch.rand(()))
     colors, spectrum = match_histograms(frames, target), swap_amplitude(frames, target, share)
@@ -53,21 +54,23 @@ def matching_table(source: Tensor, template: Tensor) -> Tensor:
     """Histogram matching: the table of new values that gives the source the distribution of the template.
 
     Levels that occur in the source are mapped by their quantile, with linear interpolation between the quantiles of the
-    levels that occur in the template. Both are (N, 256) counts of each level; new values are (N, 256) float64.
+    levels that occur in the template. Both are (N, 256) counts of each level; new values are (N, 256) floats.
     """
-    quantile = source.double().cumsum(1) / source.sum(1, keepdim=True)
-    known = template.double().cumsum(1) / template.sum(1, keepdim=True)
+    wide = widest_float(source.device)
+    # The counts are summed as integers, because cumulative sums of floats are not deterministic on a GPU.
+    quantile = source.cumsum(1).to(wide) / source.sum(1, keepdim=True)
+    known = template.cumsum(1).to(wide) / template.sum(1, keepdim=True)
     occurs = template > 0
-    level = torch.arange(LEVELS, device=source.device, dtype=torch.float64).expand_as(known)
+    level = torch.arange(LEVELS, device=source.device, dtype=wide).expand_as(known)
     # A level that does not occur has the quantile of its predecessor: the first level at a quantile is one that occurs.
     right = torch.searchsorted(known.contiguous(), (quantile - 1e-12).contiguous()).clamp(max=LEVELS - 1)
     before = torch.where(occurs, level, -1.0).cummax(1).values
     left = torch.where(right > 0, before.gather(1, (right - 1).clamp_min(0)), -1.0)
     first = left < 0
-    left = torch.where(first, right.double(), left).long()
+    left = torch.where(first, right.to(wide), left).long()
     low, high = known.gather(1, left), known.gather(1, right)
     share = torch.where(high > low, (quantile - low) / (high - low).clamp_min(1e-12), 1.0).clamp(0, 1)
-    return left.double() + share * (right - left)
+    return left.to(wide) + share * (right - left)
 
 
 def match_histograms(frames: Tensor, template: Tensor) -> Tensor:
@@ -78,9 +81,8 @@ def match_histograms(frames: Tensor, template: Tensor) -> Tensor:
     batch = frames.shape[0]
     levels = _levels(frames).movedim(2, 1).reshape(batch * 3, -1)
     target = _levels(template).reshape(batch * 3, -1)
-    # On the CPU, because cumulative sums on a GPU are not deterministic; these are a few hundred numbers.
-    table = matching_table(_counts(levels).cpu(), _counts(target).cpu()) / (LEVELS - 1)
-    changed = table.to(frames.device, frames.dtype).gather(1, levels)
+    table = matching_table(_counts(levels), _counts(target)) / (LEVELS - 1)
+    changed = table.to(frames.dtype).gather(1, levels)
     return changed.view(batch, 3, *frames.shape[1:2], *frames.shape[3:]).movedim(1, 2).contiguous()
 
 
@@ -91,7 +93,7 @@ def transfer_color(frames: Tensor, template: Tensor, probability: float) -> Tens
     changed = match_histograms(frames, template)
     if probability >= 1:
         return changed
-    happens = (torch.rand(len(frames)) < probability).to(frames.device)
+    happens = torch.rand(len(frames), device=frames.device) < probability
     return torch.where(happens.view(-1, 1, 1, 1, 1), changed, frames)
 
 

@@ -127,10 +127,8 @@ class CategoryAlignment:
         p = self.config
         (s, s_present), (t, t_present) = self._centroids(source), self._centroids(target)
         if p.kind == "mmd":
-            if p.absent == "skip":
-                both = s_present & t_present
-                s, t = s[both], t[both]
-            return {"alignment_mmd": p.weight * mmd(s, t)}
+            both = s_present & t_present if p.absent == "skip" else None
+            return {"alignment_mmd": p.weight * mmd(s, t, present=both)}
         s, s_present = self._remembered("source", s, s_present)
         t, t_present = self._remembered("target", t, t_present)
         attraction, separation = attraction_separation(s, s_present, t, t_present, MARGIN)

@@ -15,7 +15,8 @@ import torch.distributed
 from pydantic import Field, PositiveInt
 from torch import Tensor
 
-from crossfade.data.clip import IGNORE, Clip
+from crossfade.data.clip import Clip
+from crossfade.methods.components.class_counts import class_counts
 from crossfade.methods.components.forward import run
 from crossfade.models.frame.base import best_classes
 from crossfade.models.video_network import VideoNetwork
@@ -77,7 +78,7 @@ class CollapseMonitor:
 
         `student` is in the mode in which it will be trained, `teacher` in eval mode with its first statistics.
         """
-        counts = torch.zeros_like(self.counts)
+        counts = torch.zeros_like(self.counts, device="cpu")
         with torch.no_grad():
             for clip in islice(target, START_BATCHES):
                 predicted = best_classes(run(teacher, clip.frames, clip.optical_flow).logits)
@@ -93,8 +94,7 @@ class CollapseMonitor:
 
     def observe(self, labels: Tensor) -> None:
         """Count the classes of pseudo labels (B, H, W) int64, 255 = none."""
-        known = labels[labels != IGNORE].flatten().cpu()
-        self.counts = self.counts + torch.bincount(known, minlength=len(self.counts))
+        self.counts = self.counts.to(labels.device) + class_counts(labels, len(self.counts)).sum(0)
 
     def after_step(self, step: int, student: VideoNetwork, teacher: VideoNetwork) -> None:
         """Check the shares every `every` steps; after a collapse, restore both networks.
@@ -124,8 +124,8 @@ class CollapseMonitor:
 
     def _collapsed(self) -> list[str]:
         """The names of the classes that have collapsed; starts a new count."""
-        counts = summed_over_processes(self.counts)
-        self.counts = torch.zeros_like(counts)
+        counts = summed_over_processes(self.counts.cpu())
+        self.counts = torch.zeros_like(self.counts)
         watched = self.reference >= self.config.min_share
         if not bool(watched.any()) or not bool(counts.any()):
             return []

@@ -7,6 +7,7 @@ clip.
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
+from functools import cache
 from typing import Any, Literal, final
 
 import torch
@@ -15,7 +16,9 @@ from pydantic import Field, NonNegativeInt, PositiveInt
 from torch import Tensor
 
 from crossfade.data.clip import IGNORE, Clip
+from crossfade.device import constant
 from crossfade.errors import UserError
+from crossfade.methods.components.class_counts import class_counts
 from crossfade.methods.components.mixing import (
     Layer,
     Mixed,
@@ -222,13 +225,13 @@ def choose_patches(
     device, count = source.frames.device, source.length
     present = present_classes(source.labels[:, -1], len(tail))
     picked = pick_classes(present, config.source_classes)
-    classes = picked | tail.to(device) if config.tail_always else picked
+    classes = picked | constant(tail.tolist(), device, torch.bool) if config.tail_always else picked
     patch = Layer(source.frames, source.labels, clip_mask(source.labels, classes), source.optical_flow)
     still = []
     for images, masks, ids in drawn:
-        labels = ids.to(device)[:, None, None, None].expand_as(source.labels)
-        frames = images.to(device)[:, None].expand(-1, count, -1, -1, -1)
-        still.append(Layer(frames, labels, masks.to(device)[:, None].expand_as(labels), None))
+        labels = ids[:, None, None, None].expand_as(source.labels)
+        frames = images[:, None].expand(-1, count, -1, -1, -1)
+        still.append(Layer(frames, labels, masks[:, None].expand_as(labels), None))
     sure = templates.confidence > config.target_threshold
     shown = present_classes(target.labels[:, -1].masked_fill(~sure[:, -1], IGNORE), len(tail))
     target_classes = pick_classes(shown & ~picked, TARGET_CLASSES)
@@ -313,15 +316,14 @@ class LongTailBank:
 
         `images` are (B, 3, H, W) in [0, 1], and kept as bytes; `labels` are (B, H, W).
         """
-        flat = labels.flatten(1)
-        counts = torch.stack([torch.bincount(row, minlength=256)[: self.num_classes] for row in flat]).cpu()
+        counts = class_counts(labels, self.num_classes).cpu()  # the only wait for the GPU in a training step
+        as_bytes = cache(lambda b: (images[b].clamp(0, 1) * 255).round().to(torch.uint8))  # classes share a frame
         self.counts = self.counts + counts.sum(0).double()
         for k in torch.nonzero(self.tail()).flatten().tolist():
             shows = torch.nonzero(counts[:, k] >= self.min_pixels[k]).flatten()
             for b in shows[torch.randperm(len(shows))[:1]].tolist():
-                image = (images[b].clamp(0, 1) * 255).round().to(torch.uint8).cpu()
                 ring = self.patches.setdefault(k, [])
-                ring.append((image, (labels[b] == k).cpu()))
+                ring.append((as_bytes(b), labels[b] == k))
                 del ring[: -self.capacity]
 
     def draw(self, batch: int, count: int) -> list[tuple[Tensor, Tensor, Tensor]]:
@@ -340,7 +342,8 @@ class LongTailBank:
             classes = [known[pick[place]] for pick in picks]
             entries = [self.patches[k][int(torch.randint(len(self.patches[k]), ()))] for k in classes]
             images = torch.stack([image for image, _ in entries]).float() / 255
-            drawn.append((images, torch.stack([mask for _, mask in entries]), torch.tensor(classes)))
+            masks = torch.stack([mask for _, mask in entries])
+            drawn.append((images, masks, constant(classes, images.device, torch.int64)))
         return drawn
 
     def state_dict(self) -> dict[str, Any]:
@@ -353,11 +356,11 @@ class LongTailBank:
             },
         }
 
-    def load_state_dict(self, state: dict[str, Any]) -> None:
-        """Restore a `state_dict`."""
+    def load_state_dict(self, state: dict[str, Any], device: torch.device | str = "cpu") -> None:
+        """Restore a `state_dict`, with the frames on `device`."""
         self.counts = state["counts"].cpu().clone()
         self.patches = {
-            int(k): list(zip(ring["images"].cpu().unbind(), ring["masks"].cpu().unbind(), strict=True))
+            int(k): list(zip(ring["images"].to(device).unbind(), ring["masks"].to(device).unbind(), strict=True))
             for k, ring in state["patches"].items()
         }
 

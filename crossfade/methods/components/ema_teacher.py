@@ -7,6 +7,7 @@ from typing import Literal, Self, TypeVar, final
 import torch
 from pydantic import Field, model_validator
 from torch import Tensor, nn
+from torch.optim.swa_utils import get_ema_multi_avg_fn
 
 from crossfade.errors import UserError
 from crossfade.methods.components.batch_norm_policy import BatchNormPolicy
@@ -81,7 +82,6 @@ def ramped_decay(step: int, decay: float) -> float:
     return min(1.0 - 1.0 / (step + 2), decay)
 
 
-@torch.no_grad()
 def update_ema(teacher: nn.Module, student: nn.Module, decay: float, buffers: bool) -> None:
     """θ' ← decay·θ' + (1 − decay)·θ over parameters and, if `buffers`, over floating-point buffers as well.
 
@@ -92,7 +92,7 @@ def update_ema(teacher: nn.Module, student: nn.Module, decay: float, buffers: bo
     if buffers:
         mine += [b for b in teacher.buffers() if b.is_floating_point()]
         theirs += [b for b in student.buffers() if b.is_floating_point()]
-    torch._foreach_lerp_([p.data for p in mine], [p.data for p in theirs], 1.0 - decay)
+    get_ema_multi_avg_fn(decay)(mine, theirs, None)
 
 
 @final

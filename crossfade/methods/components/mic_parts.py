@@ -17,6 +17,7 @@ from pydantic import Field, PositiveFloat
 from torch import Tensor, nn
 
 from crossfade.data.transforms.photometric import PhotometricConfig
+from crossfade.device import constant
 from crossfade.errors import UserError
 from crossfade.methods.components.ema_teacher import frozen_copy
 from crossfade.methods.components.forward import check_features
@@ -48,9 +49,9 @@ def hide(frames: Tensor, config: MaskedConfig) -> Tensor:
     height, width = frames.shape[-2:]
     side = max(1, round(config.block * min(height, width)))
     grid = (math.ceil(height / side), math.ceil(width / side))
-    hidden = torch.rand(len(frames), 1, *grid) < config.ratio
-    hidden = hidden.repeat_interleave(side, 2).repeat_interleave(side, 3)[..., :height, :width].to(frames.device)
-    color = torch.tensor(HIDDEN_RGB, dtype=frames.dtype, device=frames.device).view(3, 1, 1)
+    hidden = torch.rand(len(frames), 1, *grid, device=frames.device) < config.ratio
+    hidden = hidden.repeat_interleave(side, 2).repeat_interleave(side, 3)[..., :height, :width]
+    color = constant(HIDDEN_RGB, frames.device, frames.dtype).view(3, 1, 1)
     return torch.where(hidden[:, None], color, frames)
 
 

@@ -36,10 +36,10 @@ def pick_classes(candidates: Tensor, count: int | str) -> Tensor:
 
     `count` is their number in each sample (all candidates if there are fewer), or "half" of them, rounded up.
     """
-    wanted = (candidates.sum(1) + 1) // 2 if count == "half" else torch.full((len(candidates),), int(count))
-    chance = torch.rand(candidates.shape).to(candidates.device).masked_fill(~candidates, -1.0)
+    wanted = (candidates.sum(1, keepdim=True) + 1) // 2 if count == "half" else int(count)
+    chance = torch.rand(candidates.shape, device=candidates.device).masked_fill(~candidates, -1.0)
     rank = chance.argsort(1, descending=True).argsort(1)
-    return candidates & (rank < wanted.to(rank.device)[:, None])
+    return candidates & (rank < wanted)
 
 
 def class_mask(labels: Tensor, classes: Tensor) -> Tensor:
@@ -57,17 +57,18 @@ def clip_mask(labels: Tensor, classes: Tensor, sure: Tensor | None = None) -> Te
     return torch.where(unlabeled, mask[:, -1:], mask)
 
 
-def box_mask(batch: int, size: tuple[int, int], area: float) -> Tensor:
+def box_mask(batch: int, size: tuple[int, int], area: float, device: torch.device | None = None) -> Tensor:
     """Draw one random box (H, W) per sample (CutMix, Yun et al., ICCV 2019), as a mask (B, H, W).
 
     The box covers the share `area` of the frame. Its height, as a share of the frame's, is drawn log-uniformly between
     `area` and 1, so that the box fits into the frame.
     """
     height, width = size
-    tall = area ** torch.rand(batch)
+    shape, down, across = (torch.rand(batch, device=device) for _ in range(3))
+    tall = area**shape
     high, wide = (tall * height).round(), (area / tall * width).round()
-    top, left = (torch.rand(batch) * (height - high + 1)).floor(), (torch.rand(batch) * (width - wide + 1)).floor()
-    y, x = torch.arange(height)[None, :, None], torch.arange(width)[None, None, :]
+    top, left = (down * (height - high + 1)).floor(), (across * (width - wide + 1)).floor()
+    y, x = torch.arange(height, device=device)[None, :, None], torch.arange(width, device=device)[None, None, :]
     top, left, high, wide = (value[:, None, None] for value in (top, left, high, wide))
     return (y >= top) & (y < top + high) & (x >= left) & (x < left + wide)
 

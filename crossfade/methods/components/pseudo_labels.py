@@ -14,6 +14,8 @@ from pydantic import Field
 from torch import Tensor, nn
 
 from crossfade.data.clip import IGNORE, Clip
+from crossfade.device import widest_float
+from crossfade.methods.components.class_counts import class_counts, class_sums
 from crossfade.methods.components.forward import reading_at, run_frames
 from crossfade.models.frame.base import best_classes
 from crossfade.models.video_network import VideoNetwork
@@ -281,13 +283,9 @@ def running_thresholds(thresholds: Tensor, labels: Tensor, confidence: Tensor, c
     keep theirs. `labels` and `confidence` are (B, H, W).
     """
     classes = len(thresholds)
-    # on the CPU because a weighted count on a GPU is not deterministic
-    labels, confidence = labels.cpu(), confidence.cpu()
-    index = labels[labels != IGNORE]
-    pixels = torch.bincount(index, minlength=classes)
-    total = torch.bincount(index, confidence[labels != IGNORE].double(), minlength=classes)
+    pixels = class_counts(labels, classes).sum(0)
+    total = class_sums(labels, confidence.to(widest_float(labels.device)), classes).sum(0)
     mean = (total / pixels.clamp_min(1)).clamp(max=ceiling).to(thresholds)
-    pixels = pixels.to(thresholds.device)
     return torch.where(pixels > 0, decay * thresholds + (1 - decay) * mean, thresholds)
 
 

@@ -11,14 +11,16 @@ from dataclasses import dataclass, replace
 from typing import Any, Literal, Self, final
 
 import numpy as np
+import torch
 from pydantic import Field, NonNegativeFloat, model_validator
 from torch import Tensor
 
 from crossfade.data.clip import IGNORE, Clip
 from crossfade.data.dataset import Clips
-from crossfade.data.transforms.geometric import GeometricConfig, draw_placement, geometric, transform
+from crossfade.data.transforms.geometric import GeometricConfig, geometric, randomly_placed
 from crossfade.data.transforms.photometric import PhotometricConfig, photometric, photometric_frames
 from crossfade.data.transforms.target_style import TargetStyleConfig, with_target_style
+from crossfade.device import constant
 from crossfade.losses.cross_entropy import balanced_weights
 from crossfade.methods.base import Method, MethodConfig, PseudoLabelRecord, StepOutput
 from crossfade.methods.components.batch_norm_policy import BatchNormConfig, BatchNormPolicy
@@ -181,8 +183,7 @@ class SelfTrainingMethod(Method, ABC):
         p = self.config
         source, target = source and self.frames_read(step, source), self.frames_read(step, target)
         source = source and geometric(source, p.source_geometric)
-        placement = draw_placement(target, p.target_geometric)
-        target = transform(target, *placement)
+        target, placement = randomly_placed(target, p.target_geometric)
         source = source and with_target_style(source, target.now, p.target_style)
         self.statistics.train_mode(self.network)
         pseudo = self._given(target) if p.teacher.labels_before else self.label(step, total, target)
@@ -362,6 +363,8 @@ class PseudoLabelMethod(SelfTrainingMethod, ABC):
     def labels_by(self, network: VideoNetwork, target: Clip, frames: int) -> PseudoLabels:
         """Pseudo labels of the newest `frames` frames by a network, in the mode it is in; see `pseudo_labels`."""
         p, thresholds = self.config.labels, self.weighting.thresholds
-        rare = self.rare_classes(RARE_BELOW).to(thresholds.device)
+        rare = None
+        if p.over_optical_flow == "agreement_or_rare":
+            rare = constant(self.rare_classes(RARE_BELOW).tolist(), thresholds.device, torch.bool)
         with self.statistics.following(network) if network is self.teacher.network else nullcontext():
             return pseudo_labels(network, target, p, frames, thresholds, rare)

@@ -4,6 +4,7 @@ The default, EfficientNet-Lite, is from Tan & Le, ICML 2019.
 """
 
 import difflib
+import re
 from abc import ABC
 from collections.abc import Callable
 from functools import partial
@@ -21,8 +22,11 @@ from crossfade.models.frame.encoder_weights import MIT, OFFLINE, PACKAGED, hub_w
 from crossfade.models.frame.load_timm import load_timm
 from crossfade.models.frame.plain_vit import Level, PlainViT, is_plain_vit
 
-GPU_LIBRARIES = ("CUDA", "CUBLAS", "cuDNN", "CUDNN")
-"""Words in the errors of a GPU."""
+NOT_ABOUT_SIZE = re.compile(
+    r"cuda|cublas|cudnn|\bmps|\bhip\b|miopen|device|memory|deterministic|dtype|(input|weight|scalar) type",
+    re.IGNORECASE,
+)
+"""Words in torch's errors about a device, its memory or a data type, which another image size would not mend."""
 SWIN = ("swin_transformer", "swin_transformer_v2", "swin_transformer_v2_cr")
 """Modules of timm whose models read images of one size, unless they are built for any."""
 
@@ -90,7 +94,7 @@ class Encoder(nn.Module):
         try:
             maps = self.body((image - self.mean) / self.std)
         except (AssertionError, RuntimeError, ValueError) as error:  # with which timm's models refuse a size
-            if isinstance(error, torch.OutOfMemoryError) or any(name in str(error) for name in GPU_LIBRARIES):
+            if isinstance(error, torch.OutOfMemoryError) or NOT_ABOUT_SIZE.search(str(error)):
                 raise
             own, given = ("x".join(map(str, size[-2:])) for size in (self.body.default_cfg["input_size"], image.shape))
             raise UserError(

@@ -1,0 +1,236 @@
+"""Runs crossfade on a stand-in for a GPU and writes the results as JSON: `python on_second_device.py FOLDER PART …`.
+
+The stand-in computes on the CPU, refuses what CUDA refuses, and counts the operations for which the host would wait
+and those that copy to the device. It stays registered with torch, so the tests start this file as a program.
+"""
+
+import json
+import sys
+import threading
+import traceback
+from collections import Counter
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+import torch
+import yaml
+from helpers.beside import SECOND_DEVICE
+from helpers.small_adaptation import make_small, write_pan
+from helpers.toy_network import TOY, ToyFrame, decide
+from helpers.toy_towns import STREET, TOWNS
+from torch import nn
+
+import crossfade as cf
+from crossfade.config.experiments import experiment_text
+from crossfade.config.schema import check_params
+from crossfade.data.dataset import ClipDataset
+from crossfade.errors import UserError
+from crossfade.methods import METHODS, build_method, method_config
+from crossfade.models.factory import VideoNetworkConfig, build_video_network
+from crossfade.models.temporal import TemporalModuleConfig, build_temporal_module
+from crossfade.models.video_network import VideoNetwork
+from crossfade.models.weight_files import module_hash
+from crossfade.optical_flow.config import OpticalFlowConfig
+from crossfade.optical_flow.estimators import build_estimator
+from crossfade.pipeline.domain_pair import DomainPair
+from crossfade.pipeline.workspace import Workspace
+from crossfade.training.config import Runtime, TrainingConfig
+from crossfade.training.domains import Domains, with_pseudo_labels
+from crossfade.training.trainer import Trainer
+
+STEPS = 5
+COUNTED = 2, 4
+"""The first counted step and the one after the last. There are two because some recipes alternate between two kinds
+of step, and the last step is left out because it logs the losses."""
+SIZE = [64, 128]
+"""The smallest frames that the light network of DAVSS takes."""
+
+
+def recipes():
+    """Return the temporal module, the method's options and the training's options of every case, by name."""
+    temporal = {"stcl": "fusion", "tps": "fusion", "da_vsn": "fusion", "davss": "davss"}
+    cases = {name: (temporal.get(name, "none"), method_config({"name": name}), {}) for name in METHODS}
+    for experiment, module in (("footage", "none"), ("viper_cityscapes_dinov2", "fusion")):
+        method = check_params(experiment_text(experiment)).recipes["dinov2_stcl"].method
+        cases[f"dinov2_stcl ({experiment})"] = module, method, {"crop": (32, 64), "balanced_crop": True}
+    stcl = {
+        "labels": {"over_optical_flow": "agreement_or_rare", "class_decay": 0.9, "mirror": 1.0},
+        "alignment": {"kind": "prototype", "centroid_weights": "entropy"},
+        "guards": {"collapse": {}},
+        "target_style": {},
+        "masked": {},
+        "augment": "legacy_wrap",
+    }
+    cases["stcl, other options"] = "fusion", method_config({"name": "stcl", **stcl}), {}
+    cases["pixmatch, CutMix"] = "none", method_config({"name": "pixmatch", "perturbation": "fourier_cutmix"}), {}
+    return cases
+
+
+def toy_pair(folder):
+    """Render two tiny data sets with exact optical flow, and return them as a domain pair."""
+    clips = {"train": {"videos": 1, "frames": 6}, "val": {"videos": 1, "frames": 3}}
+    raw = TOWNS | {
+        "pairs": {"town": TOWNS["pairs"]["town"] | {"size": SIZE}},
+        "data_sets": {look: STREET | {"look": look, "splits": clips} for look in ("plain", "camera")},
+        "optical_flow": {look: {"estimator": "exact"} for look in ("plain", "camera")},
+        "recipes": {"plain": {"network": "small", "method": {"name": "supervised"}}},
+    }
+    (folder / "params.yaml").write_text(yaml.safe_dump(raw), encoding="utf-8")
+    return DomainPair.open(Workspace(folder), "town")
+
+
+def toy_method(pair, temporal, config):
+    """Return a method around a toy network that is confident enough to give pseudo-labels, and its domains."""
+    torch.manual_seed(0)
+    frame = ToyFrame(len(pair.classes))
+    decide(frame, torch.rand(4, 3, 24, 32))
+    with torch.no_grad():
+        frame.classifier.weight *= 6
+        frame.classifier.bias *= 6
+    module = build_temporal_module(TemporalModuleConfig(kind=temporal, **TOY.get(temporal, {})), frame, 11)
+    if hasattr(config, "batch_norm"):
+        config = config.model_copy(update={"batch_norm": config.batch_norm.model_copy(update={"batches": 1})})
+    method = build_method(config, VideoNetwork(frame, module), pair.classes)
+    domains = Domains(pair.source, pair.target, pair.class_pixels)
+    if config.has_pseudo_labels:  # true labels stand in for those of a teacher
+        domains = with_pseudo_labels(method, domains, replace(pair.labeled_target, taught=True), True)
+    return method, domains
+
+
+def train(pair, case, device, counted, **options):
+    """Train a case; return its losses and, by kind, what `counted` saw in an average step."""
+    temporal, config, training = case
+    method, domains = toy_method(pair, temporal, config)
+    step, losses, marks = method.step, [], []
+    with counted() as seen:
+
+        def watched(*arguments, **named):
+            output = step(*arguments, **named)
+            losses.append(sum(term.detach().float() for term in output.terms.values()))
+            return output
+
+        after = method.after_step
+        method.step = watched
+        method.after_step = lambda k: (after(k), marks.append({kind: Counter(c) for kind, c in seen.items()}))
+        runtime = Runtime(device=device, figure_every=0)
+        Trainer(TrainingConfig(steps=STEPS, batch=2, **training, **options), runtime).fit(method, domains)
+    found = {"losses": [float(loss) for loss in losses]}
+    for kind in ("wait", "upload") if marks else ():
+        before, after = (marks[k - 1].get(kind, Counter()) for k in COUNTED)
+        found[kind] = {" ".join(key): n / (COUNTED[1] - COUNTED[0]) for key, n in (after - before).items()}
+    return found | {kind: sorted(" ".join(key) for key in seen[kind]) for kind in ("float64", "nondeterministic")}
+
+
+def methods(folder, device, counted):
+    """Train every case."""
+    pair = toy_pair(folder)
+    return {name: train(pair, case, device, counted) for name, case in recipes().items()}
+
+
+def bf16(folder, device, counted):
+    """Train `stcl` under CUDA's rules for autocast."""
+    return train(toy_pair(folder), recipes()["stcl"], device, counted, precision="bf16")["losses"]
+
+
+def resumed(folder, device, counted):
+    """Return the weights' hash after an uninterrupted training of `stcl`, and after one that was resumed."""
+    pair, hashes = toy_pair(folder), []
+    temporal, config, _ = recipes()["stcl, other options"]
+    trainer = Trainer(TrainingConfig(steps=3, batch=2, crop=(32, 64)), Runtime(device=device, checkpoint_every=2))
+    for _ in range(2):
+        method, domains = toy_method(pair, temporal, config)
+        first = trainer.fit(method, domains, checkpoints=folder / "checkpoints")
+        hashes.append([first, module_hash(method.deployed())])
+        max((folder / "checkpoints").glob("*.ckpt")).unlink()
+    return hashes
+
+
+def deterministic(folder, device, counted):
+    """Return the error of each training with `deterministic: true`, or None, and whether it changed weights."""
+    pair, found = toy_pair(folder), {}
+    frames = {
+        "psp": {"kind": "psp", "encoder": "test_resnet", "pretrained": False},
+        "vit": {"kind": "segformer", "encoder": "test_vit", "pretrained": False, "channels": 8},
+    }
+    for name in ("stcl", "etc", "davss", *frames):
+        method, domains = toy_method(pair, *recipes()["supervised" if name in frames else name][:2])
+        if name in frames:
+            network = build_video_network(VideoNetworkConfig(frame=frames[name]), len(pair.classes))
+            method = build_method("supervised", network, pair.classes)
+        before = module_hash(method.network)
+        config = TrainingConfig(steps=1 if name == "stcl" else 100, batch=2, deterministic=True)
+        with counted() as seen:
+            try:
+                Trainer(config, Runtime(device=device)).fit(method, domains)
+                error = None
+            except UserError as refusal:
+                error = str(refusal)
+        trained = module_hash(method.network) != before
+        found[name] = {"error": error, "trained": trained, "met": len(seen["nondeterministic"])}
+    return found
+
+
+def inference(folder, device, counted):
+    """Evaluate a model, segment a video with it, and estimate optical flow with RAFT."""
+    from torchvision.models.optical_flow import raft_small
+
+    pair, model = toy_pair(folder), cf.load_model("street-lite0")
+    model = replace(model, size=(64, 96))
+    frames = [pair.evaluation.image(pair.evaluation.videos[0], k) for k in range(3)]
+    torch.manual_seed(0)
+    torch.save(raft_small().state_dict(), folder / "raft.pt")
+    raft = build_estimator(OpticalFlowConfig(estimator="raft", weights=str(folder / "raft.pt")), device)
+    network = toy_method(pair, *recipes()["stcl"][:2])[0].network
+    with counted() as seen:
+        scores = cf.evaluate(network, pair.evaluation, device=device, steady=True).metrics
+        predicted = [frame.labels.tolist() for frame in cf.predict(model, frames, device=device, steady=True)]
+        flow = raft.estimate(*frames[:2])
+    return {
+        "miou": scores["miou"],
+        "labels": predicted,
+        "flow": float(abs(flow).mean()),
+        "float64": sorted(" ".join(key) for key in seen["float64"]),
+    }
+
+
+def adapt(folder, device, counted):
+    """Run `cf.adapt`; return whether the weights changed, and the threads that read the student's clips."""
+    write_pan(folder / "drive.mp4", 36)
+    threads, read = set(), ClipDataset.__getitem__
+
+    def watched(self, index):
+        threads.add(threading.current_thread().name)
+        return read(self, index)
+
+    with pytest.MonkeyPatch.context() as patch, counted() as seen:
+        make_small(patch)
+        patch.setattr(ClipDataset, "__getitem__", watched)
+        module = nn.Sequential(nn.Conv2d(3, 8, 3, padding=1), nn.BatchNorm2d(8), nn.ReLU(), nn.Conv2d(8, 3, 1))
+        adapted = cf.adapt(
+            module, folder / "drive.mp4", out=folder / "adapted", classes=["road", "car", "sky"], size=(48, 64),
+            device=device, steps=2, force=True,
+        )  # fmt: skip
+    return {
+        "changed": module_hash(adapted.model) != module_hash(module),
+        "threads": sorted(threads),
+        "float64": sorted(" ".join(key) for key in seen["float64"]),
+    }
+
+
+def main(folder, *parts):
+    """Run the parts, and write the result of each, or its traceback, to FOLDER/PART.json."""
+    sys.path.insert(0, str(SECOND_DEVICE.parent))
+    import second_device
+
+    device = second_device.install()
+    for part in parts:
+        try:
+            found = {"result": globals()[part](Path(folder), device, second_device.counted)}
+        except Exception:  # the test of this part fails with it, and the other parts still run
+            found = {"traceback": traceback.format_exc()}
+        Path(folder, f"{part}.json").write_text(json.dumps(found), encoding="utf-8")
+
+
+if __name__ == "__main__":
+    main(*sys.argv[1:])
