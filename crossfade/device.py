@@ -104,6 +104,12 @@ def has_native_bf16(device: torch.device) -> bool:
     return False
 
 
+def warn_of_emulated_bf16(device: torch.device) -> None:
+    """Warn if a CPU or a CUDA GPU has no instructions for bfloat16; torch does not say which of Apple's GPUs have."""
+    if device.type in ("cpu", "cuda") and not has_native_bf16(device):
+        _warn_once(f"{device_name(device)} only emulates bf16, which is usually slower than `precision: fp32`")
+
+
 def widest_float(device: torch.device) -> torch.dtype:
     """Return float64 for the CPU and float32 for GPUs, because Apple's have no float64."""
     return torch.float64 if device.type == "cpu" else torch.float32

@@ -1,4 +1,8 @@
-"""Stages as jobs of Slurm, one for each, named after it. The project lies on a disk that all nodes share."""
+"""Run each stage as a Slurm job that is named after it. The project must be on a disk that all nodes share.
+
+submitit is not used because it follows jobs with sacct, which needs Slurm's accounting database, and does not find a
+killed flow's jobs by name; that and the retries at submission limits are most of this module.
+"""
 
 import math
 import os

@@ -1,8 +1,8 @@
-"""The training loop of all methods: on a CPU or on GPUs; an interrupted training resumes with identical results.
+"""The training loop that all methods share, on a CPU or on GPUs. An interrupted training resumes exactly.
 
-Exact resume rests on one rule: everything random in a forward pass is a function of the seed and of the position of its
-clips in the order that all processes read together. The sampler (`crossfade.data.sampler.StepSampler`) follows it, and
-the global torch generator is seeded with it before each pass. A checkpoint therefore needs no state of a generator.
+Exact resumption rests on one rule: everything random in a forward pass is a function of the seed and of the position of
+its clips in the global batch order. The sampler (`crossfade.data.sampler.StepSampler`) follows this rule, and torch's
+global generators are seeded by it before each pass. A checkpoint therefore holds no generator state.
 """
 
 import hashlib
@@ -17,11 +17,10 @@ from typing import TYPE_CHECKING, Any, NamedTuple, final
 import numpy as np
 import torch
 
-from crossfade.data.clip import Clip, ClipNeeds
-from crossfade.data.dataset import Domain
-from crossfade.data.sampler import BatchReader, StepSampler
-from crossfade.data.transforms.crop import crop_randomly
-from crossfade.device import deterministic_algorithms, device_name, has_native_bf16
+from crossfade.data.clip import Clip
+from crossfade.data.dataset import Clips
+from crossfade.data.transforms.crop import Windows
+from crossfade.device import deterministic_algorithms, warn_of_emulated_bf16
 from crossfade.errors import UserError, error_context
 from crossfade.methods.base import Method, StepOutput
 from crossfade.progress import StepProgress
@@ -30,7 +29,8 @@ from crossfade.training.checkpoint import Checkpoints, open_checkpoints, trainin
 from crossfade.training.config import Runtime, TrainingConfig
 from crossfade.training.determinism import check_deterministic
 from crossfade.training.distributed import average_over_processes, make_accelerator
-from crossfade.training.domains import TrainingPair, WithFewLabels, dataset_for, set_class_pixels
+from crossfade.training.domain_batches import DomainBatches
+from crossfade.training.domains import TrainingPair, dataset_for, set_class_pixels
 from crossfade.training.optim import build_optimizer, set_learning_rate
 from crossfade.training.save_points import SavePoints
 
@@ -39,6 +39,7 @@ if TYPE_CHECKING:
 
 _log = logging.getLogger(__name__)
 _FAR = 1 << 40  # number of the first batch for `prepare`; twice that for `finish`: beyond those of any training step
+_Crops = Iterator[tuple[Clip | None, Windows | None]]
 
 
 @final
@@ -123,25 +124,29 @@ class _Training:
         self.accelerator, self.method, self.seed, self.checkpoints = trainer.accelerator, method, seed, checkpoints
         self.rank, self.is_main = self.accelerator.process_index, self.accelerator.is_main_process
         self.total = self.config.steps if method.trains else 0
-        self.device = self.accelerator.device
-        self.source = None if method.source_needs is None else self._reader(pair.source, method.source_needs)
-        self.target = None if method.target_needs is None else self._reader(pair.target, method.target_needs)
+        source = None if method.source_needs is None else dataset_for(pair.source, method.source_needs)
+        target = None if method.target_needs is None else dataset_for(pair.target, method.target_needs)
+        self.source, self.target = self._batches(source, stream=0), self._batches(target, stream=1)
         if self.runtime.compile:
             method.network.frame.compile()
+        if self.config.precision == "bf16":
+            warn_of_emulated_bf16(self.accelerator.device)
         self.optimizer = build_optimizer(method.network, self.config.optimizer)
 
     def run(self) -> int:
         """Train from the first unfinished step to the last one, or until the method is finished; see `Trainer.fit`."""
-        self._check_device()
+        if self.config.deterministic and self.accelerator.device.type != "cpu" and self.total:
+            source, target = (side and next(side.cropped(0))[0] for side in (self.source, self.target))
+            with self._autocast():
+                check_deterministic(self.method, self.total, source, target)
         first = self._resume()
         if first == 0:
             self._run_once(self.method.prepare, number=1)
         weights = None if self.source is None else self.method.sampling_weights(self.source.dataset)
-        sources = self._batches(self.source, first * self.config.accumulate, weights)
-        targets = self._batches(self.target, first * self.config.accumulate)
+        sources = self.source.cropped(first * self.config.accumulate, weights) if self.source else iter(())
+        targets = self.target.cropped(first * self.config.accumulate) if self.target else iter(())
         points = SavePoints(self.runtime.checkpoint_every, self.accelerator)
-        bar = StepProgress(self.runtime.title, first, self.total, self.is_main)
-        with points, bar as progress:
+        with points, StepProgress(self.runtime.title, first, self.total, self.is_main) as progress:
             for step in range(first, self.total):
                 if self.method.finished:
                     break
@@ -156,31 +161,8 @@ class _Training:
 
     def close(self) -> None:
         """End the processes or threads that read batches."""
-        for reader in (self.source, self.target):
-            if reader is not None:
-                reader.close()
-
-    def _reader(self, domain: Domain | WithFewLabels | None, needs: ClipNeeds) -> BatchReader | None:
-        """Create the reader of a domain. For a GPU it always reads ahead; on the CPU the training needs all cores."""
-        dataset, kind = dataset_for(domain, needs), self.device.type
-        if dataset is None:
-            return None
-        return BatchReader(dataset, self.runtime.workers, pinned=kind == "cuda", ahead=kind != "cpu")
-
-    def _check_device(self) -> None:
-        """Warn if the device emulates the precision, and raise a UserError if it cannot be deterministic as asked."""
-        if self.config.precision == "bf16" and self.device.type in ("cpu", "cuda") and not has_native_bf16(self.device):
-            _log.warning(
-                "%s only emulates bf16, which is usually slower than `precision: fp32`", device_name(self.device)
-            )
-        if self.config.deterministic and self.device.type != "cpu" and self.total:
-            clips = (next(self._batches(reader, 0), None) for reader in (self.source, self.target))
-            source, target = (crop_randomly(clip, self.config.crop, device=self.device)[0] for clip in clips)
-            with self._autocast():
-                check_deterministic(self.method, self.total, source, target)
-
-    def _autocast(self) -> torch.autocast:
-        return torch.autocast(self.device.type, torch.bfloat16, self.config.precision == "bf16")
+        for side in filter(None, (self.source, self.target)):
+            side.close()
 
     def _resume(self) -> int:
         """Load the newest checkpoint that all processes have; returns its number of finished steps, 0 without one."""
@@ -196,13 +178,13 @@ class _Training:
         _log.warning("%s: resumed at step %d of %d", self.runtime.title, done, self.total)
         return done
 
-    def _batches(self, reader: BatchReader | None, first: int, weights: np.ndarray | None = None) -> Iterator[Clip]:
-        """Return the batches of a domain from number `first` on, still on the CPU; none without a reader."""
-        if reader is None:
-            return iter(())
-        world, stream = self.accelerator.num_processes, int(reader is self.target)
-        order = StepSampler(len(reader.dataset), self.config.batch, self.seed, first, self.rank, world, stream, weights)
-        return reader.batches(order)
+    def _batches(self, dataset: Clips | None, stream: int) -> DomainBatches | None:
+        if dataset is None:
+            return None
+        return DomainBatches(dataset, self.config, self.seed, stream, self.accelerator, self.runtime.workers)
+
+    def _autocast(self) -> torch.autocast:
+        return torch.autocast(self.accelerator.device.type, torch.bfloat16, self.config.precision == "bf16")
 
     def _finish(self, method: Method) -> None:
         """Perform the work that follows the last step, on the method or on the probe's copy of it."""
@@ -211,23 +193,17 @@ class _Training:
     def _run_once(self, work: Callable[..., None], number: int) -> None:
         """Run a method's `prepare` (number 1) or `finish` (number 2) with batches and random numbers of its own."""
         self._seed_generators(-number)
-        source, target = (
-            reader and (clip.to(self.device) for clip in self._batches(reader, _FAR * number))
-            for reader in (self.source, self.target)
-        )
-        work(source, target)
+        work(*(side and side.whole(_FAR * number) for side in (self.source, self.target)))
 
-    def _update(self, step: int, sources: Iterator[Clip], targets: Iterator[Clip]) -> _Update:
+    def _update(self, step: int, sources: _Crops, targets: _Crops) -> _Update:
         """Forward and backward passes of a step, and the optimizer's update."""
         rate = set_learning_rate(self.optimizer, self.config.optimizer, step, self.total)
         self.optimizer.zero_grad(set_to_none=True)
         every, passes = self.runtime.figure_every, self.config.accumulate
         draw = every > 0 and (step + 1) % every == 0 and self.is_main
-        cropping = self.config.crop, self.config.balanced_crop, self.device
         for part in range(passes):
             self._seed_generators(step * passes + part)
-            source, _ = crop_randomly(next(sources, None), *cropping)
-            target, windows = crop_randomly(next(targets, None), *cropping)
+            (source, _), (target, windows) = next(sources, (None, None)), next(targets, (None, None))
             with self._autocast():
                 output = self.method.step(step, self.total, source, target, draw=draw and part + 1 == passes)
                 loss = torch.stack([term.float() for term in output.terms.values()]).sum()

@@ -219,17 +219,22 @@ def adapt(folder, device, counted):
 
 
 def main(folder, *parts):
-    """Run the parts, and write the result of each, or its traceback, to FOLDER/PART.json."""
+    """Run the parts, and write the result of each, or its traceback, to FOLDER/PART.json.
+
+    The names of all operations that ran on the device go into a file named after the first part.
+    """
     sys.path.insert(0, str(SECOND_DEVICE.parent))
     import second_device
 
-    device = second_device.install()
+    device, check, operations = second_device.install(), second_device._check, set()
+    second_device._check = lambda func, *more: (operations.add(func.name().removeprefix("aten::")), check(func, *more))
     for part in parts:
         try:
             found = {"result": globals()[part](Path(folder), device, second_device.counted)}
         except Exception:  # the test of this part fails with it, and the other parts still run
             found = {"traceback": traceback.format_exc()}
         Path(folder, f"{part}.json").write_text(json.dumps(found), encoding="utf-8")
+    Path(folder, f"{parts[0]}.operations").write_text("\n".join(operations), encoding="utf-8")
 
 
 if __name__ == "__main__":

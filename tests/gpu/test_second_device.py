@@ -1,0 +1,145 @@
+"""Training, evaluation, prediction and adaptation on a stand-in for a GPU; see helpers/on_second_device.py.
+
+`pytest tests/gpu/test_second_device.py -k waits -s` prints how often a step waits for the device and uploads to it.
+"""
+
+import json
+import os
+import subprocess
+import sys
+from collections import Counter, defaultdict
+from contextlib import nullcontext
+from pathlib import Path
+
+import numpy as np
+import pytest
+import torchgen
+import yaml
+from helpers import on_second_device
+from helpers.beside import SECOND_DEVICE
+
+pytestmark = pytest.mark.skipif(not SECOND_DEVICE.is_file(), reason=f"needs {SECOND_DEVICE.name}")
+
+TESTS = Path(__file__).parents[1]
+CASES = on_second_device.recipes()
+TOGETHER = ("bf16", "resumed", "deterministic", "inference", "adapt")
+"""The parts that share one process, which saves importing torch for each."""
+
+
+def uncounted():
+    return nullcontext(defaultdict(Counter))
+
+
+@pytest.fixture(scope="module")
+def folder(tmp_path_factory):
+    return tmp_path_factory.mktemp("second-device")
+
+
+@pytest.fixture(scope="module")
+def pair(folder):
+    return on_second_device.toy_pair(folder)
+
+
+@pytest.fixture(scope="module")
+def result(folder):
+    """Return a function that gives the result of a part on the stand-in."""
+
+    def read(part):
+        file = folder / f"{part}.json"
+        if not file.exists():
+            command = [sys.executable, on_second_device.__file__, folder, *(TOGETHER if part in TOGETHER else [part])]
+            variables = os.environ | {"PYTHONPATH": os.pathsep.join([str(TESTS.parent), str(TESTS)])}
+            done = subprocess.run(command, env=variables, capture_output=True, text=True, check=False)
+            assert done.returncode == 0, done.stderr
+        found = json.loads(file.read_text(encoding="utf-8"))
+        assert "traceback" not in found, found["traceback"]
+        return found["result"]
+
+    return read
+
+
+def batch_tensors(pair, case):
+    """Count the tensors in the batches of a step: frames, labels, and each optical flow with its validity mask."""
+    method, domains = on_second_device.toy_method(pair, *case[:2])
+    sides = ((method.source_needs, domains.source), (method.target_needs, domains.target))
+    return sum(1 + (needs.labels or domain.taught) + 2 * len(needs.optical_flow) for needs, domain in sides if needs)
+
+
+def test_a_step_waits_at_most_once_and_uploads_only_its_batch(result, pair):
+    trained = {name: found for name, found in result("methods").items() if found["losses"]}
+    print(f"\n{'method':40} waits  uploads  tensors in the batch")
+    for name, found in trained.items():
+        waits, uploads = (sum(found[kind].values()) for kind in ("wait", "upload"))
+        batch = batch_tensors(pair, CASES[name])
+        print(f"{name:40} {waits:5g}  {uploads:7g}  {batch:20}")
+        keeps_rare_classes = CASES[name][1].name in ("stcl", "quadmix")
+        assert waits <= keeps_rare_classes, (name, found["wait"])
+        assert uploads == batch, (name, found["upload"])
+    assert trained.keys() == CASES.keys() - {"adabn"}
+
+
+@pytest.mark.parametrize("name", CASES)
+def test_a_method_has_the_losses_of_the_cpu_and_needs_no_float64(result, pair, name):
+    """The stand-in draws the CPU's random numbers, so this compares the code for GPUs with that for CPUs."""
+    found, expected = result("methods")[name], on_second_device.train(pair, CASES[name], "cpu", uncounted)
+    assert found["losses"] == pytest.approx(expected["losses"], rel=2e-3)
+    assert not found["float64"]
+    assert not found["nondeterministic"] or name in ("etc", "davss")
+
+
+def test_bf16_gives_nearly_the_losses_of_fp32_on_both_devices(result, pair):
+    expected = on_second_device.train(pair, CASES["stcl"], "cpu", uncounted)["losses"]
+    for losses in (result("bf16"), on_second_device.bf16(pair.workspace.root, "cpu", uncounted)):
+        assert losses != expected
+        assert losses == pytest.approx(expected, rel=0.02)
+
+
+def test_a_resumed_training_is_exact(result):
+    (_, whole), (first, resumed) = result("resumed")
+    assert (first, resumed) == (2, whole)
+
+
+@pytest.mark.parametrize(
+    ("name", "operation"),
+    [("etc", "grid_sample"), ("davss", "grid_sample"), ("psp", "adaptive average pooling"), ("vit", "bicubic")],
+)
+def test_what_cannot_be_deterministic_is_refused_before_the_first_step(result, name, operation):
+    found = result("deterministic")[name]
+    assert operation in found["error"]
+    assert "set `deterministic: false`" in found["error"]
+    assert not found["trained"]
+
+
+def test_stcl_trains_deterministically(result):
+    assert result("deterministic")["stcl"] == {"error": None, "trained": True, "met": 0}
+
+
+def test_evaluation_prediction_and_raft_give_the_results_of_the_cpu(result, folder):
+    found, expected = result("inference"), on_second_device.inference(folder, "cpu", uncounted)
+    assert found["miou"] == pytest.approx(expected["miou"], abs=1e-3)
+    assert np.mean(np.equal(found["labels"], expected["labels"])) > 0.999
+    assert found["flow"] == pytest.approx(expected["flow"], rel=1e-3)
+    assert not found["float64"]
+
+
+def test_adapt_trains_on_the_device_while_a_thread_reads(result):
+    found = result("adapt")
+    assert found["changed"]
+    assert any(name.startswith("reader") for name in found["threads"])
+    assert not found["float64"]
+
+
+def test_torch_declares_a_kernel_for_apples_gpu_for_every_operation_that_ran(result, folder):
+    """This reads torch's table of kernels; it cannot tell whether a kernel accepts every argument."""
+    for part in ("methods", "adapt"):
+        result(part)
+    table = Path(torchgen.__file__).parent / "packaged/ATen/native/native_functions.yaml"
+    declared = {entry["func"].partition("(")[0]: entry for entry in yaml.load(table.read_bytes(), yaml.CSafeLoader)}
+
+    def runs_on_mps(name):
+        backends, delegate = " ".join(declared[name].get("dispatch", ())), declared[name].get("structured_delegate")
+        return "MPS" in backends or "Composite" in backends or (runs_on_mps(delegate) if delegate else not backends)
+
+    ran = {name for file in folder.glob("*.operations") for name in file.read_text(encoding="utf-8").split()}
+    assert len(ran) > 100
+    assert not [name for name in ran if name in declared and not runs_on_mps(name)]
