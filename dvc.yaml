@@ -1,18 +1,19 @@
-# The graph: the only place that says which stage follows which; `dvc dag` draws it.
+# The pipeline: its stages and their dependencies. `dvc dag` draws it.
 #
-# A shell runs each `cmd`, before anything has checked params.yaml. Names therefore never stand in it as they are:
-# `${item}` becomes quoted options (--pair street --recipe stcl --seed 0), and a stage without them finds them in `meta`.
+# A shell runs each `cmd` before params.yaml is validated, so names from params.yaml are never pasted into a command.
+# `${item}` expands to quoted options (--pair street --recipe stcl --seed 0); other stages read their names from `meta`.
 #
-# `meta` also says what a stage needs on a cluster: gpu, cpus, memory (GiB), hours, and whether it resumes after its time
-# limit. `Resources` in tasks/graph.py has the defaults. `local` stages read files that other machines may lack; without a
-# shared disk they run where the flow was started. A change of these repeats no stage.
+# `meta` also declares a stage's resources on a cluster: gpu, cpus, memory (GiB), hours, and whether it resumes after its
+# time limit. `Resources` in tasks/graph.py has the defaults. With `gpu_if`, a stage gets a GPU only if its section of
+# params.yaml has the given values. `local` stages read files that other machines may lack; without a shared disk they
+# run where the flow was started. Changing any of these reruns no stage.
 vars:
   - teachers: {}   # for a params.yaml without that section
 
 stages:
-  versions:   # what is not in params.yaml: places and content of files, the renderer, label spaces, start models
+  versions:   # records inputs outside params.yaml: data paths and contents, the renderer, label spaces, source models
     cmd: python -m stages.versions
-    always_changed: true   # it looks whether files have changed, which takes a second; other stages run if they have
+    always_changed: true   # the check takes a second; other stages rerun only if it finds a change
     meta: {local: true}
     params: [data_sets, networks]
     outs:
@@ -21,8 +22,8 @@ stages:
           persist: true   # edited by the user
       - artifacts/versions.json:
           cache: false
-          persist: true   # as are the others, so that they are written only if something has changed
-      - artifacts/data/none:           # neither has data: the source of a pair with `source: none`
+          persist: true   # kept, so that it is rewritten only if something has changed
+      - artifacts/data/none:           # these two are empty placeholders for a pair with `source: none`
           cache: false
           persist: true
       - artifacts/optical_flow/none:
@@ -48,13 +49,13 @@ stages:
     outs:
       - artifacts/optical_flow/${item.data-set}:
           persist: true   # videos that are done are kept when it is interrupted
-    meta: {resumes: true}
+    meta: {gpu_if: {estimator: raft}, resumes: true}
 
   index:
     foreach: ${pairs}
     do:
       cmd: python -m stages.index
-      meta: {pair: "${key}", refers: true}   # to the frames and optical flow that it lists: its readers read them as well
+      meta: {pair: "${key}", refers: true}   # stages that read the index also read the frames and optical flow in it
       params:
         - pairs.${key}
         - artifacts/versions.json: ["label_spaces.${item.label_space}"]   # its hash is part of what later stages read
@@ -92,7 +93,7 @@ stages:
       - artifacts/pairs/${item.pair}
     outs:
       - artifacts/pretrained/${item.pair}/seed-${item.seed}/${item.teacher}.teacher
-    meta: {gpu: 1, resumes: true}   # by its cache of features
+    meta: {gpu: 1, resumes: true}   # from its feature cache
 
   label:
     matrix: {pair: "${pairs}", teacher: "${teachers}", network: "${networks}", seed: "${seeds}"}
@@ -137,7 +138,7 @@ stages:
   continue:
     matrix: {pair: "${pairs}", recipe: "${continued}", seed: "${seeds}"}
     cmd: python -m stages.adapt
-    params: ["pairs.${item.pair}", networks, adaptation, continued]   # all of it: a matrix over a list names stages by number
+    params: ["pairs.${item.pair}", networks, adaptation, continued]   # all of `continued`, because a matrix over a list names stages by number
     deps:
       - artifacts/pairs/${item.pair}
       - artifacts/pretrained/${item.pair}/seed-${item.seed}
@@ -172,7 +173,7 @@ stages:
       - artifacts/evaluations/${item.pair}
     outs:
       - artifacts/reports/${item.pair}
-    meta: {local: true}   # it reads all that was measured here, also of recipes that have been removed since
+    meta: {local: true}   # it reads all metrics on this machine, including those of removed recipes
 
 plots:
   - artifacts/reports/street/comparison.csv:

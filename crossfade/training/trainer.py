@@ -18,7 +18,6 @@ import numpy as np
 import torch
 
 from crossfade.data.clip import Clip
-from crossfade.data.dataset import Clips
 from crossfade.data.transforms.crop import Windows
 from crossfade.device import deterministic_algorithms, warn_of_emulated_bf16
 from crossfade.errors import UserError, error_context
@@ -119,14 +118,16 @@ class _Training:
     def __init__(
         self, trainer: Trainer, method: Method, pair: TrainingPair, seed: int, checkpoints: Checkpoints | None
     ) -> None:
-        """Create data sets and the optimizer; nothing is trained yet. Arguments as those of `Trainer.fit`."""
         self.config, self.runtime, self.tracker = trainer.config, trainer.runtime, trainer.tracker
         self.accelerator, self.method, self.seed, self.checkpoints = trainer.accelerator, method, seed, checkpoints
         self.rank, self.is_main = self.accelerator.process_index, self.accelerator.is_main_process
         self.total = self.config.steps if method.trains else 0
         source = None if method.source_needs is None else dataset_for(pair.source, method.source_needs)
         target = None if method.target_needs is None else dataset_for(pair.target, method.target_needs)
-        self.source, self.target = self._batches(source, stream=0), self._batches(target, stream=1)
+        self.source, self.target = (
+            None if data is None else DomainBatches(data, self.config, seed, k, self.accelerator, self.runtime.workers)
+            for k, data in enumerate((source, target))
+        )
         if self.runtime.compile:
             method.network.frame.compile()
         if self.config.precision == "bf16":
@@ -177,11 +178,6 @@ class _Training:
         self.method.load_state_dict(state["method"])
         _log.warning("%s: resumed at step %d of %d", self.runtime.title, done, self.total)
         return done
-
-    def _batches(self, dataset: Clips | None, stream: int) -> DomainBatches | None:
-        if dataset is None:
-            return None
-        return DomainBatches(dataset, self.config, self.seed, stream, self.accelerator, self.runtime.workers)
 
     def _autocast(self) -> torch.autocast:
         return torch.autocast(self.accelerator.device.type, torch.bfloat16, self.config.precision == "bf16")

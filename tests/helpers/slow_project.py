@@ -76,6 +76,7 @@ def settings(**variables: str) -> dict[str, str]:
     """The environment of a flow."""
     kept = {name: value for name, value in os.environ.items() if not name.startswith("PREFECT")}
     path = f"{BIN}{os.pathsep}{os.environ['PATH']}"
+    kept["CROSSFADE_DEVICE"] = "cpu"  # the GPUs of the test clusters do not exist
     return {**kept, "PYTHONPATH": f"{ROOT}{os.pathsep}{kept.get('PYTHONPATH', '')}", "PATH": path, **variables}
 
 
