@@ -14,6 +14,7 @@ from typing import Any
 
 from crossfade.adaptation.compare import compare
 from crossfade.adaptation.config import RECIPE, USUAL, AdaptConfig
+from crossfade.adaptation.own_labels import check_labels
 from crossfade.adaptation.page import adaptation_page, taught_by, write_before_after, write_first_look
 from crossfade.adaptation.points import labeled_points
 from crossfade.adaptation.steps import Work, fit_student, label, select_frames, steps_within, teach
@@ -23,6 +24,7 @@ from crossfade.data.answers import ANSWERS, mark_taught, read_answers
 from crossfade.data.dataset import fitted_size
 from crossfade.datasets.footage.files import open_videos
 from crossfade.datasets.footage.index import SELECTION
+from crossfade.datasets.labeled.overview import SHEET
 from crossfade.device import choose_device
 from crossfade.errors import UserError
 from crossfade.evaluation.difference import sentence
@@ -95,6 +97,7 @@ def adapt_footage(
     source: str | Path | None = None,
     labels: Path | None = None,
     model_options: Mapping[str, Any] | None = None,
+    table: str | None = None,
 ) -> Adapted:
     """Adapt a model to videos and write it, with a page and a before/after video, to a folder.
 
@@ -116,8 +119,9 @@ def adapt_footage(
             teacher; None: DINOv2-base, and DINOv2-large on a GPU.
         source: a folder of labeled images in the model's classes, or "none"; None: rendered towns, if they show all of
             these classes.
-        labels: a folder of label images for some frames of the videos, from which teacher and student learn.
         model_options: arguments of `crossfade.load_model`, such as `size` and `mean`, for a model given by its name.
+        labels: label images or an export for some frames of the videos, from which teacher and student learn.
+        table: what the ids of `labels`, or else of `source`, mean: a list of classes, or a built-in table.
 
     Raises:
         UserError: a video cannot be read, `out` holds something else, there is too little footage, or nothing can
@@ -136,7 +140,7 @@ def adapt_footage(
     paths, shape = [*opened], next(iter(opened.values())).size
 
     config = AdaptConfig.of_recipe(patterns).on_device(choose_device(runtime.device)).for_model(given)
-    config = config.for_frames(shape).with_data(source, labels).with_teacher(teacher, out / WORK / "converted")
+    config = config.for_frames(shape).with_data(source, labels, table).with_teacher(teacher, out / WORK / "converted")
     config = config.lengthened(minutes / USUAL_MINUTES if steps is None else steps / config.training.steps)
     config.check_teachable()
     answers = read_answers(out / ANSWERS)
@@ -145,6 +149,7 @@ def adapt_footage(
     work.folder.mkdir(parents=True, exist_ok=True)
     start = replace(given, network=copy.deepcopy(given.network))  # the caller's stays on its device
     start = with_distinct_classes(start)
+    check_labels(config, start, out / SHEET)
     write_first_look(paths[:4], start, out / "first_look.png", runtime.device)
 
     frames = select_frames(config, work)

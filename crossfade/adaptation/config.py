@@ -23,6 +23,7 @@ from crossfade.datasets.footage.config import FootageConfig, FootageLabels
 from crossfade.datasets.street.dataset import LABELS, StreetConfig
 from crossfade.datasets.street.towns import street_classes, with_street_table
 from crossfade.errors import UserError, error_context
+from crossfade.io.files import expanded
 from crossfade.methods.stcl import STCLConfig
 from crossfade.models.checkpoint_io import Model, read_description
 from crossfade.models.frame.base import FrameModel
@@ -165,16 +166,20 @@ class AdaptConfig:
         crop = [min(both) for both in zip(fitted_size(shape, self.training.crop or size), size, strict=True)]
         return replace(self, size=size, source=source, training=updated(self.training, crop=crop))
 
-    def with_data(self, source: str | Path | None, labels: Path | None) -> Self:
+    def with_data(self, source: str | Path | None, labels: Path | None, table: str | None = None) -> Self:
         """With the user's labeled source (a folder, or "none") in place of the towns, and labels of some frames.
 
         Without a choice, the towns are the source only if they show all classes of the model. They would teach it that
-        another class, such as a lane marking, is road.
+        another class, such as a lane marking, is road. `table` says what the ids of `labels` mean or, without those,
+        the ids of `source`. By default a list of classes in their folder says it, or they are the model's.
         """
         config = self
+        if table is not None and labels is None and source in (None, NO_SOURCE):
+            raise UserError("--table says what the ids of your labels mean: name them by --labels or --source")
+        table = str(expanded(table).absolute()) if table and Path(table).suffix else table
         if labels is not None:
-            folder = existing_folder(labels, "--labels").absolute()
-            train_labels = FootageLabels(folder=folder, table=str(find_classes(folder) or OWN))
+            folder = expanded(labels).absolute()  # or the file of an export
+            train_labels, table = FootageLabels(folder=folder, table=table or str(find_classes(folder) or OWN)), None
             config = replace(config, footage=updated(self.footage, train_labels=train_labels))
         if source is None and all(street_classes(self.label_space)):
             return config
@@ -183,7 +188,7 @@ class AdaptConfig:
         if source is None or source == NO_SOURCE:
             return config
         root = existing_folder(Path(source), "--source").absolute()
-        table, frames = str(find_classes(root) or OWN), 25 * self.teacher.frames
+        table, frames = table or str(find_classes(root) or OWN), 25 * self.teacher.frames
         return replace(config, source=OwnFolderConfig(root=root, table=table, splits={"train": 1.0}, frames=frames))
 
     def with_teacher(self, teacher: str | TeacherOptions | None, copies: Path) -> Self:

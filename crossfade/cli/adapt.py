@@ -31,7 +31,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--steps", type=at_least(1), help="so many training steps, however long they take")
     parser.add_argument("--teacher", help="dinov2-small, dinov2-base, dinov2-large, or a model")
     parser.add_argument("--source", metavar="DIR", help="labeled images to mix in, or none; default: towns")
-    parser.add_argument("--labels", type=a_path, metavar="DIR", help="PNGs of class ids for some frames of the videos")
+    parser.add_argument("--labels", type=a_path, metavar="PATH", help="label images or an export for some frames")
+    parser.add_argument("--table", help="what their ids mean; default: the model's ids")
     parser.add_argument("--seed", type=at_least(0), default=0, help="determines everything random; default: 0")
     parser.add_argument("--force", action="store_true", help="keep the adapted model even if it is not better")
     add_runtime(parser)
@@ -57,6 +58,7 @@ def main(options: argparse.Namespace) -> int:
         teacher=options.teacher,
         source=options.source,
         labels=options.labels,
+        table=options.table,
     )
     print("share of the pixels of the first video, before and after:")
     rows = [(name, f"{old:6.1%}", f"{new:6.1%}") for name, (old, new) in result.shares.items() if max(old, new) >= 0.01]

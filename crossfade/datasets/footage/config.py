@@ -13,7 +13,7 @@ class FootageLabels(BaseModel):
     """Label images for some frames of the footage.
 
     Attributes:
-        folder: contains the PNGs, as large as the frames, with ids in one channel or as palette indices.
+        folder: contains the label images, as large as the frames; or the export of a labeling tool (docs/own-data.md).
         table: what the ids mean: a table of ids that a label space knows (`crossfade labels NAME` lists them:
             "cityscapes_ids", "camvid11", …), "own" for the ids of the pair's `label_spaces` entry, or a file that lists
             classes, in any of the forms of crossfade/data/class_list.py.

@@ -18,21 +18,24 @@ import numpy as np
 from crossfade.data.manifest import UNLABELED, Frame, Manifest, Video
 from crossfade.data.spacing import evenly_spaced, spread_evenly
 from crossfade.data.video.reader import FrameSource
-from crossfade.datasets.footage.config import FootageConfig, FootageLabels, input_paths
+from crossfade.datasets.footage.config import FootageConfig, input_paths
 from crossfade.datasets.footage.files import left_out, open_videos
 from crossfade.datasets.footage.labels import (
     FEWEST,
     IdTable,
     LabeledClip,
+    by_video,
     check_apart,
     check_classes,
-    find_labels,
+    match_footage,
     plan_clips,
     read_clips,
     read_labels,
     read_table,
 )
 from crossfade.datasets.footage.survey import Stretch, Survey, find_stretches, shot_starts, survey_video
+from crossfade.datasets.labeled.matching import Matches
+from crossfade.datasets.labeled.reader import LabelReader
 from crossfade.datasets.spec import DatasetSpec
 from crossfade.errors import UserError
 from crossfade.io.files import jpeg_bytes, png_bytes, write_json, write_zip
@@ -76,9 +79,7 @@ def prepare(config: FootageConfig, folder: Path, workers: int = 1) -> Manifest:
     ids = UNLABELED
     some = config.labels or config.train_labels
     if some is not None:
-        table = read_table(some.table)
-        labeled = _keep_labeled(folder, config, table, footage, surveys)
-        ids = table.labels
+        labeled, ids = _keep_labeled(folder, config, read_table(some.table), footage, surveys)
     least = 1 if any(clip.video.split == "val" for clip in labeled) else 2
     found = _unlabeled(config, surveys, labeled)
     while len(found) < least and config.clip_frames > FEWEST:  # a few seconds of video make a few short clips
@@ -162,17 +163,25 @@ def _write_stretches(
 
 def _keep_labeled(
     folder: Path, config: FootageConfig, table: IdTable, footage: Mapping[Path, FrameSource], surveys: Sequence[Survey]
-) -> list[Labeled]:
-    """Write the clips around labeled frames; the first ones are for the oracle, if `for_oracle` asks for any."""
+) -> tuple[list[Labeled], str]:
+    """Write the clips around labeled frames, and return them with the table of their ids.
+
+    The first clips are for the oracle, if `for_oracle` asks for any.
+    """
+    given = filter(None, (config.labels, config.train_labels))
+    matches = {labels: match_footage(labels, [*footage], [*footage.values()]) for labels in given}
+    reader = LabelReader([label for found in matches.values() for label in found.labels.values()], table)
+    for sentence in (*(note for found in matches.values() for note in found.notes), *reader.sentences()):
+        print(f"{folder.name}: {sentence}")
     scored: list[LabeledClip] = []
     splits: dict[int, str] = {}
     if config.labels is not None:
-        scored = _plan_labeled(config, config.labels, footage, surveys)
+        scored = _plan_labeled(config, matches[config.labels], footage, surveys)
         for_oracle = round(config.labels.for_oracle * (len(scored) - 1))
         splits = {id(plan): "train" if k < for_oracle else "val" for k, plan in enumerate(scored)}
     plans = list(scored)
     if config.train_labels is not None:
-        plans += _plan_labeled(config, config.train_labels, footage, surveys, scored)
+        plans += _plan_labeled(config, matches[config.train_labels], footage, surveys, scored)
     kept = []
     for v, source in enumerate(footage.values()):
         own = [plan for plan in plans if plan.video == v]
@@ -181,16 +190,16 @@ def _keep_labeled(
             size = (images[0].shape[1], images[0].shape[0])
             resized = {
                 indices.index(k): cv2.resize(label, size, interpolation=cv2.INTER_NEAREST_EXACT)
-                for k, label in read_labels(plan, table, source.size).items()
+                for k, label in read_labels(plan, reader, source.size).items()
             }
             name, split = f"{v:03d}-labeled-{indices[0]:06d}", splits.get(id(plan), "train")
             kept.append(Labeled(v, _write_clip(folder, split, name, images, np.array(times), resized)))
-    return kept
+    return kept, reader.labels
 
 
 def _plan_labeled(
     config: FootageConfig,
-    labels: FootageLabels,
+    labels: Matches[tuple[int, int]],
     footage: Mapping[Path, FrameSource],
     surveys: Sequence[Survey],
     scored: Sequence[LabeledClip] = (),
@@ -199,7 +208,7 @@ def _plan_labeled(
     plans: list[LabeledClip] = []
     alone: list[Path] = []
     sources = [*footage.values()]
-    for v, known in enumerate(find_labels(labels, [*footage], sources)):
+    for v, known in enumerate(by_video(labels, len(sources))):
         step = max(1, round((sources[v].rate or config.rate) / config.rate))
         sampled = surveys[v].indices
         starts = np.flatnonzero(shot_starts(surveys[v], config))
