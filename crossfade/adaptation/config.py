@@ -70,7 +70,7 @@ class AdaptConfig:
         footage: the videos, and which clips of them are kept.
         optical_flow: how it is estimated within these clips.
         source: the labeled frames that the teacher learns from and that are mixed into the student's; None: none.
-        teacher: who writes the pseudo-labels.
+        teacher: the options of the teacher, which writes the pseudo-labels.
         method, training: how the student learns.
         past: how many frames before the present one the source model reads.
     """
@@ -87,7 +87,7 @@ class AdaptConfig:
 
     @classmethod
     def of_recipe(cls, videos: Sequence[str]) -> Self:
-        """The settings of the experiment's recipe, for these videos."""
+        """Read the settings of the experiment's recipe, and apply them to these videos."""
         params = check_params(experiment_text(EXPERIMENT), {"footage": {"videos": list(videos)}})
         pair, method = params.pairs[PAIR], params.recipes[RECIPE].method
         footage, source = params.data_sets[pair.target], params.data_sets[pair.source]
@@ -98,7 +98,7 @@ class AdaptConfig:
         return cls(pair.space, pair.size, footage, flow, source, teacher, method, params.training_of(RECIPE))
 
     def on_device(self, device: torch.device) -> Self:
-        """With the larger budget of a GPU: a larger teacher, more frames and more steps."""
+        """Raise the budget on a GPU: a larger teacher at a higher resolution, more frames and more steps."""
         if device.type != "cuda":
             return self
         assert isinstance(self.source, StreetConfig)
@@ -112,7 +112,7 @@ class AdaptConfig:
         )
 
     def for_model(self, start: Model) -> Self:
-        """With the classes, the size and the learning rates that suit a source model.
+        """Set the classes, the input size and the learning rates that suit a source model.
 
         Raises:
             UserError: the model cannot be adapted.
@@ -120,7 +120,7 @@ class AdaptConfig:
         frame = start.network.frame
         if any(isinstance(part, FrozenViT) for part in frame.modules()):
             raise UserError(
-                "a head on a frozen transformer labels the videos that others learn from, so it cannot be adapted: use "
+                "this model is a head on a frozen transformer, which is meant as a teacher and cannot be adapted: use "
                 "it as it is, or name it by --teacher"
             )
         if isinstance(start.network.temporal.schedule, KeyFrames):
@@ -159,7 +159,7 @@ class AdaptConfig:
         )
 
     def for_frames(self, shape: tuple[int, int]) -> Self:
-        """With sizes in the aspect ratio of frames (H, W)."""
+        """Fit all sizes to the aspect ratio of frames (H, W)."""
         size, source = fitted_size(shape, self.size), self.source
         if isinstance(source, StreetConfig):
             source = updated(source, size=fitted_size(shape, source.size))
@@ -167,7 +167,7 @@ class AdaptConfig:
         return replace(self, size=size, source=source, training=updated(self.training, crop=crop))
 
     def with_data(self, source: str | Path | None, labels: Path | None, table: str | None = None) -> Self:
-        """With the user's labeled source (a folder, or "none") in place of the towns, and labels of some frames.
+        """Replace the towns by the user's labeled source (a folder, or "none"), and add labels of some frames.
 
         Without a choice, the towns are the source only if they show all classes of the model. They would teach it that
         another class, such as a lane marking, is road. `table` says what the ids of `labels` mean or, without those,
@@ -192,7 +192,7 @@ class AdaptConfig:
         return replace(config, source=OwnFolderConfig(root=root, table=table, splits={"train": 1.0}, frames=frames))
 
     def with_teacher(self, teacher: str | TeacherOptions | None, copies: Path) -> Self:
-        """With another teacher: the short name of an encoder, the name or folder of a model, or any teacher's options.
+        """Choose the teacher by the short name of an encoder, the name or folder of a model, or its options.
 
         A model of another library is converted into the folder `copies`.
 
@@ -210,13 +210,13 @@ class AdaptConfig:
         return replace(self, teacher=teacher)
 
     def lengthened(self, factor: float) -> Self:
-        """With so many times the steps, if that is more; the teacher's frames grow with its square root."""
+        """Multiply the steps by a factor, and the teacher's frames by its square root; factors below 1 are ignored."""
         factor = max(1.0, factor)
         teacher = updated(self.teacher, frames=round(self.teacher.frames * factor**0.5))
         return replace(self, teacher=teacher).with_steps(round(self.training.steps * factor))
 
     def with_steps(self, steps: int) -> Self:
-        """With so many training steps."""
+        """Set the number of training steps."""
         return replace(self, training=updated(self.training, steps=steps))
 
     def check_teachable(self) -> None:
@@ -231,19 +231,19 @@ class AdaptConfig:
 
 
 def updated(config: Config, **values: Any) -> Config:
-    """A validated copy of a configuration with some other values."""
+    """Copy a configuration with some values replaced, and validate the copy."""
     return type(config).model_validate({key: getattr(config, key) for key in config.model_fields_set} | values)
 
 
 def _label_space(model: Model) -> LabelSpace:
-    """The classes of a model, with a table for those of the towns; by their names if no label space has them."""
+    """Build the model's label space with a mapping from the towns' classes, matched by name unless one is built in."""
     if model.label_space in label_space_names() and load_label_space(model.label_space).knows(LABELS):
         return load_label_space(model.label_space)
     return with_street_table(with_synonyms(model.classes, model.colors.tolist()).label_space(OWN))
 
 
 def frozen_stride(frame: FrameModel) -> int:
-    """The highest stride up to which a part of the encoder can be frozen, of those that save time; 0: none."""
+    """Find the stride (8 or 4) up to which the encoder's first layers can be frozen; 0 if they cannot."""
     frame = copy.deepcopy(frame)
     for stride in (8, 4):
         frame.requires_grad_(True)

@@ -44,7 +44,7 @@ from crossfade.versions import TRAINED_BY, options_of, up_to_date
 _log = logging.getLogger(__name__)
 
 FEWEST, TIMED = 20, 8
-"""Steps below which a training hardly changes the model, and how many are timed."""
+"""The number of steps below which a training hardly changes the model, and the number of steps that are timed."""
 
 
 @dataclass(frozen=True)
@@ -57,7 +57,7 @@ class Work:
     workers: int = 1
 
     def context(self, config: AdaptConfig) -> TeacherContext:
-        """The same for the teacher."""
+        """Build the teacher's context from these settings."""
         device = choose_device(self.runtime.device)
         return TeacherContext(config.label_space, Path(), self.folder / "cache", device, self.workers)
 
@@ -153,7 +153,7 @@ def label(teacher: Path, start: Model, frames: Frames, config: AdaptConfig, work
 def steps_within(
     minutes: float, start: Model, frames: Frames, labels: PseudoLabels, config: AdaptConfig, work: Work
 ) -> int:
-    """The configured number of steps, or as many as fit into `minutes`; a resumed adaptation gets the same number."""
+    """Limit the configured steps to what fits into `minutes`; a resumed adaptation gets the same number again."""
     note = work.folder / "steps.json"
     inputs = _student_inputs(labels, config) | {"minutes": minutes}
     if note.is_file() and up_to_date((known := read_json(note))["inputs"], inputs):
@@ -210,7 +210,7 @@ def _prepared(config: Any, folder: Path, work: Work) -> Manifest:
 
 
 def _inputs(frames: Frames, config: AdaptConfig, work: Work) -> dict[str, Any]:
-    """What every step after `select_frames` depends on."""
+    """Collect the inputs that every step after `select_frames` depends on."""
     classes, flow = list(config.label_space.classes), options_of(config.optical_flow)
     return {
         "data": frames.hashes,
@@ -227,7 +227,7 @@ def _student_inputs(labels: PseudoLabels, config: AdaptConfig) -> dict[str, Any]
 
 
 def _student(start: Model, frames: Frames, labels: PseudoLabels, config: AdaptConfig) -> tuple[Method, Domains]:
-    """The method around a copy of the source model, and the domains that it trains on."""
+    """Build the method around a copy of the source model, and the domains that it trains on."""
     network = copy.deepcopy(start.network).train()
     method = build_method(config.method, network, config.label_space.classes)
     supervised, few = frames.source or frames.labeled_target, frames.labeled_target

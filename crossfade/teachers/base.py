@@ -21,7 +21,7 @@ from crossfade.teachers.config import TeacherOptions
 
 @dataclass(frozen=True)
 class TeacherContext:
-    """Where a teacher runs.
+    """The classes, folders and device that a teacher works with.
 
     Attributes:
         label_space: the classes that it has to predict.
@@ -55,7 +55,7 @@ class LabeledPoint:
 
 @dataclass(frozen=True)
 class TeacherData:
-    """What a teacher may learn from.
+    """The data that a teacher may learn from.
 
     Attributes:
         source: the labeled source, if there is one.
@@ -95,7 +95,7 @@ class Teacher(ABC):
     @classmethod
     @abstractmethod
     def load(cls, config: Any, context: TeacherContext, folder: Path) -> Self:
-        """The teacher that `fit` has written into the folder, ready to predict on `context.device`.
+        """Load the teacher that `fit` has written into the folder, ready to predict on `context.device`.
 
         Raises:
             DownloadError: its weights cannot be downloaded.
@@ -103,12 +103,12 @@ class Teacher(ABC):
 
     @classmethod
     def version(cls, config: Any, root: Path) -> str:
-        """A text that changes when a file that the options name does, so that the pseudo-labels are written again."""
+        """Fingerprint the files that the options name, so that the pseudo-labels are written again if one changes."""
         return "none"
 
     @abstractmethod
     def predict(self, domain: Domain, place: Place) -> Tensor:
-        """Probabilities (K, H, W) of the classes in a frame, at the domain's size.
+        """Predict the class probabilities (K, H, W) of a frame, at the domain's size.
 
         `domain.image(*place)` is the frame; its neighbors in the video can be read in the same way.
         """

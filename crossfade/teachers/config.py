@@ -14,14 +14,14 @@ class TeacherSource(Section):
     """Whose predictions a student learns from.
 
     Attributes:
-        kind: "ema": the moving average of the student; "frozen": the model that training starts from; "recipe": the
+        kind: "ema": the EMA of the student's weights; "frozen": the source model, which training starts from; "recipe": the
             model of the recipe that a recipe of `continued` names as `start`; "model": that in `folder`; "labels":
             the label images in `folder`; "pseudo_labels": those that the entry `name` of `teachers` has written.
         folder: of a model, or the name of a model that comes with crossfade; or of label images. Relative to the
             project.
-        optional: where the model in `folder` has to be downloaded and cannot be, a smaller form of it that is at hand
-            labels, or else the model that training starts from alone; a warning says so.
-        table: name of the table of the ids in the label images; None: the ids are those of the pair's classes.
+        optional: if the model in `folder` cannot be downloaded, fall back to a smaller variant that is on disk, and
+            then to the source model, with a warning.
+        table: the label mapping of the label images; None: the ids are those of the pair's classes.
         name: a key of `teachers` in params.yaml.
         class_balance: for "pseudo_labels", the power of the inverse class frequency by which their pixels are weighted;
             0: all the same.
@@ -74,11 +74,11 @@ class RefinementConfig(Section):
             teacher labels alone.
         spatial_prior: Power of the prior, which says how much more frequent a class is around a pixel's position than
             elsewhere in the target; 0: no prior.
-        surfaces_only: The source model and the prior only choose among surfaces (see `islands`). They know the road
-            from the sidewalk, but would erase the signs and poles that a better teacher finds.
-        edges: Iterations in which the borders between classes move to the edges of the frame; 0: they stay.
-        islands: The largest share of a frame's pixels that a region of one surface (road, building, sky, vegetation and
-            the like) may have to take the class of another surface that surrounds it; 0: none does.
+        surfaces_only: The source model and the prior only choose among stuff classes (see `islands`). They tell road
+            from sidewalk, but would erase the signs and poles that a better teacher finds.
+        edges: Iterations of edge-aware mask refinement (PAMR); 0: none.
+        islands: A region of one stuff class (road, building, sky, vegetation and the like) that another one surrounds
+            is relabeled if it covers at most this fraction of the frame; 0: none is.
     """
 
     start_weight: float = Field(default=0.0, ge=0.0, le=4.0)
@@ -93,7 +93,7 @@ class OfflineConfig(RefinementConfig):
 
     Attributes:
         scales: Factors of the frame's height and width, over which the probabilities are averaged.
-        flip: Average over the mirror images too.
+        flip: Average over the flipped frames too.
         frames: The largest number of frames that are labeled, spread evenly; only these are trained on.
         class_balance: Power of the inverse class frequency by which labeled pixels weigh; 0: all the same. It is for
             another teacher alone, because a rare class that the source model sees wrongly would confirm itself.
@@ -106,7 +106,7 @@ class OfflineConfig(RefinementConfig):
 
     @property
     def for_start_model(self) -> Self:
-        """The same, but with the sizes and mirror images that suit the model that training starts from."""
+        """A copy with the default test-time augmentation, which suits the source model."""
         default = OfflineConfig()
         return self.model_copy(update={"scales": default.scales, "flip": default.flip})
 
@@ -121,8 +121,8 @@ class TeacherOptions(Section):
         refine: How its probabilities become pseudo-labels.
         propagate: Over how many frames before and after each labeled one the pseudo-labels are warped along optical
             flow; 0: they are not.
-        optional: Where the teacher cannot be downloaded, a smaller form of it labels, or else the source model; a
-            warning says so.
+        optional: If the teacher cannot be downloaded, fall back to a smaller variant, and then to the source model,
+            with a warning.
     """
 
     kind: str

@@ -19,7 +19,7 @@ NOISE = 1e-3
 
 
 def snapped_to_edges(probabilities: Tensor, frame: Tensor, rounds: int) -> Tensor:
-    """Probabilities (K, H, W) after `rounds` averages over neighbors that look alike in a frame (3, H, W) in [0, 1]."""
+    """Average probabilities (K, H, W) `rounds` times over neighbors of similar color in a frame (3, H, W) in [0, 1]."""
     colors = _neighbors(frame)
     mean = sum(colors, torch.zeros_like(frame)) / len(colors)
     variance = sum(((color - mean).square() for color in colors), torch.zeros_like(frame)) / len(colors)
@@ -34,7 +34,7 @@ def snapped_to_edges(probabilities: Tensor, frame: Tensor, rounds: int) -> Tenso
 
 
 def _neighbors(maps: Tensor) -> list[Tensor]:
-    """Views of maps (C, H, W), each shifted by the way to one neighbor."""
+    """Return views of maps (C, H, W), each shifted by the offset of one neighbor."""
     height, width = maps.shape[-2:]
     distances = [max(1, round(distance * (height * width / AT_PIXELS) ** 0.5)) for distance in DISTANCES]
     far = max(distances)

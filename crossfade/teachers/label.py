@@ -1,4 +1,4 @@
-"""Write pseudo-labels: a teacher labels some frames, and optical flow carries the labels to their neighbors.
+"""Write pseudo-labels: a teacher labels some frames, and optical flow warps the labels onto their neighbors.
 
 The labels are PNGs of class ids, named by the position of their frame among all frames of the domain. An interrupted
 call finds those that it has written.
@@ -71,13 +71,13 @@ def propagate_labels(labeled: Domain, reach: int, folder: Path) -> int:
 
 
 def read_pseudo_labels(domain: Domain, folder: Path) -> Domain:
-    """The domain with all labels that were written into a folder, in place of its own."""
+    """Return the domain with the pseudo-labels in a folder in place of its own labels."""
     images = {image: file for image, file in _files(domain, folder).items() if file.is_file()}
     return with_label_images(domain, images, domain.label_space.name)
 
 
 def _warped(domain: Domain, video: Video, reach: int) -> Iterator[tuple[int, NDArray[np.uint8]]]:
-    """The frames of a video that its labels can be warped onto, and the warped labels."""
+    """Yield each frame of a video that its labels can be warped onto, with the warped labels."""
     keys = [k for k, frame in enumerate(video.frames) if frame.label is not None]
     archive = domain.archive(video) if keys and reach else None
     if archive is None:
@@ -95,13 +95,13 @@ def _warped(domain: Domain, video: Video, reach: int) -> Iterator[tuple[int, NDA
 
 
 def _files(domain: Domain, folder: Path) -> dict[str, Path]:
-    """{ref of a frame: the file of its pseudo-labels} for all frames of a domain."""
+    """Map the image reference of every frame of a domain to the file of its pseudo-labels."""
     frames = (frame for video in domain.videos for frame in video.frames)
     return {frame.image: folder.absolute() / f"{k:06d}.png" for k, frame in enumerate(frames)}
 
 
 def _write(file: Path, labels: NDArray[np.uint8], domain: Domain, video: Video) -> None:
-    """Write labels, with the rows that are cut off when frames of this domain are read."""
+    """Write labels, padded by the bottom rows that are cropped whenever this domain is read."""
     if rows := domain.manifest.reading.crop_bottom:
         labels = np.pad(resize_labels(labels, video.size), ((0, rows), (0, 0)), constant_values=IGNORE)
     write_png(file, labels)

@@ -1,7 +1,7 @@
 """Turn a teacher's probabilities into pseudo-labels, with the help of the frame's edges and of the source model.
 
 What two different models agree on is right more often than what either says. Besides, classes are more probable where
-the target mostly has them, and small patches of one surface within another are mistakes.
+the target mostly has them, and small regions of one stuff class within another are mistakes.
 """
 
 from collections.abc import Collection, Sequence
@@ -27,15 +27,15 @@ from crossfade.teachers.model import probabilities
 PRIOR_FRAMES = 100
 """The largest number of frames that the spatial prior is estimated on."""
 NEIGHBORHOOD = 8
-"""A class is counted within a height / 8 of a place, to all sides."""
+"""The spatial prior averages over a square whose half side is the frame's height divided by this."""
 RARE = 0.01
 """Share of the pixels that is added to every class, so that the places of a rare class count little."""
 MIRRORED = AveragingConfig(flip=True)
-"""How the source model reads a frame beside another teacher."""
+"""The test-time augmentation of the source model when it is ensembled with a teacher."""
 SURFACES = frozenset({"road", "sidewalk", "pavement", "building", "vegetation", "tree", "terrain", "sky"})
-"""Names of the classes that cover large connected areas. An object, such as a car, is rightly surrounded by another."""
+"""Names of the stuff classes, which cover large areas. An object, such as a car, is rightly surrounded by another."""
 SURROUNDED = 0.7
-"""Share of the pixels around a region that need to be of one class."""
+"""The fraction of a region's border that one class must cover for the region to count as surrounded."""
 
 
 @final
@@ -53,7 +53,7 @@ class Refiner:
             self.prior = spatial_prior(start, domain, spread_evenly(places, PRIOR_FRAMES)) ** config.spatial_prior
 
     def labels(self, place: Place) -> NDArray[np.uint8]:
-        """The pseudo-labels (H, W) of a frame."""
+        """Compute the refined pseudo-labels (H, W) of a frame."""
         config, unknown = self.config, self.teacher.unknown
         scores = self.teacher.predict(self.domain, place).to(self.prior.device)
         if config.edges:
@@ -73,7 +73,7 @@ class Refiner:
 
 
 def spatial_prior(network: VideoNetwork, domain: Domain, places: Sequence[Place]) -> Tensor:
-    """How much more frequent a network finds each class around a place than in the frames as a whole, (K, H, W)."""
+    """Estimate the ratio (K, H, W) of each class's local frequency to its overall frequency, from predictions."""
     total = probabilities(network, domain, places[0])
     for place in places[1:]:
         total += probabilities(network, domain, place)
@@ -85,14 +85,14 @@ def spatial_prior(network: VideoNetwork, domain: Domain, places: Sequence[Place]
 
 
 def weighed_among(scores: Tensor, factors: Tensor, classes: list[int]) -> Tensor:
-    """Scores (K, H, W) in which some classes share their sum anew, by `factors`; the others keep their scores."""
+    """Reweight the probabilities (K, H, W) of some classes by `factors`, keeping their sum and all other classes."""
     weighed, result = (scores * factors)[classes], scores.clone()
     result[classes] = weighed / weighed.sum(0).clamp(min=torch.finfo(scores.dtype).tiny) * scores[classes].sum(0)
     return result
 
 
 def joint_scores(scores: Tensor, own: Tensor, weight: float, unknown: Sequence[int] = ()) -> Tensor:
-    """What a teacher and the source model say together, (K, H, W).
+    """Ensemble the probabilities (K, H, W) of a teacher and of the source model by a weighted product.
 
     Unknown classes keep the source model's probabilities, and so do the others where the teacher sees something that
     none of the classes is.
@@ -115,7 +115,7 @@ def joint_scores(scores: Tensor, own: Tensor, weight: float, unknown: Sequence[i
 
 
 def without_islands(labels: NDArray[np.uint8], surfaces: Collection[int], largest: float) -> NDArray[np.uint8]:
-    """Give small regions of a surface the class of another surface by which they are surrounded.
+    """Relabel small regions of a stuff class with the stuff class that surrounds them.
 
     Regions of up to 3 % of the frame with 70 % of their border in one class gave the best labels of real video. With up
     to 10 % of the frame, the labels got worse.

@@ -18,7 +18,7 @@ THUMBNAIL, GRID = (128, 96), (16, 12)
 
 
 def varied_frames(domain: Domain, count: int, labeled: bool = False) -> list[Place]:
-    """At most `count` frames of a domain, in their order; with `labeled`, among those that have a label."""
+    """Choose at most `count` varied frames of a domain, in order; with `labeled`, only labeled ones."""
     places = [(v, k) for v in domain.videos for k, frame in enumerate(v.frames) if frame.label or not labeled]
     if len(places) <= count:
         return places
@@ -36,7 +36,7 @@ def varied_frames(domain: Domain, count: int, labeled: bool = False) -> list[Pla
 
 
 def _look(image: NDArray[np.uint8]) -> NDArray[np.float32]:
-    """A vector with the colors of a frame and the strength of its vertical and horizontal edges, on a coarse grid."""
+    """Describe a frame by its colors and the strength of its vertical and horizontal edges, on a coarse grid."""
     lab = cv2.cvtColor(cv2.resize(image, THUMBNAIL, interpolation=cv2.INTER_AREA), cv2.COLOR_RGB2LAB).astype(np.float32)
     edges = [np.abs(cv2.Sobel(lab[..., 0], cv2.CV_32F, *direction)) / 2 for direction in ((1, 0), (0, 1))]
     return np.asarray(cv2.resize(np.dstack([lab, *edges]), GRID, interpolation=cv2.INTER_AREA).ravel(), np.float32)
