@@ -1,12 +1,16 @@
 """`crossfade export`: write a model as graphs that run without crossfade, or as a smaller model folder."""
 
 import argparse
-from dataclasses import replace
 from pathlib import Path
 from tempfile import TemporaryDirectory
+from typing import TYPE_CHECKING
 
-from crossfade.cli.options import a_path, at_least, one_of
+from crossfade.cli.options import a_path, add_model_options, one_of, read_model_folders, read_models
 from crossfade.errors import UserError
+
+if TYPE_CHECKING:
+    from crossfade.inference.export import Exported
+    from crossfade.models.checkpoint_io import Model
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
@@ -15,10 +19,9 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "--format",
         type=one_of("torch-export", "onnx", "half", "head"),
-        default="torch-export",
         metavar="FORMAT",
-        help="torch-export (default), onnx, half: a model folder with weights of 16 bits, or head: the same without an "
-        "encoder that was not trained and can be downloaded",
+        help="torch-export or onnx (default: by the ending of OUT); half: a model folder with 16-bit weights; head: "
+        "the same without a frozen encoder that can be downloaded",
     )
     parser.add_argument(
         "--out", type=a_path, required=True, metavar="OUT", help="ends in .pt2 or .onnx; a folder for half and head"
@@ -27,39 +30,59 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "--labels", action="store_true", help="the graph takes frames of any size and returns class ids of that size"
     )
     parser.add_argument(
-        "--size",
-        type=at_least(32),
-        nargs=2,
-        metavar=("H", "W"),
-        help="at which the network reads frames; default: its own",
+        "--int8",
+        type=a_path,
+        nargs="+",
+        default=[],
+        metavar="VIDEO",
+        help="quantize an ONNX graph to int8, calibrated on these videos or folders of frames",
     )
+    add_model_options(parser)
 
 
 def main(options: argparse.Namespace) -> int:
     """Write the graphs and print how exactly they reproduce the network."""
     from crossfade.inference.export import export
     from crossfade.models.checkpoint_io import halve_model
-    from crossfade.pipeline.named_models import load_named_model, model_folder
 
-    if options.format in ("half", "head"):
-        if options.labels or options.size:
-            raise UserError(
-                f"--labels and --size are for graphs: leave them out, or leave out --format {options.format}"
-            )
+    form = options.format or ("onnx" if options.out.suffix == ".onnx" else "torch-export")
+    if form in ("half", "head"):
+        if options.labels or options.size or options.int8:
+            raise UserError(f"--labels, --size and --int8 are for graphs: leave them out, or leave out --format {form}")
         with TemporaryDirectory() as copies:
-            folder = model_folder(options.model, copies=Path(copies))
-            halve_model(folder, options.out, with_encoder=options.format == "half")
+            (folder,) = read_model_folders(options, Path(copies), options.model)
+            halve_model(folder, options.out, with_encoder=form == "half")
         print(f"wrote {options.out}")
         return 0
-    model = load_named_model(options.model)
-    if options.size:
-        model = replace(model, size=(options.size[0], options.size[1]))
-    exported = export(model, options.format, options.out, options.labels)
+    (model,) = read_models(options, options.model)
+    size = None if options.size is None else (options.size[0], options.size[1])
+    exported = export(model, form, options.out, options.labels, size, options.int8)
     print(f"wrote {', '.join(map(str, exported.files))}")
+    print(_input_size(model, exported, chosen=bool(options.size or options.int8)))
     if model.steady:
         print("the model is steady on video, but that blending is not in the graph: it computes what --no-steady does")
-    if exported.difference is None:
+    if agreement := exported.agreement:
+        worst = min(agreement.iou, key=agreement.iou.__getitem__)
+        print(
+            f"calibrated on {agreement.calibrated} frames; on {agreement.compared} others, int8 agrees with the "
+            f"original on {agreement.pixels:.1%} of the pixels, least for '{worst}' (IoU {agreement.iou[worst]:.1%})"
+        )
+    elif exported.difference is None:
         print("the form of the graphs was checked; install onnxruntime to compare their output, too")
     else:
         print(f"over {exported.frames} frames they differ from the network by {exported.difference:.1e} of its logits")
     return 0
+
+
+def _input_size(model: "Model", exported: "Exported", chosen: bool) -> str:
+    """Say at which size the graph's network takes frames, and when `predict` uses another one."""
+    from crossfade.data.dataset import fitted_size
+
+    if exported.size is None or exported.keeps_aspect:
+        return "the graph resizes frames of any aspect ratio as `predict` does"
+    text = f"the network's input has height {exported.size[0]}, width {exported.size[1]}"
+    for name, shape in (("1920x1080", (1080, 1920)), ("640x480", (480, 640))):
+        height, width = fitted_size(shape, model.size)
+        if not chosen and (height, width) != exported.size:
+            return f"{text}; to agree with `predict` on {name} video, export with --size {height} {width}"
+    return text

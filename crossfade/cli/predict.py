@@ -2,17 +2,34 @@
 
 import argparse
 import sys
+from contextlib import redirect_stdout
+from typing import TYPE_CHECKING
 
-from crossfade.cli.options import a_path, add_device, add_steady, one_of
+from crossfade.cli.options import a_path, add_device, add_model_options, add_steady, one_of, read_models
+from crossfade.data.video.addresses import PIPE, parse_input, parse_output, shown
+
+if TYPE_CHECKING:
+    from crossfade.inference.predict import Request, Summary
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     """Declare the options of `crossfade predict`."""
-    parser.add_argument("video", type=a_path, metavar="VIDEO", help="a video file or a folder of frames")
     parser.add_argument(
-        "--model", default="street-lite0", help="a folder, a name or a repository; default: street-lite0"
+        "video",
+        type=parse_input,
+        metavar="VIDEO",
+        help="a video file, a folder of frames, a camera's number, a stream such as rtsp://…, or - for standard input",
     )
-    parser.add_argument("--out", type=a_path, required=True, metavar="OUT.mp4", help="the video to write")
+    parser.add_argument(
+        "--model", default="street-lite0", help="a folder, name, repository or .onnx file; default: street-lite0"
+    )
+    parser.add_argument(
+        "--out",
+        type=parse_output,
+        required=True,
+        metavar="OUT.mp4",
+        help="the video to write; or a stream such as udp://…, or - for standard output",
+    )
     parser.add_argument("--beside", metavar="MODEL", help="a second model, shown at the lower right of a diagonal")
     parser.add_argument("--labels", type=a_path, metavar="DIR", help="also write class ids, a PNG per frame")
     parser.add_argument(
@@ -22,30 +39,54 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         help="dis, farneback or none; default: dis if used",
     )
     add_steady(parser)
-    parser.add_argument("--flip", action="store_true", help="average with mirrored frames: twice the time")
+    parser.add_argument("--flip", action="store_true", help="average with flipped frames, which takes twice the time")
     parser.add_argument(
         "--scales", type=float, nargs="+", default=[1.0], metavar="S", help="average over sizes, such as 0.75 1 1.5"
     )
     parser.add_argument(
-        "--runtime", type=one_of("torch", "onnx"), metavar="NAME", help="torch or onnx; default: the faster one"
+        "--runtime",
+        type=one_of("torch", "onnx", "openvino"),
+        metavar="NAME",
+        help="torch, onnx or openvino; default: onnx where it saves time",
+    )
+    parser.add_argument(
+        "--drop-frames",
+        action=argparse.BooleanOptionalAction,
+        help="skip frames of live video when the network is behind; default: yes, unless it is a recording",
+    )
+    parser.add_argument(
+        "--reconnect", type=float, metavar="SECONDS", help="how long to reopen a broken stream, or inf; default: 30"
     )
     parser.add_argument("--rate", type=float, help="frames per second; default: as VIDEO")
     parser.add_argument("--browser", action="store_true", help="write VP9 for web browsers (slower)")
     parser.add_argument("--quiet", action="store_true", help="show no progress bar")
+    add_model_options(parser)
     add_device(parser)
 
 
 def main(options: argparse.Namespace) -> int:
     """Segment the video and print how long it took."""
-    from crossfade.data.label_space import label_space_names
+    from crossfade.inference.predict import predict_video
+
+    messages = sys.stderr if options.out == PIPE else sys.stdout
+    with redirect_stdout(messages):
+        request = _request(options)
+    summary = predict_video(request, progress=not options.quiet)
+    with redirect_stdout(messages):
+        _print_summary(request, summary)
+    return 0
+
+
+def _request(options: argparse.Namespace) -> "Request":
+    from crossfade.data.video.live import RECONNECT
     from crossfade.inference.averaging import AveragingConfig
-    from crossfade.inference.predict import Request, predict_video
-    from crossfade.pipeline.named_models import load_named_model
+    from crossfade.inference.predict import Request
     from crossfade.validation import validated
 
-    request = Request(
+    model, beside = read_models(options, options.model, options.beside)
+    return Request(
         video=options.video,
-        model=load_named_model(options.model).with_steady(options.steady),
+        model=model.with_steady(options.steady),
         out=options.out,
         labels=options.labels,
         optical_flow=options.optical_flow,
@@ -54,16 +95,30 @@ def main(options: argparse.Namespace) -> int:
         browser=options.browser,
         averaging=validated(AveragingConfig, {"flip": options.flip, "scales": options.scales}),
         runtime=options.runtime,
-        beside=None if options.beside is None else load_named_model(options.beside).with_steady(options.steady),
+        beside=None if beside is None else beside.with_steady(options.steady),
+        drop_frames=options.drop_frames,
+        reconnect=RECONNECT if options.reconnect is None else options.reconnect,
     )
-    summary = predict_video(request, progress=not options.quiet)
+
+
+def _print_summary(request: "Request", summary: "Summary") -> None:
+    from crossfade.data.label_space import label_space_names
+    from crossfade.inference.runtimes import NAMES
+
+    runtime = "" if summary.runtime == "torch" else f" with {NAMES[summary.runtime]}"
     print(
         f"{summary.frames} frames in {summary.seconds:.1f} s: {summary.frames / summary.seconds:.1f} frames/s with "
         f"decoding and writing, {summary.frames / summary.network_seconds:.1f} the network alone, on {summary.device}"
+        f"{runtime}"
     )
+    if summary.dropped is not None and summary.delay is not None:
+        print(
+            f"dropped {summary.dropped} of {summary.frames + summary.dropped} frames; the median delay from decoding "
+            f"to writing was {1000 * summary.delay:.0f} ms"
+        )
     for note in summary.notes:
         print(f"note: {note}", file=sys.stderr)
-    print(f"overlay: {options.out}" + (f"; labels: {options.labels}" if options.labels else ""))
+    out = "standard output" if request.out == PIPE else shown(str(request.out))
+    print(f"overlay: {out}" + (f"; labels: {request.labels}" if request.labels else ""))
     if request.model.label_space in label_space_names():
         print(f"what its colors mean: crossfade labels {request.model.label_space}")
-    return 0

@@ -1,30 +1,35 @@
-"""Export a model as graphs that run without crossfade (`crossfade export`).
+"""Export a model as graphs that run without crossfade (`crossfade export`), or that `predict` runs in a faster runtime.
 
-A network without memory becomes one graph: frame → logits. A network with memory becomes two, which have its memory as
-further inputs and outputs: `start`, for frames at which nothing is read, and `step`. A JSON file beside them describes
-inputs and outputs, and for every frame which graph runs and which entries of the memory it reads.
+`crossfade.inference.graphs` explains the graphs. A JSON file beside them describes their inputs and outputs.
 """
 
 import copy
-import importlib.util
-import io
 import logging
-import warnings
-from collections.abc import Callable
+from collections.abc import Sequence
 from contextlib import ExitStack
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, replace
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any
 
+import numpy as np
 import torch
 from torch import Tensor
 
-from crossfade.errors import UserError, unknown_name
-from crossfade.inference.graphs import Graph, Graphs, Run, Tensors, plan_of
+from crossfade.data.dataset import fitted_size, frame_to_tensor, resize_frame
+from crossfade.data.input_size import InputSize
+from crossfade.data.video.reader import open_frames
+from crossfade.errors import UserError, first_line, unknown_name
+from crossfade.inference.exported import OnnxFrameModel
+from crossfade.inference.formats import FORMATS, TRACED, Format
+from crossfade.inference.graphs import Graph, Graphs, Run, plan_of
+from crossfade.inference.quantize import quantize, sample_frames
+from crossfade.inference.resizing import resize_in_graph
+from crossfade.inference.runtimes import NAMES, load_onnx, missing_packages, require_packages
 from crossfade.io.files import atomic_path, write_json
 from crossfade.io.outputs import check_file
 from crossfade.models.checkpoint_io import Model
+from crossfade.models.frame.base import best_classes
 from crossfade.models.temporal.base import Slot
 from crossfade.models.video_network import VideoNetwork
 from crossfade.optical_flow.field import OpticalFlow
@@ -34,13 +39,27 @@ TOLERANCE = 1e-4
 ONNX_RUNTIME = ("onnx", "onnxscript", "onnxruntime")
 """The packages that `with_onnx_runtime` needs."""
 TRACED_FROM, EXPORTED_FROM = 100, 500
-"""Frames from which on ONNX Runtime saves more time than it takes to write the network's graphs: 2 s for most networks
-without memory, 10 to 40 s for others."""
-
-Format = tuple[str, Callable[[Graph, Tensors], bytes], Callable[[Path, list[str]], Run | None]]
-"""The suffix of its files, the function that writes a graph, and the one that reads it back."""
+"""Lengths of a video, in frames, from which ONNX Runtime saves more time than the export takes: 2 s for networks that
+can be traced, and 10 to 40 s for the others."""
 
 _log = logging.getLogger(__name__)
+
+
+@dataclass(frozen=True)
+class Agreement:
+    """How well an int8 graph reproduces the classes that the original network predicts.
+
+    Attributes:
+        calibrated: the number of frames that the graph was calibrated on.
+        compared: the number of other frames, on which it was compared.
+        pixels: the share of their pixels that get the same class.
+        iou: by class name, with the original as the truth; for the classes that have 0.1 % of the pixels or more.
+    """
+
+    calibrated: int
+    compared: int
+    pixels: float
+    iou: dict[str, float]
 
 
 @dataclass(frozen=True)
@@ -51,26 +70,68 @@ class Exported:
         files: the graphs (`step`, or the only one, first) and the description.
         frames: number of frames over which graphs and network were compared.
         difference: the largest difference, relative to the largest logit; None where the graphs could not be run.
+            For an int8 graph, this is measured before the quantization.
+        size: (H, W), the network's input size.
+        keeps_aspect: whether the graph adapts that size to each frame's aspect ratio, as `predict` does.
+        agreement: of an int8 graph with the network.
     """
 
     files: tuple[Path, ...]
     frames: int
     difference: float | None
+    size: tuple[int, int] | None = None
+    keeps_aspect: bool = False
+    agreement: Agreement | None = None
 
 
-def export(model: Model, form: str, out: Path, labels: bool = False) -> Exported:
-    """Write the graphs of a model, read them back, and compare them with the network on the first frames of a video.
+def export(
+    model: Model,
+    form: str,
+    out: Path,
+    labels: bool = False,
+    size: tuple[int, int] | None = None,
+    int8: Sequence[Path] = (),
+) -> Exported:
+    """Write the graphs of a model, load them again, and compare them with the network.
 
     Args:
         model: the model; its network is moved to another memory layout.
         form: a key of `FORMATS`.
         out: file of the graph (of `step`, where there are two); a `-start` graph and a .json file go beside it.
-        labels: whether the graph takes frames of any size and ends in class ids of that size, instead of logits.
+        labels: whether the graph takes frames of any size and returns class ids of that size, instead of logits.
+        size: (H, W), a fixed input size for the network. None: the model's size, or the one that `predict` uses for
+            the first video of `int8`; an ONNX graph with `labels` chooses it for each frame where the network allows.
+        int8: videos or folders of frames on which to calibrate an int8 graph; none: the graph is float32.
 
     Raises:
-        UserError: an unknown format, a wrong suffix, missing packages, a schedule that cannot be exported, or a graph
-            whose logits differ from those of the network.
+        UserError: an unknown format, a wrong suffix, missing packages, a network that cannot be exported or quantized,
+            or a graph whose logits differ from those of the network.
     """
+    if isinstance(model.network.frame, OnnxFrameModel):
+        raise UserError(f"{model.network.frame.file} is exported already: give the model that it was exported from")
+    description = _check_output(form, out)
+    files = {"step": out}
+    if plan_of(model.network).places:
+        files["start"] = out.with_name(f"{out.stem}-start{out.suffix}")
+    with ExitStack() as stack:  # files appear only after all comparisons have passed
+        temporary = {name: stack.enter_context(atomic_path(file)) for name, file in files.items()}
+        agreement, written = None, None
+        if int8:
+            _check_int8(model, form)
+            size, images = _calibration_images(model, int8, size)
+            written = _written_as_onnx(model.network, size, temporary, labels)
+            agreement = _quantize_and_compare(model, temporary["step"], images)
+        elif labels and form == "onnx" and size is None and len(files) == 1:
+            written = _written_for_any_aspect(model, temporary)
+        size = size or model.size
+        graphs, frames, difference = written or _written(model.network, size, FORMATS[form], temporary, labels)
+    write_json(description, _description(model, form, size, graphs, files, bool(int8)))
+    keeps_aspect = graphs.graphs["step"].keeps_aspect
+    return Exported((*files.values(), description), frames, difference, size, keeps_aspect, agreement)
+
+
+def _check_output(form: str, out: Path) -> Path:
+    """Check that a graph and its description can be written; return the path of the latter."""
     if form not in FORMATS:
         raise unknown_name("format", form, FORMATS)
     suffix = FORMATS[form][0]
@@ -84,35 +145,84 @@ def export(model: Model, form: str, out: Path, labels: bool = False) -> Exported
             f"{description} exists and does not describe a graph in the format {form}: choose another folder or name "
             f"than {out}"
         )
-    files = {"step": out}
+    return description
+
+
+def _check_int8(model: Model, form: str) -> None:
+    if form != "onnx":
+        raise UserError("--int8 writes ONNX: give --out a name that ends in .onnx")
     if plan_of(model.network).places:
-        files["start"] = out.with_name(f"{out.stem}-start{suffix}")
-    with ExitStack() as stack:  # files appear only after all comparisons have passed
-        temporary = {name: stack.enter_context(atomic_path(file)) for name, file in files.items()}
-        graphs, frames, difference = _written(model.network, model.size, FORMATS[form], temporary, labels)
-    write_json(description, _description(model, form, graphs, files))
-    return Exported((*files.values(), description), frames, difference)
+        raise UserError("--int8 cannot quantize a network with a temporal module: leave it out")
+    require_packages("--int8", *ONNX_RUNTIME)
+
+
+def _calibration_images(
+    model: Model, videos: Sequence[Path], size: tuple[int, int] | None
+) -> tuple[tuple[int, int], list[np.ndarray]]:
+    """Return the network's input size, and frames from all over the videos at that size."""
+    sources = [open_frames(video) for video in videos]
+    size = size or fitted_size(sources[0].size, model.size)
+    images = [resize_frame(frame, size) for frame in sample_frames(sources)]
+    if len(images) < 2:
+        raise UserError(f"{videos[0]} has one frame, and --int8 needs several: give a video or a folder of frames")
+    return size, images
+
+
+@torch.no_grad()
+def _quantize_and_compare(model: Model, file: Path, images: Sequence[np.ndarray]) -> Agreement:
+    """Quantize a graph in place on every other image, and compare it with the network on the rest."""
+    size, count = (images[0].shape[0], images[0].shape[1]), len(model.classes)
+    calibration, held_out = images[::2], images[1::2]
+    original = load_onnx(file, ["frame"])  # it equals the network, and is faster
+    quantize(file, file, (frame_to_tensor(image, size)[1].contiguous().numpy() for image in calibration))
+    quantized = load_onnx(file, ["frame"])
+
+    def classes(run: Run, image: np.ndarray) -> Tensor:
+        output = run(frame_to_tensor(image, size)[1])[0]
+        return output.long() if output.ndim == 3 else best_classes(model.network.enlarged(output, size))
+
+    confusion = torch.zeros(count, count)
+    for image in held_out:
+        pairs = classes(original, image) * count + classes(quantized, image)
+        confusion += pairs.flatten().bincount(minlength=count * count).view(count, count)
+    confusion /= confusion.sum()
+    same, shares = confusion.diagonal(), confusion.sum(1)
+    iou = same / (shares + confusion.sum(0) - same)
+    by_name = {name: float(iou[k]) for k, name in enumerate(model.classes) if shares[k] >= 0.001}
+    return Agreement(len(calibration), len(held_out), float(same.sum()), by_name)
 
 
 def runner_for(
     network: VideoNetwork, size: tuple[int, int] | None, frames: int | None, runtime: str | None
 ) -> VideoNetwork | Graphs:
-    """What computes a network for a video: the network itself, or its graphs in ONNX Runtime.
+    """Choose what computes a network for a video: the network itself, or its graphs in another runtime.
 
     Args:
         network: in eval mode, on its device.
-        size: (H, W) at which it reads each frame; None: at several sizes.
+        size: (H, W), its input size; None: several sizes.
         frames: how many there are; None: unknown.
-        runtime: "torch", "onnx", or None: the faster one. A UserError says that "onnx" cannot compute this network
-            here.
+        runtime: "torch", "onnx" or "openvino". None: ONNX Runtime where that saves time, and else torch. OpenVINO is
+            never chosen unasked, because its bfloat16 changes the result.
+
+    Raises:
+        UserError: the runtime that was asked for cannot compute this network here.
     """
+    if runtime is not None and runtime not in NAMES:
+        raise unknown_name("runtime", runtime, NAMES)
+    if isinstance(network.frame, OnnxFrameModel):
+        if runtime in ("onnx", "openvino"):
+            network.frame.runtime = runtime
+        network.frame.load()
+        return network
     on_cpu = next(network.parameters()).device.type == "cpu"
-    if runtime == "onnx":
+    if runtime in ("onnx", "openvino"):
         if not on_cpu:
-            raise UserError("--runtime onnx computes on a CPU: add --device cpu, or leave it out")
+            raise UserError(f"--runtime {runtime} computes on a CPU: add --device cpu, or leave it out")
         if size is None:
-            raise UserError("--runtime onnx reads frames of one size: leave out --scales, or choose --runtime torch")
-        return with_onnx_runtime(network, size)
+            raise UserError(
+                f"--runtime {runtime} reads frames of one size: leave out --scales, or choose --runtime torch"
+            )
+        return with_onnx_runtime(network, size, runtime=runtime)
     count = frames or 0
     if runtime == "torch" or size is None or not on_cpu or count < TRACED_FROM or missing_packages(*ONNX_RUNTIME):
         return network
@@ -120,49 +230,84 @@ def runner_for(
         return with_onnx_runtime(network, size, traced_only=count < EXPORTED_FROM)
     except (UserError, RuntimeError) as error:  # the latter is the base of torch's errors of export
         if count >= EXPORTED_FROM:
-            _log.warning("torch computes this network, because ONNX Runtime cannot: %s", str(error).partition("\n")[0])
+            _log.warning("torch computes this network, because ONNX Runtime cannot: %s", first_line(error))
         return network
 
 
-def with_onnx_runtime(network: VideoNetwork, size: tuple[int, int], traced_only: bool = False) -> Graphs:
-    """The graphs of a network on the CPU, which ONNX Runtime computes several times faster, for frames of (H, W).
+def with_onnx_runtime(
+    network: VideoNetwork, size: tuple[int, int], traced_only: bool = False, runtime: str = "onnx"
+) -> Graphs:
+    """Export a network for frames of (H, W), and load its graphs into ONNX Runtime, or else into "openvino".
 
     Raises:
         UserError: packages are missing, the schedule cannot be exported, or the graphs differ from the network.
         RuntimeError: with `traced_only`, the network has an operation that cannot be traced.
     """
-    if lacking := missing_packages(*ONNX_RUNTIME):
-        raise UserError(
-            f"ONNX Runtime needs {' and '.join(lacking)}, not installed here: pip install {' '.join(lacking)}"
-        )
+    require_packages(NAMES[runtime], *ONNX_RUNTIME, *(["openvino"] if runtime == "openvino" else []))
     with TemporaryDirectory() as folder:
         files = {name: Path(folder, f"{name}.onnx") for name in ("step", "start")}
-        try:
-            return _written(copy.deepcopy(network), size, TRACED, files)[0]
-        except (UserError, RuntimeError):
-            if traced_only:
-                raise
-        return _written(copy.deepcopy(network), size, FORMATS["onnx"], files)[0]
+        graphs = _written_as_onnx(copy.deepcopy(network), size, files, traced_only=traced_only)[0]
+        if runtime == "onnx":
+            return graphs
+        runs = {name: load_onnx(files[name], graph.inputs, runtime) for name, graph in graphs.graphs.items()}
+        return replace(graphs, runs=runs, runtime=runtime)
 
 
-def missing_packages(*names: str) -> list[str]:
-    """Those of the named packages that are not installed."""
-    return [name for name in names if importlib.util.find_spec(name) is None]
+Written = tuple[Graphs, int, float | None]
+"""The graphs that were written, with `frames` and `difference` of `Exported`."""
+
+
+def _written_as_onnx(
+    network: VideoNetwork,
+    size: tuple[int, int],
+    files: dict[str, Path],
+    labels: bool = False,
+    traced_only: bool = False,
+) -> Written:
+    """Write ONNX graphs by tracing, and with the slower exporter if the network cannot be traced."""
+    try:
+        return _written(network, size, TRACED, files, labels)
+    except (UserError, RuntimeError):
+        if traced_only:
+            raise
+    return _written(network, size, FORMATS["onnx"], files, labels)
+
+
+def _written_for_any_aspect(model: Model, files: dict[str, Path]) -> Written | None:
+    """Write an ONNX graph that chooses its input size as `predict` does; None if this model does not allow it.
+
+    Only tracing can record such a graph, and a trace may hold for one size only, so other shapes are compared too.
+    """
+    if isinstance(model.size, InputSize) or missing_packages(*ONNX_RUNTIME):
+        return None
+    try:
+        written = _written(model.network, model.size, TRACED, files, labels=True, keeps_aspect=True)
+        height, width = model.size
+        differences = [_difference(written[0], shape, 1) for shape in ((height, 2 * width), (height, width // 2))]
+    except Exception as error:  # ONNX Runtime's errors for a wrong shape have no common base class
+        _log.info("the network cannot be traced for several sizes: %s", first_line(error))
+        return None
+    return written if max(differences) <= TOLERANCE else None
 
 
 def _written(
-    network: VideoNetwork, size: tuple[int, int], form: Format, files: dict[str, Path], labels: bool = False
-) -> tuple[Graphs, int, float | None]:
-    """Write the graphs of a network and read them back; also returns `frames` and `difference` of `Exported`."""
+    network: VideoNetwork,
+    size: tuple[int, int],
+    form: Format,
+    files: dict[str, Path],
+    labels: bool = False,
+    keeps_aspect: bool = False,
+) -> Written:
+    """Write the graphs of a network, load them again, and raise a UserError if they differ from it."""
     _, write, read = form
     network = network.to(memory_format=torch.contiguous_format)  # type: ignore[call-overload]
     plan = plan_of(network)
-    torch.manual_seed(0)
-    with torch.no_grad():
+    with torch.no_grad(), torch.random.fork_rng(devices=[]):
+        torch.manual_seed(0)
         slot = _slot(network, torch.rand(1, 3, *size)) if plan.places else {}
         state = tuple(torch.zeros(plan.places, *slot[name].shape, dtype=slot[name].dtype) for name in sorted(slot))
-        labeled = size if labels else None
-        graphs = {"step": Graph(network, plan, sorted(slot), bool(plan.places), labeled).eval()}
+        labeled = (size[0], size[1]) if labels else None
+        graphs = {"step": Graph(network, plan, sorted(slot), bool(plan.places), labeled, keeps_aspect).eval()}
         if plan.places:
             graphs["start"] = Graph(network, plan, sorted(slot), False, labeled).eval()
         runs = {}
@@ -186,7 +331,7 @@ def _written(
 
 
 def _slot(network: VideoNetwork, frame: Tensor) -> Slot:
-    """The slot of one frame, whose named tensors must be the same at all frames."""
+    """Return what the temporal module stores for one frame; it must have the same tensors at every frame."""
     slot = network.temporal.encode(network.segmented(frame))
     extra = sorted(network.temporal.advance(slot, frame, None).keys() ^ slot.keys())
     if extra:
@@ -194,17 +339,21 @@ def _slot(network: VideoNetwork, frame: Tensor) -> Slot:
     return slot
 
 
+@torch.no_grad()
 def _difference(graphs: Graphs, size: tuple[int, int], frames: int) -> float:
-    """Largest difference between graphs and network over the first frames, relative to the largest logit.
+    """Return the largest difference between graphs and network on random frames, relative to the largest logit.
 
-    Of a graph that ends in class ids, these classes' logits are compared with the highest ones.
+    For a graph that returns class ids, the network's logits of these classes are compared with its highest ones.
     """
     network, exported, worst, largest = graphs.network.stream(), graphs.stream(), 0.0, 0.0
+    graph = graphs.graphs["step"]
     for t in range(frames):
-        frame = torch.rand(1, 3, *size)
+        frame = resized = torch.rand(1, 3, *size)
+        if graph.labeled is not None and graph.keeps_aspect:
+            resized = resize_in_graph(frame, fitted_size(size, graph.labeled))
         optical_flow = OpticalFlow(torch.randn(1, 2, *size) * 2, torch.rand(1, 1, *size) > 0.1) if t else None
-        logits, expected = exported.step(frame, optical_flow), network.step(frame, optical_flow)
-        if graphs.graphs["step"].labeled is not None:
+        logits, expected = exported.step(frame, optical_flow), network.step(resized, optical_flow)
+        if graph.labeled is not None:
             full = graphs.network.enlarged(expected, size)
             logits, expected = full.gather(1, logits[:, None].long()), full.amax(1, keepdim=True)
         worst = max(worst, float((logits - expected).abs().max()))
@@ -212,7 +361,9 @@ def _difference(graphs: Graphs, size: tuple[int, int], frames: int) -> float:
     return worst / max(largest, 1e-12)
 
 
-def _description(model: Model, form: str, written: Graphs, files: dict[str, Path]) -> dict[str, Any]:
+def _description(
+    model: Model, form: str, size: tuple[int, int], written: Graphs, files: dict[str, Path], is_int8: bool
+) -> dict[str, Any]:
     plan, graphs, names = written.plan, written.graphs, written.graphs["step"].names
     labeled = graphs["step"].labeled is not None
     return {
@@ -222,7 +373,9 @@ def _description(model: Model, form: str, written: Graphs, files: dict[str, Path
             for name, graph in graphs.items()
         },
         "frame": "(1, 3, height, width) float32, RGB in [0, 1]" + (", of any size" if labeled else ""),
-        "size": list(model.size),
+        "size": list(size),
+        "keeps_aspect": graphs["step"].keeps_aspect,
+        "precision": "int8" if is_int8 else "float32",
         "enlargement": {"mode": "bilinear", "align_corners": model.network.align_corners},
         "optical_flow": "flow (1, 2, height, width) at `size`, in pixels from this frame to the one before; "
         "valid: bool, False: unknown",
@@ -231,79 +384,8 @@ def _description(model: Model, form: str, written: Graphs, files: dict[str, Path
             for name, tensor in zip(names, written.state, strict=True)
         },
         "plan": {"turns": [asdict(turn) for turn in plan.turns], "repeat": plan.repeat} if plan.places else None,
+        "steady": model.steady,
+        "label_space": model.label_space,
         "classes": list(model.classes),
         "colors": model.colors.tolist(),
     }
-
-
-def _traced(graph: Graph, arguments: Tensors) -> torch.export.ExportedProgram:
-    """The program of a graph, for frames of any size if it ends in class ids."""
-    any_size = {2: torch.export.Dim.AUTO, 3: torch.export.Dim.AUTO} if graph.labeled else None
-    return torch.export.export(graph, arguments, dynamic_shapes=((any_size, *[None] * (len(arguments) - 1)),))
-
-
-def _write_torch(graph: Graph, arguments: Tensors) -> bytes:
-    buffer = io.BytesIO()
-    torch.export.save(_traced(graph, arguments), buffer)
-    return buffer.getvalue()
-
-
-def _read_torch(file: Path, inputs: list[str]) -> Run:
-    run: Run = torch.export.load(io.BytesIO(file.read_bytes())).module()
-    return run
-
-
-def _write_onnx(graph: Graph, arguments: Tensors) -> bytes:
-    if lacking := missing_packages("onnx", "onnxscript"):
-        raise UserError(
-            f"the format onnx needs {' and '.join(lacking)}, not installed here: run pip install onnx onnxscript "
-            "onnxruntime (onnxruntime compares graph and network), or export with --format torch-export"
-        )
-    with warnings.catch_warnings():
-        warnings.filterwarnings("ignore", ".*LeafSpec", FutureWarning)  # torch warns of its own use of it
-        program = torch.onnx.export(
-            _traced(graph, arguments), input_names=graph.inputs, output_names=graph.outputs, dynamo=True, verbose=False
-        )
-    assert program is not None
-    content: bytes = program.model_proto.SerializeToString()
-    return content
-
-
-def _trace_onnx(graph: Graph, arguments: Tensors) -> bytes:
-    """As `_write_onnx` in a seventh of the time, but it lacks some operations, and records one size of frames."""
-    torch._C._jit_onnx_log = lambda *_: None  # by which it prints the whole graph when it lacks one
-    buffer: Any = io.BytesIO()
-    with warnings.catch_warnings():
-        warnings.simplefilter("ignore")  # of sizes that are recorded; the graph is compared with the network
-        torch.onnx.export(graph, arguments, buffer, input_names=graph.inputs, output_names=graph.outputs, dynamo=False)
-    return buffer.getvalue()
-
-
-def _read_onnx(file: Path, inputs: list[str]) -> Run | None:
-    """Load a graph with onnxruntime; without onnxruntime, only check the file and return None."""
-    if importlib.util.find_spec("onnxruntime") is None:
-        import onnx
-
-        onnx.checker.check_model(str(file), full_check=True)
-        return None
-    import onnxruntime
-
-    options = onnxruntime.SessionOptions()
-    options.intra_op_num_threads = torch.get_num_threads()
-    options.add_session_config_entry("session.intra_op.allow_spinning", "0")  # leaves the processor to other threads
-    session = onnxruntime.InferenceSession(str(file), options, providers=["CPUExecutionProvider"])
-    used = [entry.name for entry in session.get_inputs()]  # an unused input is removed from the graph
-
-    def run(*given: Tensor) -> list[Tensor]:
-        named = dict(zip(inputs, given, strict=True))
-        return [torch.from_numpy(value) for value in session.run(None, {name: named[name].numpy() for name in used})]
-
-    return run
-
-
-FORMATS: dict[str, Format] = {
-    "torch-export": (".pt2", _write_torch, _read_torch),
-    "onnx": (".onnx", _write_onnx, _read_onnx),
-}
-TRACED: Format = (".onnx", _trace_onnx, _read_onnx)
-"""For a graph that is used at once."""

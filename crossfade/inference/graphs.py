@@ -1,4 +1,8 @@
-"""Graphs of a network that run without it: one for each frame, or two where there is memory, and a plan of turns."""
+"""A video network as stateless graphs that can be exported, and a plan that says which one runs at which frame.
+
+A network without a temporal module is one graph. One with a temporal module is two, `start` and `step`, whose memory
+of past frames is passed in and out as tensors.
+"""
 
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
@@ -9,6 +13,7 @@ import torch.nn.functional as F
 from torch import Tensor, nn
 
 from crossfade.errors import UserError
+from crossfade.inference.resizing import fitted_size_in_graph, resize_in_graph
 from crossfade.models.frame.base import best_classes
 from crossfade.models.temporal.schedule import KeyFrames, SlidingMemory
 from crossfade.models.video_network import VideoNetwork
@@ -43,7 +48,7 @@ class Plan:
     places: int
 
     def turn(self, t: int) -> Turn:
-        """The turn of frame `t` of a video, counted from 0."""
+        """Return the turn of frame `t` of a video, counted from 0."""
         over = t - len(self.turns)
         return self.turns[t] if over < 0 else self.turns[len(self.turns) - self.repeat + over % self.repeat]
 
@@ -75,6 +80,7 @@ class Graph(nn.Module):
 
     The state is one tensor (places, B, …) for each named tensor of the temporal module's slots, oldest frame first.
     With `labeled`, frames of any size are resized to that (h, w), and class ids (B, H, W), uint8, replace the logits.
+    With `keeps_aspect` too, they are resized to the `fitted_size` of it, as in `predict`.
     """
 
     def __init__(
@@ -84,6 +90,7 @@ class Graph(nn.Module):
         names: Sequence[str],
         step: bool,
         labeled: tuple[int, int] | None = None,
+        keeps_aspect: bool = False,
     ) -> None:
         super().__init__()
         self.network = network
@@ -91,6 +98,7 @@ class Graph(nn.Module):
         self.names = tuple(names)
         self.step = step
         self.labeled = labeled
+        self.keeps_aspect = keeps_aspect
 
     @property
     def inputs(self) -> list[str]:
@@ -110,7 +118,7 @@ class Graph(nn.Module):
     def arguments(
         self, turn: Turn, frame: Tensor, optical_flow: OpticalFlow | None, state: Sequence[Tensor]
     ) -> Tensors:
-        """The inputs in order for a turn of the plan; optical flow that is unknown is passed as valid nowhere."""
+        """Return the inputs in order for a turn of the plan; unknown optical flow is passed as valid nowhere."""
         given = [frame]
         if "flow" in self.inputs:
             if optical_flow is None:
@@ -127,7 +135,8 @@ class Graph(nn.Module):
         frame = named["frame"]
         shown = frame.shape[-2:]
         if self.labeled is not None:
-            frame = F.interpolate(frame, self.labeled, mode="bilinear", antialias=True)
+            size = fitted_size_in_graph(frame, self.labeled) if self.keeps_aspect else self.labeled
+            frame = resize_in_graph(frame, size)
         optical_flow = OpticalFlow(named["flow"], named["valid"]) if "flow" in named else None
         sliding = isinstance(temporal.schedule, SlidingMemory)
         slots = [{n: named[f"state_{n}"][k] for n in self.names} for k in range(self.plan.places)]
@@ -150,14 +159,14 @@ class Graph(nn.Module):
 
 @dataclass(frozen=True)
 class Graphs:
-    """The graphs of a network, written and read back.
+    """The exported graphs of a network, loaded into a runtime.
 
     Attributes:
         network: the network, whose schedule and sizes they share.
         graphs: "step" and, for a network with memory, "start".
-        runs: the same graphs, computed by another program than torch where the format is meant for one; empty where
-            that program is missing.
+        runs: the same graphs as the runtime computes them; empty if the runtime is not installed.
         state: the state at the start of a video.
+        runtime: a key of `crossfade.inference.runtimes.NAMES`.
     """
 
     network: VideoNetwork
@@ -165,6 +174,7 @@ class Graphs:
     graphs: dict[str, Graph]
     runs: dict[str, Run]
     state: Tensors
+    runtime: str = "onnx"
 
     @property
     def align_corners(self) -> bool:
@@ -178,7 +188,7 @@ class Graphs:
 
 @final
 class GraphStream:
-    """As `crossfade.models.video_network.Stream`, but the graphs compute every frame."""
+    """Runs the graphs over one video, with the interface of `crossfade.models.video_network.Stream`."""
 
     def __init__(self, graphs: Graphs) -> None:
         self.network = graphs.network

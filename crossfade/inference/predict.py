@@ -1,21 +1,32 @@
-"""Segment a video file with a trained model and write an overlay video and label images (`crossfade predict`)."""
+"""Segment a video with a trained model and write an overlay video and label images (`crossfade predict`)."""
 
+import signal
+import statistics
+import threading
 import time
-from collections.abc import Iterator
-from contextlib import ExitStack, closing
-from dataclasses import dataclass
+from collections import deque
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import ExitStack, closing, contextmanager
+from dataclasses import dataclass, field
+from itertools import count
 from pathlib import Path
 
+import numpy as np
+
 from crossfade import visualization
-from crossfade.data.dataset import STRETCHED, stretch
-from crossfade.data.video.reader import FrameSource, open_frames
+from crossfade.data.dataset import DISTORTED, STRETCHED, stretch
+from crossfade.data.input_size import InputSize
+from crossfade.data.video.live import RECONNECT, LiveVideo
+from crossfade.data.video.live_writer import LiveFileWriter, StreamWriter
+from crossfade.data.video.reader import USUAL_RATE, FrameSource, open_frames
 from crossfade.data.video.writer import BROWSER_CODEC, FAST_CODEC, LOWEST_RATE, VideoWriter
 from crossfade.device import device_name
 from crossfade.errors import UserError
 from crossfade.inference.averaging import ONCE, AveragingConfig
-from crossfade.inference.stream import is_steady, prefetched, segment
-from crossfade.io.files import write_png
-from crossfade.io.outputs import new_folder
+from crossfade.inference.exported import ExportedModel
+from crossfade.inference.stream import Prediction, is_steady, prefetched, segment, segment_live
+from crossfade.io.files import write_png, writing
+from crossfade.io.outputs import check_folder, new_folder
 from crossfade.models.checkpoint_io import Model
 from crossfade.progress import ProgressBar
 
@@ -25,30 +36,36 @@ FOLDER_RATE = 12.0
 DRIFT = 0.2
 """Seconds by which frames of the overlay may be shown earlier or later without a note."""
 
+DELAYS = 10_000
+"""Number of most recent frames whose delay is kept."""
+
+Video = FrameSource | LiveVideo | Iterable[np.ndarray]
+
 
 @dataclass(frozen=True)
 class Request:
     """Input, output and options of a prediction.
 
     Attributes:
-        video: a video file or a folder of frames.
-        out: the overlay video, which ends in .mp4.
+        video: the Path of a video file or a folder of frames, or a str that names live video; see `LiveVideo`.
+        out: the Path of the overlay video, which ends in .mp4, or a str that names a stream; see `StreamWriter`.
         labels: a folder for one PNG of class ids for each frame; None: write none.
         optical_flow: "dis", "farneback" or "none"; None: "dis" where the network uses optical flow.
         device: a torch device; None: a GPU if there is one.
         rate: frames per second of the overlay; None: as the video, or `FOLDER_RATE`.
         browser: write VP9, which web browsers play.
-        averaging: forms of each frame over which probabilities are averaged.
+        averaging: the test-time augmentation.
         beside: a second model, which the overlay shows at the lower right of a diagonal; None: the model alone.
-        runtime: what computes the network: "torch" or, on a CPU, "onnx" (ONNX Runtime); None: the faster one.
+        runtime: what computes the network; see `runner_for`.
+        drop_frames, reconnect: as in `LiveVideo`.
 
     Raises:
         UserError: an output is the video itself or lies inside the other one.
     """
 
-    video: Path
+    video: Path | str = field(repr=False)  # addresses may hold passwords
     model: Model
-    out: Path
+    out: Path | str = field(repr=False)
     labels: Path | None = None
     optical_flow: str | None = None
     device: str | None = None
@@ -57,58 +74,202 @@ class Request:
     averaging: AveragingConfig = ONCE
     beside: Model | None = None
     runtime: str | None = None
+    drop_frames: bool | None = None
+    reconnect: float = RECONNECT
 
     def __post_init__(self) -> None:
-        if self.out.exists() and self.video.exists() and self.out.samefile(self.video):
-            raise UserError(f"{self.out} is the input video: choose another output file")
+        if isinstance(self.out, str):
+            if self.browser:
+                raise UserError("--browser is for files, and a stream is always H.264: leave it out")
+            return
+        check_not_input(self.out, self.video)
         if self.labels is not None and self.labels.resolve() in (self.out.resolve(), *self.out.resolve().parents):
             raise UserError(f"{self.out} is the folder for the labels, or inside it: choose another place for one")
 
 
 @dataclass(frozen=True)
 class Summary:
-    """What a prediction did; `network_seconds` leaves out a second network, and `notes` are remarks for the user."""
+    """What a prediction did.
+
+    Attributes:
+        frames: how many were segmented.
+        seconds: the time of the whole prediction; for live video, from the first frame on.
+        network_seconds: the part of it that the first model's network took.
+        device: its name.
+        notes: remarks for the user.
+        runtime: what computed the first model's network.
+        dropped: how many frames of live video were dropped; None for other video.
+        delay: for live video, the median seconds from the decoding of a frame until its overlay was written.
+    """
 
     frames: int
     seconds: float
     network_seconds: float
     device: str
     notes: list[str]
+    runtime: str = "torch"
+    dropped: int | None = None
+    delay: float | None = None
 
 
 def predict_video(request: Request, progress: bool = True) -> Summary:
-    """Segment a video; the overlay and the labels are complete at the end, or not written at all.
+    """Segment a video, and write the overlay and the labels.
+
+    For a file or a folder, these are complete at the end or not written at all. For live video they grow while it runs
+    and are always kept, and Ctrl-C or a request to terminate ends the video instead of raising an exception.
 
     Raises:
         UserError: an unreadable video, an unusable output or an unknown device; mostly before the first frame.
     """
     start = time.perf_counter()
-    frames = open_frames(request.video)
-    rate = (frames.rate or FOLDER_RATE) if request.rate is None else request.rate
-    if request.rate is None and rate < LOWEST_RATE:
-        raise UserError(f"{request.video} shows a frame every {1 / rate:.0f} s, too rarely for an mp4: add --rate 10")
     models = [model for model in (request.model, request.beside) if model is not None]
     how = (request.device, request.optical_flow, request.averaging, request.runtime)
-    done, network_seconds = 0, 0.0
+    done, dropped, network_seconds, delays = 0, 0, 0.0, deque[float](maxlen=DELAYS)
     with ExitStack() as stack:
-        writer = stack.enter_context(VideoWriter(request.out, rate, BROWSER_CODEC if request.browser else FAST_CODEC))
-        folder = None if request.labels is None else stack.enter_context(new_folder(request.labels))
-        segmented = [stack.enter_context(closing(segment(model, frames, *how))) for model in models]
-        bar = stack.enter_context(ProgressBar("predict", frames.count, shown=progress))
-        for found in stack.enter_context(closing(prefetched(zip(*segmented, strict=True), ahead=2))):
-            shown = [visualization.overlay(p.frame, p.labels, m.colors) for p, m in zip(found, models, strict=True)]
-            writer.add(shown[0] if len(shown) == 1 else visualization.split_diagonally(shown[0], shown[1]))
+        frames = stack.enter_context(open_video(request.video, request.drop_frames, request.reconnect))
+        write = stack.enter_context(
+            overlay_writer(request.out, frames, models, request.rate, request.browser, request.reconnect)
+        )
+        folder = None if request.labels is None else stack.enter_context(_label_folder(request.labels, frames))
+        found: Iterable[tuple[Prediction, ...]]
+        if isinstance(frames, LiveVideo):
+            found = stack.enter_context(closing(prefetched(segment_live(models, frames, *how), ahead=1)))
+            stack.enter_context(_ended_by_signals(frames))
+            start, total = time.perf_counter(), None
+        else:
+            segmented = [stack.enter_context(closing(segment(model, frames, *how))) for model in models]
+            found = stack.enter_context(closing(prefetched(zip(*segmented, strict=True), ahead=2)))
+            total = frames.count
+        bar = stack.enter_context(ProgressBar("predict", total, shown=progress))
+        for predictions in found:
+            write(predictions)
+            first, position = predictions[0], predictions[0].position
+            if position is not None:
+                dropped += position.dropped
+                delays.append(time.monotonic() - position.received)
             if folder is not None:
-                write_png(folder / f"{frames.name(done)}.png", found[0].labels)
+                name = frames.name(done if position is None else position.index)
+                write_png(folder / f"{name}.png", first.labels)
             done += 1
-            network_seconds += found[0].seconds
-            bar.advance(1, f"{done / (time.perf_counter() - start):.1f} frames/s")
-    device = device_name(next(request.model.network.parameters()).device)
-    return Summary(done, time.perf_counter() - start, network_seconds, device, [*_notes(request, frames, rate)])
+            network_seconds += first.seconds
+            speed = f"{done / (time.perf_counter() - start):.1f} frames/s"
+            bar.advance(1, speed if position is None else f"{speed}, {dropped} dropped")
+    if not done:  # live video was stopped before its first frame
+        raise KeyboardInterrupt
+    seconds, device = time.perf_counter() - start, device_name(next(request.model.network.parameters()).device)
+    notes = [*_notes(request, frames, request.rate or frames.rate or FOLDER_RATE)]
+    if not isinstance(frames, LiveVideo):
+        return Summary(done, seconds, network_seconds, device, notes, first.runtime)
+    assert position is not None
+    notes += _live_notes(frames, skipped=position.index + 1 - done - dropped)
+    return Summary(done, seconds, network_seconds, device, notes, first.runtime, dropped, statistics.median(delays))
 
 
-def _notes(request: Request, frames: FrameSource, rate: float) -> Iterator[str]:
-    """Whether video is steady, why it may be segmented worse than in an evaluation, and how the overlay differs."""
+def check_not_input(out: Path, video: object) -> None:
+    """Raise a UserError if `video` is a path to the same file as `out`."""
+    if isinstance(video, Path) and out.exists() and video.exists() and out.samefile(video):
+        raise UserError(f"{out} is the input video: choose another output file")
+
+
+@contextmanager
+def open_video(video: Path | str, drop_frames: bool | None, reconnect: float) -> Iterator[FrameSource | LiveVideo]:
+    """Open a file or folder (a Path), or live video (a str); the other arguments are those of `LiveVideo`."""
+    if isinstance(video, str):
+        with LiveVideo(video, drop_frames, reconnect) as live:
+            yield live
+    elif drop_frames:
+        raise UserError(f"only frames of live video can be dropped, and {video} is a file or folder: leave that out")
+    else:
+        yield open_frames(video)
+
+
+@contextmanager
+def overlay_writer(
+    out: Path | str,
+    video: Video,
+    models: Sequence[Model],
+    rate: float | None = None,
+    browser: bool = False,
+    reconnect: float = RECONNECT,
+) -> Iterator[Callable[[Sequence[Prediction]], None]]:
+    """Yield a function that takes the predictions of one or two models for a frame, and writes their overlay.
+
+    Frames of live video keep their times unless a `rate` is given. The arguments are those of `Request`.
+    """
+    is_live, keeps_times = isinstance(video, LiveVideo), rate is None
+    if rate is None:
+        stated = video.rate if isinstance(video, FrameSource | LiveVideo) else None
+        rate = stated or (USUAL_RATE if is_live else FOLDER_RATE)
+        if rate < LOWEST_RATE:
+            raise UserError(f"the video shows a frame every {1 / rate:.0f} s, too rarely for an mp4: add --rate 10")
+    writer: StreamWriter | LiveFileWriter | VideoWriter
+    if isinstance(out, str):
+        writer = StreamWriter(out, rate, reconnect, paced=not (isinstance(video, LiveVideo) and video.drops))
+    else:
+        writer = (LiveFileWriter if is_live else VideoWriter)(out, rate, BROWSER_CODEC if browser else FAST_CODEC)
+    numbers = count()
+
+    def write(found: Sequence[Prediction]) -> None:
+        shown = [visualization.overlay(p.frame, p.labels, m.colors) for p, m in zip(found, models, strict=True)]
+        image, position = shown[0] if len(shown) == 1 else visualization.split_diagonally(*shown), found[0].position
+        if isinstance(writer, VideoWriter):
+            writer.add(image)
+        elif position is None:
+            writer.add(image, next(numbers) / rate)
+        else:
+            writer.add(image, position.seconds if keeps_times else position.index / rate)
+
+    with writer:
+        yield write
+
+
+@contextmanager
+def _label_folder(path: Path, video: FrameSource | LiveVideo) -> Iterator[Path]:
+    """Yield the folder in which to write labels: for live video the final one, so that they can be used at once."""
+    if isinstance(video, LiveVideo):
+        check_folder(path)
+        with writing(path):
+            path.mkdir(exist_ok=True)
+        yield path
+    else:
+        with new_folder(path) as folder:
+            yield folder
+
+
+@contextmanager
+def _ended_by_signals(video: LiveVideo) -> Iterator[None]:
+    """Let the first Ctrl-C or request to terminate end the video; a second one has its usual effect."""
+    numbers = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
+    handlers = {number: signal.getsignal(number) for number in numbers}
+    if threading.current_thread() is not threading.main_thread():  # only the main thread can handle signals
+        handlers = {}
+    handlers = {number: handler for number, handler in handlers.items() if handler not in (None, signal.SIG_IGN)}
+
+    def end(*_: object) -> None:
+        for number, handler in handlers.items():
+            signal.signal(number, handler)
+        video.stop()
+
+    for number in handlers:
+        signal.signal(number, end)
+    try:
+        yield
+    finally:
+        end()  # after an error, this also wakes the thread that waits for the next frame
+
+
+def _live_notes(video: LiveVideo, skipped: int) -> Iterator[str]:
+    """Say what happened to live video apart from the frames that were dropped."""
+    if skipped:
+        yield f"the first {skipped} frames arrived while the network was being prepared, and were skipped"
+    if video.reconnections:
+        yield f"{video.title} broke off and was opened again {video.reconnections} time(s)"
+    if video.drops and video.too_fast:
+        yield f"{video.title} arrived faster than it plays: if it is a recording, add --no-drop-frames"
+
+
+def _notes(request: Request, frames: FrameSource | LiveVideo, rate: float) -> Iterator[str]:
+    """Say whether frames were blended, why results may be worse than in an evaluation, and how the overlay differs."""
     for name, model in (("the model", request.model), ("the second model", request.beside)):
         if model is not None and is_steady(model, frames):
             yield f"{name} is steady: neighboring frames are blended along optical flow; --no-steady turns that off"
@@ -116,12 +277,20 @@ def _notes(request: Request, frames: FrameSource, rate: float) -> Iterator[str]:
             yield f"{name} is not steady here, because the frames of this video are too far apart in time"
     if request.model.network.uses_optical_flow and request.optical_flow == "none":
         yield "this model uses optical flow between frames; without it, results differ from those of its evaluation"
-    if stretch(frames.size, request.model.size) > STRETCHED:
-        (rows, columns), (height, width) = frames.size, request.model.size
+    (rows, columns), (height, width) = frames.size, request.model.size
+    distortion = stretch(frames.size, request.model.size)
+    if isinstance(request.model, ExportedModel) and distortion > DISTORTED:
+        yield (
+            f"the graph stretches these frames of {columns} by {rows} pixels to {width} by {height}: export it with a "
+            "--size of their aspect ratio for better results"
+        )
+    elif distortion > STRETCHED and not isinstance(request.model.size, InputSize):
         yield (
             f"the model was made for frames of {width} by {height} pixels, and these have {columns} by {rows}: adapt "
             "it to them for better results"
         )
+    if isinstance(frames, LiveVideo):
+        return
     if rate == frames.rate and frames.drift > DRIFT:
         yield (
             f"the frame rate of the video varies, and that of the overlay is {rate:.3g} throughout: it shows frames up "

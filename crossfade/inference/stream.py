@@ -1,11 +1,13 @@
 """Segment a video frame by frame, in memory that does not grow with the video's length."""
 
+import sys
 import time
 from collections import deque
-from collections.abc import Callable, Generator, Iterable, Iterator
+from collections.abc import Callable, Generator, Iterable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from dataclasses import dataclass
-from typing import TypeVar
+from dataclasses import dataclass, replace
+from itertools import chain, islice
+from typing import TypeVar, final
 
 import numpy as np
 import torch
@@ -13,10 +15,13 @@ import torch.nn.functional as F
 from torch import Tensor
 
 from crossfade.data.dataset import fitted_size, frame_to_tensor
+from crossfade.data.video.live import LiveVideo, Position
 from crossfade.data.video.reader import FrameSource
 from crossfade.device import choose_device
+from crossfade.errors import UserError
 from crossfade.inference.averaging import ONCE, AnyStream, AveragedStream, AveragingConfig
 from crossfade.inference.export import runner_for
+from crossfade.inference.exported import OnnxFrameModel
 from crossfade.inference.graphs import Graphs
 from crossfade.inference.steady import SteadyStream, are_neighbors
 from crossfade.models.checkpoint_io import Model
@@ -43,12 +48,16 @@ class Prediction:
         confidence: (H, W) float32 in [0, 1], the probability that the network assigns to the label of each pixel; None
             unless it was requested.
         seconds: time spent in the network, including transfers to and from the device and resizing.
+        runtime: what computed the network: "torch", "onnx" or "openvino".
+        position: the place of the frame in live video; None for other video.
     """
 
     frame: np.ndarray
     labels: np.ndarray
     confidence: np.ndarray | None
     seconds: float
+    runtime: str = "torch"
+    position: Position | None = None
 
 
 def segment(
@@ -60,35 +69,83 @@ def segment(
     runtime: str | None = "torch",
     confidence: bool = False,
 ) -> Generator[Prediction, None, None]:
-    """Segment a video with a model, steady if `is_steady`; its network is moved to the device.
+    """Segment every frame of a video with a model, whose network is moved to the device.
 
     Args:
         frames: (H, W, 3) uint8 RGB, oldest first.
         device: a torch device; None: a GPU if there is one.
         optical_flow: as in `optical_flow_for`.
-        averaging: forms of each frame over which probabilities are averaged.
-        runtime: "torch" or, for a `FrameSource` on a CPU, "onnx" (ONNX Runtime); None: the faster one.
+        averaging: the test-time augmentation.
+        runtime: as in `runner_for`.
         confidence: also compute the probability of every label.
 
     Raises:
-        UserError: there is no such device, or "onnx" cannot compute this network; before the first frame.
+        UserError: there is no such device, or the runtime cannot compute this network; before the first frame.
     """
-    chosen = choose_device(device)
-    network = model.network.to(chosen).eval()
-    runner: VideoNetwork | Graphs = network
-    if isinstance(frames, FrameSource):
-        size = fitted_size(frames.size, model.size) if averaging.scales == (1.0,) else None
-        runner = runner_for(network, size, frames.count, runtime)
-    between = optical_flow_for(network, optical_flow, chosen)
     steady = is_steady(model, frames)
+    shape, count = (frames.size, frames.count) if isinstance(frames, FrameSource) else (None, None)
+    if shape is None and runtime not in (None, "torch"):  # a graph is exported for the size of the first frame
+        rest = iter(frames)
+        first = [*islice(rest, 1)]
+        shape, frames = (first[0].shape[0], first[0].shape[1]) if first else model.size, chain(first, rest)
+    runner, between, chosen = _set_up(model, shape, count, device, optical_flow, averaging, runtime)
     return stream(
         runner, frames, model.size, between, chosen, confidence=confidence, averaging=averaging, steady=steady
     )
 
 
-def is_steady(model: Model, frames: Iterable[np.ndarray]) -> bool:
-    """Whether `segment` blends frames: the model is steady, and they are not known to be too far apart in time."""
-    rate = frames.rate if isinstance(frames, FrameSource) else None
+def segment_live(
+    models: Sequence[Model],
+    video: LiveVideo,
+    device: str | None = None,
+    optical_flow: str | None = None,
+    averaging: AveragingConfig = ONCE,
+    runtime: str | None = "torch",
+    confidence: bool = False,
+) -> Generator[tuple[Prediction, ...], None, None]:
+    """Segment the newest frame of live video with each model, again and again; other arguments as in `segment`.
+
+    No frame is read ahead, because it would grow old while it waits.
+    """
+    steps = []
+    for model in models:
+        runner, between, chosen = _set_up(model, video.size, sys.maxsize, device, optical_flow, averaging, runtime)
+        steps.append((_Preparer(model.size, between), _Segmenter(runner, chosen, confidence, averaging, model.steady)))
+
+    def predictions() -> Generator[tuple[Prediction, ...], None, None]:
+        previous = 0.0
+        for image, position in video:
+            if not are_neighbors(position.seconds - previous):
+                for _, segmenter in steps:
+                    segmenter.skip_blending()
+            previous = position.seconds
+            yield tuple(replace(segmenter(*prepare(image)), position=position) for prepare, segmenter in steps)
+
+    return predictions()
+
+
+def _set_up(
+    model: Model,
+    shape: tuple[int, int] | None,
+    count: int | None,
+    device: str | None,
+    optical_flow: str | None,
+    averaging: AveragingConfig,
+    runtime: str | None,
+) -> tuple[VideoNetwork | Graphs, OpticalFlowBetween | None, torch.device]:
+    """Choose the runtime, the estimator of optical flow and the device for `count` frames of a `shape`, if known."""
+    is_graph = isinstance(model.network.frame, OnnxFrameModel)
+    chosen = choose_device(device or ("cpu" if is_graph else None))
+    if is_graph and chosen.type != "cpu":
+        raise UserError("crossfade runs an exported graph on the CPU: add --device cpu, or give the model itself")
+    network = model.network.to(chosen).eval()
+    size = fitted_size(shape, model.size) if shape is not None and averaging.scales == (1.0,) else None
+    return runner_for(network, size, count, runtime), optical_flow_for(network, optical_flow, chosen), chosen
+
+
+def is_steady(model: Model, frames: Iterable[np.ndarray] | LiveVideo) -> bool:
+    """Tell whether frames are blended: the model is steady, and they are not known to be too far apart in time."""
+    rate = frames.rate if isinstance(frames, FrameSource | LiveVideo) else None
     return model.steady and (rate is None or are_neighbors(1 / rate))
 
 
@@ -115,16 +172,59 @@ def stream(
         ahead: number of frames that may wait for the network.
         steady: blend the probabilities of neighboring frames along optical flow; see `SteadyStream`.
     """
-    state: AnyStream = network.stream() if averaging == ONCE else AveragedStream(network.stream, averaging)
-    if steady:
-        state = SteadyStream(state)
-    for image, tensor, displacement in prefetched(prepared(frames, size, optical_flow), ahead):
+    segmenter = _Segmenter(network, device, confidence, averaging, steady)
+    for inputs in prefetched(prepared(frames, size, optical_flow), ahead):
+        yield segmenter(*inputs)
+
+
+@final
+class _Preparer:
+    """Resizes the frames of one video for the network, and estimates the optical flow to the previous one."""
+
+    def __init__(self, size: tuple[int, int], optical_flow: OpticalFlowBetween | None) -> None:
+        self._size, self._optical_flow = size, optical_flow
+        self._previous: np.ndarray | None = None
+
+    def __call__(self, image: np.ndarray) -> tuple[np.ndarray, Tensor, OpticalFlow | None]:
+        small, tensor = frame_to_tensor(image, fitted_size((image.shape[0], image.shape[1]), self._size))
+        previous, self._previous = self._previous, small
+        return (
+            image,
+            tensor,
+            None if self._optical_flow is None or previous is None else self._optical_flow(small, previous),
+        )
+
+
+@final
+class _Segmenter:
+    """Segments the prepared frames of one video in order; the arguments are those of `stream`."""
+
+    def __init__(
+        self,
+        network: VideoNetwork | Graphs,
+        device: torch.device | str,
+        confidence: bool,
+        averaging: AveragingConfig,
+        steady: bool,
+    ) -> None:
+        state: AnyStream = network.stream() if averaging == ONCE else AveragedStream(network.stream, averaging)
+        self._state = SteadyStream(state) if steady else state
+        self._device, self._confidence, self._align_corners = device, confidence, network.align_corners
+        computes = network if isinstance(network, Graphs) else network.frame
+        self._runtime = computes.runtime if isinstance(computes, Graphs | OnnxFrameModel) else "torch"
+
+    def skip_blending(self) -> None:
+        """Blend nothing into the next frame."""
+        if isinstance(self._state, SteadyStream):
+            self._state.forget()
+
+    def __call__(self, image: np.ndarray, tensor: Tensor, optical_flow: OpticalFlow | None) -> Prediction:
         start = time.perf_counter()
-        logits = frame_logits(state, tensor, displacement, device)
+        logits = frame_logits(self._state, tensor, optical_flow, self._device)
         full = (image.shape[0], image.shape[1])
-        labels = labels_at(logits, full, network.align_corners)[0].to("cpu", torch.uint8).numpy()
-        certain = confidence_at(logits, full, network.align_corners)[0].cpu().numpy() if confidence else None
-        yield Prediction(image, labels, certain, time.perf_counter() - start)
+        labels = labels_at(logits, full, self._align_corners)[0].to("cpu", torch.uint8).numpy()
+        confidence = confidence_at(logits, full, self._align_corners)[0].cpu().numpy() if self._confidence else None
+        return Prediction(image, labels, confidence, time.perf_counter() - start, self._runtime)
 
 
 @torch.inference_mode()
@@ -137,17 +237,17 @@ def frame_logits(
 
 @torch.inference_mode()
 def labels_at(logits: Tensor, size: tuple[int, int], align_corners: bool) -> Tensor:
-    """Class ids (B, H, W), int64, at `size` of logits (B, K, h, w); `align_corners` is that of the video network."""
+    """Resize logits (B, K, h, w) to `size` and return the class ids (B, H, W), int64; see `VideoNetwork.enlarged`."""
     if logits.device.type != "cpu" or logits.shape[-2:] == size:
         return best_classes(upsample(logits, size, align_corners))
     return torch.stack([_best_of(maps, size, align_corners) for maps in logits.float()])
 
 
 def _best_of(maps: Tensor, size: tuple[int, int], align_corners: bool) -> Tensor:
-    """The index (H, W), int64, of the highest of K maps (K, h, w) at `size`.
+    """Return the argmax (H, W), int64, of K maps (K, h, w) after bilinear resizing to `size`.
 
-    A map that is the highest at four neighbors is the highest everywhere between them, so that the maps are enlarged
-    elsewhere only.
+    A map that is the highest at four neighboring cells is the highest everywhere between them, so the maps are
+    interpolated only at the borders between classes.
     """
     (top, down), (left, right) = (
         _sources(length, wanted, align_corners) for length, wanted in zip(maps.shape[1:], size, strict=True)
@@ -173,7 +273,7 @@ def _best_of(maps: Tensor, size: tuple[int, int], align_corners: bool) -> Tensor
 
 
 def _sources(length: int, wanted: int, align_corners: bool) -> tuple[np.ndarray, np.ndarray]:
-    """Where bilinear resizing reads `length` values for `wanted` ones: index before, and weight of the next one."""
+    """For a linear resizing from `length` to `wanted` values, return each left index and its neighbor's weight."""
     if align_corners:
         places = np.arange(wanted) * ((length - 1) / max(wanted - 1, 1))
     else:
@@ -184,13 +284,13 @@ def _sources(length: int, wanted: int, align_corners: bool) -> tuple[np.ndarray,
 
 @torch.inference_mode()
 def confidence_at(logits: Tensor, size: tuple[int, int], align_corners: bool) -> Tensor:
-    """Probability (B, H, W), float32, of the most likely class at `size`; arguments as in `labels_at`."""
+    """Return the probability (B, H, W), float32, of the most likely class at `size`; arguments as in `labels_at`."""
     full = upsample(logits.float(), size, align_corners)
-    return (full.amax(1) - full.logsumexp(1)).exp()
+    return (full - full.amax(1, keepdim=True)).exp_().sum(1).reciprocal_()
 
 
 def optical_flow_for(network: VideoNetwork, name: str | None, device: torch.device | str) -> OpticalFlowBetween | None:
-    """The estimator of optical flow for a network: "dis", "farneback" or "none".
+    """Build the estimator of optical flow for a network: "dis", "farneback" or "none".
 
     Without a name, it is "dis" where the network uses optical flow.
     """
@@ -240,9 +340,4 @@ def prepared(
     frames: Iterable[np.ndarray], size: tuple[int, int], optical_flow: OpticalFlowBetween | None
 ) -> Iterator[tuple[np.ndarray, Tensor, OpticalFlow | None]]:
     """Yield every frame, also as (1, 3, h, w) at the network's size, and its optical flow; arguments as in `stream`."""
-    previous: np.ndarray | None = None
-    for image in frames:
-        small, tensor = frame_to_tensor(image, fitted_size((image.shape[0], image.shape[1]), size))
-        displacement = None if optical_flow is None or previous is None else optical_flow(small, previous)
-        yield image, tensor, displacement
-        previous = small
+    yield from map(_Preparer(size, optical_flow), frames)

@@ -1,17 +1,16 @@
 """A graph that was read back gives the network's logits, over a whole video and without crossfade's schedule."""
 
 import json
-from functools import cache
 
 import pytest
 import torch
-import torch.nn.functional as F
 from helpers.toy_network import ToyFrame
 from helpers.toy_video import SPACE
 
 from crossfade.cli.main import main
 from crossfade.inference.export import FORMATS, export, runner_for, with_onnx_runtime
 from crossfade.inference.graphs import Graphs, plan_of
+from crossfade.inference.resizing import resize_in_graph
 from crossfade.inference.stream import labels_at
 from crossfade.models.checkpoint_io import load_model, save_model
 from crossfade.models.config import Arguments
@@ -19,7 +18,6 @@ from crossfade.models.factory import VideoNetworkConfig, build_video_network
 from crossfade.models.frame import FRAME_MODELS, FrameModelConfig
 from crossfade.optical_flow.field import OpticalFlow
 
-pytestmark = pytest.mark.usefixtures("hints_once")
 SIZE = (32, 48)
 TEMPORAL_MODULES = {
     "none": {},
@@ -35,16 +33,6 @@ class RegisteredToy(ToyFrame):
 
     def __init__(self, config, num_classes):
         super().__init__(num_classes)
-
-
-@pytest.fixture(autouse=True, scope="module")
-def _translations_once():
-    """For every graph, torch would parse the source of all its translations to ONNX again."""
-    from torch.onnx._internal.exporter._registration import ONNXRegistry
-
-    with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(ONNXRegistry, "from_torchlib", staticmethod(cache(ONNXRegistry.from_torchlib)))
-        yield
 
 
 @pytest.fixture(autouse=True)
@@ -161,7 +149,8 @@ def test_user_errors_are_one_sentence(tmp_path, capsys, monkeypatch):
     monkeypatch.setattr("importlib.util.find_spec", lambda name: None)
     for arguments, words in (
         ([tmp_path, "--out", tmp_path / "a.pt2"], "is not a model folder"),
-        ([folder, "--out", tmp_path / "a.onnx"], "must end in .pt2"),
+        ([folder, "--out", tmp_path / "a.pt"], "must end in .pt2"),
+        ([folder, "--out", tmp_path / "a.pt2", "--int8", tmp_path], "--int8 writes ONNX"),
         ([adaptive, "--out", tmp_path / "a.pt2"], "key frames by threshold cannot be exported"),
         ([folder, "--format", "onx", "--out", tmp_path / "a.onnx"], "did you mean 'onnx'"),
         ([folder, "--format", "half", "--labels", "--out", tmp_path / "a"], "are for graphs: leave them out"),
@@ -186,7 +175,8 @@ def test_onnx(kind, tmp_path):
 def test_onnx_runtime_streams_a_video_as_the_network_does(kind, tmp_path, capfd):
     network = load_model(model(tmp_path, kind)).network
     graphs = with_onnx_runtime(network, SIZE)
-    assert capfd.readouterr().out == ""
+    print("still printed")
+    assert capfd.readouterr().out == "still printed\n"
     assert graphs.align_corners == network.align_corners
     torch.manual_seed(1)
     streams = network.stream(), graphs.stream(), graphs.stream()
@@ -221,7 +211,7 @@ def test_labels_have_the_size_of_the_frame(form, kind, tmp_path):
     for size in ((16, 24), (64, 96), (111, 90)):
         frame = torch.rand(1, 3, *size)
         with torch.no_grad():
-            small = F.interpolate(frame, (64, 96), mode="bilinear", antialias=True)
+            small = resize_in_graph(frame, (64, 96))
             expected = labels_at(network.stream().step(small, None), size, network.align_corners)
         labels = run(frame, *(rest[name] for name in first["inputs"][1:]))[0]
         assert labels.shape == expected.shape

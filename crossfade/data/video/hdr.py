@@ -34,9 +34,8 @@ def _lookup_table(transfer: str) -> ImageFilter.Color3DLUT:
     signal = np.stack(np.meshgrid(axis, axis, axis, indexing="ij")[::-1], -1)  # red changes fastest
     light = (_hlg_luminance if transfer == "HLG" else _pq_luminance)(signal) / REFERENCE_WHITE
     light = (light @ _BT2020_TO_BT709.T).clip(min=0)
-    peak = light.max(-1, keepdims=True).clip(min=KNEE)  # one factor for all channels keeps the hue
-    excess = (peak - KNEE) / (1 - KNEE)
-    light *= (KNEE + (1 - KNEE) * excess / (1 + excess)) / peak
+    excess = (light - KNEE).clip(min=0) / (1 - KNEE)
+    light = light.clip(max=KNEE) + (1 - KNEE) * excess / (1 + excess)  # by channel: highlights fade as in SDR cameras
     return ImageFilter.Color3DLUT(_TABLE_SIZE, (light ** (1 / 2.4)).astype(np.float32))
 
 

@@ -73,7 +73,7 @@ class LiveVideo:
         reconnect: seconds during which a stream or camera that broke off is opened again; may be infinite.
 
     Attributes:
-        name: the source without passwords, for messages.
+        title: the source without passwords, for messages.
         size: (H, W) of the first frame; later frames are resized to it.
         rate: frames per second as the source states them, or None.
         recorded: whether the source has a known length.
@@ -90,7 +90,7 @@ class LiveVideo:
     def __init__(self, source: str, drop_frames: bool | None = None, reconnect: float = RECONNECT) -> None:
         if not reconnect >= 0:
             raise UserError(f"reconnect is {reconnect}: give a number of seconds, 0 or more")
-        self.name = "standard input" if source == PIPE else f"camera {source}" if is_camera(source) else shown(source)
+        self.title = "standard input" if source == PIPE else f"camera {source}" if is_camera(source) else shown(source)
         self._arguments = _open_arguments(source)
         self._drop_frames, self._reconnect = drop_frames, 0.0 if source == PIPE else reconnect
         self.recorded, self.drops, self.reconnections = source == PIPE and _is_file(sys.stdin.fileno()), True, 0
@@ -125,9 +125,14 @@ class LiveVideo:
             self._changed.notify_all()
 
     @property
-    def lead(self) -> float:
-        """Seconds by which the video has arrived faster than it plays."""
-        return self._seconds - (self._last_received - self._first_received)
+    def too_fast(self) -> bool:
+        """Whether the video has arrived more than twice as fast as it plays, as a piped recording does."""
+        return self._seconds > 2 * (self._last_received - self._first_received) + 0.5
+
+    @staticmethod
+    def name(index: int) -> str:
+        """Return a file name, without suffix, for what is made from a frame; names sort in order for years."""
+        return f"{index:010d}"
 
     def __iter__(self) -> Iterator[tuple[np.ndarray, Position]]:
         """Yield the newest frame, (H, W, 3) uint8 RGB, whenever there is one, until the source ends or `stop`."""
@@ -160,9 +165,9 @@ class LiveVideo:
         """Read until the source ends, and then open it again for as long as `reconnect` allows."""
         reason = self._read_connection()
         if not self._received:
-            raise UserError(f"{self.name} cannot be read ({reason}): {self._advice()}")
+            raise UserError(f"{self.title} cannot be read ({reason}): {self._advice()}")
         while self._reconnect and not self.recorded and not self._stopped:
-            _log.warning("%s broke off; trying to open it again for %g s", self.name, self._reconnect)
+            _log.warning("%s broke off; trying to open it again for %g s", self.title, self._reconnect)
             received, deadline = self._received, time.monotonic() + self._reconnect
             while self._received == received:
                 with self._changed:
@@ -170,12 +175,12 @@ class LiveVideo:
                         return
                 reason = self._read_connection()
                 if self._received == received and time.monotonic() > deadline:
-                    _log.warning("%s did not come back (%s), so the video ends here", self.name, reason)
+                    _log.warning("%s did not come back (%s), so the video ends here", self.title, reason)
                     return
 
     def _advice(self) -> str:
         """Say what to check when the source cannot be opened."""
-        if self.name == "standard input":
+        if self.title == "standard input":
             return "send a format that can be streamed, as with `ffmpeg … -f mpegts -`"
         if "format" in self._arguments:
             return "check that it is connected, that you may use it, and that no other program does"
@@ -204,7 +209,7 @@ class LiveVideo:
         opened = time.monotonic()
         if self._received:
             self.reconnections += 1
-            _log.warning("%s is back after %.1f s", self.name, opened - self._last_received)
+            _log.warning("%s is back after %.1f s", self.title, opened - self._last_received)
         else:
             self._first_received = self._last_received = opened
             self._describe(container, first, float(stream.guessed_rate or stream.average_rate or 0))
@@ -227,7 +232,7 @@ class LiveVideo:
 
     def _describe(self, container: InputContainer, first: VideoFrame, rate: float) -> None:
         """Set the attributes from the first frame."""
-        self._to_rgb = RgbConverter(first, self.name)
+        self._to_rgb = RgbConverter(first, self.title)
         self.size = self._to_rgb.size
         self.rate = rate if 0 < rate <= 1000 else None
         self.recorded = self.recorded or bool(container.duration)

@@ -1,0 +1,113 @@
+"""Load an ONNX file that `crossfade export` wrote as a model, so that `predict` can run it, int8 included."""
+
+from pathlib import Path
+from typing import Any, NoReturn, final
+
+import numpy as np
+import torch
+import torch.nn.functional as F
+from torch import Tensor, nn
+
+from crossfade.data.input_size import InputSize, Resizing
+from crossfade.errors import UserError
+from crossfade.inference.graphs import Run
+from crossfade.inference.runtimes import load_onnx, missing_packages
+from crossfade.io.files import read_json
+from crossfade.models.checkpoint_io import Model
+from crossfade.models.frame.base import Edits, FrameModel, FrameOutput
+from crossfade.models.temporal.base import NoMemory
+from crossfade.models.video_network import VideoNetwork
+
+
+@final
+class OnnxFrameModel(FrameModel):
+    """A frame model whose logits come from an ONNX graph on the CPU. It cannot be trained.
+
+    Attributes:
+        runtime: "onnx" or "openvino". The default is the faster OpenVINO for an int8 graph, if it is installed.
+    """
+
+    def __init__(self, file: Path, description: dict[str, Any]) -> None:
+        super().__init__()
+        self.file, self.size = file, tuple(description["size"])
+        self.num_classes = len(description["classes"])
+        self.align_corners = description["enlargement"]["align_corners"]
+        is_int8 = description.get("precision") == "int8"
+        self.runtime = "openvino" if is_int8 and not missing_packages("openvino") else "onnx"
+        self.anchor = nn.Parameter(torch.zeros(0), requires_grad=False)  # callers read the device from a parameter
+        self._runs: dict[str, Run] = {}
+
+    @property
+    def channels(self) -> dict[int, int]:
+        """Return no strides, because the graph does not expose features."""
+        return {}
+
+    def load(self) -> Run:
+        """Load the graph into `runtime`, once."""
+        if self.runtime not in self._runs:
+            self._runs[self.runtime] = load_onnx(self.file, ["frame"], self.runtime)
+        return self._runs[self.runtime]
+
+    def encode(self, image: Tensor, edits: Edits | None = None) -> dict[int, Tensor]:
+        """Return no features; `decode` runs the whole graph."""
+        return {}
+
+    def decode(self, features: dict[int, Tensor]) -> FrameOutput:
+        """Run the graph on each image, which is resized to the graph's input size if it has another."""
+        images = features[1]
+        if images.shape[-2:] != self.size:
+            images = F.interpolate(images, self.size, mode="bilinear", antialias=True)
+        logits = torch.cat([self.load()(image[None])[0] for image in images.cpu()]).to(images.device)
+        return FrameOutput(logits, features, logits)
+
+    def parameter_groups(self) -> NoReturn:
+        """Refuse to be trained."""
+        raise _only_predicts(self.file)
+
+
+@final
+class ExportedModel(Model):
+    """A model whose network is an `OnnxFrameModel`."""
+
+    def __repr__(self) -> str:
+        """Describe the file, its classes and its input size."""
+        return f"the graph {self.description['graph']}\n" + super().__repr__().partition("\n")[2]
+
+    @property
+    def config(self) -> NoReturn:
+        """Refuse to describe a network that could be rebuilt."""
+        raise _only_predicts(self.description["graph"])
+
+
+def _only_predicts(file: Path | str) -> UserError:
+    return UserError(f"{file} is an exported graph, which can only predict: give the model that it was exported from")
+
+
+def is_exported(name: str | Path) -> bool:
+    """Tell whether the name of a model is that of an ONNX file."""
+    return str(name).endswith(".onnx") and not Path(name).is_dir()
+
+
+def load_exported(file: Path) -> ExportedModel:
+    """Load an ONNX graph with the JSON description beside it.
+
+    Raises:
+        UserError: a file is missing or damaged, or the graph has a temporal module or was exported with `--labels`.
+    """
+    described = file.with_suffix(".json")
+    for needed in (file, described):
+        if not needed.is_file():
+            raise UserError(f"{needed} does not exist: `crossfade export MODEL --out {file}` writes it")
+    found = read_json(described)
+    try:
+        if found["plan"] or found["graphs"]["step"]["outputs"] != ["logits"]:
+            raise UserError(
+                f"{file} has a temporal module or was exported with --labels, and crossfade runs only graphs from a "
+                "frame to logits: export it without --labels, or give the model that it was exported from"
+            )
+        network = VideoNetwork(OnnxFrameModel(file, found), NoMemory()).eval()
+        size, colors = InputSize(Resizing(size=found["size"])), np.array(found["colors"], np.uint8)
+    except (KeyError, TypeError, ValueError) as error:
+        raise UserError(f"{described} is not the description of an exported graph: export the model again") from error
+    description = {"graph": str(file), "steady": found.get("steady", False)}
+    return ExportedModel(network, size, found.get("label_space", "own"), tuple(found["classes"]), colors, description)

@@ -1,0 +1,105 @@
+"""The file formats of exported graphs: how each one is written and loaded."""
+
+import io
+import os
+import sys
+import warnings
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from pathlib import Path
+from typing import Any
+
+import torch
+
+from crossfade.errors import UserError
+from crossfade.inference.graphs import Graph, Run, Tensors
+from crossfade.inference.runtimes import load_onnx, missing_packages
+
+Format = tuple[str, Callable[[Graph, Tensors], bytes], Callable[[Path, list[str]], Run | None]]
+"""The suffix of a format's files, the function that writes a graph, and the one that loads it."""
+
+_STDOUT = 1
+
+
+def _program(graph: Graph, arguments: Tensors) -> torch.export.ExportedProgram:
+    """Export a graph with torch.export, for frames of any size if it returns class ids."""
+    any_size = {2: torch.export.Dim.AUTO, 3: torch.export.Dim.AUTO} if graph.labeled else None
+    return torch.export.export(graph, arguments, dynamic_shapes=((any_size, *[None] * (len(arguments) - 1)),))
+
+
+def _write_torch(graph: Graph, arguments: Tensors) -> bytes:
+    buffer = io.BytesIO()
+    torch.export.save(_program(graph, arguments), buffer)
+    return buffer.getvalue()
+
+
+def _read_torch(file: Path, inputs: list[str]) -> Run:
+    run: Run = torch.export.load(io.BytesIO(file.read_bytes())).module()
+    return run
+
+
+def _write_onnx(graph: Graph, arguments: Tensors) -> bytes:
+    if lacking := missing_packages("onnx", "onnxscript"):
+        raise UserError(
+            f"the format onnx needs {' and '.join(lacking)}, not installed here: run pip install onnx onnxscript "
+            "onnxruntime (onnxruntime compares graph and network), or export with --format torch-export"
+        )
+    with warnings.catch_warnings():
+        warnings.filterwarnings("ignore", ".*LeafSpec", FutureWarning)  # torch warns of its own use of it
+        program = torch.onnx.export(
+            _program(graph, arguments), input_names=graph.inputs, output_names=graph.outputs, dynamo=True, verbose=False
+        )
+    assert program is not None
+    content: bytes = program.model_proto.SerializeToString()
+    return content
+
+
+def _trace_onnx(graph: Graph, arguments: Tensors) -> bytes:
+    """Write ONNX with torch's tracing exporter, which takes a seventh of the time but lacks some operations."""
+    buffer: Any = io.BytesIO()
+    any_size = {"frame": {2: "height", 3: "width"}, "labels": {1: "height", 2: "width"}} if graph.labeled else None
+    with warnings.catch_warnings(), _discarded_output():  # when an operation is missing, it prints the whole graph
+        warnings.simplefilter("ignore")  # of sizes that are recorded; the graph is compared with the network
+        torch.onnx.export(
+            graph,
+            arguments,
+            buffer,
+            input_names=graph.inputs,
+            output_names=graph.outputs,
+            dynamic_axes=any_size,
+            dynamo=False,
+        )
+    return buffer.getvalue()
+
+
+@contextmanager
+def _discarded_output() -> Iterator[None]:
+    """Discard what is written to standard output inside the block, also by C++ code."""
+    sys.stdout.flush()
+    saved = os.dup(_STDOUT)
+    try:
+        with Path(os.devnull).open("wb") as nowhere:
+            os.dup2(nowhere.fileno(), _STDOUT)
+        yield
+    finally:
+        os.dup2(saved, _STDOUT)
+        os.close(saved)
+
+
+def _read_onnx(file: Path, inputs: list[str]) -> Run | None:
+    """Load a graph into ONNX Runtime; if that is not installed, only check the file and return None."""
+    if missing_packages("onnxruntime"):
+        import onnx
+
+        onnx.checker.check_model(str(file), full_check=True)
+        return None
+    return load_onnx(file, inputs)
+
+
+FORMATS: dict[str, Format] = {
+    "torch-export": (".pt2", _write_torch, _read_torch),
+    "onnx": (".onnx", _write_onnx, _read_onnx),
+}
+"""The formats by the names that `crossfade export --format` takes."""
+TRACED: Format = (".onnx", _trace_onnx, _read_onnx)
+"""ONNX from the tracing exporter."""

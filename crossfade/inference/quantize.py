@@ -1,0 +1,98 @@
+"""Post-training quantization of an ONNX graph to int8, calibrated on the user's own frames."""
+
+import logging
+from collections.abc import Iterable, Iterator, Sequence
+from contextlib import contextmanager
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import Any
+
+import numpy as np
+
+from crossfade.data.spacing import evenly_spaced
+from crossfade.data.video.reader import FrameSource
+from crossfade.errors import UserError
+
+SAMPLES = 32
+"""Frames that are taken from the videos. Every other one calibrates; the rest measure the agreement."""
+
+_WEIGHTED = ("Conv", "ConvTranspose", "MatMul", "Gemm")
+
+
+def sample_frames(videos: Sequence[FrameSource]) -> Iterator[np.ndarray]:
+    """Yield about `SAMPLES` frames, evenly spaced over each video, and at least two of each."""
+    for video in videos:
+        count = video.count or sum(1 for _ in video)
+        for _, _, frame in video.picked(evenly_spaced(count, max(2, SAMPLES // len(videos)))):
+            yield frame
+
+
+def quantize(file: Path, out: Path, inputs: Iterable[np.ndarray]) -> None:
+    """Write a copy of a graph with int8 weights and activations, in the QDQ form that most runtimes read.
+
+    Weights get a scale for each channel, and 7 bits, because x86 CPUs without VNNI overflow with 8. Activations get one
+    scale for each tensor, from its range on `inputs`.
+
+    Args:
+        file: a graph with one input.
+        out: the file to write; it may be `file`.
+        inputs: values of that input.
+
+    Raises:
+        UserError: the graph has no layer to quantize.
+    """
+    import onnx
+    from onnxruntime import quantization
+
+    with TemporaryDirectory() as folder, _without_advice():
+        folded = Path(folder, "folded.onnx")
+        quantization.quant_pre_process(file, folded, skip_symbolic_shape=True)
+        graph = onnx.load(folded).graph
+        inner = _inner_nodes(graph)
+        if not inner:
+            raise UserError("this network has too few layers for int8: leave out --int8")
+        batches = ({graph.input[0].name: value} for value in inputs)
+
+        class Reader(quantization.CalibrationDataReader):
+            def get_next(self) -> dict[str, np.ndarray] | None:
+                return next(batches, None)
+
+        quantization.quantize_static(
+            folded,
+            out,
+            Reader(),
+            per_channel=True,
+            reduce_range=True,
+            activation_type=quantization.QuantType.QUInt8,
+            nodes_to_exclude=[node.name for node in graph.node if node.name not in inner],
+        )
+
+
+def _inner_nodes(graph: Any) -> set[str]:
+    """Return the names of the nodes from the first layer with weights up to, but without, the last one.
+
+    The others stay in floating point: the resizing of frames, and the classifier, whose rounded logits would tie.
+    """
+    computed: set[str] = set()  # the tensors that come from a layer with weights
+    for node in graph.node:
+        if node.op_type in _WEIGHTED or computed.intersection(node.input):
+            computed.update(node.output)
+    needed: set[str] = set()  # the tensors that lead to one
+    for node in reversed(graph.node):
+        if node.op_type in _WEIGHTED or needed.intersection(node.output):
+            needed.update(node.input)
+    return {node.name for node in graph.node if computed.intersection(needed, node.output)}
+
+
+@contextmanager
+def _without_advice() -> Iterator[None]:
+    """Hide the warnings in which the quantizer, on the root logger, gives advice to its programmer."""
+
+    def is_shown(record: logging.LogRecord) -> bool:
+        return record.levelno > logging.WARNING or "onnxruntime" not in record.pathname
+
+    logging.getLogger().addFilter(is_shown)
+    try:
+        yield
+    finally:
+        logging.getLogger().removeFilter(is_shown)

@@ -1,0 +1,53 @@
+"""The resizing that `predict` applies to frames, in tensor operations, so that an exported graph can contain it.
+
+Sizes here are ints when a graph runs in torch, and symbols or tensors while it is exported.
+"""
+
+from typing import Any
+
+import torch
+from torch import Tensor
+
+from crossfade.data.dataset import DISTORTED
+
+
+def fitted_size_in_graph(frame: Tensor, size: tuple[int, int]) -> tuple[Tensor, Tensor]:
+    """Compute `crossfade.data.dataset.fitted_size` for frames (B, 3, H, W), as two int64 tensors."""
+    shape = torch.stack([_as_tensor(side) for side in frame.shape[-2:]]).double()
+    nominal = torch.tensor(size, dtype=torch.float64)
+    ratio = (nominal[1] / nominal[0]) / (shape[1] / shape[0])
+    factor = (nominal[0] * nominal[1] / (shape[0] * shape[1])).sqrt()
+    undistorted = 32 * (shape * factor / 32).round().long().clamp(min=1)
+    fitted = torch.where((ratio <= DISTORTED) & (1 / ratio <= DISTORTED), nominal.long(), undistorted)
+    return fitted[0], fitted[1]
+
+
+def resize_in_graph(frame: Tensor, size: tuple[Any, Any]) -> Tensor:
+    """Resize frames (B, 3, H, W) as `crossfade.data.dataset.resize_frame` does, but without rounding to 8 bits.
+
+    That is area averaging if both sides shrink, which ONNX has no operator for, and else bilinear interpolation.
+    """
+    shrinks = (_as_tensor(frame.shape[2]) >= size[0]) & (_as_tensor(frame.shape[3]) >= size[1])
+    for wanted in size:
+        frame = _resize_rows(frame, wanted, shrinks).transpose(2, 3)
+    return frame
+
+
+def _resize_rows(frame: Tensor, wanted: Any, by_area: Tensor) -> Tensor:
+    """Resize the height by averaging over a box; a box that is one pixel high gives linear interpolation.
+
+    Positions are whole numbers, in units of 1 / (2 * wanted) pixels, so that they stay exact in a bfloat16 runtime.
+    """
+    rows, pixel = _as_tensor(frame.shape[2]), 2 * _as_tensor(wanted)
+    radius = torch.where(by_area, rows, _as_tensor(wanted))
+    center = (2 * torch.arange(wanted)[:, None] + 1) * rows + pixel  # one pixel is added to keep positions positive
+    index = (center - radius) // pixel + torch.arange(frame.shape[2] // wanted + 2)
+    overlap = torch.minimum((index + 1) * pixel, center + radius) - torch.maximum(index * pixel, center - radius)
+    weights = overlap.clamp(min=0).float() / (2 * radius).float()
+    sources = torch.minimum((index - 1).clamp(min=0), rows - 1)
+    return (frame[:, :, sources] * weights[..., None]).sum(3)
+
+
+def _as_tensor(number: Any) -> Tensor:
+    result: Tensor = torch.zeros((), dtype=torch.int64) + number
+    return result

@@ -1,0 +1,80 @@
+"""Runtimes that compute an ONNX graph on the CPU: ONNX Runtime and OpenVINO.
+
+Both are optional, and are imported when they are needed. `crossfade/__init__.py` turns their telemetry off.
+"""
+
+import importlib.util
+from collections.abc import Sequence
+from pathlib import Path
+
+import torch
+from torch import Tensor
+
+from crossfade.errors import UserError, first_line
+from crossfade.inference.graphs import Run
+
+NAMES = {"torch": "PyTorch", "onnx": "ONNX Runtime", "openvino": "OpenVINO"}
+"""The values of `--runtime`, and what they stand for."""
+
+
+def missing_packages(*names: str) -> list[str]:
+    """Return those of the named packages that are not installed."""
+    return [name for name in names if importlib.util.find_spec(name) is None]
+
+
+def require_packages(purpose: str, *names: str) -> None:
+    """Raise a UserError that says how to install the packages that `purpose` lacks."""
+    if lacking := missing_packages(*names):
+        raise UserError(f"{purpose} needs {' and '.join(lacking)}, not installed here: pip install {' '.join(lacking)}")
+
+
+def load_onnx(file: Path, inputs: Sequence[str], runtime: str = "onnx") -> Run:
+    """Load a graph with as many threads as torch has.
+
+    Args:
+        file: the ONNX file.
+        inputs: the names of the tensors that the returned function takes, in order. The graph may ignore some.
+        runtime: "onnx", or "openvino", which computes in bfloat16 on CPUs that support it.
+
+    Raises:
+        UserError: the runtime is not installed, or cannot load the file.
+    """
+    require_packages(NAMES[runtime], "openvino" if runtime == "openvino" else "onnxruntime")
+    try:
+        return (_with_openvino if runtime == "openvino" else _with_onnx_runtime)(file, inputs)
+    except Exception as error:  # the errors of ONNX Runtime have no common base class
+        raise UserError(
+            f"{NAMES[runtime]} cannot load the graph {file.name} ({first_line(error)}): choose another runtime, or "
+            "export the model again"
+        ) from error
+
+
+def _with_onnx_runtime(file: Path, inputs: Sequence[str]) -> Run:
+    import onnxruntime
+
+    options = onnxruntime.SessionOptions()
+    options.intra_op_num_threads = torch.get_num_threads()
+    options.add_session_config_entry("session.intra_op.allow_spinning", "0")  # leaves the processor to other threads
+    session = onnxruntime.InferenceSession(str(file), options, providers=["CPUExecutionProvider"])
+    used = [entry.name for entry in session.get_inputs()]
+
+    def run(*given: Tensor) -> list[Tensor]:
+        named = dict(zip(inputs, given, strict=True))
+        return [torch.from_numpy(value) for value in session.run(None, {name: named[name].numpy() for name in used})]
+
+    return run
+
+
+def _with_openvino(file: Path, inputs: Sequence[str]) -> Run:
+    import openvino
+
+    options = {"INFERENCE_NUM_THREADS": torch.get_num_threads(), "ENABLE_CPU_PINNING": False}
+    compiled = openvino.Core().compile_model(str(file), "CPU", options)
+    request = compiled.create_infer_request()
+    used = {name for entry in compiled.inputs for name in entry.get_names()}
+
+    def run(*given: Tensor) -> list[Tensor]:
+        named = {name: value.contiguous().numpy() for name, value in zip(inputs, given, strict=True) if name in used}
+        return [torch.from_numpy(value) for value in request.infer(named, share_inputs=True).to_tuple()]
+
+    return run

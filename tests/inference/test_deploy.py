@@ -1,0 +1,152 @@
+"""Graphs for deployment: any aspect ratio, int8, OpenVINO, and an exported graph as the model of `predict`."""
+
+import json
+import os
+import re
+import subprocess
+import sys
+
+import cv2
+import numpy as np
+import pytest
+import torch
+from helpers.toy_network import ToyFrame
+from helpers.toy_video import SPACE
+
+import crossfade as cf
+from crossfade.cli.main import main
+from crossfade.data.dataset import fitted_size, frame_to_tensor
+from crossfade.data.video.writer import VideoWriter
+from crossfade.errors import UserError
+from crossfade.inference.export import export
+from crossfade.inference.resizing import fitted_size_in_graph, resize_in_graph
+from crossfade.inference.runtimes import load_onnx
+from crossfade.models.checkpoint_io import Model
+from crossfade.models.temporal.base import NoMemory
+from crossfade.models.video_network import VideoNetwork
+
+onnx = pytest.importorskip("onnx")
+SIZE = (96, 128)
+SHAPES = [(96, 128), (180, 320), (320, 180), (70, 100), (60, 250), (300, 420)]
+
+
+def image(shape, seed=0):
+    colors = np.random.default_rng(seed).integers(0, 256, (6, 8, 3), np.uint8)
+    return cv2.resize(colors, shape[::-1], interpolation=cv2.INTER_NEAREST)
+
+
+def tensor(frame):
+    return frame_to_tensor(frame, frame.shape[:2])[1]
+
+
+@pytest.fixture
+def model(monkeypatch):
+    """A toy model whose classes are about equally frequent, which the commands load by the name "toy"."""
+    torch.manual_seed(0)
+    frame = ToyFrame(len(SPACE.classes))
+    with torch.no_grad():
+        for k in range(30):  # batch-norm statistics, without which the logits hardly depend on the image
+            frame(tensor(image(SIZE, k)))
+        frame.classifier.bias -= frame.eval()(tensor(image(SIZE))).logits.mean((0, 2, 3))
+    toy = Model(VideoNetwork(frame, NoMemory()).eval(), SIZE, SPACE.name, SPACE.classes, SPACE.colors, {})
+    monkeypatch.setattr("crossfade.cli.export.read_models", lambda *_: [toy])
+    return toy
+
+
+@pytest.fixture
+def video(tmp_path):
+    with VideoWriter(tmp_path / "drive.mp4", 10) as writer:
+        for k in range(6):
+            writer.add(image((180, 320), k))
+    return tmp_path / "drive.mp4"
+
+
+def needs(runtime):
+    pytest.importorskip("onnxruntime" if runtime == "onnx" else runtime)
+
+
+@pytest.mark.parametrize("shape", SHAPES)
+def test_resizing_in_a_graph_equals_that_of_predict(shape):
+    frame, size = np.random.default_rng(0).integers(0, 256, (*shape, 3), np.uint8), fitted_size(shape, SIZE)
+    assert fitted_size_in_graph(tensor(frame), SIZE) == size
+    assert (resize_in_graph(tensor(frame), size) - frame_to_tensor(frame, size)[1]).abs().max() < 1.01 / 255
+
+
+@pytest.mark.parametrize(("runtime", "least"), [("onnx", 0.995), ("openvino", 0.9)])
+def test_labels_agree_with_predict_at_any_aspect_ratio(runtime, least, model, tmp_path, capsys):
+    needs(runtime)
+    assert main(["export", "toy", "--labels", "--out", str(tmp_path / "graph.onnx")]) == 0
+    assert "any aspect ratio" in capsys.readouterr().out
+    run = load_onnx(tmp_path / "graph.onnx", ["frame"], runtime)
+    for frame in map(image, SHAPES):
+        expected = cf.predict(model, frame, device="cpu").labels
+        assert len(np.unique(expected)) > 2
+        assert (run(tensor(frame))[0][0].numpy() == expected).mean() > least
+
+
+def test_a_graph_of_one_size_says_which_size_suits_wide_video(model, tmp_path, capsys):
+    assert main(["export", "toy", "--out", str(tmp_path / "graph.pt2")]) == 0
+    assert "1920x1080 video, export with --size 96 160" in capsys.readouterr().out
+
+
+@pytest.mark.parametrize("labels", [[], ["--labels"]])
+def test_int8_prints_its_agreement_with_the_original(labels, model, video, tmp_path, capfd, caplog):
+    out = tmp_path / "int8.onnx"
+    assert main(["export", "toy", "--int8", str(video), "--out", str(out), *labels]) == 0
+    printed = re.search(r"on 3 others, int8 agrees with the original on ([\d.]+)% ", capfd.readouterr().out)
+    assert not caplog.text
+    description = json.loads(out.with_suffix(".json").read_text())
+    assert (description["precision"], description["size"]) == ("int8", [96, 160])
+    weights = [tensor for tensor in onnx.load(out).graph.initializer if len(tensor.dims) == 4]
+    assert sum(tensor.data_type == onnx.TensorProto.INT8 for tensor in weights) == 3
+    expected = [*cf.predict(model, video, device="cpu")][1::2]
+    if labels:
+        found = [load_onnx(out, ["frame"])(tensor(result.frame))[0][0].numpy() for result in expected]
+    else:
+        found = [cf.predict(cf.load_model(out), result.frame, runtime="onnx").labels for result in expected]
+    agreement = 100 * np.mean([labels == result.labels for labels, result in zip(found, expected, strict=True)])
+    assert 85 < agreement < 100
+    assert float(printed[1]) == pytest.approx(agreement, abs=1)
+
+
+@pytest.mark.parametrize(("runtime", "name"), [("onnx", "ONNX Runtime"), ("openvino", "OpenVINO")])
+def test_predict_runs_a_network_and_its_graph_in_each_runtime(runtime, name, model, video, tmp_path, capsys):
+    needs(runtime)
+    export(model, "onnx", tmp_path / "int8.onnx", int8=[video])
+    frames = [image((180, 320))] * 2
+    expected = cf.predict(model, frames[0], device="cpu").labels
+    for each in (model, cf.load_model(tmp_path / "int8.onnx")):
+        results = [*cf.predict(each, iter(frames), device="cpu", runtime=runtime)]
+        assert [(result.labels == expected).mean() > 0.85 for result in results] == [True, True]
+    options = ["--model", str(tmp_path / "int8.onnx"), "--runtime", runtime, "--steady", "--quiet"]
+    assert main(["predict", str(video), "--out", str(tmp_path / "out.mp4"), *options]) == 0
+    assert f"with {name}" in capsys.readouterr().out
+
+
+def test_graphs_that_cannot_be_used_are_refused(model, video, tmp_path):
+    export(model, "onnx", tmp_path / "labels.onnx", labels=True)
+    export(model, "onnx", tmp_path / "int8.onnx", int8=[video])
+    graph = cf.load_model(tmp_path / "int8.onnx")
+    (tmp_path / "int8.onnx").write_bytes(b"damaged")
+    for call, words in (
+        (lambda: cf.load_model(tmp_path / "labels.onnx"), "export it without --labels"),
+        (lambda: cf.load_model(tmp_path / "other.onnx"), "does not exist"),
+        (lambda: cf.predict(graph, image(SIZE)), "cannot load the graph int8.onnx"),
+        (lambda: graph.config, "can only predict"),
+        (lambda: export(graph, "onnx", tmp_path / "again.onnx"), "is exported already"),
+    ):
+        with pytest.raises(UserError, match=words):
+            call()
+
+
+def test_the_runtimes_start_without_telemetry(tmp_path):
+    """With telemetry, each of them would store an id for this machine in the home folder."""
+    needs("openvino")
+    environment = {name: os.environ[name] for name in ("PATH", "PYTHONPATH") if name in os.environ}
+    program = (
+        "import os, crossfade; "
+        "assert os.environ['ORT_DISABLE_TELEMETRY'] == os.environ['OPENVINO_TELEMETRY_OPTOUT'] == '1'; "
+        "import onnxruntime, openvino"
+    )
+    subprocess.run([sys.executable, "-c", program], env=environment | {"HOME": str(tmp_path)}, check=True)
+    assert not [*tmp_path.iterdir()]
