@@ -2,9 +2,13 @@
 
 import argparse
 from shlex import quote
+from typing import TYPE_CHECKING
 
 from crossfade.cli.options import a_path
 from crossfade.errors import UserError
+
+if TYPE_CHECKING:
+    from crossfade.config.own_data import Experiment
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
@@ -29,13 +33,8 @@ def main(options: argparse.Namespace) -> int:
 
     name, text, paths, own = options.experiment, None, Paths(), None
     if _is_own(options):
-        from crossfade.config.own_data import Side, plan_experiment
-
-        source = Side(options.source, options.source_labels)
-        labels = False if str(options.target_labels) == "none" else options.target_labels
-        own = plan_experiment(source, Side(options.target, labels, options.target_classes), options.classes)
+        own = _plan(options)
         text, paths = own.text, own.paths
-        print("\n".join(own.sentences), end="\n\n")
     files = create_project(options.folder, name, text)
     if paths:
         write_paths(paths, options.folder / FILE)
@@ -55,6 +54,22 @@ def main(options: argparse.Namespace) -> int:
     else:
         print("choose another one:   crossfade use   (lists all experiments)")
     return 0
+
+
+def _plan(options: argparse.Namespace) -> "Experiment":
+    """Plan the experiment for the user's own data, check their labels, and print what was understood."""
+    from crossfade.config.own_data import Side, plan_experiment
+    from crossfade.evaluation.own_domains import check_domains
+    from crossfade.pipeline.named_models import load_named_model
+
+    labels = False if str(options.target_labels) == "none" else options.target_labels
+    source, target = Side(options.source, options.source_labels), Side(options.target, labels, options.target_classes)
+    own = plan_experiment(source, target, options.classes)
+    said = [*own.sentences]
+    if own.street_space is not None:
+        said += check_domains(load_named_model("street-lite0"), own.street_space, own.source, own.assumed_target)
+    print("\n".join(said), end="\n\n")
+    return own
 
 
 def _is_own(options: argparse.Namespace) -> bool:

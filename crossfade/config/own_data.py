@@ -107,12 +107,25 @@ class Side:
 
 
 class Experiment(NamedTuple):
-    """The text of params.yaml, the entries of paths.yaml, what was understood, and a picture of frames with labels."""
+    """A planned experiment.
+
+    Attributes:
+        text: its params.yaml.
+        paths: the entries of its paths.yaml.
+        sentences: what was understood and what was assumed.
+        sheet: a picture of some frames with their labels, (H, W, 3) uint8.
+        street_space: the classes, if any of them occurs in a street, so that a street model can check the labels.
+        source: examples of the source, and their reader.
+        assumed_target: the same of the target, if its labels are assumed to use the source's ids.
+    """
 
     text: str
     paths: Paths
     sentences: list[str]
     sheet: np.ndarray
+    street_space: LabelSpace | None
+    source: tuple[Sequence[Example], LabelReader]
+    assumed_target: tuple[Sequence[Example], LabelReader] | None
 
 
 class _Found(NamedTuple):
@@ -181,17 +194,20 @@ def plan_experiment(source: Side, target: Side, classes: Path | None) -> Experim
             "correct the ids in the list of classes (255 is ignored unless a class has it)"
         )
     said.append(_towns_sentence(space, street, synonyms))
+    assumed = None
     if found.reader is None:
         said.append(
             "the target has no labels, so the table will have no mIoU: to get one, label some of its images like those "
             "of the source, and put these PNGs into labels/ there"
         )
     elif target.table is None and not found.reader.is_named:
+        assumed = found.examples, found.reader
         said.append("assumed: the target's labels use the source's ids; --target-classes corrects it")
     rows = [
         sheet_rows(name, each.examples, each.reader, space) for name, each in (("source", known), ("target", found))
     ]
-    return Experiment(text, paths, said, visualization.stacked(rows, gap=12))
+    sheet = visualization.stacked(rows, gap=12)
+    return Experiment(text, paths, said, sheet, space if street else None, (known.examples, known.reader), assumed)
 
 
 def _classes(source: Side, reader: LabelReader, given: Path | None) -> tuple[ClassList, Path]:

@@ -19,6 +19,8 @@ HANDFUL, COVERED = 32, 0.95
 """In a mask, so many colors cover this share of the pixels; the rest may be smoothed borders."""
 FLAT = 0.7
 """In a mask, at least this share of the pixels equal their right neighbor."""
+SMOOTH = 0.75
+"""In a photo that is so dark that it has few colors, at least this share of the steps between neighbors are of size 1."""
 ROWS = 64
 """Approximate number of rows of a picture that are examined."""
 SERIES = 16
@@ -42,8 +44,10 @@ def content_of(file: Path) -> Content:
     counts = np.sort(np.unique(codes, return_counts=True)[1])
     if len(counts) == 1 or codes.shape[1] == 1:
         return "unclear"
-    if counts[-HANDFUL:].sum() >= COVERED * codes.size and (codes[:, 1:] == codes[:, :-1]).mean() >= FLAT:
-        return "mask"
+    steps = np.abs(np.diff(rows, axis=1)).max(2)
+    if counts[-HANDFUL:].sum() >= COVERED * codes.size and (steps == 0).mean() >= FLAT:
+        is_dark_photo = len(counts) > 4 and (steps == 1).sum() > SMOOTH * (steps > 0).sum() > len(steps) * len(counts)
+        return "unclear" if is_dark_photo else "mask"
     return "photo" if len(counts) > HANDFUL else "unclear"
 
 

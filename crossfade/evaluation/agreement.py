@@ -24,6 +24,9 @@ CONFIRMED, MISSED = 0.25, 0.05
 has missed it altogether."""
 SAME_REGION = 0.5
 """IoU from which an id and a predicted class cover the same region."""
+CHANCE = 0.2
+"""Margin by which an id's share of a predicted class has to exceed its share of all pixels. A model that predicts one
+class nearly everywhere is no evidence."""
 
 
 @torch.inference_mode()
@@ -64,10 +67,13 @@ def agreement(counts: np.ndarray, model: Model, space: LabelSpace, labels: str, 
     right = {k: seen[k, table[k]] / pixels[k] for k in ids if table[k] != IGNORE}
     explained = {int(table[k]) for k, share in right.items() if share >= CONFIRMED}
     contradictions = []
-    for k in ids if len(ids) > 1 else ():  # a single id covers the same region as any constant prediction
+    for k in ids:
         other = int(seen[k].argmax())
-        iou = seen[k, other] / max(1, pixels[k] + seen[:, other].sum() - seen[k, other])
-        if right.get(k, 0.0) < MISSED and iou >= SAME_REGION and other not in explained:
+        both, predicted = seen[k, other], seen[:IGNORE, other].sum() + (k == IGNORE) * seen[IGNORE, other]
+        is_same = (
+            both >= SAME_REGION * (pixels[k] + predicted - both) and both >= (pixels[k] / total + CHANCE) * predicted
+        )
+        if right.get(k, 0.0) < MISSED and is_same and other not in explained:
             meant = "ignored" if table[k] == IGNORE else space.classes[table[k]]
             contradictions.append(f"{reader.stored_as(k)} would be {meant}, but looks like {space.classes[other]}")
     unconfirmed = [k for k, share in right.items() if share < CONFIRMED and pixels[k] >= FREQUENT * total]

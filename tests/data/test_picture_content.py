@@ -19,6 +19,7 @@ MASK = np.repeat(np.array([[0, 1, 7, 1]], np.uint8), 24, 0).repeat(8, 1)
         (PHOTO[..., 0], "photo"),
         (MASK, "mask"),
         (np.dstack([MASK, 0 * MASK, 0 * MASK]), "mask"),
+        (np.tile(np.abs(np.arange(512) // 8 % 12 - 6), (24, 1)).astype(np.uint8), "unclear"),  # a night
         (0 * PHOTO, "unclear"),
         (PHOTO[..., 0] // 32, "unclear"),
     ],

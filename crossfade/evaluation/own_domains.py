@@ -1,0 +1,41 @@
+"""Checks the labels that `crossfade init` is given against the predictions of the model that comes with crossfade."""
+
+from collections.abc import Sequence
+
+from crossfade.data.label_space import LabelSpace
+from crossfade.data.spacing import spread_evenly
+from crossfade.datasets.labeled.overview import Example
+from crossfade.datasets.labeled.reader import LabelReader
+from crossfade.errors import UserError
+from crossfade.evaluation.agreement import Agreement, agreement, predictions_by_id
+from crossfade.evaluation.label_mapping import LEAST_ALIKE
+from crossfade.models.checkpoint_io import Model
+
+TRIED = 4
+"""Number of labeled frames of each domain that the model segments."""
+
+Labeled = tuple[Sequence[Example], LabelReader]
+
+
+def check_domains(model: Model, space: LabelSpace, source: Labeled, target: Labeled | None) -> list[str]:
+    """Return a warning if a model sees other classes in the source than the list of classes says.
+
+    `target` is given if its labels are assumed to have the source's ids. The model may not know such scenes at all, so
+    the target is judged only if the model confirms the source.
+
+    Raises:
+        UserError: the predictions contradict that assumption.
+    """
+
+    def compared(examples: Sequence[Example], reader: LabelReader) -> Agreement:
+        return agreement(predictions_by_id(model, spread_evenly(examples, TRIED)), model, space, reader.labels, reader)
+
+    found = compared(*source)
+    if found.contradictions:
+        return [f"warning: check the ids in the list of classes: in the source, {'; '.join(found.contradictions)}"]
+    if target is not None and found.share >= LEAST_ALIKE and (wrong := compared(*target).contradictions):
+        raise UserError(
+            f"the target's labels do not seem to use the source's ids ({'; '.join(wrong)}): say what their ids mean, "
+            "with --target-classes and a list of classes"
+        )
+    return []

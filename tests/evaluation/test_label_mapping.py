@@ -1,0 +1,131 @@
+"""What the ids of labels mean is assumed only where the model's predictions confirm it."""
+
+from pathlib import Path
+
+import numpy as np
+import pytest
+import torch
+
+import crossfade as cf
+from crossfade.adaptation.config import AdaptConfig
+from crossfade.adaptation.own_labels import check_labels
+from crossfade.cli.main import main
+from crossfade.data.label_space import load_label_space
+from crossfade.errors import UserError
+from crossfade.evaluation.labeled_frames import find_labeled_frames
+from crossfade.io.files import write_png
+from crossfade.pipeline.evaluate import score_labeled
+
+CITY = load_label_space("cityscapes19")
+SHOWN = [CITY.classes.index(name) for name in ("road", "sidewalk", "building", "sky", "vegetation")]
+STRIPES = np.repeat(np.arange(5), (24, 8, 20, 6, 6))[:, None].repeat(64, 1)
+
+
+def perfect(names=CITY.classes, colors=CITY.colors):
+    """A model that predicts the class with the nearest color."""
+    module, colors = torch.nn.Conv2d(3, len(names), 1), torch.tensor(colors / 255.0)
+    module.weight.data[:], module.bias.data[:] = 200 * colors[..., None, None], -100 * (colors**2).sum(1)
+    return cf.load_model(module, classes=list(names), size=(64, 64), mean=[0.0] * 3, std=[1.0] * 3)
+
+
+@pytest.fixture(autouse=True)
+def frames(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    for k in range(2):
+        noise = np.random.default_rng(k).integers(0, 4, (64, 64, 3), np.uint8)
+        write_png(Path(f"frames/{k}.png"), CITY.colors[SHOWN][STRIPES] + noise)
+
+
+def labeled(ids, table=None, model=None):
+    """Label the five stripes with these ids or colors; return what is said, and the mIoU."""
+    for k in range(2):
+        write_png(Path(f"labels/{k}.png"), np.array(ids, np.uint8)[STRIPES])
+    model = model or perfect()
+    found = find_labeled_frames(["frames"], Path("labels"), table, [model])
+    return "\n".join(found.sentences), score_labeled([model], found, "cpu")[0].metrics["miou"]
+
+
+@pytest.mark.parametrize(
+    "ids, origin",
+    [
+        (SHOWN, "the model's own classes|the table 'cityscapes19'"),
+        ([7, 8, 11, 23, 21], "the table 'cityscapes_ids'"),
+        ([3, 4, 1, 0, 5], "the table 'camvid11'"),
+        (load_label_space("camvid11").colors[[3, 4, 1, 0, 5]], "the table 'camvid11'"),
+    ],
+)
+def test_a_table_that_the_predictions_confirm_is_called_an_assumption(ids, origin):
+    said, miou = labeled(ids)
+    assert any(f"assumed: the labels are read by {each}," in said for each in origin.split("|"))
+    assert miou == 1.0
+
+
+@pytest.mark.parametrize("ids", [[0, 1, 2, 3, 4], [1, 2, 3, 11, 9], [0, 1, 1, 1, 1], [7, 8, 11, 0, 21]])
+def test_labels_that_share_only_large_classes_with_a_table_are_refused(ids):
+    with pytest.raises(UserError, match=rf"mostly predicts .*{ids[0]}: road \(100%\).* with --table"):
+        labeled(ids)
+
+
+def test_a_list_beside_the_labels_is_read_unless_the_predictions_contradict_it():
+    Path("classes.txt").write_text("road\nsidewalk\nbuilding\nsky\nvegetation\n")
+    said, miou = labeled(range(5))
+    assert "assumed: the labels are read by classes.txt" in said
+    assert miou == 1.0
+    with pytest.raises(UserError, match=r"by classes\.txt, 3 would be sky, but looks like vegetation"):
+        labeled([0, 1, 2, 4, 3])
+    assert "warning: by classes.txt, 3 would be sky" in labeled([0, 1, 2, 4, 3], "classes.txt")[0]
+
+
+def test_a_list_joins_classes_of_the_model():
+    Path("list.txt").write_text("ground = road, sidewalk\nbuilding\nsky\nplants = vegetation, terrain\n")
+    said, miou = labeled([0, 0, 1, 2, 3], "list.txt")
+    assert "0 = ground (50%)" in said
+    assert miou == 1.0
+
+
+def test_outputs_of_one_name_are_scored_as_one_class():
+    model = perfect(["road", "tree", "building", "sky", "tree"], CITY.colors[SHOWN])
+    for ids, table in (([3, 5, 1, 0, 5], "camvid11"), (range(5), None)):
+        said, miou = labeled(ids, table, model)
+        assert "scored in the 4 classes" in said
+        assert miou == 1.0
+
+
+def test_a_model_that_sees_one_class_everywhere_contradicts_nothing():
+    blind = perfect(["sky", "road", "car"], np.array([(0, 0, 0), (900, 900, 900), (900, 900, 900)]))
+    assert "warning" not in labeled([0, 0, 0, 13, 13], "cityscapes19", blind)[0]
+
+
+def test_init_checks_the_list_and_the_assumption_about_the_target(monkeypatch, capsys):
+    def init(project, source, target, *words):
+        for k in range(2):
+            write_png(Path(f"sim/{k}.png"), np.array(source, np.uint8)[STRIPES])
+            write_png(Path(f"real/{k}.png"), np.array(target, np.uint8)[STRIPES])
+        given = "--source frames --source-labels sim --target frames --target-labels real --classes list.txt"
+        return main(["init", project, *given.split(), *words]), "".join(capsys.readouterr())
+
+    model = perfect()
+    monkeypatch.setattr("crossfade.pipeline.named_models.load_named_model", lambda name: model)
+    Path("list.txt").write_text("road\nsidewalk\nbuilding\nsky\nvegetation\n")
+    status, said = init("a", range(5), [0, 1, 2, 4, 3])
+    assert (status, Path("a").exists()) == (2, False)
+    assert "do not seem to use the source's ids (3 would be sky, but looks like vegetation" in said
+    status, said = init("b", range(5), [0, 1, 2, 4, 3], "--target-labels", "none")
+    assert (status, Path("b/labels_preview.png").is_file()) == (0, True)
+    assert "target: 2 images in frames; no labels" in said
+    assert "warning: check the ids in the list" in init("c", [0, 1, 2, 4, 3], range(5))[1]
+
+
+def test_adapt_refuses_ids_that_are_not_the_models(capsys):
+    def check(ids, table=None):
+        for k in range(2):
+            write_png(Path(f"labels/{k}.png"), np.array(ids, np.uint8)[STRIPES])
+        config = AdaptConfig.of_recipe([str(Path("frames").absolute())]).for_model(model := perfect())
+        check_labels(config.with_data("none", Path("labels"), table), model, Path("sheet.png"))
+        return capsys.readouterr().out
+
+    assert "--labels: assumed: the labels use the model's ids" in check(SHOWN)
+    assert Path("sheet.png").is_file()
+    with pytest.raises(UserError, match=r"--labels: .*3 would be wall, but looks like sky.*--table"):
+        check(range(5))
+    assert "23 = sky" in check([7, 8, 11, 23, 21], "cityscapes_ids")
