@@ -44,21 +44,28 @@ def modify_lock(path: str | Path, fs: object = None) -> Iterator[dict[str, Any]]
     yield content
     if not content["stages"]:  # DVC refuses a file without stages
         return
-    if not known:
+    parts = _split_entries(lock.read_text(encoding="utf-8")) if known else None
+    if parts is None:
         replace_text(lock, dumps_yaml(content))
         return
-    before, entries, after = _split_entries(lock.read_text(encoding="utf-8"))
+    before, entries, after = parts
     for name, entry in content["stages"].items():
         if entry is not known.get(name):
             entries[name] = dumps_yaml({"stages": {name: entry}}).removeprefix("stages:\n")
     replace_text(lock, "".join([before, *entries.values(), after]))
 
 
-def _split_entries(text: str) -> tuple[str, dict[str, str], str]:
-    """Split dvc.lock into the text before the stages, the text of each stage by name, and the text after them."""
+def _split_entries(text: str) -> tuple[str, dict[str, str], str] | None:
+    """Split dvc.lock into the text before the stages, the text of each stage by name, and the text after them.
+
+    Returns None if another program has formatted the stages differently from DVC, so that entries cannot be mixed.
+    """
     text = text.removesuffix("\n") + "\n"
     lines = text.splitlines(keepends=True)
-    (stages,) = (value for key, value in yaml.compose(text, _LOADER).value if key.value == "stages")
+    root: Any = yaml.compose(text, _LOADER)
+    (stages,) = (value for key, value in root.value if key.value == "stages")
+    if stages.flow_style or stages.start_mark.column != 2:
+        return None
     starts = [*(key.start_mark.line for key, _ in stages.value), stages.end_mark.line]
     entries = {key.value: "".join(lines[starts[k] : starts[k + 1]]) for k, (key, _) in enumerate(stages.value)}
     return "".join(lines[: starts[0]]), entries, "".join(lines[starts[-1] :])

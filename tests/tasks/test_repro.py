@@ -5,6 +5,7 @@ import sys
 
 import dvc
 import pytest
+import yaml
 from dvc import rwlock
 from dvc.utils.serialize import dump_yaml, load_yaml, modify_yaml
 from helpers.slow_project import create, settings
@@ -53,6 +54,15 @@ def test_a_stage_stays_among_the_stages_beside_what_dvc_ds_add_writes(tmp_path, 
     assert load_yaml(ours) == load_yaml(theirs)
     assert load_yaml(ours)["datasets"] == DATASETS["datasets"]
     assert ours.read_text() == theirs.read_text()
+
+
+@pytest.mark.parametrize("style", [{"indent": 4}, {"default_flow_style": True}], ids=str)
+def test_a_file_that_another_program_has_formatted_keeps_its_stages(tmp_path, style):
+    path = tmp_path / "dvc.lock"
+    path.write_text(yaml.safe_dump({"schema": "2.0", "stages": {"a": {"cmd": "a"}, "b": {"cmd": "b"}}}, **style))
+    with modify_lock(path) as lock:
+        lock["stages"]["b"] = {"cmd": "new"}
+    assert load_yaml(path)["stages"] == {"a": {"cmd": "a"}, "b": {"cmd": "new"}}
 
 
 def test_dvc_uses_what_is_replaced_in_it(tmp_path):
