@@ -13,9 +13,10 @@ def main() -> None:
     params = load(options)
     manifest = Manifest.load(Workspace().data(options.data_set))
     folder = Workspace().optical_flow(options.data_set)
-    device = str(choose_device(options.device))
-    estimate_data_set(manifest, params.optical_flow[options.data_set], folder, options.workers, device)
-    print(f"{options.data_set}: optical flow by {params.optical_flow[options.data_set].estimator} in {folder}")
+    config = params.optical_flow[options.data_set]
+    device = str(choose_device(options.device)) if config.estimator == "raft" else "cpu"  # the others use no GPU
+    estimate_data_set(manifest, config, folder, options.workers, device)
+    print(f"{options.data_set}: optical flow by {config.estimator} in {folder}")
 
 
 if __name__ == "__main__":

@@ -5,7 +5,7 @@ import re
 import subprocess
 import sys
 import threading
-from collections.abc import Callable, Collection, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Self
@@ -55,12 +55,20 @@ class Resources:
     resumes: bool = False
 
     @classmethod
-    def of(cls, stage: str, meta: Mapping[str, Any]) -> Self:
+    def of(cls, stage: str, meta: Mapping[str, Any], sections: Iterable[Any] = ()) -> Self:
         """Read the resources from a stage's `meta`, ignoring other keys.
+
+        With `gpu_if: {KEY: VALUE}`, the stage requests `gpu` (default: 1) GPUs only if one of the `sections` of
+        params.yaml that it depends on has these values.
 
         Raises:
             GraphError: a value is not a number.
         """
+        if (condition := meta.get("gpu_if")) is not None:
+            if not isinstance(condition, Mapping):
+                raise GraphError(f"dvc.yaml: `gpu_if` in the meta of {stage} must look like {{estimator: raft}}")
+            met = any(isinstance(section, Mapping) and condition.items() <= section.items() for section in sections)
+            meta = {**meta, "gpu": meta.get("gpu", 1) if met else 0}
         given = {name: meta[name] for name in cls.__dataclass_fields__ if name in meta}
         for name, value in given.items():
             if not isinstance(value, int | float) or value < 0 or (name in ("gpu", "cpus") and value != int(value)):
@@ -125,7 +133,7 @@ def read_graph(targets: tuple[str, ...] = ()) -> list[Stage]:
                     after=tuple(s.addressing for s in graph.successors(stage) if isinstance(s, PipelineStage)),
                     reads=tuple(dict.fromkeys(_read_by(graph, stage))),
                     small=tuple(out.def_path for out in stage.outs if not out.use_cache),
-                    resources=Resources.of(stage.addressing, stage.meta or {}),
+                    resources=Resources.of(stage.addressing, stage.meta or {}, _sections(stage)),
                     local=bool((stage.meta or {}).get("local")),
                     alone=len(nx.ancestors(stages, stage) | nx.descendants(stages, stage)) == len(stages) - 1,
                 )
@@ -188,6 +196,12 @@ def release(name: str) -> None:
             write = {path: user for path, user in known.get("write", {}).items() if others([user])}
             read = {path: left for path, users in known.get("read", {}).items() if (left := others(users))}
             replace_text(in_use, json.dumps({"write": write, "read": read}))
+
+
+def _sections(stage: Any) -> Iterator[Any]:
+    """Yield the current values of the parameters that a stage depends on."""
+    for file in stage.params:
+        yield from file.read_params().values()
 
 
 def _read_by(graph: nx.DiGraph, stage: Any) -> Iterator[str]:

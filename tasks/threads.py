@@ -186,7 +186,7 @@ def _fork_server_is_on() -> bool:
 
 def available_cores() -> int:
     """Return the number of cores that this process may use, given its CPU affinity and its container's limit."""
-    cores = len(os.sched_getaffinity(0))
+    cores = len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1  # not on macOS
     quota, _, period = CPU_LIMIT.read_text(encoding="utf-8").partition(" ") if CPU_LIMIT.is_file() else ("max", "", "")
     return cores if quota == "max" else max(1, min(cores, int(quota) // int(period)))
 

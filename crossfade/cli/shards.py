@@ -1,9 +1,9 @@
 """`crossfade shards`: copy a domain pair's frames to a fast disk, losslessly and resized to the input size."""
 
 import argparse
-import os
 
 from crossfade.cli.options import a_path, at_least
+from crossfade.io.cores import available_cores
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
@@ -13,7 +13,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "--workers",
         type=at_least(1),
-        default=len(os.sched_getaffinity(0)),
+        default=available_cores(),
         help="number of threads (default: all cores)",
     )
 

@@ -21,6 +21,9 @@ SILENCE = 180.0
 PATIENCE = 60.0
 """Seconds to wait for a live holder of the lease, which may be shutting down."""
 
+PROCESSES = Path("/proc")
+"""The folder in which Linux describes its processes."""
+
 
 @contextmanager
 def lease(folder: Path) -> Iterator[None]:
@@ -97,9 +100,19 @@ def _machine() -> str:
 
 
 def _start(number: int) -> str:
-    """Return a process's start time in clock ticks since boot; "0" if it has exited or there is no /proc."""
+    """Return a process's start time in clock ticks since boot; "0" if it has exited.
+
+    Without /proc (macOS), the result is "1" for every process that exists.
+    """
+    if not PROCESSES.is_dir():
+        try:
+            with suppress(PermissionError):  # it belongs to another user
+                os.kill(number, 0)
+        except ProcessLookupError:
+            return "0"
+        return "1"
     try:
-        state, *fields = Path(f"/proc/{number}/stat").read_text().rpartition(")")[2].split()
+        state, *fields = (PROCESSES / f"{number}/stat").read_text().rpartition(")")[2].split()
     except (FileNotFoundError, ProcessLookupError):
         return "0"
     return "0" if state == "Z" else fields[18]
