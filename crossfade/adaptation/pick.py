@@ -211,8 +211,8 @@ def _name(video: Path, source: FrameSource, index: int, videos: Sequence[Path]) 
     """Name a frame after its video, with as many of the folders above that as tell it from the other videos."""
     if not isinstance(source, FileFrames) and len(videos) == 1:
         return source.name(index)
-    others = [(*other.parent.parts, other.stem) for other in videos if other != video]
-    parts = (*video.parent.parts, video.stem)
+    paths = {path: (path if path.is_dir() else path.with_suffix("")).parts for path in videos}
+    parts, others = paths.pop(video), paths.values()
     depth = next((n for n in range(1, len(parts)) if all(other[-n:] != parts[-n:] for other in others)), 1)
     return "_".join([*parts[-depth:], source.name(index)])
 
