@@ -44,7 +44,7 @@ def choose_device(name: str | None = None) -> torch.device:
             torch.cuda.set_device(device)
         torch.ones(1, device=device).item()  # runs a kernel, which fails if torch was not built for this GPU
     except (RuntimeError, AssertionError, ImportError) as error:
-        advice = _cuda_advice() if name.startswith("cuda") else "choose cpu, cuda, cuda:N or mps"
+        advice = _cuda_advice() if str(name).startswith("cuda") else "choose cpu, cuda, cuda:N or mps"
         raise UserError(f"torch finds no device '{name}' that it can use ({_reason(error)}): {advice}") from error
     return device
 

@@ -1,4 +1,4 @@
-"""The exception for errors that a user can fix, and sentences for the errors of other libraries.
+"""The exception for errors that a user can fix, and readable messages for the errors of other libraries.
 
 The message of a `UserError` is one or more whole sentences that state what is wrong, where, and what to do about it.
 """
@@ -16,7 +16,7 @@ class UserError(Exception):
 
 
 class DownloadError(UserError):
-    """A file that is downloaded when it is first needed cannot be had."""
+    """A file that is fetched on first use could not be downloaded."""
 
 
 @contextmanager
@@ -32,10 +32,10 @@ def error_context(subject: str) -> Iterator[None]:
 
 
 def unknown_name(what: str, name: str, known: Iterable[str], extensible: bool = False) -> UserError:
-    """The error for a name that is not registered, with the nearest registered one, to be raised by the caller.
+    """Return the error for an unregistered name, with the closest registered one as a suggestion.
 
-    Example: ``unknown_name("method", "stlc", METHODS)`` → "unknown method 'stlc'; did you mean 'stcl'? Known: …". It is
-    `extensible` where modules of the user's own can register further ones.
+    Example: ``unknown_name("method", "stlc", METHODS)`` → "unknown method 'stlc'; did you mean 'stcl'? Known: …". With
+    `extensible`, the message adds that the user's own modules can register names.
     """
     options = sorted(known)
     small = {option.lower(): option for option in options}
@@ -46,7 +46,7 @@ def unknown_name(what: str, name: str, known: Iterable[str], extensible: bool = 
 
 
 def unknown_key(place: str, known: Sequence[str]) -> str:
-    """The sentence for an undeclared key, such as "pairs.street.sise", with the nearest one that is known there."""
+    """Return the message for an unknown key, such as "pairs.street.sise", with the closest known key."""
     near = difflib.get_close_matches(place.rsplit(".", 1)[-1], known, n=1, cutoff=0.5)
     hint = f"did you mean '{near[0]}'?" if near else f"known here: {', '.join(known)}" if known else "remove it"
     return f"unknown key '{place}'; {hint}"
@@ -74,7 +74,7 @@ _OTHER_TORCH = re.compile(r"operator torchvision::\w+ does not exist")
 
 
 def message_for(error: Exception) -> str | None:
-    """The sentence to print for an error that the user can fix; None for one whose traceback should be shown.
+    """Return the message for an error that the user can fix, or None if its traceback should be shown.
 
     Errors are recognized by their class name and text, so that torch need not be imported for it.
     """
@@ -128,10 +128,10 @@ def message_for(error: Exception) -> str | None:
 
 
 def exit_status(error: BaseException | None) -> int:
-    """The status with which a command ends after an error that has a message.
+    """Return the exit status for an error that has a message.
 
-    It is 1 if a disk failed, which may pass: flows start such a stage again. An error that only the user can fix gives
-    2.
+    It is 1 for a disk failure, which may be transient, so that flows retry the stage. It is 2 for an error that only
+    the user can fix.
     """
     while error is not None:
         if isinstance(error, OSError) and error.errno in DISK_BROKEN:
@@ -141,7 +141,7 @@ def exit_status(error: BaseException | None) -> int:
 
 
 def _of_the_system(error: OSError) -> str | None:
-    """The sentence for a disk that is full or fails, or a path that cannot be opened; None for other errors."""
+    """Return the message for a full or failing disk or an inaccessible path; None for other errors."""
     place = "" if error.filename is None else f"{error.filename}: "
     if error.errno in DISK_FULL:
         return f"{place}{error.strerror}; free some space and start again"
@@ -153,10 +153,10 @@ def _of_the_system(error: OSError) -> str | None:
 
 
 def without_credentials(text: str) -> str:
-    """Text with the user names and passwords of its addresses left out.
+    """Remove user names and passwords from the URLs in a text.
 
-    >>> without_credentials("https://ann:secret@server:5000/api does not answer")
-    'https://server:5000/api does not answer'
+    >>> without_credentials("https://ann:secret@server:5000/api does not answer") 'https://server:5000/api does not
+    answer'
     """
     return _CREDENTIALS.sub("", text)
 
@@ -170,5 +170,5 @@ class OutputFormatter(logging.Formatter):
 
 
 def first_line(error: BaseException) -> str:
-    """The beginning of another library's message, or the name of an error without any."""
+    """Return the first line of an error's message, or the error's class name if it has no message."""
     return str(error).strip().partition("\n")[0][:200] or type(error).__name__

@@ -1,6 +1,7 @@
-"""`crossfade doctor`: check the data and the recipes of pairs, and whether DVC can start."""
+"""`crossfade doctor`: check the device, the data and recipes of pairs, and whether DVC can start."""
 
 import argparse
+import os
 from pathlib import Path
 
 from crossfade.cli.options import a_path
@@ -9,14 +10,19 @@ from crossfade.io.files import read_json, write_png
 from crossfade.io.outputs import check_file
 
 FRAMES = 200
-"""Number of frames of each side that are decoded without --all."""
+"""Number of frames of each domain that are decoded without --all."""
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     """Declare the options of `crossfade doctor`."""
     parser.add_argument("pair", nargs="?", metavar="PAIR", help="a pair of params.yaml; default: all of them")
-    parser.add_argument("--all", action="store_true", help=f"decode every frame, not {FRAMES} of each side")
-    parser.add_argument("--sheet", type=a_path, metavar="OUT.png", help="pictures to check; default: doctor-PAIR.png")
+    parser.add_argument("--all", action="store_true", help=f"decode every frame, not {FRAMES} per domain")
+    parser.add_argument(
+        "--sheet",
+        type=a_path,
+        metavar="OUT.png",
+        help="a sheet of sample frames with labels and optical flow; default: doctor-PAIR.png",
+    )
 
 
 def main(options: argparse.Namespace) -> int:
@@ -28,7 +34,7 @@ def main(options: argparse.Namespace) -> int:
     params = read_params()
     pairs = [options.pair] if options.pair else list(params.pairs)
     _check_sheet(options.sheet, len(pairs))
-    errors = _check_dvc()
+    errors = _check_device() + _check_dvc()
     for pair in pairs:
         report = examine(Workspace(), params, pair, None if options.all else FRAMES)
         print("\n".join(report.lines()))
@@ -54,8 +60,20 @@ def _check_sheet(sheet: Path | None, pairs: int) -> None:
         raise UserError(f"params.yaml has {pairs} pairs: name one of them, or leave out --sheet")
 
 
+def _check_device() -> int:
+    """Print the device that trainings on this machine would use; return 1 if torch cannot use it, and otherwise 0."""
+    from crossfade.device import choose_device, device_name
+
+    try:
+        print(f"device: {device_name(choose_device(os.environ.get('CROSSFADE_DEVICE')))}")
+    except UserError as error:
+        print(f"error: {error}")
+        return 1
+    return 0
+
+
 def _check_dvc() -> int:
-    """Print which of DVC's files a kill has left incomplete, so that DVC does not start; return their number."""
+    """Report DVC's files that a killed process left incomplete, which stops DVC from starting; return their number."""
     in_use, lock = Path(".dvc/tmp/rwlock"), Path("dvc.lock")
     incomplete = []
     try:

@@ -13,7 +13,7 @@ from crossfade.optical_flow.field import OpticalFlow
 
 @dataclass(frozen=True)
 class Clip:
-    """A batch of clips; all tensors are at the working size of the network.
+    """A batch of clips; all tensors are at the network's input size.
 
     Attributes:
         frames: (B, T, 3, H, W) float32 RGB in [0, 1], oldest first, "now" last. Networks normalize them themselves.
@@ -47,11 +47,11 @@ class Clip:
         return self.labels[:, -1]
 
     def to(self, device: torch.device | str) -> "Clip":
-        """The same clips on another device."""
+        """Return the clips on another device."""
         return self._moved(lambda tensor: moved(tensor, device))
 
     def pin_memory(self) -> "Clip":
-        """The same clips in memory from which a GPU copies while the CPU goes on; called by torch's DataLoader."""
+        """Return the clips in pinned memory; torch's DataLoader calls this."""
         return self._moved(Tensor.pin_memory)
 
     def _moved(self, move: Callable[[Tensor], Tensor]) -> "Clip":
@@ -79,6 +79,6 @@ class ClipNeeds:
 
     @staticmethod
     def of(past: int, labels: bool, optical_flow: bool = True) -> "ClipNeeds":
-        """Clips of `past` + 1 consecutive frames, with the optical flow from each frame to the one before it."""
+        """Describe clips of `past` + 1 consecutive frames, with optical flow from each frame to the previous one."""
         pairs = tuple((i + 1, i) for i in range(past)) if optical_flow else ()
         return ClipNeeds(tuple(range(-past, 1)), pairs, labels)

@@ -1,4 +1,4 @@
-"""One side of a domain pair as a data set of short clips, or as whole videos."""
+"""A source or target domain as a data set of short clips, or as whole videos."""
 
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
@@ -27,7 +27,7 @@ CACHE_BYTES = 1 << 30
 RESIZING = 2
 """The version of how frames are resized; a higher one makes shards that were written before useless."""
 DISTORTED = 1.2
-"""Value of `stretch` up to which a video is resized to the size of the frames that a model was made for."""
+"""The largest `stretch` at which a video is still resized to a model's own input size."""
 STRETCHED = 1.4
 """Value of `stretch` from which the user is warned; video of 16:9 that is resized to 4:3 has 1.33."""
 
@@ -37,17 +37,17 @@ Place = tuple[Video, int]
 
 @dataclass(frozen=True)
 class Domain:
-    """One side of a domain pair, ready to be read.
+    """The source or the target of a domain pair, ready to be read.
 
     Attributes:
         manifest: the data set.
         optical_flow: the folder of its optical flow archives, if it has any.
         label_space: the label space that its labels are mapped to.
-        size: (H, W) that networks work at.
+        size: the network's input size (H, W).
         splits: the splits that are read.
         shards: a folder of copies of frames and labels at `size`, which are read instead of the data set where they
             exist; see crossfade/data/shards.py.
-        taught: whether its labels are those that another model wrote, which every method may read.
+        taught: whether its labels are pseudo-labels, which every method may use.
     """
 
     manifest: Manifest
@@ -134,13 +134,13 @@ def resize_frame(image: np.ndarray, size: tuple[int, int]) -> np.ndarray:
 
 
 def stretch(shape: tuple[int, int], size: tuple[int, int]) -> float:
-    """By what factor, at least 1, the aspect ratio changes if frames of `shape` (H, W) are resized to `size` (h, w)."""
+    """Return the factor, at least 1, by which resizing from `shape` (H, W) to `size` changes the aspect ratio."""
     ratio = (size[1] / size[0]) / (shape[1] / shape[0])
     return max(ratio, 1 / ratio)
 
 
 def fitted_size(shape: tuple[int, int], size: tuple[int, int]) -> tuple[int, int]:
-    """The size at which a network that was made for frames of `size` (h, w) reads those of `shape` (H, W) undistorted.
+    """Return the input size for frames of `shape` (H, W), given a network that was trained at `size` (h, w).
 
     It is `size`, unless that would change the aspect ratio by more than `DISTORTED`: then the multiples of 32 with
     nearly as many pixels and the aspect ratio of the frames. An `InputSize` follows its own rule instead.

@@ -75,7 +75,7 @@ class StepSampler(Sampler[list[int]]):
         return np.cumsum(self.weights)
 
     def _at(self, position: int) -> int:
-        """The clip at a position of the endless sequence that all ranks read together."""
+        """Return the index of the clip at a position in the endless sequence that all ranks share."""
         if self.weights is not None:
             cumulative = self._cumulative
             chance = np.random.default_rng([self.seed, self.stream, position]).random()
@@ -88,7 +88,7 @@ _PERMUTATIONS: dict[tuple[int, tuple[int, int]], tuple[int, np.ndarray]] = {}
 
 
 def _permutation(length: int, seed: tuple[int, int], epoch: int) -> np.ndarray:
-    """The permutation of an epoch; the latest one of each (length, (seed, stream)) is kept in memory."""
+    """Return the permutation of an epoch; the latest one for each length, seed and stream is cached."""
     held = _PERMUTATIONS.get((length, seed))
     if held is None or held[0] != epoch:
         number, stream = seed

@@ -1,8 +1,8 @@
 """Category-aware alignment of source and target: class centroids, kernel MMD between them, attraction and separation.
 
-STCL's paper and code (arXiv 2311.13254) differ. The code has a multi-kernel MMD between the class centroids of the
-fused logits (`mmd`). The paper's text describes deep features of each category, aggregated adaptively over space and
-time, that are attracted within a class across the domains and separated between classes (`attraction_separation`).
+STCL's paper and code (arXiv 2311.13254) differ. The code minimizes a multi-kernel maximum mean discrepancy (MMD)
+between the class centroids of the fused logits (`mmd`). The paper aggregates deep features per class over space and
+time, attracts the same class across the domains, and separates different classes (`attraction_separation`).
 """
 
 from collections.abc import Sequence
@@ -15,7 +15,7 @@ from torch import Tensor
 def class_centroids(
     features: Tensor, labels: Tensor, num_classes: int, weights: Tensor | None = None, min_pixels: int = 5
 ) -> tuple[Tensor, Tensor]:
-    """Weighted mean feature of each class over a batch.
+    """Compute the weighted mean feature of each class over a batch.
 
     Args:
         features: (B, C, h, w).
@@ -40,14 +40,14 @@ def class_centroids(
 
 
 def certainty(logits: Tensor) -> Tensor:
-    """1 − normalized entropy of softmax(logits): (B, K, h, w) → (B, h, w) in [0, 1], without gradient."""
+    """Return 1 − the normalized entropy of logits (B, K, h, w), as a detached map (B, h, w) in [0, 1]."""
     log_p = logits.detach().float().log_softmax(1)
     entropy = -(log_p.exp() * log_p).sum(1) / torch.log(torch.tensor(float(logits.shape[1])))
     return (1 - entropy).clamp(0, 1)
 
 
 def span_weights(logits: Sequence[Tensor], weighting: str) -> Tensor:
-    """Weights (spans,) of the temporal spans, summing to 1, by the logits (B, K, h, w) of each.
+    """Return one weight per temporal span, summing to 1, given each span's logits (B, K, h, w).
 
     `weighting` is "equal", or "entropy": softmax over the spans of their mean normalized entropy over pixels *and*
     classes, so that the less certain span weighs more (the published adaptive form).
@@ -61,7 +61,7 @@ def span_weights(logits: Sequence[Tensor], weighting: str) -> Tensor:
 def combine_spans(
     centroids: Sequence[tuple[Tensor, Tensor]], weights: Tensor, skip_absent: bool = True
 ) -> tuple[Tensor, Tensor]:
-    """Weighted mean of the spans' centroids (K, C), and the presence (K,) of each class in any span.
+    """Average the spans' centroids (K, C) with `weights`; also returns which classes (K,) occur in any span.
 
     The mean of a class is taken over the spans that have it; without `skip_absent` over all of them, where the others
     count as rows of zeros (published).
@@ -75,7 +75,7 @@ def combine_spans(
 
 
 def mmd(source: Tensor, target: Tensor, kernels: int = 5, factor: float = 2.0, present: Tensor | None = None) -> Tensor:
-    """Multi-kernel Gaussian MMD between the rows of two matrices (K, C), as in STCL's published code (`mmd_rbf`).
+    """Compute the multi-kernel Gaussian MMD between the rows of two matrices (K, C), like STCL's published `mmd_rbf`.
 
     With Z the 2K stacked rows, d_ij their squared distances, b = (Σ d_ij / ((2K)² − 2K)) / factor^(kernels // 2)
     (detached), k_ij = the sum of exp(−d_ij / (b·factor^s)) over s from 0 to kernels − 1: mean over i, j of k^SS + k^TT
@@ -102,7 +102,7 @@ def mmd(source: Tensor, target: Tensor, kernels: int = 5, factor: float = 2.0, p
 def attraction_separation(
     source: Tensor, source_present: Tensor, target: Tensor, target_present: Tensor, margin: float = 0.0
 ) -> tuple[Tensor, Tensor]:
-    """Cross-domain attraction within and separation between classes, by the cosine of their centroids (K, C).
+    """Compute the cross-domain attraction and separation losses from the cosines between class centroids (K, C).
 
     attraction = mean over classes in both domains of 1 − cos(s_k, t_k), in [0, 2]; separation = mean over pairs of
     different classes, k of the source and l of the target, of max(0, cos(s_k, t_l) − margin). Both are 0 if there is no

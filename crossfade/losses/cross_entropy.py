@@ -19,7 +19,7 @@ def cross_entropy(
     denominator: Denominator = "valid",
     align_corners: bool = False,
 ) -> Tensor:
-    """Mean cross-entropy; 0 (with a gradient of 0) if every pixel is ignored.
+    """Compute the mean cross-entropy; the loss and its gradient are 0 if every pixel is ignored.
 
     Args:
         logits: (B, K, h, w). A grid smaller than the labels' is upsampled bilinearly first.
@@ -40,11 +40,12 @@ def cross_entropy(
 
 
 def balanced_weights(pixels: Sequence[int], power: float, rarest: float = 1e-4) -> Tensor:
-    """(K,) weights proportional to (class frequency) ** -power, scaled so that the average pixel weighs 1.
+    """Return class weights (K,) proportional to frequency ** -power, scaled so that the mean pixel weight is 1.
 
     Args:
         pixels: (K,) number of labeled pixels of each class.
-        power: 0: all pixels weigh the same; 0.5: inverse square root; 1: every class has the same weight in total.
+        power: 0 weights all pixels equally, 0.5 by the inverse square root, and 1 gives every class the same total
+            weight.
         rarest: lower frequencies count as this one.
     """
     frequency = torch.tensor(pixels, dtype=torch.float64)

@@ -15,10 +15,10 @@ EPSILON = 1e-6
 
 
 def distortion_loss(distortion: Tensor, propagated: Tensor, seen: Tensor) -> Tensor:
-    """Binary cross-entropy of the distortion against the pixels where propagation and per-frame network disagree.
+    """Compute the binary cross-entropy of the distortion map against the pixels where propagation is wrong.
 
-    The distortion is (B, 1, H, W) in [0, 1]; logits (B, K, H, W) are `propagated` from the key frame, and `seen` by the
-    per-frame network in this one.
+    `distortion` is (B, 1, H, W) in [0, 1]. A pixel is wrong if the logits (B, K, H, W) that were `propagated` from the
+    key frame predict another class than `seen`, the per-frame network's logits for this frame.
     """
     wrong = propagated.max(1).indices != seen.max(1).indices  # faster than argmax
     d = distortion[:, 0].float()
@@ -26,12 +26,12 @@ def distortion_loss(distortion: Tensor, propagated: Tensor, seen: Tensor) -> Ten
 
 
 def semantic_loss(propagated: Tensor, blended: Tensor, labels: Tensor) -> Tensor:
-    """½·[CE(propagated) + CE(blended)], both (B, K, H, W) logits at the labels' size (B, H, W)."""
+    """Average the cross-entropies of the propagated and the blended logits (B, K, H, W) against labels (B, H, W)."""
     return (cross_entropy(propagated, labels) + cross_entropy(blended, labels)) / 2
 
 
 def correction_loss(correction: Tensor, distortion: Tensor, labels: Tensor) -> Tensor:
-    """Mean over all pixels of D·CE(correction): the correction network is trained where its output is used.
+    """Compute the correction network's cross-entropy weighted by the distortion, so that it learns where it is used.
 
     Its logits are (B, K, H, W), the distortion D (B, 1, H, W) in [0, 1].
     """
@@ -40,9 +40,9 @@ def correction_loss(correction: Tensor, distortion: Tensor, labels: Tensor) -> T
 
 
 def optical_flow_loss(pyramid: Sequence[Tensor], truth: OpticalFlow) -> Tensor:
-    """Mean end-point error over the levels of a FlowNetS, in pixels, each over the pixels whose optical flow is valid.
+    """Compute the end-point error in pixels over valid optical flow, averaged over the levels of a FlowNetS.
 
-    The levels are (B, 2, h, w), in units of 20 pixels of the frames, whose grid `truth` has.
+    Each level is (B, 2, h, w), in units of 20 frame pixels. `truth` is at the frames' resolution.
     """
     losses = []
     for flow in pyramid:

@@ -8,13 +8,15 @@ from crossfade.data.clip import IGNORE
 
 
 def dice_loss(logits: Tensor, labels: Tensor) -> Tensor:
-    """One minus the mean soft Dice score of the classes that the labels have, in [0, 1]; 0 if every pixel is ignored.
+    """Compute 1 − the mean soft Dice score over the classes in `labels`; 0 if every pixel is ignored.
 
-    Weights for rare classes make a network paint them too wide. Here a wrong pixel costs as much as a missed one.
+    Upweighting rare classes in the cross-entropy makes a network over-segment them. In the Dice loss, a false positive
+    counts as much as a false negative.
 
     Args:
         logits: (B, K, h, w).
-        labels: (B, H, W) int64 class ids, 255 = ignore; they are read at the centers of the logits' pixels.
+        labels: (B, H, W) int64 class ids, 255 = ignore; they are downsampled to the logits' resolution by nearest
+            neighbor.
     """
     ids = F.interpolate(labels[:, None].float(), logits.shape[-2:], mode="nearest-exact").view(-1, 1)
     predicted = logits.float().permute(0, 2, 3, 1).flatten(0, 2).softmax(1) * (ids != IGNORE)

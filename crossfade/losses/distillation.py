@@ -1,4 +1,4 @@
-"""ETC's distillation losses (Liu et al., ECCV 2020): classes, affinities between pixels, and affinities over time."""
+"""ETC's distillation losses (Liu et al., ECCV 2020) on class probabilities, affinities and affinity sequences."""
 
 from collections.abc import Callable, Sequence
 
@@ -11,13 +11,13 @@ Memory = Callable[[Sequence[Tensor]], tuple[Tensor, Tensor]]
 
 
 def class_distillation(student: Tensor, teacher: Tensor) -> Tensor:
-    """KL(teacher ‖ student) of logits (B, K, h, w), averaged over pixels *and* classes, as published."""
+    """Compute KL(teacher ‖ student) from logits (B, K, h, w), averaged over pixels *and* classes, as published."""
     log_p, log_q = student.float().log_softmax(1), teacher.float().log_softmax(1)
     return (log_q.exp() * (log_q - log_p)).mean()
 
 
 def affinity(first: Tensor, second: Tensor, compat: bool = False) -> Tensor:
-    """Cosine of every pixel of one feature map (B, C, h, w) with every pixel of another: (B, h·w, h·w).
+    """Compute the cosine similarity of all pairs of pixels in two feature maps (B, C, h, w); returns (B, h·w, h·w).
 
     `compat`, as published: entry (i, j) is divided by |y_i||x_j| instead of |x_i||y_j| (the matrix of norms is
     transposed), which makes a difference only where the two maps differ.
@@ -34,9 +34,9 @@ def affinity(first: Tensor, second: Tensor, compat: bool = False) -> Tensor:
 def pair_distillation(
     student: Sequence[Tensor], teacher: Sequence[Tensor], pool: int = 1, compat: bool = False
 ) -> Tensor:
-    """MSE between the student's and the teacher's affinity of one frame with another, from the features of both.
+    """Compute the MSE between the student's and the teacher's affinity matrices of two frames.
 
-    Maps (B, C, h, w) are first averaged over squares of the side `pool` (published: 1).
+    The feature maps (B, C, h, w) are first average-pooled with kernel size `pool` (published: 1).
     """
     mine, theirs = (affinity(pooled(now, pool), pooled(neighbor, pool), compat) for now, neighbor in (student, teacher))
     return F.mse_loss(mine, theirs)
@@ -45,7 +45,7 @@ def pair_distillation(
 def self_distillation(
     student: Sequence[Tensor], teacher: Sequence[Tensor], pool: int = 2, weights: Sequence[float] = (1.0, 0.4, 0.4)
 ) -> Tensor:
-    """Σ wᵢ·MSE between the student's and the teacher's affinity of each frame with itself; `pool` as above.
+    """Compute Σ wᵢ·MSE between the student's and the teacher's self-affinities of each frame, pooled by `pool`.
 
     The newest frame comes first; `weights` has a wᵢ for each frame.
     """
@@ -56,10 +56,10 @@ def self_distillation(
 def sequence_distillation(
     student: Sequence[Tensor], teacher: Sequence[Tensor], memory: Memory, pool: int = 16
 ) -> Tensor:
-    """MSE between the states of a ConvLSTM after the student's and after the teacher's affinities over time.
+    """Compute the MSE between a ConvLSTM's final states for the student's and the teacher's affinity sequences.
 
-    The memory reads the affinity of each frame with itself, oldest first, as an image of one channel. Maps are first
-    averaged over squares of the side `pool`, which is halved until a map has at least 2x2 of them.
+    The ConvLSTM `memory` takes each frame's self-affinity matrix as a one-channel image, oldest first. Feature maps are
+    first average-pooled with kernel size `pool`, which is halved until the result is at least 2x2.
     """
     states = []
     for frames in (student, teacher):
@@ -74,7 +74,7 @@ def sequence_distillation(
 
 
 def pooled(features: Tensor, side: int) -> Tensor:
-    """Features (B, C, h, w) averaged over squares of a side; incomplete squares at the borders are dropped."""
+    """Average-pool features (B, C, h, w) with kernel size `side`, dropping incomplete windows at the borders."""
     if side == 1:
         return features
     return F.avg_pool2d(features, (min(side, features.shape[-2]), min(side, features.shape[-1])))

@@ -6,7 +6,7 @@ from torch import Tensor
 
 
 def self_information(logits: Tensor) -> Tensor:
-    """Weighted self-information I = −p log p / log K of every class at every pixel (equation 2, normalized).
+    """Compute the weighted self-information −p log p / log K of every class at every pixel (equation 2).
 
     Logits (B, K, H, W) instead of probabilities keep the gradient finite where a probability is 0. The sum over classes
     is the normalized entropy, in [0, 1].
@@ -16,5 +16,5 @@ def self_information(logits: Tensor) -> Tensor:
 
 
 def entropy_loss(logits: Tensor) -> Tensor:
-    """Mean normalized entropy of the predictions, in [0, 1] (MinEnt, equation 4)."""
+    """Compute the mean normalized entropy of the predictions, in [0, 1] (MinEnt, equation 4)."""
     return self_information(logits).sum(1).mean()

@@ -1,4 +1,4 @@
-"""Temporal consistency: a surface should have the same prediction in neighboring frames (DA-VSN, ETC)."""
+"""Temporal consistency losses, which ask for equal predictions at corresponding pixels of two frames (DA-VSN, ETC)."""
 
 from typing import Final
 
@@ -12,11 +12,11 @@ from crossfade.optical_flow.warp import warp
 
 
 def confident_consistency(now: Tensor, propagated: Tensor) -> Tensor:
-    """DA-VSN's regularization: |q_t − q̃| where the propagated prediction is the more confident one (ICCV 2021).
+    """Compute DA-VSN's loss |q_t − q̃| where the propagated prediction q̃ is the more confident one (ICCV 2021).
 
-    The mean over samples, classes and pixels of w · |q_t − q̃|, w = (Σ_k q̃_k) · [H(q̃) < H(q_t)], with H the entropy.
-    Only q_t carries a gradient. `now` are logits (B, K, h, w), `propagated` the probabilities of the frame before on
-    this frame's grid; 0 for all classes where no prediction was propagated to.
+    It is the mean over samples, classes and pixels of w · |q_t − q̃|, w = (Σ_k q̃_k) · [H(q̃) < H(q_t)], with H the
+    entropy. Only q_t carries a gradient. `now` are logits (B, K, h, w), `propagated` the probabilities of the previous
+    frame on this frame's grid; 0 for all classes where no prediction was propagated to.
     """
     propagated = propagated.detach().float()
     probabilities = now.float().softmax(1)
@@ -30,7 +30,7 @@ DEVIATION: Final = (0.229, 0.224, 0.225)
 
 
 def likeness(now: Tensor, neighbor: Tensor, flow: Tensor) -> Tensor:
-    """V = exp(−|Σ_c (I_t − W(I_{t+k}))_c|) on normalized images: (B, 1, H, W) in (0, 1].
+    """Compute ETC's occlusion weight V = exp(−|Σ_c (I_t − W(I_{t+k}))_c|) on normalized images, (B, 1, H, W).
 
     Images are (B, 3, H, W) RGB in [0, 1]; `flow` leads from now to the neighbor, in pixels.
     """
@@ -46,10 +46,11 @@ def temporal_loss(
     compat: bool = False,
     align_corners: bool = False,
 ) -> Tensor:
-    """MSE(V·z_t, V·W(z_{t+k})) of logits (B, K, h, w), with gradients to both frames; 0 if no optical flow is valid.
+    """Compute ETC's temporal loss MSE(V·z_t, V·W(z_{t+k})) on logits (B, K, h, w), with gradients to both frames.
 
-    Logits are enlarged first, to the grid of the two `images` (B, 3, H, W) and of the optical flow now → neighbor. As
-    published (`compat`), occluded pixels count too; otherwise only those whose optical flow is valid.
+    W warps by the optical flow from the current frame to its neighbor, and V is `likeness`. The logits are first
+    upsampled to the size of the two `images` (B, 3, H, W). Only pixels with valid optical flow count, and the loss is 0
+    if there are none. With `compat`, occluded pixels count too, as published.
     """
     size = images[0].shape[-2:]
     both = (now, neighbor)

@@ -1,4 +1,4 @@
-"""METHODS: the training objectives, by name, and how one is built around a network."""
+"""The registry of training methods, `METHODS`, and the function that builds one around a network."""
 
 from collections.abc import Mapping, Sequence
 from typing import Any
@@ -52,7 +52,7 @@ def build_method(
 
     Args:
         method: A key of METHODS, or validated options (see `method_config`).
-        network: The network that is trained; on its device, with the weights that training starts from.
+        network: The network to train, already on its device and with its initial weights.
         class_names: The K classes of the domain pair, in order.
         **options: Options of a method that is given by name; the others keep their defaults.
 
@@ -88,12 +88,12 @@ def build_method(
 
 
 def reads_too_much(name: str) -> str:
-    """The error message for a network of several frames and a method that trains on single frames."""
+    """Return the error message for a multi-frame network with a method that trains on single frames."""
     return f"method '{name}' trains on single frames: leave the network's `temporal` out, or choose another method"
 
 
 def trains_no_key_frames(name: str) -> str:
-    """The error message for a network with key frames and a method that cannot train one."""
+    """Return the error message for a key-frame network with a method that cannot train one."""
     able = ", ".join(known for known, method in METHODS.items() if method.trains_key_frames)
     return (
         f"method '{name}' cannot train a network with key frames: adapt the network without its temporal module "

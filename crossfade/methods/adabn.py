@@ -1,6 +1,6 @@
-"""AdaBN (Li et al., 2016): the batch-norm statistics of the target, and nothing else.
+"""AdaBN (Li et al., 2016): re-estimate the BatchNorm statistics on the target, without training any weights.
 
-It costs next to nothing, so a method that is trained should gain more.
+It takes almost no time, which makes it the baseline that every trained method should beat.
 """
 
 from collections.abc import Iterable
@@ -43,22 +43,22 @@ class AdaBN(Method):
 
     @property
     def source_needs(self) -> ClipNeeds | None:
-        """Nothing."""
+        """None, because the source is not used."""
         return None
 
     @property
     def target_needs(self) -> ClipNeeds | None:
-        """The frames that the network's statistics depend on, without labels."""
+        """The unlabeled frames that the network's BatchNorm statistics depend on."""
         return statistics_needs(self.network)
 
     def prepare(self, source: Iterable[Clip] | None, target: Iterable[Clip] | None) -> None:
-        """Estimate the statistics on `batches` batches of the target; without batch norm, this is a UserError."""
+        """Estimate the statistics on `batches` batches of the target; without BatchNorm, this is a UserError."""
         assert target is not None
         p = self.config.batch_norm
         estimate_between(self.network, target, p.batches, p.share)
 
     def step(self, step: int, total: int, source: Clip | None, target: Clip | None, draw: bool = False) -> StepOutput:
-        """Not available: `trains` is False."""
+        """Raise a RuntimeError; the trainer never calls this, because `trains` is False."""
         raise RuntimeError("adabn has no training steps")
 
     @property

@@ -1,6 +1,6 @@
-"""ADVENT (Vu et al., CVPR 2019): the entropy of target predictions is reduced, directly or by a discriminator.
+"""ADVENT (Vu et al., CVPR 2019): minimize the entropy of target predictions, directly or adversarially.
 
-Scale and shift of batch norm are learned (published: fixed).
+Unlike in the published code, the scale and shift of BatchNorm layers are trained.
 """
 
 from collections.abc import Sequence
@@ -26,7 +26,7 @@ class AdventConfig(AdversarialConfig):
 
     Attributes:
         form: "entropy": the target's entropy is minimized (MinEnt); "adversarial": a discriminator classifies the
-            domains' maps of self-information, and the network learns to deceive it (AdvEnt).
+            domains' maps of self-information, and the network learns to fool it (AdvEnt).
     """
 
     name: Literal["advent"] = "advent"
@@ -35,7 +35,7 @@ class AdventConfig(AdversarialConfig):
 
 @final
 class Advent(AdversarialMethod):
-    """Source cross-entropy, and on the target MinEnt's or AdvEnt's term, for the main and the auxiliary logits."""
+    """Adds MinEnt's or AdvEnt's target term to the source cross-entropy, for the main and the auxiliary head."""
 
     config_class = AdventConfig
     config: AdventConfig
@@ -48,7 +48,7 @@ class Advent(AdversarialMethod):
         super().__init__(config, discriminators, network, class_names)
 
     def step(self, step: int, total: int, source: Clip | None, target: Clip | None, draw: bool = False) -> StepOutput:
-        """One forward of each domain; the discriminators' gradients are kept for `after_step`."""
+        """Run the network once on each domain; the discriminators' gradients accumulate until `after_step`."""
         p = self.config
         (source_output, _), (target_output, shown), terms = self.forwards(source, target)
         size = discriminator_size(shown.frames)

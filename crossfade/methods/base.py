@@ -1,16 +1,16 @@
-"""The interface of a training method: named, weighted loss terms over clips, and the work around a step.
+"""The interface of a training method, which turns batches of clips into named, weighted loss terms.
 
 The trainer (`crossfade.training.trainer`) and a method share the work as follows:
 
-1. The network has the weights that training starts from before the method is built, so that a method may copy it (a
-   teacher, a frozen start model). The trainer moves the method to the device of the clips (`to`).
+1. The network has its initial weights before the method is built, so that the method can copy it as an EMA teacher or a
+   frozen source model. The trainer moves the method to the training's device (`to`).
 2. At step 0 of a fresh run the trainer calls `prepare`; a resumed run calls `load_state_dict` instead.
-3. If `trains`: at every step the trainer seeds torch's global generator by the seed and the number of the forward
-   pass, calls `step` (under autocast if configured), runs backward and the optimizer on the network's parameters, then
-   calls `after_step`. A method draws all its random numbers from torch's global generator, and `step` sets the train
-   and eval modes itself.
-4. A method whose `finished` becomes true ends the run early. After the last step the trainer calls `finish`, then
-   saves `deployed()`.
+3. If `trains`: at every step the trainer seeds torch's global generator by the seed and the number of the forward pass,
+   calls `step` (under autocast if configured), runs backward and the optimizer on the network's parameters, then calls
+   `after_step`. A method draws all its random numbers from torch's global generator, on the device of the clips where
+   it can, and `step` sets the train and eval modes itself.
+4. A method whose `finished` becomes true ends the run early. After the last step the trainer calls `finish`, then saves
+   `deployed()`.
 """
 
 from abc import ABC, abstractmethod
@@ -33,10 +33,10 @@ from crossfade.validation import Section
 
 
 class MethodConfig(Section):
-    """Base of the options of a method: unknown keys are errors, and instances are immutable.
+    """Base class of a method's options. Unknown keys are errors, and instances are immutable.
 
-    A section that is given in part (`teacher: {decay: 0.97}`) keeps the method's own defaults for the rest. A mere
-    string is its `kind`.
+    A section that is given only in part (`teacher: {decay: 0.97}`) keeps the method's own defaults for its other keys.
+    A plain string in place of a section sets its `kind`.
 
     Attributes:
         name: The method's key in METHODS; each method narrows its type to that one literal.
@@ -46,17 +46,17 @@ class MethodConfig(Section):
 
     @property
     def other_teacher(self) -> TeacherSource | None:
-        """The teacher, if it is another model than the one that is trained."""
+        """The teacher's options if it is a separate model, not a copy of the student; otherwise None."""
         return None
 
     @property
     def offline(self) -> OfflineConfig | None:
-        """How the teacher labels the target before the training, if it does."""
+        """The options for pseudo-labeling the target before training; None if labels are made at every step."""
         return None
 
     @property
     def has_pseudo_labels(self) -> bool:
-        """Whether crossfade writes pseudo-labels of the target before the training."""
+        """Whether the target's pseudo-labels are written to disk before training starts."""
         return self.offline is not None or (self.other_teacher is not None and self.other_teacher.name is not None)
 
     @model_validator(mode="before")
@@ -76,16 +76,16 @@ class MethodConfig(Section):
 
 @dataclass(frozen=True)
 class PseudoLabelRecord:
-    """The pseudo labels of a step, for a monitor outside of the method; training does not read them back.
+    """The pseudo-labels of one step, exposed for diagnostics only; training never reads them back.
 
     Attributes:
         names: Names of the clips, "split/video/index of the newest frame".
-        labels: (B, H, W) int64 pseudo labels of the newest frames, 255 = none.
-        confidence: (B, H, W) confidence of the pseudo labels.
-        placement: How the clips were mirrored and zoomed before they were labeled.
-        own: (B, H, W) int64 prediction for the frame itself, of a labeler that combines two predictions.
-        warped: (B, H, W) int64 prediction for the frame before, warped to the newest one; 255 where the optical flow is
-            not valid.
+        labels: (B, H, W) int64 pseudo-labels of the newest frames, 255 = none.
+        confidence: (B, H, W) confidence of the pseudo-labels.
+        placement: How the clips were flipped and zoomed before they were labeled.
+        own: (B, H, W) int64 prediction for the current frame alone, if the labels combine two frames' predictions.
+        warped: (B, H, W) int64 prediction for the previous frame, warped to the newest one; 255 where the optical flow
+            is not valid.
     """
 
     names: tuple[str, ...]
@@ -101,10 +101,10 @@ class StepOutput:
     """The result of one step.
 
     Attributes:
-        terms: Weighted scalars with gradient, by name; the loss is their sum.
-        scalars: Further numbers to log, without gradient.
+        terms: The weighted scalar loss terms by name, with gradients; the loss is their sum.
+        scalars: Further metrics to log, without gradients.
         figures: (H, W, 3) uint8 pictures by name; only if the step was called with `draw`.
-        pseudo_label_record: The target's pseudo labels, of a method that makes some.
+        pseudo_label_record: The target's pseudo-labels, if the method makes any.
     """
 
     terms: dict[str, Tensor]
@@ -114,7 +114,7 @@ class StepOutput:
 
 
 class Method(ABC):
-    """A training objective; see the module for the order of the calls."""
+    """A training objective. The module's docstring gives the order in which the trainer calls its methods."""
 
     config_class: ClassVar[type[MethodConfig]]
     """The pydantic model of the method's options."""
@@ -126,7 +126,7 @@ class Method(ABC):
     """Whether the method can train a network that runs a light network on the frames between key frames."""
 
     single_frames: ClassVar[bool] = False
-    """Whether the method trains only networks that read one frame at a time."""
+    """Whether the method can train only networks that take a single frame as input."""
 
     config: MethodConfig
 
@@ -139,7 +139,7 @@ class Method(ABC):
         self.class_pixels: tuple[int, ...] = ()
 
     def set_class_pixels(self, class_pixels: Sequence[int]) -> None:
-        """Set how frequent the classes are, before the first step; `class_balance` lets rare ones weigh more.
+        """Set the class frequencies before the first step; `class_balance` uses them to upweight rare classes.
 
         `class_pixels` (K,) counts the labeled pixels of each class in the data that the method is supervised with.
         """
@@ -149,71 +149,71 @@ class Method(ABC):
             self.class_weights = balanced_weights(class_pixels, balance)
 
     def set_teacher(self, network: VideoNetwork) -> None:
-        """Give the method the other model that its options name as teacher, in eval mode, before the first step."""
+        """Set the separate teacher network that the options name, in eval mode, before the first step."""
         raise ValueError(f"the method '{self.config.name}' has no teacher")
 
     def true_weight(self, labels: Tensor) -> Tensor | None:
-        """Loss weights of pixels with true labels, in the shape of `labels`; None: all pixels weigh the same.
+        """Return the class-balancing weight of each pixel in ground-truth `labels`; None if all weights are equal.
 
-        Pseudo labels never get these weights: a pixel that is wrongly labeled as a rare class would confirm itself.
+        Pseudo-labels never get these weights, because false positives of a rare class would reinforce themselves.
         """
         if self.class_weights is None:
             return None
         return self.class_weights.to(labels.device)[labels.clamp(max=self.num_classes - 1)]
 
     def rare_classes(self, below: float) -> Tensor:
-        """(K,) bool: the classes whose share of the labeled pixels is below `below`; none before that is known."""
+        """Return a (K,) bool mask of the classes whose pixel share is under `below`; none if shares are unknown."""
         pixels = torch.tensor(self.class_pixels or (1,) * self.num_classes)
         return pixels < (below if self.class_pixels else 0.0) * pixels.sum()
 
     def to(self, device: torch.device | str) -> Self:
         """Move the network, and every other module and tensor among the method's attributes, in place.
 
-        A method is no `nn.Module`: its `state_dict` is what a resumed run needs, not all weights that it holds.
+        A method is not an `nn.Module`, because its `state_dict` holds only what resuming needs, not all its weights.
         """
         vars(self).update(_moved(vars(self), device))
         return self
 
     @property
     def source_needs(self) -> ClipNeeds | None:
-        """What is read of the labeled source, by default as many frames as the network reads; None: nothing."""
+        """The source clips that a step needs, by default as long as the network's input; None: no source."""
         return ClipNeeds.of(self.network.past, labels=True, optical_flow=self.network.uses_optical_flow)
 
     @property
     def target_needs(self) -> ClipNeeds | None:
-        """The same of the target, without labels; only the oracle reads those."""
+        """The target clips that a step needs. They have no labels, except for the oracle; None: no target."""
         return ClipNeeds.of(self.network.past, labels=False, optical_flow=self.network.uses_optical_flow)
 
     def prepare(self, source: Iterable[Clip] | None, target: Iterable[Clip] | None) -> None:  # noqa: B027
-        """Work before step 0 of a fresh run, with endless batches of each domain that the method reads."""
+        """Run before step 0 of a fresh training; gets an endless stream of batches for each domain in use."""
 
     @abstractmethod
     def step(self, step: int, total: int, source: Clip | None, target: Clip | None, draw: bool = False) -> StepOutput:
-        """Compute the loss terms of step `step` (from 0) of `total`, on a batch of each domain that the method reads.
+        """Compute the loss terms of step `step` (counted from 0) of `total`, given a batch of each domain in use.
 
-        Figures are wanted only with `draw`.
+        Figures need to be returned only if `draw` is true.
         """
 
     def sampling_weights(self, source: Clips) -> np.ndarray | None:
-        """The probability (N,) with which each source clip is drawn, or None if an epoch shows each clip once.
+        """Return the sampling probability (N,) of each source clip, or None to visit each clip once per epoch.
 
         The trainer calls this once, before the first step; the draws are a function of the seed and the step.
         """
         return None
 
     def after_step(self, step: int) -> None:  # noqa: B027
-        """Work after the optimizer's update of step `step`, such as the update of a teacher."""
+        """Run after the optimizer's update of step `step`, for example to update an EMA teacher."""
 
     @property
     def finished(self) -> bool:
-        """Whether the run should end now although steps are left."""
+        """Whether training should stop early."""
         return False
 
     def finish(self, source: Iterable[Clip] | None, target: Iterable[Clip] | None) -> None:  # noqa: B027
-        """Work after the last step, with batches as in `prepare`; repeated if a run is resumed at its end."""
+        """Run after the last step, with batches as in `prepare`; runs again if a finished training is resumed."""
 
     def state_dict(self) -> dict[str, Any]:
-        """What a resumed run needs besides the network and the optimizer: tensors and plain numbers."""
+        """Return the state that resuming needs besides the network and the optimizer, as tensors and plain numbers."""
         return {}
 
     def load_state_dict(self, state: dict[str, Any]) -> None:
@@ -226,11 +226,11 @@ class Method(ABC):
             raise ValueError(f"{type(self).__name__} keeps no state, but was given {sorted(state)}")
 
     def deployed(self) -> VideoNetwork:
-        """The network that is saved and evaluated."""
+        """Return the network that is saved and evaluated."""
         return self.network
 
     def kept_step(self, total: int) -> int:
-        """The step out of `total` after which the deployed weights were taken; 0 if nothing is trained."""
+        """Return the step, out of `total`, whose weights are deployed; 0 if nothing is trained."""
         return total if self.trains else 0
 
     @property
@@ -240,7 +240,7 @@ class Method(ABC):
 
 
 def _moved(value: Any, device: torch.device | str) -> Any:
-    """A value with its modules and tensors on a device; those in lists, tuples and dictionaries too."""
+    """Move all modules and tensors in a value to a device, including those inside lists, tuples and dictionaries."""
     if isinstance(value, nn.Module | Tensor):
         return value.to(device)
     if type(value) in (list, tuple):

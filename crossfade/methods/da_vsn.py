@@ -1,15 +1,15 @@
-"""DA-VSN (Guan et al., ICCV 2021): temporal consistency of the target's predictions, within and across the domains.
+"""DA-VSN (Guan et al., ICCV 2021): temporal consistency regularization within the target and across the domains.
 
-Within the target, the prediction for the frame before is propagated along optical flow to the newest frame, whose own
-prediction learns from it wherever it is more confident. Across the domains there are two kinds of discriminators: one
-reads the predictions of the newest frame and of the frame before (spatio-temporal), the other that of the newest frame
-twice (spatial). A penalty on the similarity of their weights makes the first one attend to time.
+Within the target, the previous frame's prediction is warped by optical flow and supervises the current frame's
+prediction wherever it is the more confident one. Across the domains there are two discriminators: the spatio-temporal
+one takes the predictions of the current and the previous frame, and the spatial one takes that of the current frame
+twice. A penalty on the similarity of their weights makes the first one focus on temporal cues.
 
-As published: the weights (λ_u 1e-3, λ_sa = λ_wd = 1, a fifth for the auxiliary head), and the discriminators' Adam with
-a learning rate of 1e-4 and gradients clipped to 1 (for the network set `training.optimizer.clip_norm: 1.0`).
-Differences from the published code: the frame before is sampled backwards, where optical flow is valid (published:
-`propagate: splat`); batch-norm statistics are estimated on the target before and after the training; and the
-discriminators' learning rate is constant. A per-frame network runs on the frame before as well.
+These settings are as published: the loss weights (λ_u 1e-3, λ_sa = λ_wd = 1, a fifth for the auxiliary head), and the
+discriminators' Adam with a learning rate of 1e-4 and gradients clipped to 1 (for the network set
+`training.optimizer.clip_norm: 1.0`). Differences from the published code: the previous frame is warped backward where
+optical flow is valid (published: `propagate: splat`); BatchNorm statistics are estimated on the target before and after
+the training; and the discriminators' learning rate is constant. A per-frame network runs on the previous frame as well.
 """
 
 from collections.abc import Sequence
@@ -43,10 +43,10 @@ class DAVSNConfig(AdversarialConfig):
     Attributes:
         spatial: λ_sa, weight of the spatial discriminator relative to the spatio-temporal one.
         discrepancy: λ_wd, weight of the cosine between the weights of the two.
-        intra_domain: Whether there is regularization within the target.
-        cross_domain: Whether there is regularization across the domains.
-        propagate: How the frame before is propagated: "warp": backwards over optical flow, where that is valid;
-            "splat": forwards to the nearest pixel (published), see `splat`.
+        intra_domain: Whether to use the consistency loss within the target.
+        cross_domain: Whether to use the discriminators across the domains.
+        propagate: How the previous prediction reaches the current frame: "warp" samples it backward along the optical
+            flow, where that is valid; "splat" pushes it forward to the nearest pixel (published), see `splat`.
     """
 
     name: Literal["da_vsn"] = "da_vsn"
@@ -59,7 +59,7 @@ class DAVSNConfig(AdversarialConfig):
 
 @final
 class DAVSN(AdversarialMethod):
-    """Source cross-entropy, consistency within the target, and discriminators across the domains."""
+    """Combines source cross-entropy, temporal consistency within the target, and cross-domain discriminators."""
 
     config_class = DAVSNConfig
     config: DAVSNConfig
@@ -83,7 +83,7 @@ class DAVSN(AdversarialMethod):
         return ClipNeeds.of(self.past, labels=False)
 
     def step(self, step: int, total: int, source: Clip | None, target: Clip | None, draw: bool = False) -> StepOutput:
-        """One forward of each domain; the discriminators' gradients are kept for `after_step`."""
+        """Run the network once on each domain; the discriminators' gradients accumulate until `after_step`."""
         p = self.config
         (source_output, shown), (output, target), terms = self.forwards(source, target)
         before = frame_before(self.network, output, target.frames)
@@ -107,9 +107,9 @@ class DAVSN(AdversarialMethod):
         return StepOutput(terms, scalars)
 
     def propagated(self, logits: Tensor, optical_flow: OpticalFlow) -> Tensor:
-        """Probabilities (B, K, h, w) of the frame before on the newest frame's grid, without gradient.
+        """Warp the previous frame's prediction to the current frame; returns detached probabilities (B, K, h, w).
 
-        They are 0 for all classes where nothing is propagated to. `optical_flow` leads to the frame before.
+        Pixels that receive no prediction are 0 in all classes. `optical_flow` leads to the previous frame.
         """
         probabilities = logits.detach().float().softmax(1)
         optical_flow = optical_flow.resized((logits.shape[-2], logits.shape[-1]))
@@ -125,7 +125,7 @@ class DAVSN(AdversarialMethod):
         target: tuple[FrameOutput, FrameOutput],
         size: tuple[int, int],
     ) -> tuple[dict[str, Tensor], dict[str, Tensor]]:
-        """Terms that deceive the discriminators, and their own losses, by name.
+        """Return the network's adversarial terms and the discriminators' own losses, both by name.
 
         `source` and `target` are the outputs for the newest frame and the one before, enlarged to `size`.
         """

@@ -1,7 +1,7 @@
-"""DAVSS's training: its optical flow, distortion and correction networks beside a per-frame network that stays fixed.
+"""Training of DAVSS: its optical flow, distortion and correction networks learn beside a frozen per-frame network.
 
-On the target no labels are needed: the per-frame network's predictions are the labels, so that a network that was
-adapted to the target can be made faster there.
+The target needs no labels, because the per-frame network's predictions serve as pseudo-labels. A network that was
+adapted to the target can thus be made faster there.
 """
 
 from collections.abc import Sequence
@@ -30,21 +30,22 @@ Stage = Literal["optical_flow", "distortion", "correction"]
 
 
 class DAVSSConfig(MethodConfig):
-    """Options of `davss`. The per-frame network keeps its batch-norm statistics.
+    """Options of `davss`. The per-frame network keeps its BatchNorm statistics.
 
     Attributes:
-        stage: "optical_flow": the optical flow network learns the clips' optical flow; "distortion": the distortion
-            network learns where propagation fails; "correction": optical flow and correction network together, the
-            distortion network fixed; "both": distortion, then correction; "all": the three in turn.
+        stage: What is trained. "optical_flow": the flow network, supervised by the clips' optical flow; "distortion":
+            the distortion network, which predicts where propagation fails; "correction": the flow and correction
+            networks together, with the distortion network frozen; "both": distortion, then correction; "all": the three
+            stages in turn.
         optical_flow_share: Share of the steps of "all" for the optical flow network.
         distortion_share: Share of the steps of "all" and "both" for the distortion network.
         domain: The domain of the clips. The source's labels serve the correction stage; on the target the per-frame
             network's own predictions replace them.
-        distance: Clips reach this far back; the key frame is between two and this many frames before the newest.
+        distance: The largest distance, in frames, from the key frame to the newest frame; the smallest is 2.
         light_weight: Weight of the correction network's cross-entropy on all pixels alike, in the correction stage
             (published: 0, so that it learns from the few distorted pixels alone, which takes many steps).
-        geometric: Mirroring and zoom.
-        photometric: Color changes, the same for all frames of a clip.
+        geometric: Random flip and zoom.
+        photometric: Color augmentation, the same for all frames of a clip.
     """
 
     name: Literal["davss"] = "davss"
@@ -60,7 +61,7 @@ class DAVSSConfig(MethodConfig):
 
 @final
 class TrainDAVSS(Method):
-    """Propagates from a key frame to a frame in between and on to the newest one, and compares there."""
+    """Propagates a key frame's logits to an intermediate frame and on to the newest one, with losses at both."""
 
     config_class = DAVSSConfig
     config: DAVSSConfig
@@ -94,7 +95,7 @@ class TrainDAVSS(Method):
         return self._needs if self.config.domain == "target" else None
 
     def stage_at(self, step: int, total: int) -> Stage:
-        """The stage of a step."""
+        """Return the training stage that a step belongs to."""
         p = self.config
         if p.stage in ("optical_flow", "distortion", "correction"):
             return p.stage
@@ -104,7 +105,7 @@ class TrainDAVSS(Method):
         return "distortion" if step < first + p.distortion_share * total else "correction"
 
     def step(self, step: int, total: int, source: Clip | None, target: Clip | None, draw: bool = False) -> StepOutput:
-        """The terms of the step's stage; the per-frame network does not change."""
+        """Compute the loss terms of the current stage; the per-frame network stays frozen."""
         clip = source if self.config.domain == "source" else target
         assert clip is not None
         clip = photometric(geometric(clip, self.config.geometric), self.config.photometric)
@@ -115,7 +116,7 @@ class TrainDAVSS(Method):
         return self._propagation_terms(clip, stage, draw)
 
     def _set_modes(self, stage: Stage) -> None:
-        """Train the networks of a stage, and fix the others."""
+        """Put the networks of a stage in train mode, and freeze the others."""
         t = self.temporal
         learning: dict[Stage, list[nn.Module | None]] = {
             "optical_flow": [t.optical_flow],
@@ -135,7 +136,7 @@ class TrainDAVSS(Method):
         return optical_flow_loss(pyramid, clip.optical_flow[last, last - 1])
 
     def _propagation_terms(self, clip: Clip, stage: Stage, draw: bool) -> StepOutput:
-        """Propagate from the key frame, and compare in the frame in between and in the newest one."""
+        """Propagate from the key frame, and compute the losses at an intermediate frame and at the newest one."""
         temporal, last = self.temporal, clip.length - 1
         key = last - int(torch.randint(2, self.config.distance + 1, ()))
         between = int(torch.randint(key + 1, last, ()))

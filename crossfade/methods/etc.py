@@ -1,13 +1,13 @@
-"""ETC (Liu et al., ECCV 2020): temporal consistency is trained, so that inference stays frame by frame.
+"""ETC (Liu et al., ECCV 2020): train for temporal consistency, so that inference can stay per frame.
 
-The paper trains on one labeled domain. Only its cross-entropy reads labels, so the other terms work on the target too.
+The paper trains on one labeled domain. Only its cross-entropy needs labels, so the other terms also work on the
+unlabeled target.
 
-The paper trains per-frame networks. For a network that reads several frames, this method compares and distills the
-deployed logits, those of the temporal module, for the newest frame and for its neighbors. (Per-frame logits would train
-neither the temporal module nor, where they come from an auxiliary head as in TMANet, the deployed classifier.) Clips
-therefore reach further back, by as many frames as the network reads; each frame is encoded once. Affinities are
-computed on the features before the deployed classifier: those of the temporal module or, if it works on logits, of the
-frame.
+The paper trains per-frame networks. For a multi-frame network, this method applies the temporal loss and the
+distillation to the final logits, after the temporal module, for the newest frame and its neighbors. Per-frame logits
+would not train the temporal module, and in TMANet they come from an auxiliary head. Clips are therefore longer by the
+number of past frames that the network takes, and each frame is encoded once. Affinities are computed on the features
+that enter the final classifier.
 """
 
 from collections.abc import Iterable, Sequence
@@ -37,7 +37,7 @@ from crossfade.validation import Section
 
 @final
 class ConvLSTM(nn.Module):
-    """One layer without peephole connections, from images of `inputs` channels to a state of `channels`."""
+    """A single ConvLSTM layer without peephole connections, with `inputs` input and `channels` state channels."""
 
     def __init__(self, inputs: int = 1, channels: int = 4, size: int = 3) -> None:
         super().__init__()
@@ -56,24 +56,24 @@ class ConvLSTM(nn.Module):
 
 
 class DistillingTeacher(TeacherSource):
-    """The teacher of the distillation."""
+    """The teacher that ETC distills from."""
 
     kind: Literal["frozen", "ema", "recipe", "model"] = "frozen"
 
 
 class DistillationConfig(Section):
-    """Distillation from a teacher; if every weight is 0, there is none.
+    """Options of ETC's knowledge distillation, which is off if all its weights are 0.
 
     Attributes:
-        teacher: The start model ("frozen"), the moving average of the student ("ema"), or another model, which sees the
-            frames in their own colors.
-        decay: Decay of that average.
+        teacher: The source model ("frozen"), an EMA of the student ("ema"), or a separate model, which gets the frames
+            without color augmentation.
+        decay: Decay of the EMA teacher.
         classes: Weight of the KL divergence of the class probabilities, summed over the frames.
-        pair: Weight of the affinity of the newest frame with its neighbor.
-        own: Weight of the affinities of three frames with themselves, the newest with a factor of 1, the others 0.4.
-        sequence: Weight of the states of a fixed random ConvLSTM that reads those affinities.
-        pool: Side of the squares over which features are averaged before the first two affinities.
-        compat: The affinity of the newest frame with its neighbor as published, which is not exactly a cosine.
+        pair: Weight of the loss on the pixel affinities between the newest frame and its neighbor.
+        own: Weight of the loss on the self-affinities of three frames; the two older frames count 0.4 each.
+        sequence: Weight of the loss on the states of a frozen, random ConvLSTM that runs over those self-affinities.
+        pool: Kernel size of the average pooling of the features for `pair` and `own`.
+        compat: Whether `pair` uses the published normalization, which is not exactly a cosine.
     """
 
     teacher: DistillingTeacher = DistillingTeacher()
@@ -87,12 +87,12 @@ class DistillationConfig(Section):
 
     @property
     def on(self) -> bool:
-        """Whether there is a teacher."""
+        """Whether any distillation term has a weight above 0."""
         return self.classes + self.pair + self.own + self.sequence > 0
 
     @property
     def frames(self) -> int:
-        """How many frames before the newest the distillation reads."""
+        """The number of earlier frames that the distillation needs."""
         return 2 if self.own + self.sequence > 0 else 1
 
 
@@ -100,16 +100,17 @@ class ETCConfig(MethodConfig):
     """Options of `etc`.
 
     Attributes:
-        clips: The domains of the temporal loss and the distillation; the source is supervised in any case.
+        clips: The domains on which the temporal loss and the distillation are computed; the source is always
+            supervised.
         weight: Weight of the temporal loss.
         span: Frames between the newest frame and its neighbor (published: -3 to 2; here the neighbor comes before).
-        compat: The temporal loss as published, over occluded pixels too.
+        compat: Whether the temporal loss also counts occluded pixels, as published.
         distillation: Distillation from a teacher.
-        batch_norm: Batch-norm statistics (published: "moving").
-        class_balance: Power of the inverse class frequency by which labeled pixels weigh.
+        batch_norm: BatchNorm statistics (published: "moving").
+        class_balance: Exponent of the inverse class frequency that weights labeled pixels.
         aux_weight: Weight of the auxiliary head's cross-entropy.
-        geometric: Mirroring and zoom of either domain.
-        photometric: Color changes of either domain, the same for all frames of a clip.
+        geometric: Random flip and zoom of either domain.
+        photometric: Color augmentation of either domain, the same for all frames of a clip.
     """
 
     name: Literal["etc"] = "etc"
@@ -133,7 +134,7 @@ class ETCConfig(MethodConfig):
 
 @final
 class ETC(Method):
-    """Source cross-entropy, and the temporal loss and the distillation on source, target or both."""
+    """Adds the temporal loss and the distillation, on the source, the target or both, to the source cross-entropy."""
 
     config_class = ETCConfig
     config: ETCConfig
@@ -151,7 +152,7 @@ class ETC(Method):
         self._check(network)
 
     def set_teacher(self, network: VideoNetwork) -> None:
-        """See Method."""
+        """Use a frozen copy of a separate network as the distillation teacher."""
         self._check(network)
         self.teacher = frozen_copy(network).to(next(self.network.parameters()).device)
 
@@ -164,17 +165,17 @@ class ETC(Method):
 
     @property
     def target_needs(self) -> ClipNeeds | None:
-        """Clips with their neighbors, without labels; if the target is not among `clips`, what its statistics need."""
+        """Unlabeled clips with neighbors; if the target is not in `clips`, only frames for BatchNorm statistics."""
         if self.config.clips != "source":
             return self._with_neighbors(labels=False)
         return statistics_needs(self.network) if self.config.batch_norm.estimated else None
 
     def prepare(self, source: Iterable[Clip] | None, target: Iterable[Clip] | None) -> None:
-        """Estimate the batch-norm statistics that training starts with."""
+        """Estimate the BatchNorm statistics that training starts with."""
         self.statistics.start(self.network, target)
 
     def step(self, step: int, total: int, source: Clip | None, target: Clip | None, draw: bool = False) -> StepOutput:
-        """One forward of the source, and of each domain the readings that are compared over time."""
+        """Compute the source cross-entropy, and the temporal and distillation terms of each domain in `clips`."""
         assert source is not None
         p = self.config
         self.statistics.train_mode(self.network)
@@ -191,16 +192,16 @@ class ETC(Method):
         return StepOutput(terms)
 
     def after_step(self, step: int) -> None:
-        """Move the teacher towards the student, if it is a moving average."""
+        """Update the teacher if it is an EMA of the student."""
         if self.teacher is not None and self.config.distillation.teacher.kind == "ema":
             update_ema(self.teacher, self.network, self.config.distillation.decay, buffers=True)
 
     def finish(self, source: Iterable[Clip] | None, target: Iterable[Clip] | None) -> None:
-        """Give the network its final batch-norm statistics."""
+        """Give the network its final BatchNorm statistics."""
         self.statistics.finish(self.network, target, source)
 
     def state_dict(self) -> dict[str, Any]:
-        """The teacher, unless it is another model."""
+        """Return the teacher's weights, unless the teacher is a separate model."""
         return {} if self.teacher is None or self.config.other_teacher else {"teacher": self.teacher.state_dict()}
 
     def load_state_dict(self, state: dict[str, Any]) -> None:
@@ -209,23 +210,23 @@ class ETC(Method):
             self.teacher.load_state_dict(state["teacher"])
 
     def _check(self, network: VideoNetwork) -> None:
-        """Check that the student, or a teacher, has what the distillation compares."""
+        """Check that the student or a teacher exposes the features that the distillation compares."""
         d = self.config.distillation
         if d.pair + d.own + d.sequence > 0:
             check_features(network, "distillation")
 
     def _with_neighbors(self, labels: bool) -> ClipNeeds:
-        """Clips back to the last neighbor and the frames that it reads, with the optical flow to the first neighbor."""
+        """Describe clips that cover all neighbors and their inputs, with optical flow to the nearest neighbor."""
         past = self.network.past + self.steps * self.config.span
         own = ClipNeeds.of(past, labels, optical_flow=self.network.uses_optical_flow)
         pair = (past, past - self.config.span)
         return ClipNeeds(own.offsets, (*own.optical_flow, *({pair} - set(own.optical_flow))), labels)
 
     def _over_time(self, side: str, clip: Clip, shown: Clip, output: VideoOutput | None) -> dict[str, Tensor]:
-        """Temporal loss and distillation on one domain.
+        """Compute the temporal loss and the distillation on one domain.
 
-        Frames are compared in the colors of `clip`, and the network sees those of `shown`. `output` is what it gave for
-        the newest frame, if it has run already.
+        The network gets the color-augmented `shown`, and occlusion weights are computed on the clean `clip`. `output`
+        is the network's output for the newest frame, if that has been computed already.
         """
         p, last = self.config, clip.length - 1
         positions = [last - k * p.span for k in range(self.steps + 1)]
@@ -248,7 +249,7 @@ class ETC(Method):
         return terms
 
     def _distilled(self, student: list[FrameReading], teacher: list[FrameReading]) -> dict[str, Tensor]:
-        """The distillation terms that are on; frames are newest first."""
+        """Compute the enabled distillation terms; both lists start with the newest frame."""
         d = self.config.distillation
         teacher = [o.resized(mine) for o, mine in zip(teacher, student, strict=True)]
         mine, theirs = [o.embedding for o in student], [o.embedding for o in teacher]

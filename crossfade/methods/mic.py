@@ -1,15 +1,14 @@
 """The image recipe of DAFormer (CVPR 2022), HRDA (ECCV 2022) and MIC (CVPR 2023), by Hoyer et al.
 
-ClassMix with an EMA teacher and three further parts: source frames with rare classes are drawn more often
-(`rare_classes`), features of things stay near those of ImageNet (`feature_distance`), and hidden blocks are predicted
-from their surroundings (`masked`). Each part can be switched off with null. The recipe's fourth part, two resolutions
-at once, belongs to the network (`kind: hrda`).
+This is ClassMix with an EMA teacher plus three parts: rare-class sampling of source frames (`rare_classes`), a feature
+distance to the ImageNet encoder on thing classes (`feature_distance`), and masked image consistency (`masked`). Each
+part is switched off by null. The recipe's fourth part, HRDA's two resolutions, belongs to the network (`kind: hrda`).
 
-As published: a teacher whose decay is ramped up to 0.999; all pseudo labels of a batch weigh its share of pixels with a
-confidence above 0.968; rare classes are drawn at temperature 0.01; the feature distance weighs 0.005; 70 % of the
-blocks are hidden. Differences from the published training: it starts from the network pretrained on the source, not
-from ImageNet; the teacher is deployed; pseudo labels at the frame's borders have full weight; no crop is searched for a
-rare class. With a network of several frames, all frames of a clip are mixed and hidden alike.
+These settings are as published: the EMA decay ramps up to 0.999; all pseudo-labels of a batch are weighted by its share
+of pixels with a confidence above 0.968; rare classes are sampled at temperature 0.01; the feature distance has weight
+0.005; and 70 % of the blocks are masked. Unlike the published training, this one starts from the source model rather
+than from ImageNet, deploys the teacher, gives full weight to pseudo-labels at the image border, and does not search for
+a crop that contains the rare class. With a multi-frame network, all frames of a clip are mixed and masked alike.
 """
 
 from collections.abc import Sequence
@@ -34,8 +33,8 @@ class MICConfig(SelfTrainingMethodConfig, WeightingConfig, MICPartsConfig):
     """Options of `mic`; see also SelfTrainingMethodConfig, WeightingConfig and MICPartsConfig.
 
     Attributes:
-        classes: How many source classes are pasted; "half" of those in the frame.
-        mixed_weight: Weight of the term on mixed frames.
+        classes: The number of source classes that are pasted, or "half" of those in the frame.
+        mixed_weight: Loss weight of mixed frames.
     """
 
     name: Literal["mic"] = "mic"
@@ -52,7 +51,7 @@ class MICConfig(SelfTrainingMethodConfig, WeightingConfig, MICPartsConfig):
 
 @final
 class MIC(SelfTrainingMethod):
-    """Cross-entropy of the source, of mixed frames and of masked target frames, and the feature distance."""
+    """Combines cross-entropy on source, mixed and masked target frames with the feature distance."""
 
     config_class = MICConfig
     config: MICConfig
@@ -61,7 +60,7 @@ class MIC(SelfTrainingMethod):
         super().__init__(config, config, network, class_names)
 
     def student_terms(self, batch: LabeledBatch) -> tuple[Terms, Figures]:
-        """Forwards of source, mixed and masked frames."""
+        """Run the student on source, mixed and masked frames, and return the loss terms."""
         p, target = self.config, batch.target
         _, _, terms = self.source_terms(batch.source)
         figures: Figures = {}

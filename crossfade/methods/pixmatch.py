@@ -1,10 +1,10 @@
-"""PixMatch (Melas-Kyriazi & Manrai, CVPR 2021): a target frame and a perturbed view of it get the same prediction.
+"""PixMatch (Melas-Kyriazi & Manrai, CVPR 2021): consistency between a target frame and a perturbed view of it.
 
-The network labels the clean frame; where it is confident, its label supervises the prediction for the perturbed view.
-The default perturbation has the best results in the paper: the target frame takes the style of a source frame through
-its low frequencies (FDA). The defaults for the threshold (0.9), β (0.01) and the weight (0.1) are recalled from the
-authors' configurations and not verified. CutMix boxes cover half of the frame, as in French et al. (BMVC 2020).
-All frames of a clip are perturbed alike.
+The network pseudo-labels the clean frame, and its confident labels supervise the prediction for the perturbed view. The
+default perturbation has the best results in the paper: the target frame takes the style of a source frame through its
+low frequencies (FDA). The defaults for the threshold (0.9), β (0.01) and the weight (0.1) are recalled from the
+authors' configurations and not verified. CutMix boxes cover half of the frame, as in French et al. (BMVC 2020). All
+frames of a clip are perturbed alike.
 """
 
 from dataclasses import replace
@@ -34,14 +34,14 @@ class PixMatchConfig(PseudoLabelMethodConfig):
     """Options of `pixmatch`; see also SelfTrainingMethodConfig.
 
     Attributes:
-        labels: Pseudo labels of the clean view; `labeler` is "self" (published) or "ema".
-        teacher: The teacher of "ema", and which network is deployed.
+        labels: Pseudo-labels of the clean view; `labeler` is "self" (published) or "ema".
+        teacher: The EMA teacher, and which network is deployed.
         perturbation: "fourier": the low-frequency amplitudes of a source frame; "photometric": `target_photometric`;
             "cutmix": a box of another target clip, with its labels; "fourier_cutmix": both.
         beta: Half-width of the square of swapped frequencies, as a share of the frame's shorter side.
         box: Share of the frame that a box covers.
         target_weight: Weight of the consistency term.
-        target_photometric: Color changes of the perturbation "photometric".
+        target_photometric: Color augmentation of the perturbation "photometric".
     """
 
     name: Literal["pixmatch"] = "pixmatch"
@@ -61,21 +61,21 @@ class PixMatchConfig(PseudoLabelMethodConfig):
 
 @final
 class PixMatch(PseudoLabelMethod):
-    """Source cross-entropy, and cross-entropy of the perturbed target against the labels of the clean one."""
+    """Adds cross-entropy of the perturbed target against the clean view's pseudo-labels to the source loss."""
 
     config_class = PixMatchConfig
     config: PixMatchConfig
 
     @property
     def target_needs(self) -> ClipNeeds | None:
-        """As many frames as the network and the labeler read, without labels."""
+        """Unlabeled clips that are long enough for both the student and the labeler."""
         labels, network = self.config.labels, self.network
         return ClipNeeds.of(
             labels.past(network.past), False, network.uses_optical_flow or labels.over_optical_flow != "now"
         )
 
     def student_terms(self, batch: LabeledBatch) -> tuple[Terms, Figures]:
-        """One forward of the source and one of the perturbed view."""
+        """Run the student on the source and on the perturbed view, and return the loss terms."""
         p, target = self.config, batch.target
         _, _, terms = self.source_terms(batch.source)
         view = self.perturbed(newest(target, self.network.past + 1), batch.source.now, batch.labels, batch.weight)
@@ -85,10 +85,10 @@ class PixMatch(PseudoLabelMethod):
         return terms | more, self.figures(batch, "view", {"view": (view.frames, view.labels)})
 
     def perturbed(self, target: Clip, style: Tensor, labels: Tensor, weight: Tensor) -> Mixed:
-        """The perturbed view of target clips; all frames of a clip are perturbed alike.
+        """Return the perturbed view of target clips; all frames of a clip are perturbed alike.
 
         `style` (B, 3, H, W) are the source frames whose low frequencies are taken over; `labels` and `weight` (B, H, W)
-        the pseudo labels of the newest frames and their weights.
+        the pseudo-labels of the newest frames and their weights.
         """
         p, frames = self.config, target.frames
         if p.perturbation.startswith("fourier"):
@@ -99,7 +99,7 @@ class PixMatch(PseudoLabelMethod):
         return compose(whole(clip, weight), [self._box(clip, weight)] if p.perturbation.endswith("cutmix") else [])
 
     def _box(self, clip: Clip, weight: Tensor) -> Layer:
-        """A box out of each sample's neighbor in the batch, at the same place in all frames."""
+        """Cut a CutMix box out of each sample's neighbor in the batch, at the same place in all frames."""
         if len(weight) < 2:
             raise UserError("perturbation: cutmix needs a batch of at least 2 clips: choose fourier, or a larger batch")
         neighbors = whole(rolled(clip), weight.roll(1, 0))

@@ -1,14 +1,14 @@
 """QuadMix on images (arXiv 2311.13254 v2 and later; TPAMI 2025): two mixed batches that share their patches.
 
-A training begins with ClassMix and an EMA teacher, as `self_training`. After the share `switch` of its steps, two mixed
-batches replace ClassMix's, each with half of the weight: S~, over source frames, and T~, over target frames. The same
-patches are pasted onto both, in this order: two classes of the previous source batch, two classes of the previous
-target batch where its pseudo labels are confident, and two patches of rare classes. This form has no optical flow, no
-blended features and no alignment of categories; for QuadMix on video use the method `stcl`.
+Training begins with ClassMix and an EMA teacher, like `self_training`. After the fraction `switch` of the steps, two
+mixed batches replace the ClassMix batch, each with half of its weight: S~ on source frames and T~ on target frames. The
+same patches are pasted onto both, in this order: two classes of the previous source batch, two classes of the previous
+target batch where its pseudo-labels are confident, and two patches of rare classes. This form uses no optical flow,
+feature blending or category alignment; for QuadMix on video, use the method `stcl`.
 
-As published: number and order of the patches, confidence above 0.9 for pasted pixels, and MIC's teacher and weights of
-pseudo labels (see `mic`). The published switch is after 6,000 (GTA) or 10,001 (SYNTHIA) of 40,000 steps. Differences
-from the published code:
+These settings are as published: the number and order of the patches, a confidence above 0.9 for pasted pixels, and
+MIC's teacher and weights of pseudo-labels (see `mic`). The published switch is after 6,000 (GTA) or 10,001 (SYNTHIA) of
+40,000 steps. Differences from the published code:
 
 - The target patch never shows the classes drawn for the source patch. (The published code means to exclude them, but
   compares class ids with positions in a list.)
@@ -43,14 +43,14 @@ class QuadMixConfig(SelfTrainingMethodConfig, WeightingConfig, MICPartsConfig):
     """Options of `quadmix`; see also SelfTrainingMethodConfig, WeightingConfig and MICPartsConfig.
 
     Attributes:
-        switch: Share of the steps with ordinary ClassMix (published: 0.15 for GTA, 0.25 for SYNTHIA).
-        classes: How many source classes ClassMix pastes; "half" of those in the frame.
+        switch: Fraction of the steps that use plain ClassMix (published: 0.15 for GTA, 0.25 for SYNTHIA).
+        classes: The number of source classes that ClassMix pastes, or "half" of those in the frame.
         target_threshold: Confidence above which target pixels are pasted.
         long_tail: How many patches of rare classes are pasted; 0: none.
         tail_classes: Names of the rare classes; empty: those below 2 % of all source pixels seen so far.
-        tail_min_pixels: Pixels of a rare class that a frame needs to be kept for it.
-        source_fused: Weight of the term on S~; ClassMix has the sum of both weights.
-        target_fused: Weight of the term on T~.
+        tail_min_pixels: The number of pixels of a rare class that a frame needs to enter the bank for that class.
+        source_fused: Loss weight of S~; ClassMix has the sum of both weights.
+        target_fused: Loss weight of T~.
     """
 
     name: Literal["quadmix"] = "quadmix"
@@ -75,7 +75,7 @@ class QuadMixConfig(SelfTrainingMethodConfig, WeightingConfig, MICPartsConfig):
 
 @final
 class QuadMix(SelfTrainingMethod):
-    """Source cross-entropy, and cross-entropy of ClassMix's frames or, after the switch, of S~ and T~."""
+    """Adds cross-entropy on ClassMix frames or, after the switch, on S~ and T~ to the source loss."""
 
     config_class = QuadMixConfig
     config: QuadMixConfig
@@ -99,7 +99,7 @@ class QuadMix(SelfTrainingMethod):
         return ClipNeeds()
 
     def student_terms(self, batch: LabeledBatch) -> tuple[Terms, Figures]:
-        """One forward of the source, and one or two of mixed frames."""
+        """Run the student on the source and on one or two mixed batches, and return the loss terms."""
         p, source, target, weight = self.config, batch.source, batch.target, batch.weight
         self.bank.update(source.now, source.labels_now)
         _, _, terms = self.source_terms(source)
@@ -121,9 +121,9 @@ class QuadMix(SelfTrainingMethod):
         return terms, self.figures(batch, "mixed", pictures)
 
     def fused(self, templates: Templates, source: Clip, target: Clip, weight: Tensor) -> dict[str, Mixed]:
-        """The two mixed batches, S~ and T~, with patches out of `templates`, the previous step's clips.
+        """Build the two mixed batches, S~ and T~, with patches from `templates`, the previous step's clips.
 
-        `target` has pseudo labels, which weigh `weight` (B, H, W).
+        `target` carries pseudo-labels, whose loss weights are `weight` (B, H, W).
         """
         p = self.config
         drawn = self.bank.draw(len(source.frames), p.long_tail)
@@ -136,7 +136,7 @@ class QuadMix(SelfTrainingMethod):
         }
 
     def state_dict(self) -> dict[str, Any]:
-        """The teacher, the bank, and the previous step's clips."""
+        """Return the teacher, the bank of rare classes, and the previous step's clips."""
         kept = None if self.templates is None else self.templates.state_dict()
         return {**super().state_dict(), "bank": self.bank.state_dict(), "templates": kept}
 

@@ -1,13 +1,13 @@
-"""Self-training: an EMA teacher's pseudo labels, and half of the source's classes pasted onto the target.
+"""Self-training with an EMA teacher's pseudo-labels, and with half of the source's classes pasted onto the target.
 
-ClassMix (Olsson et al., WACV 2021) across domains as in DACS (Tranheden et al., WACV 2021), with an EMA teacher (Mean
-Teacher, Tarvainen & Valpola, NeurIPS 2017). With a network of several frames, all of them are mixed by one class set.
+This is ClassMix (Olsson et al., WACV 2021) across domains as in DACS (Tranheden et al., WACV 2021), with a Mean Teacher
+(Tarvainen & Valpola, NeurIPS 2017). With a multi-frame network, the same classes are pasted into all frames of a clip.
 
-On real targets, other forms gained more. All hold batch norm at the source's statistics, by `batch_norm: {statistics:
-source, student: fixed}`, and leave out the supervised source batch (`source_weight: 0`), at half the cost of a step. If
-a better model than the student labels the target, nothing is pasted either (`classes: 0`), and no source is read. If
-the student labels it itself, the encoder learns more slowly (`encoder_multiplier: 0.25` in the optimizer); then a
-source batch, or `guards: {collapse: {}}`, protects against the collapse of classes.
+On real video, other settings gained more mIoU. All of them freeze the BatchNorm statistics (`batch_norm: {statistics:
+source, student: fixed}`) and drop the supervised source batch (`source_weight: 0`), which halves the time of a step. If
+a stronger model than the student makes the pseudo-labels, nothing is pasted either (`classes: 0`), so no source data is
+needed. If the student labels the target itself, give the encoder a lower learning rate (`encoder_multiplier: 0.25` in
+the optimizer), and guard against class collapse with a source batch or `guards: {collapse: {}}`.
 """
 
 from collections.abc import Sequence
@@ -32,11 +32,11 @@ class SelfTrainingConfig(SelfTrainingMethodConfig, WeightingConfig):
     """Options of `self_training`; see also SelfTrainingMethodConfig and WeightingConfig.
 
     Attributes:
-        classes: How many source classes are pasted; "half" of those in the frame; 0: target frames stay as they are.
-        source_weight: Weight of the supervised source term; 0: no forward of the source alone.
+        classes: The number of source classes that are pasted, or "half" of those in the frame; 0: no mixing.
+        source_weight: Weight of the supervised source loss; 0 skips its forward pass.
         target_weight: Weight of the mixed term.
-        dice_weight: Weight of the Dice loss of the mixed frames, which keeps thin and rare things; 0: none.
-        mix_photometric: Strong color changes of the mixed frames.
+        dice_weight: Weight of the Dice loss of the mixed frames, which helps thin and rare classes; 0: none.
+        mix_photometric: Strong color augmentation of the mixed frames.
     """
 
     name: Literal["self_training"] = "self_training"
@@ -49,7 +49,7 @@ class SelfTrainingConfig(SelfTrainingMethodConfig, WeightingConfig):
 
 @final
 class SelfTraining(SelfTrainingMethod):
-    """Source cross-entropy plus cross-entropy of mixed frames against source labels and pseudo labels."""
+    """Adds cross-entropy on mixed frames, against source labels and pseudo-labels, to the source loss."""
 
     config_class = SelfTrainingConfig
     config: SelfTrainingConfig
@@ -59,11 +59,11 @@ class SelfTraining(SelfTrainingMethod):
 
     @property
     def source_needs(self) -> ClipNeeds | None:
-        """As for every self-training method, unless neither classes nor whole frames of the source are learned from."""
+        """Labeled source clips, or None if both mixing and the source loss are off."""
         return super().source_needs if self.config.classes != 0 or self.config.source_weight > 0 else None
 
     def student_terms(self, batch: LabeledBatch) -> tuple[Terms, Figures]:
-        """Two forwards, each normalized by its own statistics: the source, and the target with what is pasted."""
+        """Run the student on the source and on the mixed target, separately so that BatchNorm treats them apart."""
         p = self.config
         terms: Terms = {}
         if p.source_weight > 0:

@@ -1,18 +1,19 @@
-"""STCL, also called DA-STC (arXiv 2311.13254 v1): mixed source and target video, and alignment of the categories.
+"""STCL (spatio-temporal consistency learning; DA-STC, arXiv 2311.13254 v1): video mixing and category alignment.
 
-Two fused domains lie between source and target: S~, source clips with patches of other clips of both domains, and T~,
-target clips with the same patches. In each step a labeler (by default an EMA teacher) makes pseudo labels of the
-target, and the student learns from the source, from S~ and from T~. Its predictions are also aligned by category: those
-for the source with those for the target, over two temporal spans. The first span reads the target's own pixels in T~,
-the second a pair of clean target frames.
+STCL builds two mixed ("fused") domains between source and target. S~ consists of source clips onto which patches from
+other source and target clips are pasted, and T~ of target clips with the same patches. At each step, a labeler (by
+default the EMA teacher) pseudo-labels the target, and the student trains on the source, on S~ and on T~. In addition,
+the class centroids of the student's source and target predictions are aligned over two temporal spans. The first span
+uses the unpasted target pixels of T~, and the second a pair of unaugmented target frames.
 
-Each of these inputs has a forward pass of its own, so that batch norm normalizes it by its own statistics. The
-published code has one more, of the augmented target without patches, for its self-training term and the first span;
+Each of these inputs has its own forward pass, so that BatchNorm normalizes it by its own statistics. The published code
+has one more pass, on the augmented target without patches, for its self-training term and the first span;
 `self_training` above 0 adds it here.
 
-Other differences from the published code: optical flow is resized in x by the ratio of widths (published: of heights);
-a clip has one table of colors (published: each frame); a pseudo label weighs the share of confident pixels (published:
-1); and windows come from the zoom (published: random ones of 512x1024).
+There are further differences from the published code. Horizontal optical flow is rescaled by the ratio of the widths
+(published: of the heights). Histogram matching uses one table per clip (published: per frame). Pseudo-labels are
+weighted by the share of confident pixels (published: by 1). Crops come from the random zoom (published: random crops of
+512x1024).
 """
 
 from collections.abc import Iterable, Sequence
@@ -67,26 +68,26 @@ class STCLConfig(PseudoLabelMethodConfig, MICPartsConfig):
     """Options of `stcl`; see also SelfTrainingMethodConfig, LabelConfig and MICPartsConfig.
 
     Attributes:
-        mixing: The fused domains.
-        feature_blend: Fusion of the two domains' features.
-        alignment: Alignment of the categories.
-        source_weight: Weight of the supervised source term; 0: no forward of the source alone. The alignment then reads
-            the source's own pixels in S~.
-        source_fused: Weight of the term on S~.
-        target_fused: Weight of the term on T~.
-        self_training: Weight of the term on the pure, augmented target (published: 1).
+        mixing: Which patches are pasted onto the two mixed domains, S~ (on source clips) and T~ (on target clips).
+        feature_blend: Blending of the encoder features of S~ into those of T~.
+        alignment: Alignment of the class centroids of source and target.
+        source_weight: Weight of the supervised source loss. 0 skips its forward pass, and the alignment then uses the
+            unpasted source pixels of S~.
+        source_fused: Loss weight of S~.
+        target_fused: Loss weight of T~.
+        self_training: Loss weight of the augmented target without patches (published: 1).
         target_weight: λ_T, a further factor of `target_fused` and `self_training`.
-        color_transfer_probability: Probability that a source clip takes the histogram of a target frame (published: 1);
-            0: off.
-        augment: What has strong color changes: "mix": both fused domains; "by_domain": the same, but those of S~ are
-            `source_photometric`; "base": the target frames alone, before patches are pasted onto them; "legacy_wrap":
-            the same with the published range bug, see `wrapped`.
-        clips_every: Every so many steps learn from clips, the others from their newest frames alone, as at the start of
-            a video. These have the same terms, and half the forward passes with `temporal: fusion`.
-        alternate: S~ and T~ take turns, so that a step has the forward pass of only one of them. With `source_weight:
-            0`, the categories are aligned in the steps of S~.
-        dice_weight: Weight of the Dice loss beside the cross-entropy of S~, T~ and the pure target, which keeps thin
-            and rare things; 0: none.
+        color_transfer_probability: Probability that a source clip is histogram-matched to a target frame (published:
+            1).
+        augment: Where strong color augmentation is applied. "mix": to both mixed domains; "by_domain": the same, but S~
+            uses `source_photometric`; "base": only to the target frames, before patches are pasted; "legacy_wrap": like
+            "base", with the value-range bug of the published code (see `wrapped`).
+        clips_every: Only every n-th step trains on whole clips; the others train on the newest frame alone, as at the
+            start of a video. They have the same loss terms, and with `temporal: fusion` half the forward passes.
+        alternate: Whether steps alternate between S~ and T~, which saves one forward pass per step. With
+            `source_weight: 0`, the alignment is computed only in the steps of S~.
+        dice_weight: Weight of a Dice loss that is added to the cross-entropy of S~, T~ and the unmixed target. It helps
+            thin and rare classes; 0: off.
     """
 
     name: Literal["stcl"] = "stcl"
@@ -108,7 +109,7 @@ class STCLConfig(PseudoLabelMethodConfig, MICPartsConfig):
     def _single_frames_suffice(self) -> Self:
         if self.clips_every > 1 and (self.mixing.templates != "batch" or self.labels.over_optical_flow != "now"):
             raise ValueError(
-                "with clips_every above 1, most steps read single frames: set mixing.templates: batch and "
+                "with clips_every above 1, most steps train on single frames: set mixing.templates: batch and "
                 "labels.over_optical_flow: now, or clips_every: 1"
             )
         return self
@@ -118,8 +119,9 @@ class STCLConfig(PseudoLabelMethodConfig, MICPartsConfig):
         read = self.has_source_fused and self.mixing.templates == "batch" and self.feature_distance is None
         if self.source_weight == 0 and not read:
             raise ValueError(
-                "with source_weight: 0, the source is read in S~ alone: set source_fused above 0, leave S->S or T->S "
-                "in mixing.directions, set mixing.templates: batch, and leave out feature_distance"
+                "with source_weight: 0, the source is used only in the mixed source domain S~: set source_fused above "
+                "0, leave S->S or T->S in mixing.directions, set mixing.templates: batch, and leave out "
+                "feature_distance"
             )
         return self
 
@@ -140,7 +142,7 @@ class STCLConfig(PseudoLabelMethodConfig, MICPartsConfig):
         return self.mixing.onto("T") and self.target_fused * self.target_weight > 0
 
     def fused_domains(self, step: int) -> tuple[bool, bool]:
-        """Whether the student learns from S~ and from T~ in a step."""
+        """Return whether the student trains on S~, and whether on T~, at a step."""
         if self.alternate and self.has_source_fused and self.has_target_fused:
             return step % 2 == 0, step % 2 == 1
         return self.has_source_fused, self.has_target_fused
@@ -148,7 +150,7 @@ class STCLConfig(PseudoLabelMethodConfig, MICPartsConfig):
 
 @final
 class STCL(PseudoLabelMethod):
-    """Cross-entropy of the source, S~ and T~, and the alignment of the categories."""
+    """Combines cross-entropy on the source, S~ and T~ with the category alignment."""
 
     config_class = STCLConfig
     config: STCLConfig
@@ -170,40 +172,40 @@ class STCL(PseudoLabelMethod):
 
     @property
     def source_needs(self) -> ClipNeeds | None:
-        """As many frames as are mixed, with labels."""
+        """Labeled clips as long as the network's input, with optical flow."""
         return ClipNeeds.of(self.network.past, labels=True)
 
     @property
     def target_needs(self) -> ClipNeeds | None:
-        """The frames that are mixed, read by the labeler, or reached by a temporal span; without labels."""
+        """Unlabeled clips that are long enough for mixing, for the labeler and for the alignment's spans."""
         wide = 2 in self.aligner.spans
         past = max(self.config.labels.past(self.network.past), 2 if wide else 0)
         needs = ClipNeeds.of(past, labels=False)
         return ClipNeeds(needs.offsets, (*needs.optical_flow, (past, past - 2)), labels=False) if wide else needs
 
     def prepare(self, source: Iterable[Clip] | None, target: Iterable[Clip] | None) -> None:
-        """As every self-training method; the frozen labeler gets the same batch-norm statistics."""
+        """Prepare like every self-training method, and copy the BatchNorm statistics to the frozen labeler."""
         super().prepare(source, target)
         if self.frozen is not None:
             copy_statistics(self.frozen, self.teacher.network)
 
     def frames_read(self, step: int, clip: Clip) -> Clip:
-        """The newest frame alone, except in the steps of `clips_every`."""
+        """Return the whole clip at every `clips_every`-th step, and otherwise only its newest frame."""
         return newest(clip, 1) if step % self.config.clips_every else clip
 
     def labeler(self, step: int, total: int) -> VideoNetwork:
-        """The teacher, the frozen start model, or the student."""
+        """Return the network that labels at this step: the teacher, the frozen source model or the student."""
         p = self.config.labels
         if self.frozen is not None and (p.labeler == "frozen" or step < p.switch * total):
             return self.frozen
         return super().labeler(step, total)
 
     def label(self, step: int, total: int, target: Clip) -> PseudoLabels:
-        """Pseudo labels of as many frames as are mixed."""
+        """Pseudo-label all frames that take part in mixing."""
         return self.labels_by(self.labeler(step, total), target, min(self.network.past + 1, target.length))
 
     def student_terms(self, batch: LabeledBatch) -> tuple[Terms, Figures]:
-        """All terms of a step; the fused domains' are absent in the first one with `templates: previous`."""
+        """Compute all loss terms. With `templates: previous`, the first step has none for S~ and T~."""
         p, source = self.config, batch.source
         target = newest(batch.target, self.network.past + 1)
         same_pairs = {pair: target.optical_flow[pair] for pair in source.optical_flow}
@@ -252,7 +254,7 @@ class STCL(PseudoLabelMethod):
         return terms, self.figures(batch, "mixed", pictures)
 
     def _patches(self, now: Templates) -> Patches | None:
-        """Patches of other clips than those of this step; None if there are no such clips, or no fused domain."""
+        """Cut patches from other clips; None if there are no such clips yet, or no mixed domain is in use."""
         p = self.config
         if p.mixing.templates == "batch":
             others = now.rolled() if p.has_source_fused or p.has_target_fused else None
@@ -267,7 +269,7 @@ class STCL(PseudoLabelMethod):
     def _learned(
         self, patches: Patches, domain: Literal["S", "T"], clip: Clip, weight: Tensor | None, edits: Edits | None = None
     ) -> tuple[Tensor, VideoOutput, Mixed]:
-        """The student's loss on a fused domain over a clip, its output, and what it saw."""
+        """Paste the patches onto a clip and run the student; returns the loss, the output and the mixed clip."""
         mixed, last = patches.over(domain, clip, weight), clip.length - 1
         if self.config.augment == "by_domain" and domain == "S":
             mixed = replace(mixed, frames=photometric_frames(mixed.frames, self.config.source_photometric))
@@ -284,13 +286,13 @@ class STCL(PseudoLabelMethod):
         return loss, output, mixed
 
     def strong(self, frames: Tensor) -> Tensor:
-        """Strong color changes of frames (B, T, 3, H, W) in [0, 1]; with the published range bug, if configured."""
+        """Apply the strong color augmentation to frames (B, T, 3, H, W) in [0, 1]; see the option `augment`."""
         if self.config.augment == "legacy_wrap":
             return as_input(photometric_frames(wrapped(frames), self.config.mix_photometric))
         return photometric_frames(frames, self.config.mix_photometric)
 
     def state_dict(self) -> dict[str, Any]:
-        """The teacher, the frozen labeler, the bank, the remembered centroids, and the previous step's clips."""
+        """Return the teacher, frozen labeler, bank of rare classes, stored centroids and previous step's clips."""
         return {
             **super().state_dict(),
             "frozen": None if self.frozen is None else self.frozen.state_dict(),
@@ -311,6 +313,6 @@ class STCL(PseudoLabelMethod):
 
 
 def own_pixels(clip: Clip, mixed: Mixed) -> Clip:
-    """A fused domain over a clip, of which only the clip's own pixels have labels."""
+    """Return a mixed clip in which pasted pixels are ignored and only the base clip's pixels have labels."""
     labels = torch.where(mixed.origin[:, -1] == 0, clip.labels_now, IGNORE)
     return with_now_labels(Clip(mixed.frames, None, mixed.optical_flow, clip.names), labels)

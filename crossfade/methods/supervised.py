@@ -1,4 +1,4 @@
-"""Supervised training on one domain: `source_only` (also the pretraining) and the `oracle`."""
+"""Supervised training on one domain: the pretraining, the baseline `source_only`, and the upper bound `oracle`."""
 
 from collections.abc import Iterable, Sequence
 from typing import Any, Literal, Self, final
@@ -22,17 +22,17 @@ class SupervisedConfig(MethodConfig):
 
     Attributes:
         domain: The domain whose labels are used: "source", or "target" for the oracle (the upper bound).
-        batch_norm: Batch-norm statistics: "moving", or "source": those that the network starts with. To estimate
-            statistics of the target afterwards is the method `adabn`.
-        geometric: Mirroring and zoom.
-        photometric: Color changes.
-        target_style: Source frames take the look of unlabeled target frames; null: off. For recipes only: a pretraining
-            never reads the target.
-        class_balance: Power of the inverse class frequency by which labeled pixels weigh (see `balanced_weights`).
-        ema_decay: Decay of a moving average of the weights, which is deployed in place of the last ones; 0: off. Single
-            checkpoints differ by two points of mIoU from one hundred steps to the next; their average does not.
+        batch_norm: BatchNorm statistics: "moving" for the usual running averages, or "source" to keep the initial ones.
+            To estimate them on the target afterward, use the method `adabn`.
+        geometric: Random flip and zoom.
+        photometric: Color augmentation.
+        target_style: Style transfer from unlabeled target frames to source frames; null: off. It is for recipes only,
+            because pretraining never sees the target.
+        class_balance: Exponent of the inverse class frequency that weights labeled pixels (see `balanced_weights`).
+        ema_decay: Decay of an EMA of the weights, which is deployed instead of the last weights; 0: off. It smooths out
+            the noise between checkpoints, about two points of mIoU per hundred steps.
         aux_weight: Weight of the auxiliary head's cross-entropy, where the network has one.
-        dice_weight: Weight of the Dice loss, which keeps thin and rare things; 0: none.
+        dice_weight: Weight of the Dice loss, which helps thin and rare classes; 0: none.
         denominator: Denominator of the mean: the pixels with a label ("valid"), or "all" (published for DTERN, TMANet).
     """
 
@@ -53,7 +53,7 @@ class SupervisedConfig(MethodConfig):
     def _reads_one_domain(cls, batch_norm: BatchNormConfig) -> BatchNormConfig:
         if batch_norm.estimated:
             raise ValueError(
-                "supervised reads a single domain: set statistics to moving or source, and estimate statistics of the "
+                "supervised uses a single domain: set statistics to moving or source, and estimate statistics of the "
                 "target with the method adabn"
             )
         return batch_norm
@@ -67,10 +67,10 @@ class SupervisedConfig(MethodConfig):
 
 @final
 class Supervised(Method):
-    """Cross-entropy against one domain's labels, under augmentation.
+    """Trains with cross-entropy on the augmented, labeled clips of one domain.
 
-    Of a network with key frames, the light network and the distortion network are trained; the per-frame network keeps
-    its weights and statistics.
+    In a key-frame network, only the light network and the distortion network are trained; the per-frame network is
+    frozen.
     """
 
     config_class = SupervisedConfig
@@ -91,13 +91,13 @@ class Supervised(Method):
 
     @property
     def target_needs(self) -> ClipNeeds | None:
-        """The target's clips with labels for the oracle, its frames alone for their look; otherwise nothing."""
+        """Labeled target clips for the oracle, single unlabeled frames for `target_style`, and otherwise None."""
         if self.config.domain == "target":
             return self._needs
         return None if self.config.target_style is None else ClipNeeds()
 
     def step(self, step: int, total: int, source: Clip | None, target: Clip | None, draw: bool = False) -> StepOutput:
-        """Cross-entropy of the deployed and of the auxiliary logits."""
+        """Compute the cross-entropy of the main and the auxiliary logits."""
         clip = source if self.config.domain == "source" else target
         assert clip is not None
         p = self.config
@@ -120,7 +120,7 @@ class Supervised(Method):
         return StepOutput(terms)
 
     def after_step(self, step: int) -> None:
-        """Move the average towards the newest weights; the first ones, which change fast, soon count for nothing."""
+        """Update the EMA of the weights, with a ramped decay so that the earliest weights fade quickly."""
         if self._average is not None:
             update_ema(self._average, self.network, ramped_decay(step, self.config.ema_decay), buffers=True)
 
@@ -129,7 +129,7 @@ class Supervised(Method):
         self.statistics.finish(self.deployed(), target, source)
 
     def state_dict(self) -> dict[str, Any]:
-        """The average of the weights, if there is one."""
+        """Return the EMA of the weights, if there is one."""
         return {} if self._average is None else {"average": self._average.state_dict()}
 
     def load_state_dict(self, state: dict[str, Any]) -> None:
@@ -138,7 +138,7 @@ class Supervised(Method):
             self._average.load_state_dict(state["average"])
 
     def deployed(self) -> VideoNetwork:
-        """The average of the weights, or the last ones."""
+        """Return the EMA network if there is one, and otherwise the trained network."""
         return self._average or self.network
 
     @property

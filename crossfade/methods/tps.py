@@ -1,11 +1,11 @@
-"""TPS (Xing et al., ECCV 2022): the prediction for the frame before, warped to the newest one, is its pseudo label.
+"""TPS (temporal pseudo supervision; Xing et al., ECCV 2022): the previous frame's prediction is the pseudo-label.
 
-The network labels the frame before. These labels are warped along optical flow to the newest frame, where they
-supervise the network's prediction under strong color changes. Frames are not mixed, and there is no other teacher. As
-published, source frames take the colors of target frames. Differences from the published code: labeling and learning
-see a clip at the same zoom; mirrored optical flow has its sign changed; where optical flow is not valid, the label is
-the prediction for the frame itself (`labels.fill`); strong color changes stay in [0, 1]; the main labels also teach the
-auxiliary head (published: its own); and the loss has the frames' size (published: the logits').
+The network predicts the previous frame. That prediction is warped by optical flow to the current frame, where it
+supervises the network's prediction under strong color augmentation. There is no mixing and no separate teacher. As
+published, source frames are histogram-matched to target frames. Unlike in the published code, labeling and training see
+a clip at the same zoom; flipping negates the horizontal optical flow; pixels with invalid optical flow take the current
+frame's prediction (`labels.fill`); augmented colors stay in [0, 1]; the auxiliary head learns from the main
+pseudo-labels, not from its own; and the loss is computed at the frames' resolution, not the logits'.
 """
 
 from dataclasses import replace
@@ -32,11 +32,11 @@ class TPSConfig(PseudoLabelMethodConfig):
     """Options of `tps`; see also SelfTrainingMethodConfig.
 
     Attributes:
-        labels: Pseudo labels; `labeler` is "self" (published) or "ema".
-        teacher: The teacher of "ema", and which network is deployed.
+        labels: Pseudo-labels; `labeler` is "self" (published) or "ema".
+        teacher: The EMA teacher, and which network is deployed.
         target_weight: λ_T (published: 1 for SYNTHIA, 0.1 for VIPER).
-        color_transfer_probability: Probability that a source clip takes the histogram of a target frame; 0: off.
-        target_photometric: Strong color changes of the target frames that the student learns from.
+        color_transfer_probability: Probability that a source clip is histogram-matched to a target frame.
+        target_photometric: Strong color augmentation of the target frames that the student learns from.
     """
 
     name: Literal["tps"] = "tps"
@@ -54,18 +54,18 @@ class TPSConfig(PseudoLabelMethodConfig):
 
 @final
 class TPS(PseudoLabelMethod):
-    """Source cross-entropy, and target cross-entropy against the warped labels."""
+    """Adds cross-entropy on the target, against the warped pseudo-labels, to the source loss."""
 
     config_class = TPSConfig
     config: TPSConfig
 
     @property
     def target_needs(self) -> ClipNeeds | None:
-        """As many frames as the network and the labeler read, without labels."""
+        """Unlabeled clips that are long enough for both the student and the labeler."""
         return ClipNeeds.of(self.config.labels.past(self.network.past), labels=False)
 
     def student_terms(self, batch: LabeledBatch) -> tuple[Terms, Figures]:
-        """One forward of each domain."""
+        """Run the student once on each domain, and return the loss terms."""
         p, source, target = self.config, batch.source, batch.target
         recolored = transfer_color(source.frames, target.now, p.color_transfer_probability)
         _, _, terms = self.source_terms(replace(source, frames=recolored))

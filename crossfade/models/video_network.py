@@ -1,4 +1,4 @@
-"""The video network: a frame model, a temporal module and its schedule, unrolled over clips or streamed."""
+"""The video network: a frame model and a temporal module, run on clips for training or on a stream for inference."""
 
 import functools
 from collections.abc import Mapping, Sequence
@@ -15,9 +15,10 @@ from crossfade.optical_flow.field import OpticalFlow
 
 @dataclass(frozen=True)
 class VideoOutput:
-    """Output of a video network for the newest frame of a clip: of the frame model, then of the temporal module.
+    """A video network's output for the newest frame of a clip.
 
-    `past` has the frame model's outputs for the frames that were read, by offset (-1: the previous frame).
+    `now` is the frame model's output, and `reading` the temporal module's. `past` holds the frame model's outputs for
+    the earlier frames that were used, by offset (-1: the previous frame).
     """
 
     now: FrameOutput
@@ -41,7 +42,7 @@ class VideoNetwork(nn.Module):
 
     @property
     def offsets(self) -> tuple[int, ...]:
-        """Offsets of the previous frames that are read, oldest first, for example (-1,)."""
+        """The offsets of the earlier frames that the temporal module uses, oldest first, for example (-1,)."""
         return self.temporal.schedule.steady
 
     @property
@@ -66,19 +67,20 @@ class VideoNetwork(nn.Module):
 
     @property
     def light(self) -> FrameModel:
-        """The frame model for frames at which slots are read: a lighter one, where the temporal module has one."""
+        """The frame model that runs between key frames; the usual one unless the temporal module has its own."""
         return self.frame if self.temporal.light is None else self.temporal.light
 
     @property
     def learners(self) -> list[nn.Module]:
-        """The modules that training changes: everything, except a frame model that sees key frames only."""
+        """The modules that are trained: all, except a frame model that runs only on key frames."""
         aside = self.light is not self.frame and self.past > 0 and not self.temporal.learns_through_past
         return [self.temporal] if aside else [self]
 
     def segmented(self, image: Tensor, edits: Edits | None = None, light: bool = False) -> FrameOutput:
-        """Run a frame model on images (B, 3, H, W), in eval mode without a head that only training needs.
+        """Run the frame model on images (B, 3, H, W); in eval mode, a head that only training needs is skipped.
 
-        `edits` replace encoder features, by stride. With `light`, it is the model for frames at which slots are read.
+        `edits` maps a stride to a function that is applied to the encoder's features at that stride. With `light`, the
+        model for frames between key frames runs instead.
         """
         model = self.light if light else self.frame
         if self.training or not self.temporal.reads_features_only:
@@ -100,8 +102,8 @@ class VideoNetwork(nn.Module):
         """Segment the newest frame of a clip.
 
         Args:
-            frames: (B, T, 3, H, W) RGB in [0, 1], consecutive, oldest first. A clip shorter than the memory counts as
-                the beginning of a video.
+            frames: (B, T, 3, H, W) RGB in [0, 1], consecutive, oldest first. A clip that is shorter than the temporal
+                module needs counts as the beginning of a video.
             optical_flow: (i, i - 1) → optical flow from frame i to frame i - 1, by positions in `frames`; missing
                 entries are unknown.
             edits: functions that replace encoder features of the newest frame, by stride.
@@ -124,7 +126,7 @@ class VideoNetwork(nn.Module):
         frames: Tensor,
         optical_flow: Mapping[tuple[int, int], OpticalFlow],
     ) -> Reading:
-        """The temporal part of `unroll`: encode previous frames, align their slots with the newest frame, read them.
+        """Run the temporal module: encode the earlier frames, align their slots with the newest frame, and fuse them.
 
         `now` and `past` are the frame model's outputs for the newest frame and, by offset and oldest first, for those
         that are read.
@@ -144,11 +146,11 @@ class VideoNetwork(nn.Module):
         return Stream(self)
 
     def _past_grad(self) -> torch.set_grad_enabled:
-        """Context in which previous frames are processed: with or without gradients."""
+        """Return the context for processing earlier frames, with gradients only if the module learns through them."""
         return torch.set_grad_enabled(torch.is_grad_enabled() and self.temporal.learns_through_past)
 
     def _offsets_at(self, last: int) -> list[int]:
-        """Offsets that are read at position `last` of a clip, which may be the beginning of a video."""
+        """Return the offsets of the frames that are used at position `last` of a clip, which may start a video."""
         schedule = self.temporal.schedule
         if last >= schedule.past:
             return list(schedule.steady)
@@ -164,7 +166,7 @@ class VideoNetwork(nn.Module):
 class Stream:
     """A video network in eval mode applied to a video frame by frame; every frame is encoded once.
 
-    `slots` has those of the frames that are remembered, by their index, aligned with the previous frame.
+    `slots` holds the state of the stored frames by frame index, aligned with the previous frame.
     """
 
     def __init__(self, network: VideoNetwork) -> None:
@@ -173,7 +175,7 @@ class Stream:
         self.slots: dict[int, Slot] = {}
 
     def step(self, frame: Tensor, optical_flow: OpticalFlow | None) -> Tensor:
-        """Logits (B, K, h, w) of the next frame (B, 3, H, W), RGB in [0, 1].
+        """Return the logits (B, K, h, w) of the next frame (B, 3, H, W), RGB in [0, 1].
 
         The optical flow leads to the previous frame; None at the start of a video or where it is unknown.
         """

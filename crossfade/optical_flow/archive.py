@@ -9,7 +9,7 @@ from the plane through its left, upper and upper-left neighbors modulo 2^16, whi
 by two cumulative sums. Then the signs are moved to the lowest bit, and low bytes, high bytes and validity (one bit per
 pixel) are compressed by deflate.
 
-Networks often read large frames at half their size or less. If height and width are even, the archives of such frames
+Networks often take large frames at half resolution or less. If height and width are even, the archives of such frames
 therefore hold every pair a second time, at half the size (`halves/<i>_<j>`), which is read in a quarter of the time.
 """
 
@@ -33,16 +33,16 @@ if TYPE_CHECKING:
 
 HEADER, FORMAT = "optical_flow.json", "crossfade optical flow 1"
 EARLIER_HEADER, EARLIER_FORMAT = "motion.json", "crossfade motion 1"
-"""The same content under other names, which is read as well."""
+"""The names that earlier releases used for the same format; such archives are still read."""
 STEPS_PER_PIXEL = 32
 """Optical flow is stored in steps of 1/32 px."""
 LARGEST = (2**15 - 1) / STEPS_PER_PIXEL
 """The largest component of optical flow that can be stored, in pixels (about 1024)."""
 HALVED_FROM = 512 * 512
-"""Pixels of a frame from which pairs are also stored at half their size."""
+"""The frame size, in pixels, from which optical flow is also stored at half resolution."""
 ENLARGED = 9 / 8
-"""Optical flow and frames are read at a fraction of their size if that need not be enlarged by more than this. A JPEG
-that is decoded at half its size and enlarged by a fifteenth differs from one that is decoded whole by 39 dB."""
+"""The largest upscaling that is accepted in order to read optical flow or frames at a reduced size. A JPEG that is
+decoded at half size and enlarged by a fifteenth has a PSNR of 39 dB against one that is decoded at full size."""
 DEFLATE_LEVEL = 3
 """Compression level: three times as fast as level 6, with files that are a seventh larger."""
 
@@ -176,7 +176,7 @@ class OpticalFlowWriter:
 class OpticalFlowArchive:
     """Reads the archive of one video; cheap to open, can be pickled and used after a fork; a context manager.
 
-    UserError if it is missing or damaged.
+    It raises a UserError if the file is missing or damaged.
     """
 
     def __init__(self, path: Path) -> None:
@@ -241,7 +241,7 @@ class OpticalFlowArchive:
         return {**self.__dict__, "_zip": None}
 
     def _open(self) -> zipfile.ZipFile:
-        """The zip file, opened by this process: after a fork, processes would disturb each other's file position."""
+        """Return the zip file, reopened after a fork so that processes do not share a file position."""
         if self._zip is None or self._owner != os.getpid():
             try:
                 self._zip = zipfile.ZipFile(self.path)
@@ -275,13 +275,13 @@ def check_fits(archive: OpticalFlowArchive, video: VideoLike) -> None:
 
 
 def _digest(archive: zipfile.ZipFile) -> bytes:
-    """A hash of the names and checksums of all members."""
+    """Hash the names, checksums and sizes of all members."""
     known = sorted((member.filename, member.CRC, member.file_size) for member in archive.infolist())
     return hashlib.sha256(json.dumps(known).encode()).hexdigest().encode()
 
 
 def _pair(member: str) -> tuple[int, int]:
-    """(i, j) of a member's name; (-1, -1) for the header."""
+    """Parse the frame pair (i, j) from a member's name; (-1, -1) for other members."""
     folder, _, name = member.partition("/")
     if folder != "pairs":
         return -1, -1
@@ -290,7 +290,7 @@ def _pair(member: str) -> tuple[int, int]:
 
 
 def _as_tensors(flow: NDArray[np.float32], valid: NDArray[np.bool_]) -> "OpticalFlow":
-    """A batch of one. torch is imported here, because every process that renders would wait seconds for it."""
+    """Convert arrays to a batch of one. torch is imported late, so that rendering processes start faster."""
     import torch
 
     from crossfade.optical_flow.field import OpticalFlow

@@ -30,8 +30,8 @@ class OpticalFlowConfig(BaseModel):
     """How the optical flow of a data set is obtained.
 
     Attributes:
-        estimator: "exact" copies the renderer's optical flow; "archive" reads published files; "none" finds none, for
-            data whose recipes read single frames; the others estimate it from frames.
+        estimator: "dis", "farneback" and "raft" estimate it from the frames; "exact" copies the renderer's; "archive"
+            reads published files; "none" computes none, for recipes that use single frames.
         preset: one of `PRESETS[estimator]`; None: the first one.
         weights: raft only: a file with a state dict; None: torchvision's weights, downloaded once.
         spans: for each span s, optical flow is obtained between frames i and i - s, in both directions.

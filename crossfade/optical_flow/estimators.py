@@ -56,15 +56,14 @@ class Dis(Estimator):
         self._dis = cv2.DISOpticalFlow.create(self.PRESETS[str(config.chosen_preset)])
 
     def estimate(self, first: NDArray[np.uint8], second: NDArray[np.uint8]) -> NDArray[np.float32]:
-        """See `Estimator.estimate`."""
+        """Estimate the optical flow on grayscale frames; see `Estimator.estimate`."""
         flow: Any = None
         return np.ascontiguousarray(self._dis.calc(_gray(first), _gray(second), flow).transpose(2, 0, 1), np.float32)
 
 
 @final
 class Farneback(Estimator):
-    """OpenCV's polynomial expansion (Farnebäck, "Two-frame optical flow estimation based on polynomial expansion", SCIA
-    2003)."""
+    """OpenCV's polynomial expansion (Farnebäck, SCIA 2003)."""
 
     LEVELS, WINDOW, ITERATIONS, NEIGHBORHOOD, SIGMA = 5, 15, 3, 7, 1.5
 
@@ -72,7 +71,7 @@ class Farneback(Estimator):
         del config, device  # it has no presets
 
     def estimate(self, first: NDArray[np.uint8], second: NDArray[np.uint8]) -> NDArray[np.float32]:
-        """See `Estimator.estimate`."""
+        """Estimate the optical flow on grayscale frames; see `Estimator.estimate`."""
         start: Any = None
         settings = (0.5, self.LEVELS, self.WINDOW, self.ITERATIONS, self.NEIGHBORHOOD, self.SIGMA, 0)
         flow = cv2.calcOpticalFlowFarneback(_gray(first), _gray(second), start, *settings)
@@ -103,7 +102,7 @@ class Raft(Estimator):
         self._network = network.eval().to(self._device)
 
     def estimate(self, first: NDArray[np.uint8], second: NDArray[np.uint8]) -> NDArray[np.float32]:
-        """See `Estimator.estimate`."""
+        """Estimate the optical flow on frames padded to RAFT's stride; see `Estimator.estimate`."""
         height, width = first.shape[:2]
         down, right = self._padding(height), self._padding(width)
         pair = torch.from_numpy(np.stack([first, second])).to(self._device).permute(0, 3, 1, 2).float() / 127.5 - 1
@@ -117,7 +116,7 @@ class Raft(Estimator):
 
 
 def _raft_weights(file: str | None, download: Any) -> dict[str, torch.Tensor]:
-    """The state dict of the user's file, or torchvision's own, which is kept in torch's cache folder."""
+    """Load RAFT's state dict from the user's file, or else from torchvision via torch's download cache."""
     if file is None:
         try:
             return dict(download.get_state_dict(progress=False, check_hash=True))

@@ -1,4 +1,4 @@
-"""Optical flow from one frame to another, with validity.
+"""The optical flow from one frame to another, with its validity mask.
 
 One convention is used everywhere: the optical flow i→j is defined on frame i's pixel grid and points into frame j; the
 pixel (x, y) of frame i is seen at (x + u, y + v) in frame j. Warping frame j with it reconstructs frame i. Channel 0 is
@@ -16,9 +16,9 @@ from crossfade.device import constant, moved
 
 @dataclass(frozen=True)
 class OpticalFlow:
-    """Optical flow (B, 2, H, W) float32, in pixels of this grid, and where it is valid, (B, 1, H, W) bool.
+    """Optical flow (B, 2, H, W) float32, in pixels of its own grid, and its validity mask (B, 1, H, W) bool.
 
-    It is not where the surface is hidden in the other frame or outside it, or where the optical flow is unknown.
+    A pixel is invalid if it is occluded in the other frame, leaves that frame, or has unknown optical flow.
     """
 
     flow: Tensor
@@ -30,7 +30,7 @@ class OpticalFlow:
         return self.flow.shape[-2], self.flow.shape[-1]
 
     def resized(self, size: tuple[int, int]) -> "OpticalFlow":
-        """The same optical flow on another grid of `size` = (H, W).
+        """Resize the optical flow to `size` = (H, W).
 
         It is interpolated bilinearly and scaled in x and y by the ratio of the widths and of the heights; validity is
         taken from the nearest neighbor.
@@ -44,14 +44,14 @@ class OpticalFlow:
         return OpticalFlow(flow * ratio, valid)
 
     def flipped(self) -> "OpticalFlow":
-        """The optical flow between the horizontally mirrored frames: mirrored, with x negated."""
+        """Return the optical flow between the horizontally flipped frames: flipped, with x negated."""
         sign = constant([-1.0, 1.0], self.flow.device, self.flow.dtype).view(1, 2, 1, 1)
         return OpticalFlow(self.flow.flip(-1) * sign, self.valid.flip(-1))
 
     def to(self, device: torch.device | str) -> "OpticalFlow":
-        """The same optical flow on another device."""
+        """Return the optical flow on another device."""
         return OpticalFlow(moved(self.flow, device), moved(self.valid, device))
 
     def pin_memory(self) -> "OpticalFlow":
-        """The same optical flow in page-locked memory."""
+        """Return the optical flow in pinned memory."""
         return OpticalFlow(self.flow.pin_memory(), self.valid.pin_memory())

@@ -19,7 +19,7 @@ Field = tuple[NDArray[np.float32], NDArray[np.bool_]]
 def read_int16x10(path: Path) -> Field:
     """Read the .npy files of TPS and STCL: int16, (H, W, 2), x before y, in tenths of a pixel of their own grid.
 
-    All of it is valid. UserError if the file is missing, damaged, or in a different format.
+    All pixels are valid. A UserError is raised if the file is missing, damaged, or in a different format.
     """
     try:
         code = np.load(path, allow_pickle=False)
@@ -52,7 +52,8 @@ def read_kitti(path: Path) -> tuple[NDArray[np.float32], NDArray[np.bool_]]:
 def read_flo(path: Path) -> tuple[NDArray[np.float32], NDArray[np.bool_]]:
     """Read Middlebury's .flo (Baker et al., IJCV 2011): magic number 202021.25, width, height, then u, v interleaved.
 
-    Where the optical flow is unknown, it is zero. UserError if the file is missing, truncated, or not a .flo file.
+    Where the optical flow is unknown, it is zero. A UserError is raised if the file is missing, truncated, or not a
+    .flo file.
     """
     if not path.is_file():
         raise UserError(f"{path} is missing: put it back")

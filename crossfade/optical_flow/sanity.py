@@ -1,4 +1,4 @@
-"""Detects optical flow in a wrong convention: another convention then warps one frame onto the other clearly better."""
+"""Detects optical flow with a wrong sign, axis order or scale, by testing whether a correction warps much better."""
 
 from collections.abc import Callable
 
@@ -18,14 +18,14 @@ ALTERNATIVES: dict[str, Callable[[torch.Tensor], torch.Tensor]] = {
     "twice the length": lambda flow: 2 * flow,
     "half the length": lambda flow: flow / 2,
 }
-"""Mistakes that occur in published optical flow, and how each changes it."""
+"""Common mistakes in the convention of optical flow files, and the function that would correct each."""
 
 
 def find_misalignment(now: np.ndarray, before: np.ndarray, optical_flow: OpticalFlow) -> str | None:
-    """Find an alternative that explains a pair of frames, (H, W, 3) uint8, clearly better than the stored optical flow.
+    """Return the name of a correction that aligns two frames (H, W, 3) clearly better than the stored flow, or None.
 
-    It leads from the later frame, `now`, to the earlier one. The result is a key of `ALTERNATIVES`, a similar phrase if
-    no optical flow is valid, or None if no alternative is clearly better.
+    The optical flow leads from `now` to `before`. The name is a key of `ALTERNATIVES`, or a similar phrase if no pixel
+    has valid optical flow.
     """
     valid = optical_flow.valid
     if not bool(valid.any()):
@@ -37,7 +37,7 @@ def find_misalignment(now: np.ndarray, before: np.ndarray, optical_flow: Optical
 
 
 def _error(now: np.ndarray, before: np.ndarray, flow: torch.Tensor, valid: torch.Tensor) -> float:
-    """Mean absolute difference between frame and warped neighbor where optical flow is valid, in gray levels."""
+    """Compute the mean absolute difference, in gray levels, between a frame and its warped neighbor where valid."""
     warped, inside = warp(to_tensor(before), flow)
     counted = (valid & inside)[0, 0]
     if not bool(counted.any()):
@@ -46,5 +46,5 @@ def _error(now: np.ndarray, before: np.ndarray, flow: torch.Tensor, valid: torch
 
 
 def to_tensor(image: np.ndarray) -> torch.Tensor:
-    """(H, W, C) uint8 → (1, C, H, W) float."""
+    """Convert an (H, W, C) uint8 image to a (1, C, H, W) float tensor with the same values."""
     return torch.from_numpy(np.ascontiguousarray(image)).permute(2, 0, 1)[None].float()

@@ -1,4 +1,4 @@
-"""Moves frames, probabilities and labels along optical flow, and checks where that leads back.
+"""Warping of frames, probabilities and labels by optical flow, and the forward-backward consistency check.
 
 kornia.geometry.transform.remap gives the same values bit for bit. grid_sample is called directly, because importing
 kornia takes a second in every process that reads data.
@@ -17,9 +17,9 @@ INSIDE_TOLERANCE = 1e-3
 
 
 def sampling_points(flow: Tensor) -> tuple[Tensor, Tensor]:
-    """The points of the other frame that optical flow (B, 2, H, W) leads to: x and y, each (B, H, W) float32.
+    """Return the coordinates x and y, each (B, H, W) float32, that optical flow (B, 2, H, W) points to.
 
-    Both are in pixels; 0 is the center of the first one.
+    Both are in pixels of the other frame; 0 is the center of its first pixel.
     """
     height, width = flow.shape[-2:]
     flow = flow.float()
@@ -29,12 +29,12 @@ def sampling_points(flow: Tensor) -> tuple[Tensor, Tensor]:
 
 
 def inside_frame(flow: Tensor) -> Tensor:
-    """Whether optical flow (B, 2, H, W) leads to points inside the other frame: (B, 1, H, W) bool; NaN does not."""
+    """Return a (B, 1, H, W) mask of where optical flow (B, 2, H, W) points inside the other frame; NaN does not."""
     return _inside(*sampling_points(flow))
 
 
 def _inside(x: Tensor, y: Tensor) -> Tensor:
-    """(B, 1, H, W) bool: whether points x, y (B, H, W) lie inside a frame of this size."""
+    """Return a (B, 1, H, W) mask of the points x, y (B, H, W) that lie inside a frame of size (H, W)."""
     (height, width), low = x.shape[-2:], -INSIDE_TOLERANCE
     return ((x >= low) & (x <= width - 1 - low) & (y >= low) & (y <= height - 1 - low))[:, None]
 
@@ -73,19 +73,19 @@ def warp_labels(labels: Tensor, optical_flow: OpticalFlow, ignore: int = 255) ->
 
 RELATIVE = 0.01
 ABSOLUTE = 0.5
-"""Tolerances of the check: a share, and px². Source: Sundaram, Brox and Keutzer, "Dense point trajectories by
-GPU-accelerated large displacement optical flow", ECCV 2010, equation 5, as in UnFlow (Meister et al., AAAI 2018)."""
+"""The relative and the absolute (px²) tolerance of the forward-backward check. Source: Sundaram, Brox and Keutzer,
+"Dense point trajectories by GPU-accelerated large displacement optical flow", ECCV 2010, equation 5, as in UnFlow
+(Meister et al., AAAI 2018)."""
 
 
 def forward_backward_validity(
     forward: Tensor, backward: Tensor, relative: float = RELATIVE, absolute: float = ABSOLUTE
 ) -> Tensor:
-    """Where following the optical flow i→j and then j→i leads back to the starting point: (B, 1, H, W) bool.
+    """Return a (B, 1, H, W) mask of the pixels that pass the forward-backward consistency check.
 
     A pixel p of frame i is valid where ``|f(p) + b(p + f(p))|² < relative · (|f(p)|² + |b(p + f(p))|²) + absolute`` and
-    p + f(p) lies inside frame j. The optical flow of a surface that is hidden in frame j ends on the surface that hides
-    it, whose own optical flow leads elsewhere, so that only the surface in front is valid. Both are (B, 2, H, W), in
-    pixels.
+    p + f(p) lies inside frame j. A pixel that is occluded in frame j lands on the occluder, whose backward flow leads
+    elsewhere, so it fails the check. `forward` (f, i→j) and `backward` (b, j→i) are (B, 2, H, W), in pixels.
     """
     back, _ = warp(backward, forward)
     error = (forward + back).square().sum(1, keepdim=True)
@@ -94,9 +94,9 @@ def forward_backward_validity(
 
 
 def splat(image: Tensor, flow: Tensor) -> tuple[Tensor, Tensor]:
-    """Push the pixels of frame j along the optical flow i→j, taken backwards, to the nearest pixel of frame i.
+    """Forward-warp frame j to frame i: push each pixel along the negated optical flow i→j to the nearest pixel.
 
-    This is how the published code of DA-VSN does it; `warp` leaves no holes, and no pixels collide.
+    DA-VSN's published code propagates in this way. Unlike `warp`, it leaves holes, and pixels can collide.
 
     The pixel (x, y) of frame j goes to (round(x − u), round(y − v)), with halves rounded to even, if that lies inside.
     The optical flow is read at (x, y) although it is defined on frame i's grid, which is right where it changes slowly.

@@ -40,7 +40,7 @@ from crossfade.training.domains import check_source, check_spans
 SHOWN = 3
 """Number of findings of each kind that are printed."""
 CLIPS = 3
-"""Number of clips of each side that are drawn."""
+"""Number of clips of each domain that are drawn."""
 SHEET_HEIGHT = 150
 """Height of the sheet's pictures, in pixels."""
 
@@ -100,10 +100,10 @@ class Report:
 def examine(
     workspace: Workspace, params: Params, pair_name: str, sample: int | None = 200, clips: int = CLIPS
 ) -> Report:
-    """Examine both sides of a pair, and build the networks and recipes that are trained on them.
+    """Examine both domains of a pair, and build the networks and recipes that are trained on them.
 
-    Of each side, `sample` frames are decoded (None: all) and `clips` clips are drawn, evenly spread. An unknown pair is
-    a UserError.
+    Of each domain, `sample` frames are decoded (None: all) and `clips` clips are drawn, evenly spread. An unknown pair
+    is a UserError.
     """
     if pair_name not in params.pairs:
         raise unknown_name("pair", pair_name, params.pairs)
@@ -154,7 +154,7 @@ def _examine_shape(report: Report, domain: Domain) -> None:
 
 
 def _examine_files(report: Report, domain: Domain, optical_flow: Path) -> None:
-    """Check the files, the times of frames, and the optical flow of one side."""
+    """Check the files, the times of frames, and the optical flow of one domain."""
     manifest = domain.manifest
     for file, known in (manifest.files or {}).items():
         report.attempt("file", check_files, replace(manifest, files={file: known}))
@@ -165,7 +165,7 @@ def _examine_files(report: Report, domain: Domain, optical_flow: Path) -> None:
 
 
 def _examine_frames(report: Report, domain: Domain, labeled: bool, sample: int | None) -> None:
-    """Decode images and labels of one side; of a labeled one, also look for classes that no frame shows."""
+    """Decode images and labels of one domain; of a labeled one, also look for classes that no frame shows."""
     manifest, space, name = domain.manifest, domain.label_space, domain.manifest.data_set
     counts = np.zeros(len(space.classes), np.int64)
     frames = [(video, frame) for video in domain.videos for frame in video.frames]
@@ -235,7 +235,7 @@ def _draw(report: Report, domain: Domain, optical_flow: Path, labeled: bool, cli
 def _row(
     where: str, now: np.ndarray, before: np.ndarray, optical_flow: OpticalFlow, painted: np.ndarray | None
 ) -> np.ndarray:
-    """A strip: a frame, its labels if there are any, its optical flow, and its neighbor warped by that."""
+    """Draw a strip of a frame, its labels if any, its optical flow, and its warped neighbor."""
     valid = optical_flow.valid[0, 0].numpy()
     extracted, _ = warp(to_tensor(before), optical_flow.flow)
     warped = extracted[0].permute(1, 2, 0).round().clamp(0, 255).to(torch.uint8).numpy()
@@ -252,11 +252,11 @@ def _row(
 
 
 def dry_run(params: Params, pair_name: str, domains: Mapping[str, Domain]) -> Iterator[str]:
-    """Build every network of params.yaml, and every recipe with its network; yield the message of each that would fail.
+    """Build every network and recipe in params.yaml, and yield the error message of each that would fail.
 
-    Weights and activations are on torch's meta device, where nothing is computed or stored. Pretrained encoders are
-    downloaded, as they are in a training. A network that cannot be built is reported once and not again for each of its
-    recipes. `domains` has "source" and "target", as trainings read them; the checks of a missing one are left out.
+    They are built on torch's meta device, where nothing is computed or stored. Pretrained encoders are downloaded as in
+    a training. A network that cannot be built is reported once, not for each of its recipes. `domains` maps "source"
+    and "target" to the training domains; the checks of a missing one are skipped.
     """
     pair, pretraining, failed = params.pairs[pair_name], params.pretraining, set()
     for name, network in params.networks.items():

@@ -1,4 +1,4 @@
-"""The trainings of the graph: a network on the source alone, and its adaptation to the target with a recipe."""
+"""The pipeline's two trainings: pretraining a network on the source, and adapting it to the target with a recipe."""
 
 from dataclasses import replace
 from pathlib import Path
@@ -36,7 +36,7 @@ from crossfade.training.trainer import Trainer
 def train_recipe(
     workspace: Workspace, params: Params, pair: str, recipe: str, seed: int, runtime: Runtime, workers: int = 1
 ) -> Path:
-    """Train a recipe from nothing: prepare the pair, pretrain the network, adapt it; what is up to date is kept.
+    """Prepare the pair, pretrain the network and adapt it with a recipe; results that are up to date are reused.
 
     Args:
         pair: a key of `pairs` in params.yaml.
@@ -86,7 +86,7 @@ def pretrain(
 ) -> Path:
     """Train a network on the labeled source of a pair, from ImageNet weights or from the model that it names.
 
-    Arguments and result as of `train_run`. A UserError if the pair is not indexed.
+    It returns the model folder, and raises a UserError if the pair is not indexed. For `keep`, see `train_run`.
     """
     pair = indexed_pair(workspace, params, pair_name)
     return train_run(Run.pretraining(pair, params, network, seed), runtime, keep)
@@ -104,8 +104,8 @@ def adapt(
     """Adapt a pretrained network, or the model of another recipe, to the target of a pair; otherwise as `pretrain`.
 
     A recipe that needs labels which the target does not have is left out: its model folder then contains only
-    left_out.json, with the reason. With CROSSFADE_DIAGNOSE=on the pseudo labels are compared with the true labels
-    during the training (see `crossfade.training.diagnosis`).
+    left_out.json, with the reason. With CROSSFADE_DIAGNOSE=on the pseudo-labels are compared with the ground-truth
+    labels during the training (see `crossfade.training.diagnosis`).
     """
     diagnose = is_on("CROSSFADE_DIAGNOSE", default=False)  # a mistake in it is said before any work
     pair = indexed_pair(workspace, params, pair_name)
@@ -147,7 +147,7 @@ def train_run(run: Run, runtime: Runtime, keep: bool = False) -> Path:
 
 
 def _labeled_before(run: Run, offline: OfflineConfig, start: VideoNetwork, trainer: Trainer) -> Domain:
-    """The target with the labels of a run's teacher, or of the network that is trained, as it starts."""
+    """Pseudo-label the target offline, with the run's teacher or else with the source model."""
     title = f"{run.title}: labels" if trainer.accelerator.is_local_main_process else ""
     if run.teacher is None or run.teacher.network is None:
         if run.method.other_teacher is not None:  # an optional one that could not be downloaded
@@ -161,7 +161,7 @@ def _labeled_before(run: Run, offline: OfflineConfig, start: VideoNetwork, train
 
 
 def _labeled_domains(pair: DomainPair, method: Method, train_labels: int | None) -> TrainingPair:
-    """The domains of a method with their true labels: the pair, or a labeled target for the oracle.
+    """Return the domains with the ground truth that a method may use: the pair, or a labeled target for the oracle.
 
     `train_labels` labeled target frames join the source, or are those that the oracle is limited to. If the method
     needs labels that the target does not have, this is a LeftOutError.
@@ -186,7 +186,7 @@ def _labeled_domains(pair: DomainPair, method: Method, train_labels: int | None)
 
 
 def _class_pixels(domain: Domain) -> tuple[int, ...]:
-    """How many pixels of each class the labels of a domain have."""
+    """Count the labeled pixels of each class in a domain."""
     return tuple(count_classes(domain.manifest, domain.splits, domain.label_space).tolist())
 
 

@@ -43,9 +43,9 @@ class DamagedCheckpointError(Exception):
 def training_inputs(
     method: Method, config: TrainingConfig, seed: int, accelerator: "Accelerator", further: Mapping[str, Any]
 ) -> dict[str, Any]:
-    """All that a checkpoint must have been made with to be resumed; `further` is serializable as JSON.
+    """Collect everything that must be unchanged for a checkpoint to be resumed; `further` adds JSON values.
 
-    How the batch is divided among processes and passes does not matter.
+    Only the global batch size counts, not how it is divided among processes and accumulation passes.
     """
     training = options_of(config)
     training["clips_per_step"] = training.pop("batch") * training.pop("accumulate") * accelerator.num_processes
@@ -54,9 +54,9 @@ def training_inputs(
 
 
 def fingerprint(inputs: Mapping[str, Any], folder: Path | None = None) -> str:
-    """A digest of what determines a training, 12 hexadecimal digits; part of the name of every file kept for it.
+    """Return a hash of a training's inputs, 12 hexadecimal digits, which is part of all its file names.
 
-    The same training keeps the digest that it has in `folder`, whatever options there are since.
+    If `folder` has checkpoints of the same training from a version with fewer options, their hash is returned instead.
     """
     digest = hashlib.sha256(json.dumps(inputs, sort_keys=True).encode()).hexdigest()[:12]
     kept = {} if folder is None else {name["fingerprint"]: path for name, path in _named(folder)}
@@ -69,7 +69,7 @@ def fingerprint(inputs: Mapping[str, Any], folder: Path | None = None) -> str:
 
 
 def remove_checkpoints(folder: Path, fingerprint: str) -> None:
-    """Remove everything that is kept for one training, and the folder if it is empty then."""
+    """Remove all files of one training, and then the folder if it is empty."""
     for file in folder.glob(f"*-{fingerprint}*"):
         file.unlink(missing_ok=True)
     with suppress(OSError):  # there is more in it, or it was removed already
@@ -79,15 +79,15 @@ def remove_checkpoints(folder: Path, fingerprint: str) -> None:
 @final
 @dataclass(frozen=True)
 class Checkpoints:
-    """The checkpoints of one training, as one of its processes reads and writes them.
+    """Reads and writes the checkpoints of one process of a training.
 
-    A training may go on with another number of processes: each then starts from the state of one that there was.
+    A training can resume with a different number of processes. Each then loads the state of one earlier process.
 
     Attributes:
         folder: shared by all processes, and by trainings of the same name with other inputs.
         inputs: what determines the training, serializable as JSON; only checkpoints with the same inputs are read.
-        rank: the number of this process.
-        processes: how many there are.
+        rank: the rank of this process.
+        processes: the number of processes.
     """
 
     folder: Path
@@ -103,7 +103,8 @@ class Checkpoints:
     def save(self, step: int, state: Mapping[str, Any]) -> Path:
         """Write a checkpoint after `step` steps atomically, and remove all but the newest `KEEP` of this training.
 
-        `state` holds tensors, plain numbers, strings, and containers of them; "network" the weights, which are finite.
+        `state` holds tensors, numbers, strings and containers of them. Its entry "network" has the weights, which must
+        be finite.
         """
         check_finite(state["network"], f"no checkpoint of step {step} is written")
         buffer = io.BytesIO()
@@ -119,7 +120,7 @@ class Checkpoints:
         return path
 
     def files(self) -> list[Path]:
-        """The checkpoints that this process can start from, oldest first."""
+        """List the checkpoints that this process can resume from, oldest first."""
         return [
             file
             for name, file in _named(self.folder)
@@ -127,10 +128,10 @@ class Checkpoints:
         ]
 
     def newest(self, at_most: int | None = None) -> tuple[int, dict[str, Any]] | None:
-        """The newest whole checkpoint of at most `at_most` steps as (steps done, state), or None to begin afresh.
+        """Load the newest intact checkpoint of at most `at_most` steps; returns (step, state), or None without one.
 
-        If it is damaged, the one before it is read, with a warning; if all are, it is a UserError. Checkpoints with
-        other inputs, made before an edit of params.yaml, are not read; they are found again once the edit is undone.
+        A damaged checkpoint is skipped with a warning, and a UserError is raised if all are damaged. Checkpoints with
+        other inputs, as from before an edit of params.yaml, are ignored, but are found again if the edit is undone.
         """
         damaged = []
         for path in reversed(self.files()):
@@ -150,7 +151,7 @@ class Checkpoints:
         return None
 
     def newest_common(self, accelerator: "Accelerator") -> tuple[int, dict[str, Any]] | None:
-        """The newest checkpoint that every process has, as `newest`; says why if there are only unsuitable ones."""
+        """Load the newest checkpoint that all processes have, like `newest`; warns of ones with other inputs."""
         found, newest = None, None
         for _ in range(KEEP):
             found = self.newest(newest)
@@ -181,7 +182,7 @@ class Checkpoints:
             listed = [f"{name} was {before.get(name)} and is {now.get(name)}" for name in names[:3]]
             more = [f"{len(names) - 3} more"] if len(names) > 3 else []
             _log.warning(
-                "the checkpoints in %s do not suit this training (%s): starting from the beginning",
+                "the checkpoints in %s were written with other settings (%s): starting from the beginning",
                 self.folder, ", ".join([*listed, *more]),
             )  # fmt: skip
             return
@@ -191,9 +192,9 @@ class Checkpoints:
 def open_checkpoints(
     folder: Path | None, inputs: Mapping[str, Any], accelerator: "Accelerator"
 ) -> Iterator[Checkpoints | None]:
-    """Yield a training's checkpoints in this process, and keep other trainings out of the folder meanwhile.
+    """Yield this process's `Checkpoints` while locking the folder against other trainings.
 
-    Without a folder there are none. `inputs` are the `training_inputs`.
+    Without a folder, it yields None. `inputs` come from `training_inputs`.
     """
     if folder is None:
         yield None
@@ -216,6 +217,6 @@ def load_checkpoint(path: Path) -> dict[str, Any]:
 
 
 def _named(folder: Path) -> list[tuple[re.Match[str], Path]]:
-    """All checkpoints in a folder with what their names say, by step."""
+    """List all checkpoints in a folder with their parsed names, ordered by step."""
     found = ((_NAME.fullmatch(file.name), file) for file in sorted(folder.glob("step-*.ckpt")))
     return [(name, file) for name, file in found if name]

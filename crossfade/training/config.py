@@ -14,17 +14,18 @@ class TrainingConfig(Section):
     """The settings of a training that can change its result.
 
     Attributes:
-        steps: optimizer updates; 0 leaves the network as it is.
-        batch: clips of each side per process and forward pass.
-        accumulate: forward and backward passes per update.
-        crop: (height, width) of the random window of every clip that a step trains on; None: whole frames. The model
-            is evaluated on whole frames in any case. Windows of larger frames cost as much as whole small frames, and
-            gained up to three points of mIoU on real video.
-        balanced_crop: whether windows lie around each class of a frame equally often, and so mostly where its small
-            things are. It needs labels, true ones or those that a teacher wrote before the training.
+        steps: the number of optimizer updates; 0 leaves the network unchanged.
+        batch: the number of clips per domain, process and forward pass.
+        accumulate: the number of forward and backward passes per update (gradient accumulation).
+        crop: (height, width) of the random training crops; None: whole frames. Evaluation always uses whole frames.
+            Crops of large frames train as fast as whole small frames, and gained up to three points of mIoU on real
+            video.
+        balanced_crop: whether each crop is placed around a uniformly drawn class of its frame, which favors small
+            objects. It needs ground-truth labels or offline pseudo-labels.
         precision: "fp32" or "bf16" (automatic mixed precision).
-        deterministic: whether torch uses deterministic algorithms only (slower on a GPU, and not available there for
-            the methods `etc` and `davss` and the network `psp`).
+        deterministic: whether torch uses only deterministic algorithms. On a GPU this is slower, and it is refused
+            before the first step for the methods `etc` and `davss`, the network `psp` and a trainable plain vision
+            transformer.
         optimizer: see OptimizerConfig.
     """
 
@@ -40,15 +41,15 @@ class TrainingConfig(Section):
 
 @dataclass(frozen=True)
 class Runtime:
-    """The settings of a training that cannot change its result: where it runs, and what it reports at which intervals.
+    """The settings that do not belong to a training's recipe: where it runs, and what it logs how often.
 
     Attributes:
-        device: "cpu", "cuda", …; None: a GPU if there is one.
-        workers: processes that read ahead.
+        device: "cpu", "cuda", "mps", …; None: a GPU if there is one.
+        workers: the number of data loader processes per domain. With 0, a thread reads ahead for a GPU.
         compile: whether the per-frame network is compiled with torch.compile.
-        monitor: receives the pseudo labels of every step; its numbers are logged with the losses.
+        monitor: receives the pseudo-labels of every step; its metrics are logged with the losses.
         probe: periodically receives a copy of the deployable network.
-        checkpoint_every: steps between checkpoints, which are more frequent where they are cheap (see `save_points`).
+        checkpoint_every: the most steps between checkpoints; cheap ones are written more often (see `save_points`).
         log_every: steps between entries of the log.
         figure_every: steps between figures; 0: no figures.
         track: whether the run is recorded in MLflow.

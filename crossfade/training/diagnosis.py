@@ -1,8 +1,8 @@
-"""What a training shows beside its losses; its weights are bit-identical with and without that.
+"""Diagnostics of a running training. The trained weights are bit-identical with and without them.
 
-`PseudoLabelMonitor` measures pseudo labels against the target's true labels, which explains why a recipe works or fails
-on a pair whose target has labels. CROSSFADE_DIAGNOSE=on enables it. It draws no random numbers and only returns numbers
-to log. Of several processes only the first one logs, for its own part of the batches.
+`PseudoLabelMonitor` scores the pseudo-labels against the target's ground truth, which shows why a recipe works or fails
+on a labeled target. CROSSFADE_DIAGNOSE=on enables it. It draws no random numbers and only returns metrics to log. In
+distributed training, only the first process logs, and only for its part of each batch.
 
 `DeployedModelProbe` passes a copy of the model, as it would be deployed if the training ended there, to a callback.
 """
@@ -30,17 +30,13 @@ from crossfade.models.video_network import VideoNetwork
 
 @final
 class PseudoLabelMonitor:
-    """Compares pseudo labels with the true labels of a domain; frames that are not in the domain's splits are ignored.
+    """Scores pseudo-labels against a domain's ground truth, ignoring frames outside the domain's splits.
 
-    True labels are resized to the size that networks work at, then mirrored and zoomed like their clip.
+    The ground truth is resized to the network's input size, and then cropped, flipped and zoomed like its clip.
     """
 
     def __init__(self, domain: Domain | None = None) -> None:
-        """Start without any pseudo labels.
-
-        `domain` is the target, restricted to splits whose labels may be read, so without the evaluation split. None:
-        nothing is compared.
-        """
+        """Create a monitor for `domain`, the labeled target without its evaluation split; None disables it."""
         self.domain = domain
         self._frames: dict[str, Frame] = {
             f"{video.split}/{video.name}/{k}": frame
@@ -51,7 +47,7 @@ class PseudoLabelMonitor:
         self._forget()
 
     def see(self, record: PseudoLabelRecord | None, windows: Windows | None = None) -> None:
-        """Add the pseudo labels of a step, whose target's clips were cut to `windows`; None: whole frames."""
+        """Add the pseudo-labels of a step; `windows` are the target's crops, or None for whole frames."""
         if record is None or self.domain is None:
             return
         known = [k for k, name in enumerate(record.names) if name in self._frames]
@@ -74,13 +70,13 @@ class PseudoLabelMonitor:
         self._best.update(best_of(own, warped, truth), truth)
 
     def numbers(self) -> dict[str, float]:
-        """Compute the numbers for all pseudo labels since the previous call; empty without any.
+        """Compute the metrics of all pseudo-labels since the previous call; empty if there were none.
 
         Returns:
-            Numbers in [0, 1], without those that no pixel contributes to. Over the pixels that have a pseudo label:
+            Metrics in [0, 1]; those without any pixel are left out. Over the pixels that have a pseudo-label:
             diagnosis/pl_miou (mIoU), diagnosis/pl_accuracy (share of correct labels) and diagnosis/pl_confidence (mean
             confidence; above the accuracy, the labeler is overconfident). diagnosis/pl_kept is the share of pixels that
-            have a pseudo label.
+            have a pseudo-label.
 
             A labeler that combines its predictions for the frame and for the one before adds, over all pixels:
             diagnosis/pl_miou_before (mIoU of the prediction for the frame itself), diagnosis/pl_bound (mIoU if the
@@ -100,7 +96,7 @@ class PseudoLabelMonitor:
         return {f"diagnosis/{name}": value for name, value in found.items() if math.isfinite(value)}
 
     def _truth(self, domain: Domain, names: list[str], placement: Placement, windows: Windows | None) -> Tensor:
-        """(N, H, W) int64 true labels as the labeler's clips show them."""
+        """Return the ground truth (N, H, W) int64, transformed like the labeler's clips."""
         maps = []
         for name in names:
             ref = self._frames[name].label
@@ -138,9 +134,9 @@ class DeployedModelProbe:
         self.every, self.look = every, look
 
     def take(self, done: int, total: int, method: Method, finish: Callable[[Method], object]) -> None:
-        """Call the callback if it is due; the training loop calls this method after every step.
+        """Call the callback if it is due; the training loop calls this after every step.
 
-        `finish` performs on a method the work that follows the last step.
+        `finish` is applied to a copy of the method first, as it would be after the last step.
         """
         if self.look is None or self.every < 1 or (done % self.every and done != total):
             return

@@ -1,4 +1,4 @@
-"""The processes and the device of a training, and what those processes exchange.
+"""The device and the processes of a training, and the averaging of gradients across those processes.
 
 A training is one process unless it is started with `accelerate launch`.
 """
@@ -17,11 +17,11 @@ if TYPE_CHECKING:
 
 
 def make_accelerator(device_name: str | None = None) -> "Accelerator":
-    """The interface to the processes of this training, the same ones at every call.
+    """Return the `Accelerator` of this process; every call gives the same device and process group.
 
     Raises:
-        UserError: torch does not find the device, an earlier training in this process ran on another one, or the
-            variables that number the processes hold something else.
+        UserError: torch does not find the device, an earlier training in this process ran on another one, or RANK,
+            LOCAL_RANK or WORLD_SIZE is not a number.
     """
     for name in ("RANK", "LOCAL_RANK", "WORLD_SIZE"):
         if not os.environ.get(name, "0").isdecimal():
@@ -45,11 +45,11 @@ def make_accelerator(device_name: str | None = None) -> "Accelerator":
 
 @torch.no_grad()
 def average_over_processes(network: nn.Module, accelerator: "Accelerator") -> None:
-    """Replace gradients and batch-norm statistics by their means over the processes.
+    """Replace gradients and BatchNorm statistics by their means over the processes.
 
-    Methods call parts of the network in an order of their own (encoders with edits, past frames without gradient),
-    which the hooks of DistributedDataParallel do not allow. One reduction of all tensors after the backward pass is
-    simple and exact.
+    DistributedDataParallel is not used, because its hooks do not allow methods to call parts of the network separately
+    (encoders with feature edits, past frames without gradient). One all-reduce after the backward pass is simple and
+    exact.
     """
     if accelerator.num_processes == 1:
         return

@@ -1,4 +1,4 @@
-"""The two domains that a method is trained on, and the clips that it needs of them."""
+"""The source and target domains of a training, and the data sets of clips that a method needs from them."""
 
 from typing import NamedTuple, Protocol
 
@@ -9,11 +9,11 @@ from crossfade.methods.base import Method
 from crossfade.methods.components.self_training_method import SelfTrainingMethod
 
 FEW_SHARE = 0.25
-"""Share of the few labeled target frames among the supervised frames of a training."""
+"""The share of supervised samples that come from the few labeled target frames."""
 
 
 class WithFewLabels(NamedTuple):
-    """A labeled source, and the target with the labels of a few frames, which are supervised together."""
+    """A labeled source together with a few labeled target frames, which are trained on as one supervised set."""
 
     source: Domain
     target: Domain
@@ -28,11 +28,11 @@ class TrainingPair(Protocol):
 
     @property
     def target(self) -> Domain:
-        """The domain to adapt to; not accessed for methods that need nothing of it."""
+        """The domain to adapt to; it is not accessed for methods that use no target."""
 
     @property
     def class_pixels(self) -> tuple[int, ...]:
-        """How many pixels of each class the labels have that methods are trained on; empty if that is unknown."""
+        """The pixel count of each class in the supervised labels; empty if unknown."""
 
 
 class Domains(NamedTuple):
@@ -44,7 +44,7 @@ class Domains(NamedTuple):
 
 
 def set_class_pixels(method: Method, pair: TrainingPair) -> None:
-    """Pass the frequencies of the classes to a method; a UserError if it weighs by them and they are unknown."""
+    """Pass the class frequencies to a method; raises a UserError if it needs them and they are unknown."""
     if pair.class_pixels:
         method.set_class_pixels(pair.class_pixels)
     elif getattr(method.config, "class_balance", 0.0) > 0 and pair.source is not None:
@@ -55,10 +55,11 @@ def set_class_pixels(method: Method, pair: TrainingPair) -> None:
 
 
 def with_pseudo_labels(method: Method, pair: TrainingPair, target: Domain, by_another: bool) -> Domains:
-    """The domains of a pair with a pseudo-labeled target, whose class frequencies the method is given.
+    """Return a pair's domains with `target`, which has offline pseudo-labels, and pass their frequencies on.
 
-    Without a source, classes of target frames are pasted onto other target frames. Rare classes are weighted more only
-    if the labels are `by_another` model than the one that is trained, whose own mistakes would confirm themselves.
+    Without a source, the target also acts as the source, so that its classes are pasted onto other target frames. Rare
+    classes are upweighted only if the labels were made `by_another` model, because the student's own errors would
+    reinforce themselves.
     """
     pixels = tuple(ClipDataset(target, labels=True).class_counts().sum(0).tolist())
     if by_another and isinstance(method, SelfTrainingMethod):
@@ -67,7 +68,7 @@ def with_pseudo_labels(method: Method, pair: TrainingPair, target: Domain, by_an
 
 
 def check_source(method: Method) -> None:
-    """Raise a UserError if a method needs a labeled source; one with pseudo-labels mixes target frames."""
+    """Raise a UserError if a method needs a labeled source; with offline pseudo-labels, the target replaces it."""
     if method.source_needs is not None and not method.config.has_pseudo_labels:
         raise UserError(
             f"the method '{method.config.name}' reads a labeled source, and the pair has none: choose adabn, or "
@@ -76,7 +77,7 @@ def check_source(method: Method) -> None:
 
 
 def dataset_for(domain: Domain | WithFewLabels | None, needs: ClipNeeds) -> Clips | None:
-    """The clips that a method needs of one side of a domain pair; None without a domain. Errors as of `check_spans`."""
+    """Build the data set of the clips that a method needs from a domain, if any; errors as in `check_spans`."""
     if isinstance(domain, WithFewLabels):
         many, few = (_clips(part, needs) for part in domain)
         return JoinedClips(many, few, FEW_SHARE)
@@ -89,7 +90,7 @@ def _clips(domain: Domain, needs: ClipNeeds) -> ClipDataset:
 
 
 def check_spans(domain: Domain, needs: ClipNeeds) -> None:
-    """Check that a domain has videos, if a method needs some, and optical flow over every span that it needs.
+    """Check that a domain has the videos and the optical flow spans that a method needs.
 
     A domain without any optical flow, whose frames are too far apart in time, passes: the loader then replaces missing
     neighbors. It does not pass if the needs have `requires_optical_flow`.
@@ -101,7 +102,7 @@ def check_spans(domain: Domain, needs: ClipNeeds) -> None:
     if len(needs.offsets) > 1 and all(len(video.frames) == 1 for video in domain.videos):
         raise UserError(
             f"this recipe reads {len(needs.offsets)} consecutive frames, and '{name}' has single images: choose "
-            "a method and a network that read one frame, such as quadmix, or a data set of videos"
+            "a method and a network that take single frames, such as quadmix, or a data set of videos"
         )
     missing = {needs.offsets[j] - needs.offsets[i] for i, j in needs.optical_flow}
     has_optical_flow = False

@@ -1,4 +1,4 @@
-"""Copies of checkpoints in another place: a training goes on elsewhere if its machine is lost with its disk."""
+"""Mirroring of checkpoints to remote storage, so that a training survives the loss of its machine and its disk."""
 
 import logging
 import os
@@ -14,20 +14,20 @@ from crossfade.errors import UserError
 from crossfade.io.files import atomic_path
 
 VARIABLE = "CROSSFADE_MIRROR"
-"""The environment variable that names the place: a folder, or any address that fsspec reads, such as s3://bucket/name."""
+"""The environment variable with the mirror's location: a folder, or any fsspec URL such as s3://bucket/name."""
 
 PERIOD = 20.0
-"""Seconds between two looks for new checkpoints."""
+"""Seconds between two checks for new checkpoints."""
 
 _log = logging.getLogger(__name__)
 
 
 @contextmanager
 def mirrored(folder: Path, fingerprint: str) -> Iterator[None]:
-    """Inside a `with` block, what is kept for a training is also kept at $CROSSFADE_MIRROR, if that is set.
+    """Mirror a training's checkpoints to $CROSSFADE_MIRROR inside a `with` block, if that variable is set.
 
-    The folder first gets what is there, from a machine that was lost: a UserError if the place cannot be read. Errors
-    later on cost a warning.
+    Files that only the mirror has are downloaded first, and a UserError is raised if it cannot be read. Later errors
+    cause only a warning.
     """
     place = os.environ.get(VARIABLE)
     if not place or os.environ.get("RANK", "0") != "0":
@@ -49,7 +49,7 @@ def mirrored(folder: Path, fingerprint: str) -> Iterator[None]:
 
 
 def remove_copies(fingerprint: str) -> None:
-    """Remove what $CROSSFADE_MIRROR has of a training, if that is set; an error costs a warning."""
+    """Remove a training's files from $CROSSFADE_MIRROR, if that is set; an error causes only a warning."""
     place = os.environ.get(VARIABLE)
     if place:
         try:
@@ -60,7 +60,7 @@ def remove_copies(fingerprint: str) -> None:
 
 @final
 class _Mirror:
-    """The files of one training in two places."""
+    """Synchronizes the files of one training between a local folder and the mirror."""
 
     def __init__(self, place: str, folder: Path, fingerprint: str) -> None:
         self._files, self._root = fsspec.core.url_to_fs(place, use_listings_cache=False)
@@ -68,14 +68,14 @@ class _Mirror:
         self._files.makedirs(self._root, exist_ok=True)
 
     def fetch(self) -> None:
-        """Copy what the folder lacks."""
+        """Download the files that the folder lacks."""
         for name in self._there():
             if not (self._folder / name).exists():
                 with atomic_path(self._folder / name) as temporary:
                     self._files.get_file(f"{self._root}/{name}", str(temporary))
 
     def follow(self, ended: threading.Event) -> None:
-        """Copy what is new and remove what is gone, again and again, and once more after the end."""
+        """Upload new files and delete removed ones every `PERIOD` seconds, and once more after `ended` is set."""
         warned = False
         while True:
             last = ended.wait(PERIOD)
@@ -83,7 +83,7 @@ class _Mirror:
                 self._send()
             except Exception as error:  # as above
                 if not warned:
-                    _log.warning("checkpoints are not copied to %s at present: %s", self._root, error)
+                    _log.warning("checkpoints cannot be copied to %s right now: %s", self._root, error)
                 warned = True
             if last:
                 return
@@ -103,6 +103,6 @@ class _Mirror:
             self._files.rm_file(f"{self._root}/{name}")
 
     def _there(self) -> dict[str, int]:
-        """Names and sizes of the copies."""
+        """Return the size of each file in the mirror, by name."""
         found = self._files.glob(f"{self._root}/{self._pattern}", detail=True)
         return {PurePosixPath(path).name: about["size"] for path, about in found.items()}

@@ -13,26 +13,27 @@ Schedule = Literal["poly", "step", "constant"]
 
 
 class OptimizerConfig(Section):
-    """How weights are updated.
+    """Options of the optimizer and its learning-rate schedule.
 
     Attributes:
         name: "adamw", "adam", or "sgd" with momentum 0.9 (the published setting).
         lr: peak learning rate.
         encoder_multiplier: factor of `lr` for the encoder; below 1 its pretrained weights change more slowly.
         head_multiplier: factor of `lr` for the heads and the temporal module.
-        frozen_stride: the encoder's stages up to this stride keep their weights; 4 saves a quarter of a step and more,
-            0: all learn.
+        frozen_stride: the encoder's stages up to this stride are frozen; 0: none. A stride of 4 saves at least a
+            quarter of a step's time.
         weight_decay: factor of the weight decay, which is decoupled for adamw.
         norm_decay: whether weight decay applies to the encoder's normalization layers (published for transformers: no).
         warmup: steps of linear warm-up.
-        warmup_start: factor of the first step of the warm-up; None: 1 / warmup.
-        schedule: "poly", see `power`; "step": a tenth from the middle of `horizon` on (DAVSS); or "constant".
+        warmup_start: the learning-rate factor at the first warm-up step; None: 1 / warmup.
+        schedule: "poly": polynomial decay, see `power`; "step": a tenth of the rate in the second half of `horizon`
+            (DAVSS); or "constant".
         head_schedule: schedule of the heads and the temporal module; None: the same (ADVENT, TPS and STCL: constant).
         power: exponent of the polynomial decay: end + (lr - end) · (1 - step / horizon) ** power.
         horizon: number of steps after which the schedule ends; None: that of the training (ADVENT, TPS and STCL:
             250,000, of which 40,000 are run).
         end: learning rate at the end of the schedule, before the multipliers.
-        clip_norm: norm to which gradients are scaled down; 0: no clipping.
+        clip_norm: the largest gradient norm; 0: no clipping.
     """
 
     name: Literal["adamw", "adam", "sgd"] = "adamw"
@@ -53,10 +54,10 @@ class OptimizerConfig(Section):
 
 
 def build_optimizer(network: VideoNetwork, config: OptimizerConfig) -> torch.optim.Optimizer:
-    """An optimizer over two groups: the encoder, and everything new (head and temporal module).
+    """Build an optimizer with one parameter group for the encoder and one for the head and temporal module.
 
-    Without `norm_decay` the encoder's normalization layers are a group of their own. Parameters of frozen stages take
-    take no gradient from here on.
+    Without `norm_decay`, the encoder's normalization layers form a third group. This also freezes the stages up to
+    `frozen_stride`.
     """
     if config.frozen_stride:
         network.frame.freeze(config.frozen_stride)
@@ -77,14 +78,14 @@ def build_optimizer(network: VideoNetwork, config: OptimizerConfig) -> torch.opt
 
 
 def set_learning_rate(optimizer: torch.optim.Optimizer, config: OptimizerConfig, step: int, total: int) -> float:
-    """Set every group's learning rate for `step` of `total`: warm-up times its decay; returns the encoder's."""
+    """Set each group's learning rate for step `step` of `total`, and return the encoder's."""
     for group in optimizer.param_groups:
         group["lr"] = _rate(group["schedule"], config, step, total) * group["multiplier"]
     return _rate(config.schedule, config, step, total) * config.encoder_multiplier
 
 
 def _rate(schedule: Schedule, p: OptimizerConfig, step: int, total: int) -> float:
-    """The learning rate before any multiplier."""
+    """Return the scheduled learning rate, before the groups' multipliers."""
     warm, start, until = 1.0, p.warmup_start, p.horizon or total
     if step < p.warmup:
         warm = (step + 1) / p.warmup if start is None else start + (1.0 - start) * step / p.warmup
@@ -97,6 +98,6 @@ def _rate(schedule: Schedule, p: OptimizerConfig, step: int, total: int) -> floa
 
 
 def _normalization(module: nn.Module) -> set[int]:
-    """The ids of the parameters of normalization layers."""
+    """Return the ids of the parameters of all normalization layers."""
     kinds = (nn.LayerNorm, nn.GroupNorm, nn.modules.batchnorm._BatchNorm)
     return {id(p) for m in module.modules() if isinstance(m, kinds) for p in m.parameters(recurse=False)}

@@ -1,4 +1,4 @@
-"""After which steps a training saves its state: regularly, at its end, and when it is asked to stop."""
+"""When a training writes a checkpoint: at regular intervals, after its last step, and when a signal stops it."""
 
 import signal
 import threading
@@ -13,10 +13,10 @@ if TYPE_CHECKING:
     from accelerate import Accelerator
 
 SECONDS = 3.0
-"""The time between two checkpoints, however few steps are done in it …"""
+"""The time after which a checkpoint is written, however few steps were done, as far as `SHARE` allows."""
 
 SHARE = 0.02
-"""… unless writing them would then take more than this share of it."""
+"""The largest share of the training time that these timed checkpoints may take."""
 
 REQUESTS = (signal.SIGTERM, signal.SIGINT)
 """Signals that ask a training to stop."""
@@ -24,14 +24,15 @@ REQUESTS = (signal.SIGTERM, signal.SIGINT)
 
 @final
 class SavePoints:
-    """Decides when to save. Inside a `with` block, a request to stop only sets `stopping` once a step is done.
+    """Decides when to write a checkpoint, and defers stop signals until the current step is done.
 
-    The caller then leaves the block, which ends the process as the signal would have: with KeyboardInterrupt after
-    Ctrl-C, with exit status 143 after SIGTERM. A second Ctrl-C does so at once.
+    Inside a `with` block, SIGTERM or Ctrl-C sets `stopping` after the current step. When the caller then leaves the
+    block, the process ends as the signal would have ended it: with KeyboardInterrupt after Ctrl-C, and with exit status
+    143 after SIGTERM. A second Ctrl-C ends it at once.
     """
 
     def __init__(self, every: int, accelerator: "Accelerator") -> None:
-        """Begin to count seconds; `every` is the number of steps between checkpoints."""
+        """Start the timer; `every` is the largest number of steps between checkpoints."""
         self.every, self.accelerator = every, accelerator
         self.saved, self.interval, self.request, self.stopping = time.monotonic(), SECONDS, 0, False
         self._former: dict[signal.Signals, Any] = {}
@@ -48,7 +49,7 @@ class SavePoints:
             self._end()
 
     def save_if_due(self, done: int, last: bool, save: Callable[[int], None]) -> None:
-        """Call `save` if it is time to, in all processes if in one; called after every step, with the number `done`."""
+        """Call `save(done)` in all processes if a checkpoint is due in any; called after every step."""
         start = time.monotonic()
         request, late = self.request, int(start - self.saved > self.interval)
         if self.accelerator.num_processes > 1:

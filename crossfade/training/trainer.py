@@ -44,11 +44,11 @@ _Crops = Iterator[tuple[Clip | None, Windows | None]]
 @final
 @dataclass(frozen=True)
 class Trainer:
-    """Trains methods on domain pairs.
+    """Trains a method on a domain pair.
 
     Attributes:
-        config: the settings that can change a result.
-        runtime: the settings that cannot.
+        config: the settings that can change the result.
+        runtime: the settings that cannot, such as the device and logging intervals.
         tracker: receives losses and figures from the first process.
 
     Example:
@@ -64,7 +64,7 @@ class Trainer:
 
     @cached_property
     def accelerator(self) -> "Accelerator":
-        """The processes and the device that trainings run on."""
+        """The `accelerate` object that holds the device and the processes of the training."""
         return make_accelerator(self.runtime.device)
 
     def fit(
@@ -75,19 +75,19 @@ class Trainer:
         checkpoints: Path | None = None,
         further: Mapping[str, Any] | None = None,
     ) -> int:
-        """Train a method to its last step, from the newest checkpoint if there is one.
+        """Train a method up to its last step, resuming from the newest checkpoint if there is one.
 
-        SIGTERM and Ctrl-C end it after the running step, which is saved.
+        SIGTERM and Ctrl-C stop the training after the current step, and write a checkpoint.
 
         Args:
             method: is trained in place and moved to the trainer's device; afterwards `method.deployed()` is the result.
             pair: the domains to train on.
             seed: determines everything random.
-            checkpoints: a folder, which the caller removes when the result is safe; None: no checkpoints.
-            further: whatever else determines the result (starting weights, hashes of the data), serializable as JSON.
+            checkpoints: the checkpoint folder, which the caller removes once the result is saved; None: no checkpoints.
+            further: other inputs that determine the result, such as hashes of weights and data, as JSON values.
 
         Returns:
-            The number of steps that the checkpoint it resumed from had finished; 0 without one.
+            The step that training resumed from; 0 if it started from the beginning.
 
         Raises:
             UserError: the device is not there, the domains lack what the method needs, the loss or a weight is not
@@ -183,16 +183,16 @@ class _Training:
         return torch.autocast(self.accelerator.device.type, torch.bfloat16, self.config.precision == "bf16")
 
     def _finish(self, method: Method) -> None:
-        """Perform the work that follows the last step, on the method or on the probe's copy of it."""
+        """Call `finish` of the method, or of the probe's copy of it."""
         self._run_once(method.finish, number=2)
 
     def _run_once(self, work: Callable[..., None], number: int) -> None:
-        """Run a method's `prepare` (number 1) or `finish` (number 2) with batches and random numbers of its own."""
+        """Run a method's `prepare` (number 1) or `finish` (number 2) with its own batches and random seed."""
         self._seed_generators(-number)
         work(*(side and side.whole(_FAR * number) for side in (self.source, self.target)))
 
     def _update(self, step: int, sources: _Crops, targets: _Crops) -> _Update:
-        """Forward and backward passes of a step, and the optimizer's update."""
+        """Run the forward and backward passes of one step, and update the weights."""
         rate = set_learning_rate(self.optimizer, self.config.optimizer, step, self.total)
         self.optimizer.zero_grad(set_to_none=True)
         every, passes = self.runtime.figure_every, self.config.accumulate
@@ -226,7 +226,7 @@ class _Training:
             self.tracker.figure(name, figure, done)
 
     def _scalars(self, done: int, update: _Update) -> dict[str, float]:
-        """Every loss term and scalar as a number; raises UserError if the loss is not finite."""
+        """Return all loss terms and scalars as floats; raises a UserError if the loss is not finite."""
         terms = {f"loss/{name}": float(term.detach()) for name, term in update.output.terms.items()}
         scalars = {f"train/{name}": float(value) for name, value in update.output.scalars.items()}
         total = float(update.loss.detach())
@@ -244,7 +244,7 @@ class _Training:
         self.accelerator.wait_for_everyone()  # so that processes are never more than one checkpoint apart
 
     def _seed_generators(self, number: int) -> None:
-        """Seed the global torch generators with the seed and the number of the forward pass among all processes."""
+        """Seed torch's global generators from the seed and the forward pass's index across all processes."""
         number = number * self.accelerator.num_processes + self.rank
         digest = hashlib.sha256(f"{self.seed} {number} 0".encode()).digest()
         torch.manual_seed(int.from_bytes(digest[:7], "big"))

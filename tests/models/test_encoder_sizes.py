@@ -49,7 +49,7 @@ def test_an_encoder_trains_and_predicts_at_another_size_than_its_own(encoder):
 def test_an_encoder_for_one_size_says_so():
     built = network("levit_128s").eval()
     with pytest.raises(
-        UserError, match=r"'levit_128s', .* 224x224 pixels, cannot read images of 96x128 \(.*\): choose"
+        UserError, match=r"'levit_128s', .* 224x224 pixels, cannot take images of 96x128 \(.*\): choose"
     ):
         built(torch.rand(1, 3, 96, 128))
     assert built(torch.rand(1, 3, 224, 224)).logits.shape[0] == 1

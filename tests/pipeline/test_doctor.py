@@ -71,6 +71,14 @@ def test_whole_data_has_nothing_wrong_and_a_sheet(project, monkeypatch, capsys):
     assert sheet.std() > 20
 
 
+def test_the_device_is_named_and_one_that_torch_cannot_use_is_an_error(project, monkeypatch, capsys):
+    monkeypatch.chdir(project)
+    for name, status, line in (("cpu", 0, "device: "), ("cuda:99", 1, "error: torch finds no device 'cuda:99'")):
+        monkeypatch.setenv("CROSSFADE_DEVICE", name)
+        assert main(["doctor"]) == status
+        assert capsys.readouterr().out.startswith(line)
+
+
 def test_what_stops_dvc_is_named(project, monkeypatch, capsys):
     """Its list of files in use, and what it has recorded, empty after a kill."""
     monkeypatch.chdir(project)

@@ -78,5 +78,5 @@ def test_a_mirror_that_fails_later_costs_one_warning(tmp_path, monkeypatch, step
     monkeypatch.setattr(mirror._Mirror, "_send", lambda self: self._files.ls(f"{self._root}/gone"))
     assert train(tmp_path)
     assert [record.message.split(":")[0] for record in caplog.records if "mirror" in record.message] == [
-        f"checkpoints are not copied to {tmp_path}/mirror at present"
+        f"checkpoints cannot be copied to {tmp_path}/mirror right now"
     ]

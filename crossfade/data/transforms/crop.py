@@ -1,4 +1,4 @@
-"""Random windows of clips: a step costs less on a part of each frame, and objects keep their size."""
+"""Random crops of clips, which make a step faster while objects keep their size."""
 
 from typing import NamedTuple
 
@@ -11,29 +11,29 @@ from crossfade.errors import UserError
 from crossfade.optical_flow.field import OpticalFlow
 
 SPECK = 0.002
-"""Share of a frame below which a class draws fewer windows to itself, so that a few wrong pixels draw hardly any."""
+"""The pixel share below which a class attracts fewer crops, so that a few mislabeled pixels attract hardly any."""
 GRID = 4
-"""Distance of the pixels around which a window may be drawn."""
+"""The stride of the pixel grid on which the anchors of class-balanced crops are drawn."""
 
 
 class Windows(NamedTuple):
-    """A window of each clip of a batch: first rows and first columns, (B,) int64, and (h, w) of all windows."""
+    """The crop window of each clip in a batch: top rows and left columns, (B,) int64, and the common size (h, w)."""
 
     top: Tensor
     left: Tensor
     size: tuple[int, int]
 
     def cut(self, images: Tensor) -> Tensor:
-        """Cut the windows out of images (B, ..., H, W) → (B, ..., h, w)."""
+        """Crop images (B, ..., H, W) to (B, ..., h, w)."""
         height, width = self.size
         places = zip(images, self.top.tolist(), self.left.tolist(), strict=True)
         return torch.stack([image[..., top : top + height, left : left + width] for image, top, left in places])
 
 
 def draw_windows(clip: Clip, size: tuple[int, int], balanced: bool = False) -> Windows:
-    """Draw a window of `size` = (h, w) for each clip from torch's global generator; UserError if frames are smaller.
+    """Draw a crop window of `size` = (h, w) for each clip; raises a UserError if the frames are smaller.
 
-    If `balanced` and the clip has labels, each window contains a pixel of a random class of its frame.
+    If `balanced` and the clip has labels, each window contains a pixel of a uniformly drawn class of its frame.
     """
     batch, (rows, columns), (height, width) = len(clip.names), clip.frames.shape[-2:], size
     if height > rows or width > columns:
@@ -50,7 +50,7 @@ def draw_windows(clip: Clip, size: tuple[int, int], balanced: bool = False) -> W
 
 
 def _pixel_of_any_class(labels: Tensor) -> tuple[int, int]:
-    """Row and column of a random pixel of labels (H, W), whose classes are equally probable."""
+    """Draw the row and column of a pixel in `labels` (H, W), with all classes equally likely."""
     ids = labels[::GRID, ::GRID].cpu()
     weights = 1 / torch.bincount(ids.flatten(), minlength=IGNORE + 1).clamp(min=SPECK * ids.numel())
     weights[IGNORE] = 1e-12  # not 0, because a frame may have no other pixel
@@ -59,7 +59,7 @@ def _pixel_of_any_class(labels: Tensor) -> tuple[int, int]:
 
 
 def crop(clip: Clip, windows: Windows) -> Clip:
-    """Cut each clip to its window; optical flow that leaves the window becomes invalid."""
+    """Crop each clip to its window; optical flow that leaves the window becomes invalid."""
     optical_flow = {
         pair: valid_inside(OpticalFlow(windows.cut(motion.flow), windows.cut(motion.valid)))
         for pair, motion in clip.optical_flow.items()

@@ -1,4 +1,4 @@
-"""Random mirroring and zooming of clips: one geometric transform for frames, labels and optical flow.
+"""Random horizontal flips and zooms of clips, applied consistently to frames, labels and optical flow.
 
 kornia.augmentation is not used, because it does not transform optical flow and its validity, and the order in which it
 draws random numbers may change from release to release.
@@ -19,10 +19,10 @@ from crossfade.optical_flow.warp import warp
 
 
 class GeometricConfig(BaseModel):
-    """Random mirroring and zooming.
+    """Options of the random horizontal flip and zoom.
 
     Attributes:
-        flip: probability of mirroring a clip horizontally.
+        flip: probability of flipping a clip horizontally.
         scale: range of the zoom factor, drawn log-uniformly. Above 1 a random window is cropped and enlarged; below 1
             the clip is shrunk, the rest is filled by reflection, and its labels are ignored.
     """
@@ -40,7 +40,7 @@ class GeometricConfig(BaseModel):
 
 
 class Placement(NamedTuple):
-    """How clips are mirrored, (B,) bool, zoomed, (B,) above 0, and shifted, (B, 2) x and y in pixels of the input."""
+    """Each clip's flip, (B,) bool; zoom factor, (B,); and shift, (B, 2) as x and y in input pixels."""
 
     mirror: Tensor
     scale: Tensor
@@ -48,7 +48,7 @@ class Placement(NamedTuple):
 
 
 def geometric(clip: Clip, config: GeometricConfig) -> Clip:
-    """Mirror and zoom each clip at random (drawn from torch's global generator), its labels and optical flow alike."""
+    """Flip and zoom each clip at random, together with its labels and optical flow."""
     return randomly_placed(clip, config)[0]
 
 
@@ -61,7 +61,7 @@ def randomly_placed(clip: Clip, config: GeometricConfig) -> tuple[Clip, Placemen
 
 
 def draw_placement(clip: Clip, config: GeometricConfig) -> Placement:
-    """Draw a mirror and a zoom for each clip of a batch from torch's global generator, on the clips' device."""
+    """Draw a flip and a zoom for each clip of a batch from torch's global generator, on the clips' device."""
     batch, (height, width), device = clip.frames.shape[0], clip.frames.shape[-2:], clip.frames.device
     low, high = (math.log(s) for s in config.scale)
     mirror = torch.rand(batch, device=device) < config.flip
@@ -72,11 +72,11 @@ def draw_placement(clip: Clip, config: GeometricConfig) -> Placement:
 
 
 def transform(clip: Clip, mirror: Tensor, scale: Tensor, shift: Tensor) -> Clip:
-    """Mirror and zoom: the output pixel x shows the input pixel center + shift ± (x - center) / scale.
+    """Flip and zoom clips, so that output pixel x shows input pixel center + shift ± (x - center) / scale.
 
     Frames are sampled bilinearly (reflected beyond the border), labels by nearest neighbor (ignored beyond it), and
-    optical flow bilinearly, multiplied by the zoom factor, with x negated under a mirror. Optical flow is valid where
-    all the pixels it was interpolated from are valid, and where it still leads into the frame. For the arguments see
+    optical flow bilinearly, multiplied by the zoom factor, with x negated under a flip. Optical flow is valid where all
+    the pixels it was interpolated from are valid, and where it still leads into the frame. For the arguments see
     `Placement`.
     """
     device = clip.frames.device
@@ -110,7 +110,7 @@ def transform(clip: Clip, mirror: Tensor, scale: Tensor, shift: Tensor) -> Clip:
 
 
 def _mirrored(clip: Clip, mirror: Tensor) -> Clip:
-    """Mirror the clips for which `mirror` is true, without interpolation."""
+    """Flip the clips for which `mirror` is true, without interpolation."""
     if not may_be_any(mirror):
         return clip
     pick = mirror.view(-1, 1, 1, 1)

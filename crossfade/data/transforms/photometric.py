@@ -1,4 +1,4 @@
-"""Random changes of color and sharpness of clips.
+"""Photometric augmentation of clips: color jitter, blur and noise.
 
 All random numbers are drawn on the frames' device, from torch's global generator. Only the blur comes from kornia: its
 color augmentations convert to HSV and back, which takes seventy times as long.
@@ -22,10 +22,10 @@ RGB_TO_YIQ = torch.tensor(
 
 
 class PhotometricConfig(BaseModel):
-    """Random changes of color and sharpness.
+    """Options of the color jitter, blur and noise.
 
     Attributes:
-        probability: probability that the color of a clip is changed (brightness … gamma).
+        probability: probability that a clip gets color jitter (brightness, contrast, saturation, hue and gamma).
         brightness, contrast, saturation: x; the factor is drawn from [1 - x, 1 + x].
         hue: x; the angle is drawn from ±x of a full turn.
         gamma: x; the exponent is drawn log-uniformly from [1 / (1 + x), 1 + x].
@@ -33,7 +33,7 @@ class PhotometricConfig(BaseModel):
         blur: probability of a Gaussian blur.
         blur_sigma: range of the standard deviation of the blur, pixels.
         noise: x; the standard deviation of Gaussian noise per pixel is drawn from [0, x], for values in [0, 1].
-        shared: whether all frames of a clip are changed alike; False: each frame by itself.
+        shared: whether all frames of a clip get the same augmentation; False: each frame gets its own.
     """
 
     model_config = ConfigDict(extra="forbid", frozen=True)
@@ -55,12 +55,12 @@ NO_PHOTOMETRIC = PhotometricConfig(probability=0.0, grayscale=0.0, blur=0.0, noi
 
 
 def photometric(clip: Clip, config: PhotometricConfig) -> Clip:
-    """Change the frames of clips at random; labels and optical flow are kept."""
+    """Augment the frames of clips at random; labels and optical flow are unchanged."""
     return replace(clip, frames=photometric_frames(clip.frames, config))
 
 
 def photometric_frames(frames: Tensor, config: PhotometricConfig) -> Tensor:
-    """Change color and sharpness of frames (B, T, 3, H, W) in [0, 1] at random, in full precision even under bf16."""
+    """Apply random color jitter, blur and noise to frames (B, T, 3, H, W) in [0, 1], without autocast."""
     batch, length = frames.shape[:2]
     draws = batch if config.shared else batch * length
     images, device = frames.flatten(0, 1), frames.device
@@ -99,7 +99,7 @@ def _color_draws(uniform: Callable[[float, float], Tensor], p: PhotometricConfig
 
 
 def hue_saturation_matrix(angle: Tensor, saturation: Tensor) -> Tensor:
-    """(N, 3, 3) color matrices that rotate the chroma plane of YIQ by `angle` (N,), radians, scale it, and keep luma.
+    """Build RGB matrices (N, 3, 3) that rotate YIQ's chroma by `angle` (N,) radians and scale it by `saturation`.
 
     They replace the hue and saturation of HSV by a linear operation, at a seventieth of the cost.
     """
@@ -157,7 +157,7 @@ def wrapped(images: Tensor) -> Tensor:
 
 
 def as_input(values: Tensor) -> Tensor:
-    """The image from which a network that subtracts the Caffe mean from 255·image obtains these values in [0, 1].
+    """Return the image that becomes `values` when a network scales it by 255 and subtracts the Caffe mean.
 
     This is the other half of the range bug: the published code feeds them into a network that expects mean-subtracted
     values in [0, 255].

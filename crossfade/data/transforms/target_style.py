@@ -1,4 +1,4 @@
-"""Give source frames the colors or the low frequencies of target frames; their labels stay correct.
+"""Style transfer from target to source frames, by histogram matching or Fourier domain adaptation (FDA).
 
 Histogram matching is written here because kornia.contrib.histogram_matching flattens its input, so that all channels
 share one table, and sorts all pixels instead of counting 256 levels.
@@ -16,7 +16,7 @@ LEVELS = 256
 
 
 class TargetStyleConfig(BaseModel):
-    """How often source clips take the look of a target frame, and how much of it.
+    """Options of the style transfer from target frames to source clips.
 
     Attributes:
         probability: probability that a clip is changed. One half of the changed clips takes the colors (histogram
@@ -37,7 +37,7 @@ class TargetStyleConfig(BaseModel):
 
 
 def with_target_style(source: Clip, target: Tensor, config: TargetStyleConfig | None) -> Clip:
-    """Give source clips the look of target frames, (B, 3, H, W) in [0, 1], at random (torch's global generator)."""
+    """Transfer the style of target frames, (B, 3, H, W) in [0, 1], to randomly chosen source clips."""
     if config is None:
         return source
     frames = source.frames
@@ -51,7 +51,7 @@ def with_target_style(source: Clip, target: Tensor, config: TargetStyleConfig | 
 
 
 def matching_table(source: Tensor, template: Tensor) -> Tensor:
-    """Histogram matching: the table of new values that gives the source the distribution of the template.
+    """Compute the lookup table that gives the source the histogram of the template.
 
     Levels that occur in the source are mapped by their quantile, with linear interpolation between the quantiles of the
     levels that occur in the template. Both are (N, 256) counts of each level; new values are (N, 256) floats.
@@ -124,6 +124,6 @@ def swap_amplitude(frames: Tensor, style: Tensor, share: float) -> Tensor:
 
 
 def _frequencies(size: int, device: torch.device) -> Tensor:
-    """(size,) absolute frequency of each row or column of a spectrum, in cycles per frame."""
+    """Return the absolute frequency of each of a spectrum's `size` rows or columns, in cycles per frame."""
     index = torch.arange(size, device=device)
     return torch.minimum(index, size - index)

@@ -1,1 +1,1 @@
-"""Parts that several methods share: teachers, labelers, mixing, batch-norm statistics, and loss terms."""
+"""Building blocks that several methods share: teachers, pseudo-labels, mixing, alignment and discriminators."""

@@ -1,4 +1,4 @@
-"""Adversarial training: discriminators, the term with which the network deceives them, and their own update."""
+"""Adversarial training: the discriminators, their optimizer, and the loss with which the network fools them."""
 
 from abc import ABC
 from collections import Counter
@@ -21,7 +21,7 @@ from crossfade.methods.components.forward import run, supervised_terms
 from crossfade.models.video_network import VideoNetwork, VideoOutput
 
 SMALLEST = 32
-"""Smallest height and width of a map; it gives a single output."""
+"""The smallest height and width of a discriminator's input, which gives a single output."""
 
 
 @final
@@ -39,7 +39,7 @@ class Discriminator(nn.Module):
         self.layers = nn.Sequential(*layers)
 
     def forward(self, maps: Tensor) -> Tensor:
-        """Logits (B, 1, H / 32, W / 32) of maps (B, channels, H, W); H and W are at least `SMALLEST`."""
+        """Map (B, channels, H, W) to domain logits (B, 1, H / 32, W / 32); H and W are at least `SMALLEST`."""
         logits: Tensor = self.layers(maps)
         return logits
 
@@ -52,7 +52,7 @@ HEADS = {"main": 1.0, "aux": 0.2}
 
 
 def discriminator_size(frames: Tensor) -> tuple[int, int]:
-    """The size to which maps of these frames are enlarged for a discriminator: the frames', but at least `SMALLEST`."""
+    """Return the size to which a discriminator's inputs are upsampled: the frames' size, but at least `SMALLEST`."""
     return max(SMALLEST, frames.shape[-2]), max(SMALLEST, frames.shape[-1])
 
 
@@ -61,9 +61,9 @@ class Discriminators(nn.ModuleDict):
     """Discriminators by name, with one Adam optimizer (betas 0.9 and 0.99)."""
 
     def __init__(self, channels: Mapping[str, int], width: int, lr: float, clip_norm: float = 0.0) -> None:
-        """Make a discriminator for each entry of `channels`, which are those of the maps that it reads.
+        """Create one discriminator for each entry of `channels`, which gives its number of input channels.
 
-        The learning rate stays constant. The norm of each discriminator's gradient is at most `clip_norm`; 0: any.
+        The learning rate is constant. Each discriminator's gradient norm is clipped to `clip_norm`; 0: no clipping.
         """
         super().__init__({name: Discriminator(c, width) for name, c in channels.items()})
         self.optimizer = torch.optim.Adam(self.parameters(), lr, betas=(0.9, 0.99))
@@ -73,7 +73,7 @@ class Discriminators(nn.ModuleDict):
     def losses(self, name: str, source: Tensor, target: Tensor) -> tuple[Tensor, Tensor]:
         """Run a discriminator on maps (B, channels, H, W) of each domain, H and W at least `SMALLEST`.
 
-        The gradients of its own loss are kept for `step`.
+        The gradients of the discriminator's own loss accumulate until `step`.
 
         Returns:
             The network's adversarial term (the target classified as source; without gradient to the discriminator), and
@@ -90,10 +90,7 @@ class Discriminators(nn.ModuleDict):
         return deceived, own.detach()
 
     def step(self) -> None:
-        """One step of the optimizer on the mean of the gradients since the last one, over passes and processes.
-
-        (Between two updates a discriminator has as many passes as `training.accumulate`.)
-        """
+        """Update the discriminators with their gradients averaged over accumulation passes and processes."""
         for name, times in self.passes.items():
             for parameter in self[name].parameters():
                 if parameter.grad is not None:
@@ -115,15 +112,15 @@ class AdversarialConfig(MethodConfig):
     """Options that every adversarial method has.
 
     Attributes:
-        batch_norm: Batch-norm statistics (published: "moving").
+        batch_norm: BatchNorm statistics (published: "moving").
         weight: Weight of all terms on the target (published: 1e-3).
         discriminator_lr: Learning rate of the discriminators' Adam; constant (published: 1e-4 with a poly schedule).
         width: Width of a discriminator's first layer.
-        class_balance: Power of the inverse class frequency by which pixels with true labels weigh (published: 0).
+        class_balance: Exponent of the inverse class frequency that weights labeled pixels (published: 0).
         aux_weight: Weight of the auxiliary head's cross-entropy, where the network has one.
-        source_geometric: Mirroring and zoom of the source (published: none).
-        target_geometric: Mirroring and zoom of the target (published: none).
-        source_photometric: Color changes of the source frames (published: none).
+        source_geometric: Random flip and zoom of the source (published: none).
+        target_geometric: Random flip and zoom of the target (published: none).
+        source_photometric: Color augmentation of the source frames (published: none).
     """
 
     batch_norm: BatchNormConfig = BatchNormConfig()
@@ -138,11 +135,11 @@ class AdversarialConfig(MethodConfig):
 
 
 Seen = tuple[VideoOutput, Clip]
-"""A network's output, and the clip that it saw."""
+"""A network's output, and the clip that was its input."""
 
 
 class AdversarialMethod(Method, ABC):
-    """A method with discriminators: their update, their state, and the batch-norm statistics before and after."""
+    """Base class of methods with discriminators; it updates and saves them, and handles BatchNorm statistics."""
 
     config: AdversarialConfig
 
@@ -158,7 +155,7 @@ class AdversarialMethod(Method, ABC):
         self.statistics = BatchNormPolicy(config.batch_norm, network)
 
     def forwards(self, source: Clip | None, target: Clip | None) -> tuple[Seen, Seen, dict[str, Tensor]]:
-        """Run the network on both domains; the terms are those of the source's labels."""
+        """Augment both domains and run the network on each; also returns the supervised source terms."""
         assert source is not None
         assert target is not None
         p = self.config
@@ -170,7 +167,7 @@ class AdversarialMethod(Method, ABC):
         return (output, shown), (run(self.network, target.frames, target.optical_flow), target), terms
 
     def prepare(self, source: Iterable[Clip] | None, target: Iterable[Clip] | None) -> None:
-        """Estimate the batch-norm statistics that training starts with."""
+        """Estimate the BatchNorm statistics that training starts with."""
         self.statistics.start(self.network, target)
 
     def after_step(self, step: int) -> None:
@@ -179,11 +176,11 @@ class AdversarialMethod(Method, ABC):
             self.discriminators.step()
 
     def finish(self, source: Iterable[Clip] | None, target: Iterable[Clip] | None) -> None:
-        """Give the network its final batch-norm statistics."""
+        """Give the network its final BatchNorm statistics."""
         self.statistics.finish(self.network, target, source)
 
     def state_dict(self) -> dict[str, Any]:
-        """The discriminators and their optimizer."""
+        """Return the discriminators' weights and their optimizer's state."""
         if self.discriminators is None:
             return {}
         optimizer = self.discriminators.optimizer

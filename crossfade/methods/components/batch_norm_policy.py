@@ -1,9 +1,9 @@
-"""The section `batch_norm` of most methods: whose statistics a network is trained with, and which are deployed.
+"""The section `batch_norm` of most methods: which BatchNorm statistics are used in training and which are deployed.
 
-Which statistics fit a network that runs on the target? Those of the target under its present weights, as far as its
-frames allow to estimate them: in training, the student's running statistics mix source and mixed batches and would pull
-an averaged teacher back towards the source. On real targets whose class shares differ from the source's, however, the
-target's statistics can harm, and the source's carry further. Hence one option with four values.
+No single choice suits every target. The student's running statistics average over source and mixed batches, so they
+would pull an EMA teacher back toward the source; statistics that are estimated on target frames avoid that. But on real
+targets whose class frequencies differ from the source's, target statistics can lower mIoU, and the source's generalize
+better. The option `statistics` therefore has four values.
 """
 
 from collections.abc import Iterable
@@ -30,21 +30,23 @@ from crossfade.models.video_network import VideoNetwork
 from crossfade.validation import Section
 
 SOURCE_SHARE = 0.5
-"""The source's share in blended statistics, unless an option gives another one."""
+"""The default weight of the source statistics in blended statistics."""
 
 
 class BatchNormConfig(Section):
-    """Batch-norm statistics of a training and of the network that it deploys.
+    """Options for the BatchNorm statistics during training and in the deployed network.
 
     Attributes:
-        statistics: "source": those that the network starts with, until the end; "target": estimated on target frames
-            before the first and after the last step, and followed by a teacher in between; "blend": the same, with a
-            share of the source's; "moving": the running averages that training leaves (most published forms).
-        source_share: Share of the source's statistics in "blend", in [0, 1), see `blend_statistics`.
-        student: "batch": the trained network normalizes by the statistics of each batch; "fixed": by those that it
-            starts with. Its weights then fit these, so that teacher and deployed network keep them too.
-        batches: Number of batches of each side that an estimate is averaged over.
-        momentum: Share of the way by which a teacher's statistics follow each batch of target frames, in (0, 1].
+        statistics: "source": keep the source model's statistics. "target": estimate them on target frames before the
+            first and after the last step, and let the teacher's track the target in between. "blend": like "target",
+            but interpolated with the source's. "moving": keep the running averages of training, as most published
+            methods do.
+        source_share: Weight of the source statistics in "blend", in [0, 1); see `blend_statistics`.
+        student: "batch": the student normalizes by batch statistics, as usual in training. "fixed": its statistics are
+            frozen at their initial values. Its weights then fit those, so the teacher and the deployed network keep
+            them too.
+        batches: The number of batches per domain over which statistics are estimated.
+        momentum: Momentum with which the teacher's statistics track each batch of target frames, in (0, 1].
     """
 
     statistics: Literal["source", "target", "blend", "moving"] = "blend"
@@ -71,16 +73,16 @@ class BatchNormConfig(Section):
 
     @property
     def share(self) -> float:
-        """The source's share in estimated statistics."""
+        """The weight of the source statistics in estimated statistics."""
         return self.source_share if self.statistics == "blend" else 0.0
 
 
 @final
 class BatchNormPolicy(nn.Module):
-    """Applies a method's `batch_norm` section to its networks; does nothing for networks without batch norm."""
+    """Applies a method's `batch_norm` section to its networks; does nothing for networks without BatchNorm."""
 
     def __init__(self, config: BatchNormConfig, network: VideoNetwork) -> None:
-        """Remember the statistics that `network`, the start model, has now."""
+        """Store the current statistics of `network`, which is the source model."""
         super().__init__()
         self.config = config
         for k, (mean, variance) in enumerate(statistics_of(network)):
@@ -89,34 +91,34 @@ class BatchNormPolicy(nn.Module):
 
     @property
     def origin(self) -> Statistics:
-        """The statistics of the start model."""
+        """The statistics of the source model."""
         values = list(self.buffers())
         return list(zip(values[::2], values[1::2], strict=True))
 
     def start(self, network: VideoNetwork, target: Iterable[Clip] | None) -> None:
-        """Before the first step: give the network the statistics that training starts with."""
+        """Give the network its initial statistics; called before the first step."""
         if self.config.estimated and self.origin:
             assert target is not None
             estimate_between(network, target, self.config.batches, self.config.share)
 
     def train_mode(self, network: VideoNetwork) -> None:
-        """Put what a network learns with in train mode; with `student: fixed`, batch norm keeps its statistics."""
+        """Put the trained modules in train mode; with `student: fixed`, BatchNorm layers stay in eval mode."""
         train_only(network, network.learners)
         if self.config.student == "fixed":
             for layer in batch_norms(network):
                 layer.eval()
 
     def following(self, teacher: VideoNetwork) -> AbstractContextManager[None]:
-        """The context in which a teacher labels target frames, which its statistics may follow."""
+        """Return a context in which the teacher's statistics track the frames that it labels, if so configured."""
         if not self.config.followed:
             return nullcontext()
         return following_statistics(teacher, self.config.momentum, self.origin, self.config.share)
 
     def finish(self, network: VideoNetwork, target: Iterable[Clip] | None, source: Iterable[Clip] | None) -> None:
-        """After the last step: give the deployed network its final statistics.
+        """Give the deployed network its final statistics; called after the last step.
 
-        For "blend" they are estimated on the source too, which has others under the present weights than at the start;
-        without batches of it (None), those of the start are blended.
+        For "blend", the source statistics are estimated again too, because training has changed them. If `source` is
+        None, the source model's statistics are used instead.
         """
         if not self.origin:
             return
@@ -130,9 +132,9 @@ class BatchNormPolicy(nn.Module):
 
 
 def estimate_statistics(network: VideoNetwork, clips: Iterable[Clip], batches: int) -> None:
-    """Replace the batch-norm statistics of a network by those of `batches` batches of clips.
+    """Replace the BatchNorm statistics of a network by those of `batches` batches of clips.
 
-    Single frames are enough, unless the temporal module has batch norm of its own (see `statistics_needs`).
+    Single frames are enough, unless the temporal module has BatchNorm of its own (see `statistics_needs`).
     """
     alone = not batch_norms(network.temporal)
     forward = (lambda clip: network.frame(clip.now)) if alone else (lambda c: run(network, c.frames, c.optical_flow))
@@ -142,9 +144,9 @@ def estimate_statistics(network: VideoNetwork, clips: Iterable[Clip], batches: i
 def estimate_between(
     network: VideoNetwork, target: Iterable[Clip], batches: int, share: float, source: Iterable[Clip] | None = None
 ) -> None:
-    """Give a network batch-norm statistics between the target's and the source's, whose share is `share`.
+    """Set a network's statistics to a blend of the target's and, with weight `share`, the source's.
 
-    Each are estimated on `batches` batches; with `source` None, the network has the source's already.
+    Each is estimated on `batches` batches. If `source` is None, the network's current statistics count as the source's.
     """
     if source is not None and share > 0:
         estimate_statistics(network, source, batches)
@@ -154,5 +156,5 @@ def estimate_between(
 
 
 def statistics_needs(network: VideoNetwork) -> ClipNeeds:
-    """The clips that `estimate_statistics` reads of an unlabeled domain."""
+    """Describe the unlabeled clips that `estimate_statistics` needs."""
     return needs_of(network, labels=False) if batch_norms(network.temporal) else ClipNeeds()

@@ -1,4 +1,4 @@
-"""Category-aware spatio-temporal alignment (STCL): class centroids of both domains over temporal spans."""
+"""STCL's category-aware spatio-temporal alignment, which pulls the class centroids of source and target together."""
 
 from dataclasses import dataclass
 from typing import Literal, final
@@ -25,26 +25,26 @@ from crossfade.optical_flow.warp import warp
 from crossfade.validation import Section
 
 SEPARATION = 0.5
-"""Kind "prototype": weight of the separation relative to the attraction."""
+"""For the kind "prototype": the weight of the separation term relative to the attraction term."""
 MARGIN = 0.2
-"""Kind "prototype": two classes are separated once the cosine of their centroids is below this."""
+"""For the kind "prototype": the cosine similarity below which two classes' centroids count as separated."""
 MEMORY = 0.9
-"""Kind "prototype": decay of the remembered centroids, which stand in for classes that a batch lacks."""
+"""For the kind "prototype": the EMA decay of the stored centroids, which replace classes missing from a batch."""
 
 
 class AlignmentConfig(Section):
-    """How the categories of both domains are aligned.
+    """Options of the alignment between the class centroids of source and target.
 
     Attributes:
         kind: "mmd": kernel MMD between class centroids of the fused logits (published code); "prototype": attraction
             within and separation between classes of the deep embeddings (the paper's text); "off".
-        weight: Weight of the term (published for the MMD: 0.01).
-        spans: Temporal spans of the target, in frames: 1 reads the augmented frames that the student learns from, 2 a
-            pair of clean frames (published: both). Spans come in through the temporal module; a per-frame network has
-            none.
+        weight: Loss weight (published for the MMD: 0.01).
+        spans: Frame distances at which target centroids are computed (published: both). Span 1 uses the augmented
+            frames that the student trains on, and span 2 a pair of unaugmented frames. Spans act through the temporal
+            module, so they have no effect on a per-frame network.
         centroid_weights: Weights of the spans, see `span_weights`.
-        absent: Classes that a domain or a temporal span lacks: "skip": they do not count there; "zeros": their centroid
-            is a row of zeros (published).
+        absent: What happens to a class that is missing from a domain or a span: "skip" leaves it out there; "zeros"
+            gives it a zero centroid (published).
     """
 
     kind: Literal["mmd", "prototype", "off"] = "mmd"
@@ -55,7 +55,7 @@ class AlignmentConfig(Section):
 
     @property
     def on(self) -> bool:
-        """Whether the term exists."""
+        """Whether the alignment is enabled."""
         return self.kind != "off" and self.weight > 0
 
 
@@ -64,7 +64,7 @@ class Pair:
     """The network's outputs for a frame and one of its neighbors.
 
     Attributes:
-        labels: (B, H, W) int64, true or pseudo labels of the frame; 255 = ignore.
+        labels: (B, H, W) int64, true or pseudo-labels of the frame; 255 = ignore.
         now: Per-frame output of the frame.
         neighbor: Per-frame output of the neighbor; None: the frame is read alone.
         optical_flow: Optical flow from the frame to its neighbor.
@@ -78,7 +78,7 @@ class Pair:
 
 @dataclass(frozen=True)
 class View:
-    """What the alignment reads of one domain: a pair for each temporal span, and whether their labels are true."""
+    """The alignment's input from one domain: a `Pair` per temporal span, and whether its labels are ground truth."""
 
     pairs: list[Pair]
     trusted: bool
@@ -86,7 +86,7 @@ class View:
 
 @final
 class CategoryAlignment:
-    """Computes the alignment terms of a network over the temporal spans `spans`, and keeps centroids between steps."""
+    """Computes the alignment loss over the configured temporal spans, and stores centroids between steps."""
 
     def __init__(self, config: AlignmentConfig, network: VideoNetwork, num_classes: int) -> None:
         self.config, self.network, self.num_classes = config, network, num_classes
@@ -96,14 +96,15 @@ class CategoryAlignment:
             check_features(network, "alignment.kind")
 
     def source(self, output: VideoOutput, shown: Clip) -> View:
-        """What is read of the source: the network's output for a clip with true labels."""
+        """Build the source's view from the network's output for a labeled clip."""
         return View([self.pair(output, shown)], trusted=True)
 
     def target(self, output: VideoOutput, shown: Clip, clean: Clip, labels: Tensor) -> View:
-        """What is read of the target.
+        """Build the target's view.
 
-        `shown` is T~, where only the target's own pixels have labels, or the augmented target without patches; `output`
-        belongs to it. The second span reads `clean`, the target in its own colors, with its pseudo labels (B, H, W).
+        `shown` is the student's input and `output` its output. It is either T~ with the pasted pixels ignored, or the
+        augmented target without patches. Span 2 uses `clean`, the target without color augmentation, and its
+        pseudo-labels `labels` (B, H, W).
         """
         pairs = [self.pair(output, shown)] if 1 in self.spans else []
         if 2 in self.spans and clean.length > 1:
@@ -115,7 +116,7 @@ class CategoryAlignment:
         return View(pairs or [Pair(shown.labels_now, output.now)], trusted=False)
 
     def pair(self, output: VideoOutput, shown: Clip) -> Pair:
-        """The newest frame of a clip with the one before it; the frame alone if the network reads no other."""
+        """Pair the newest frame of a clip with the previous one, if the network uses previous frames."""
         if self.network.past == 0 or shown.length == 1:
             return Pair(shown.labels_now, output.now)
         last = shown.length - 1
@@ -123,7 +124,7 @@ class CategoryAlignment:
         return Pair(shown.labels_now, output.now, before, shown.optical_flow[last, last - 1])
 
     def terms(self, source: View, target: View) -> dict[str, Tensor]:
-        """The weighted alignment terms of a step."""
+        """Compute the weighted alignment terms of a step."""
         p = self.config
         (s, s_present), (t, t_present) = self._centroids(source), self._centroids(target)
         if p.kind == "mmd":
@@ -154,7 +155,7 @@ class CategoryAlignment:
         return combine_spans(centroids, weights, skip_absent=self.config.absent == "skip")
 
     def _remembered(self, side: str, centroids: Tensor, present: Tensor) -> tuple[Tensor, Tensor]:
-        """Present classes as they are and absent ones from memory; the memory then moves towards the present ones."""
+        """Fill in absent classes from the stored centroids, then update those with the present classes."""
         memory = self.memory.get(f"{side}_centroids", torch.zeros_like(centroids)).to(centroids.device)
         known = self.memory.get(f"{side}_known", torch.zeros_like(present)).to(present.device)
         filled = torch.where(present[:, None], centroids, memory)
@@ -165,14 +166,14 @@ class CategoryAlignment:
 
 
 def _by_prediction(labels: Tensor, scores: Tensor, trusted: bool) -> Tensor:
-    """Each pixel counts for its predicted class; on the source only where the true label agrees."""
+    """Assign each pixel to its predicted class; on the source, ignore pixels where the label disagrees."""
     predicted = best_classes(scores.detach())
     keep = labels == predicted if trusted else labels != IGNORE
     return torch.where(keep, predicted, IGNORE)
 
 
 def _embedding(pair: Pair) -> Tensor:
-    """Mean of a pixel's embeddings in a frame and in its neighbor, where the optical flow is valid."""
+    """Average each pixel's embedding with its warped neighbor's, where the optical flow is valid."""
     own = pair.now.embedding
     if pair.neighbor is None or pair.optical_flow is None:
         return own

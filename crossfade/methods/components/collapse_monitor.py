@@ -1,8 +1,8 @@
-"""The collapse monitor: when a class dies out of the pseudo labels, training goes back to the last good weights.
+"""The collapse monitor, which rolls training back to the last good weights when a class vanishes from the labels.
 
-On real targets the same recipe can gain five points on one data set and lose twelve on another because one class
-absorbs its neighbor (road and sidewalk, sky and building). The monitor compares the class shares of the pseudo labels
-with those that the start model, the network as training begins, predicts on the target.
+On real targets, the same recipe can gain five points of mIoU on one data set and lose twelve on another, because one
+class absorbs a similar one (road and sidewalk, sky and building). The monitor compares each class's share of the
+pseudo-labels with its share of the source model's predictions on the target.
 """
 
 import logging
@@ -23,7 +23,7 @@ from crossfade.models.video_network import VideoNetwork
 from crossfade.validation import Section
 
 START_BATCHES = 30
-"""Batches of target frames on which the start model's class shares are measured."""
+"""Batches of target frames on which the source model's class shares are measured."""
 
 _log = logging.getLogger(__name__)
 Weights = dict[str, Tensor]
@@ -33,9 +33,9 @@ class CollapseConfig(Section):
     """Options of the collapse monitor.
 
     Attributes:
-        min_share: Classes with a smaller share of the start model's pixels are not watched, in [0, 1].
-        drop: A watched class has collapsed when its share falls below this fraction of the start model's.
-        every: Steps between two checks; a check counts the pseudo labels of all steps since the last one.
+        min_share: Classes with a smaller share of the source model's predictions are not monitored, in [0, 1].
+        drop: A class has collapsed when its share falls below this fraction of its share under the source model.
+        every: Steps between two checks; a check counts the pseudo-labels of all steps since the last one.
         action: After a collapse the weights of the last good check are restored, and the run ends there ("stop") or
             goes on ("continue").
     """
@@ -47,12 +47,13 @@ class CollapseConfig(Section):
 
 
 class GuardConfig(Section):
-    """Guards against a self-training that makes the network worse.
+    """Options that guard against self-training making the network worse.
 
     Attributes:
         collapse: The collapse monitor; null: off, {}: on with its defaults.
-        start_share: Share of the start model in the deployed weights and batch-norm statistics, in [0, 1). With 0.5,
-            most of a gain remains, and little is lost where training harmed (WiSE-FT, Wortsman et al., CVPR 2022).
+        start_share: Weight of the source model when it is interpolated into the final weights and BatchNorm statistics,
+            in [0, 1) (WiSE-FT, Wortsman et al., CVPR 2022). At 0.5, most of a gain remains, and little is lost where
+            training did harm.
     """
 
     collapse: CollapseConfig | None = None
@@ -61,7 +62,7 @@ class GuardConfig(Section):
 
 @final
 class CollapseMonitor:
-    """Keeps the weights of the last check at which no watched class had collapsed."""
+    """Checks the pseudo-labels for collapsed classes, and keeps the weights of the last check that passed."""
 
     def __init__(self, config: CollapseConfig, class_names: Sequence[str]) -> None:
         self.config = config
@@ -74,7 +75,7 @@ class CollapseMonitor:
         self.stopped = False
 
     def start(self, student: VideoNetwork, teacher: VideoNetwork, target: Iterable[Clip]) -> None:
-        """Measure the start model's class shares on the target, and keep the weights that training starts with.
+        """Measure the source model's class shares on the target, and keep the weights that training starts with.
 
         `student` is in the mode in which it will be trained, `teacher` in eval mode with its first statistics.
         """
@@ -93,13 +94,13 @@ class CollapseMonitor:
         return f"step {self.good_step}, before a class collapsed" if self.stopped else "last step"
 
     def observe(self, labels: Tensor) -> None:
-        """Count the classes of pseudo labels (B, H, W) int64, 255 = none."""
+        """Count the classes of pseudo-labels (B, H, W) int64, 255 = none."""
         self.counts = self.counts.to(labels.device) + class_counts(labels, len(self.counts)).sum(0)
 
     def after_step(self, step: int, student: VideoNetwork, teacher: VideoNetwork) -> None:
-        """Check the shares every `every` steps; after a collapse, restore both networks.
+        """Check the class shares every `every` steps, and restore both networks after a collapse.
 
-        Once the run should have ended, the restored weights stay, however many steps follow.
+        Once the monitor has stopped the run, it restores the same weights after every further step.
         """
         if self.stopped:
             self._restore(student, teacher)
@@ -113,7 +114,7 @@ class CollapseMonitor:
         self._restore(student, teacher)
         self.stopped = self.config.action == "stop"
         _log.warning(
-            "step %d: %s fell below %g of the share that the start model gives them on the target; back to the weights "
+            "step %d: %s fell below %g of the share that the source model predicts for them; restoring the weights "
             "of step %d%s",
             step + 1,
             ", ".join(collapsed),
@@ -123,7 +124,7 @@ class CollapseMonitor:
         )
 
     def _collapsed(self) -> list[str]:
-        """The names of the classes that have collapsed; starts a new count."""
+        """Return the names of the collapsed classes, and reset the counts."""
         counts = summed_over_processes(self.counts.cpu())
         self.counts = torch.zeros_like(self.counts)
         watched = self.reference >= self.config.min_share
@@ -139,7 +140,7 @@ class CollapseMonitor:
         teacher.load_state_dict(self.good[1])
 
     def state_dict(self) -> dict[str, Any]:
-        """Reference, counts, and the last good weights."""
+        """Return the reference shares, the current counts and the last good weights."""
         assert self.good is not None
         return {
             "reference": self.reference,
@@ -160,7 +161,7 @@ class CollapseMonitor:
 
 
 def summed_over_processes(values: Tensor) -> Tensor:
-    """The sum of a CPU tensor over the processes of a training, so that all of them decide alike."""
+    """Sum a CPU tensor over all processes of a training, so that they all make the same decision."""
     if not (torch.distributed.is_available() and torch.distributed.is_initialized()):
         return values
     device = "cuda" if torch.distributed.get_backend() == "nccl" else "cpu"

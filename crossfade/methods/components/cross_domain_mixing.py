@@ -1,8 +1,8 @@
-"""The fused domains of STCL (arXiv 2311.13254): which patches are pasted over the clips of both domains.
+"""The mixed ("fused") domains of STCL (arXiv 2311.13254): which patches are pasted onto source and target clips.
 
-The same patches are pasted over a source clip (S~) and over a target clip (T~), in this order: classes of another
-source clip; still patches of rare classes, each cut from a single source frame; confident classes of another target
-clip.
+The same patches are pasted onto a source clip, which gives S~, and onto a target clip, which gives T~. From bottom to
+top, they are classes of another source clip; still patches of rare classes, each cut from a single source frame; and
+confidently pseudo-labeled classes of another target clip.
 """
 
 from collections.abc import Callable, Mapping, Sequence
@@ -41,38 +41,38 @@ RARE_BELOW = 0.02
 """Classes with a smaller share of the source's labeled pixels are rare, unless an option lists the rare ones."""
 
 TAIL_CAPACITY = 8
-"""Source frames kept for each rare class."""
+"""The number of source frames that the bank keeps for each rare class."""
 
 
 Direction = Literal["S->S", "S->T", "T->S", "T->T"]
 
 TARGET_CLASSES = 2
-"""How many random classes a target patch has, other than the random ones of the source patch."""
+"""The number of random classes in a target patch; they exclude the classes drawn for the source patch."""
 
 
 class MixingConfig(Section):
     """Which patches are pasted onto which domain.
 
     Attributes:
-        directions: Patches of the source (S) or the target (T) onto S~ or T~; a fused domain exists if a direction ends
-            in it. Without "T->…" there are no target patches.
-        templates: The clips that patches are cut from: "batch": each clip's neighbor in the batch; "previous": those of
-            the step before (published, with a batch of 1). The first step then has no fused domains.
+        directions: "A->B" pastes patches of domain A onto clips of domain B, with S for source and T for target. S~ or
+            T~ is used only if some direction ends in it.
+        templates: The clips that patches are cut from. "batch": each clip's neighbor in the batch. "previous": the
+            previous step's clips (published, for a batch size of 1); the first step then has no mixed domains.
         source_classes: How many random classes the source patch has (published: 2), or "half" of those in it.
         tail_always: Whether rare classes are always in the source patch as well (published).
         tail_classes: Names of the rare classes; empty: those below 2 % of all source pixels seen so far.
         long_tail: How many still patches of rare classes are pasted (published: 2 or 3); 0: none.
-        tail_min_pixels: Pixels of a rare class that a frame needs to be kept for it.
-        tail_class_pixels: The same for single classes, by name, in place of `tail_min_pixels` (published for VIPER: 101
-            for bicycle).
+        tail_min_pixels: The number of pixels of a rare class that a frame needs to enter the bank for that class.
+        tail_class_pixels: Overrides of `tail_min_pixels` by class name (published for VIPER: 101 for bicycle).
         target_threshold: Confidence above which target pixels are pasted.
-        mix_optical_flow: False keeps the optical flow of the base clip under moving patches; under still patches the
-            optical flow is invalid in any case.
-        optical_flow_mask: "now": optical flow is mixed by the masks of the frame that it starts from; "previous": of
-            the frame before (published).
-        check_origin: Whether optical flow from one patch into another is invalid.
-        tail_mask: What score fusion reads in place of the frame before, inside still patches: "clip01": the frame's own
-            logits; "sum": as published, where two patches overlap, an extrapolation from both frames' logits.
+        mix_optical_flow: Whether moving patches bring their own optical flow; if not, the base clip's is kept. Under
+            still patches, optical flow is always invalid.
+        optical_flow_mask: Which frame's paste masks mix the optical flow: "now", the frame that it starts from, or
+            "previous", the frame that it points into (published).
+        check_origin: Whether to invalidate optical flow that leads from one patch into another.
+        tail_mask: What score fusion uses inside still patches instead of the previous frame's logits. "clip01": the
+            current frame's logits. "sum": the same, but where two patches overlap, their masks add up and extrapolate
+            from both frames (published).
     """
 
     directions: tuple[Direction, ...] = ("S->S", "S->T", "T->S", "T->T")
@@ -90,22 +90,22 @@ class MixingConfig(Section):
     tail_mask: Literal["clip01", "sum"] = "clip01"
 
     def onto(self, domain: Literal["S", "T"]) -> bool:
-        """Whether the fused domain exists."""
+        """Return whether any patches are pasted onto a domain."""
         return any(direction.endswith(domain) for direction in self.directions)
 
 
 SHALLOW_STRIDE = 4
-"""The stride of "shallow" features; a network without it uses its finest features coarser than the frame."""
+"""The stride of "shallow" features; a network without this stride uses its smallest stride above 1."""
 
 
 class BlendConfig(Section):
-    """Fusion of features: G_T ← U·(w·G_S + (1 − w)·G_T) + (1 − U)·G_T, on the union U of the patches that both have.
+    """Options for blending S~'s features into T~'s on the union U of their common patches: G_T ← G_T + U·w·(G_S − G_T).
 
     Attributes:
         level: "shallow": at stride 4 (the paper's text); "last": at the last stage (published code); "off".
         weight: w, in [0, 1].
-        mask: Whether the target patch in U is the one that was pasted ("prev") or that of the clip's own target
-            ("current", published); it counts only where `mixing.directions` paste target patches onto both fused
+        mask: Which target patch counts toward U: the one that was pasted ("prev"), or the same classes in the current
+            target clip ("current", published). It matters only if `mixing.directions` pastes target patches onto both
             domains.
         start: Share of the steps after which the blend begins (published: 8,000 of 40,000).
     """
@@ -116,15 +116,15 @@ class BlendConfig(Section):
     start: float = Field(default=0.2, ge=0.0, le=1.0)
 
     def begun(self, step: int, total: int) -> bool:
-        """Whether features are blended at a step."""
+        """Return whether features are blended at a step."""
         return self.level != "off" and self.weight > 0 and step / max(1, total) >= self.start
 
 
 @dataclass(frozen=True)
 class Templates:
-    """The clips that patches are cut from: the source's with labels, the target's with pseudo labels.
+    """The clips that patches are cut from: labeled source clips and pseudo-labeled target clips.
 
-    The confidence of these is (B, T, H, W).
+    `confidence` (B, T, H, W) belongs to the pseudo-labels.
     """
 
     source: Clip
@@ -132,7 +132,7 @@ class Templates:
     confidence: Tensor
 
     def rolled(self) -> "Templates":
-        """The same clips, each sample replaced by its neighbor in the batch."""
+        """Return the templates with each sample replaced by its neighbor in the batch."""
         if len(self.confidence) < 2:
             raise UserError(
                 "templates: batch needs a batch of at least 2 clips: set templates: previous, or a larger batch"
@@ -140,11 +140,11 @@ class Templates:
         return Templates(rolled(self.source), rolled(self.target), self.confidence.roll(1, 0))
 
     def fitting(self, batch: int) -> "Templates | None":
-        """These clips if there are `batch` of them; a run may be resumed with another size of the batch."""
+        """Return the templates if their batch size is `batch`, else None; a resumed run may use another size."""
         return self if len(self.confidence) == batch else None
 
     def state_dict(self) -> dict[str, Any]:
-        """Tensors by name."""
+        """Return the clips and confidences as plain tensors and lists."""
         return {"source": _clip_state(self.source), "target": _clip_state(self.target), "confidence": self.confidence}
 
     @staticmethod
@@ -160,9 +160,9 @@ class Patches:
 
     Attributes:
         config: Which of them each fused domain gets (`directions`), and how they are pasted.
-        source: Layer of the other source clip; its mask is empty where there is no such patch.
-        still: Layers of rare classes, pasted onto both domains.
-        target: Layer of the other target clip, likewise.
+        source: The patch from another source clip; its mask is empty where that clip lacks the classes.
+        still: The still patches of rare classes, which are pasted onto both domains.
+        target: The patch from another target clip.
         target_classes: (B, K) bool, the classes of the target patch.
     """
 
@@ -173,21 +173,21 @@ class Patches:
     target_classes: Tensor
 
     def of(self, domain: Literal["S", "T"]) -> list[Layer]:
-        """The layers of a fused domain, bottom to top."""
+        """Return the layers that are pasted onto a domain, from bottom to top."""
         layers = [self.source] if f"S->{domain}" in self.config.directions else []
         layers += self.still
         return [*layers, self.target] if f"T->{domain}" in self.config.directions else layers
 
     def over(self, domain: Literal["S", "T"], clip: Clip, weight: Tensor | None) -> Mixed:
-        """A fused domain: the patches over a clip with labels, whose own pixels weigh `weight` (B, H, W); None: 1."""
+        """Paste a domain's patches onto a labeled clip, whose own pixels have the loss weights `weight` (B, H, W)."""
         m = self.config
         return compose(whole(clip, weight), self.of(domain), m.mix_optical_flow, m.optical_flow_mask, m.check_origin)
 
     def shared(self, own: PseudoLabels | None) -> Tensor:
-        """The pixels (B, 1, H, W) of the newest frame on which both fused domains have the same patch, as 0 and 1.
+        """Return a 0/1 mask (B, 1, H, W) of the newest frame's pixels where S~ and T~ have the same patch.
 
-        With `own`, the pseudo labels of the clips of T~, the target patch counts where these have its classes;
-        otherwise it counts where it was pasted.
+        If `own`, the pseudo-labels of T~'s base clips, is given, the target patch counts where those labels show its
+        classes, instead of where it was pasted.
         """
         union = torch.zeros_like(self.source.mask[:, -1])
         others = {id(layer) for layer in self.of("T")}
@@ -202,22 +202,22 @@ class Patches:
         return union[:, None].float()
 
     def weighted(self, true_weight: Callable[[Tensor], Tensor | None]) -> "Patches":
-        """The same patches, those with true labels weighted by their classes (see `Method.true_weight`)."""
+        """Return the patches with class weights on those that have ground-truth labels; see `Method.true_weight`."""
         source = replace(self.source, weight=true_weight(self.source.labels))
         still = [replace(layer, weight=true_weight(layer.labels)) for layer in self.still]
         return replace(self, source=source, still=still)
 
     def still_sum(self) -> Tensor:
-        """(B, 1, H, W) float, the number of still patches that cover each pixel."""
+        """Count the still patches that cover each pixel; returns (B, 1, H, W) float."""
         return torch.stack([layer.mask[:, -1:] for layer in self.still]).sum(0).float()
 
 
 def choose_patches(
     templates: Templates, config: MixingConfig, tail: Tensor, drawn: list[tuple[Tensor, Tensor, Tensor]]
 ) -> Patches:
-    """Draw the classes and cut the patches; still ones are `drawn` from the long-tail bank.
+    """Draw classes and cut their patches from the templates; the still patches come from `LongTailBank.draw`.
 
-    `tail` (K,) bool are the rare classes. The templates have as many frames as the fused domains.
+    `tail` is a (K,) bool mask of the rare classes. The templates have as many frames as the mixed clips.
     """
     source, target = templates.source, templates.target
     assert source.labels is not None
@@ -240,7 +240,7 @@ def choose_patches(
 
 
 def check_fusion(config: MixingConfig, temporal: TemporalModule) -> None:
-    """Check that the temporal module propagates no pixels that a patch hides, and can use `tail_mask: sum`."""
+    """Raise a UserError if the temporal module would propagate pixels hidden by a patch, or cannot use `tail_mask`."""
     fusion = temporal if isinstance(temporal, ScoreFusion) else None
     if config.tail_mask == "sum" and temporal.schedule.past > 0 and fusion is None:
         raise UserError("method stcl: tail_mask: sum works with temporal: fusion alone: set tail_mask: clip01")
@@ -253,10 +253,10 @@ def check_fusion(config: MixingConfig, temporal: TemporalModule) -> None:
 
 
 def blend_edits(config: BlendConfig, features: dict[int, Tensor], patches: Patches, own: PseudoLabels) -> Edits:
-    """The edit of T~'s encoder that blends S~'s `features` in, by stride, with gradients to both.
+    """Return the edit for T~'s encoder that blends in S~'s `features` (by stride), with gradients to both.
 
     The published code blends on a grid of a quarter of the frame and resizes back; this one uses the stage's own grid.
-    `own` are the pseudo labels of the clips of T~.
+    `own` are the pseudo-labels of the clips of T~.
     """
     union = patches.shared(own if config.mask == "current" else None)
     shallow = SHALLOW_STRIDE if SHALLOW_STRIDE in features else min(s for s in features if s > 1)
@@ -271,12 +271,12 @@ def blend_edits(config: BlendConfig, features: dict[int, Tensor], patches: Patch
 
 @final
 class LongTailBank:
-    """For each rare class, the newest source frames that show it.
+    """Keeps, for each rare class, the most recent source frames that show it, on the device that they came from.
 
     A class is rare if it is listed or, without a list, if its share of all source pixels so far is below a bound.
 
-    STCL's published code draws patches from an index file of the whole source data set. The bank needs no file, but has
-    only frames that training has read so far, after mirroring and zoom.
+    STCL's published code draws patches from an index file of the whole source data set. The bank needs no such file,
+    but holds only frames that training has seen so far, after flipping and zooming.
     """
 
     def __init__(
@@ -303,7 +303,7 @@ class LongTailBank:
         self.patches: dict[int, list[tuple[Tensor, Tensor]]] = {}
 
     def tail(self) -> Tensor:
-        """(K,) bool, the rare classes."""
+        """Return a (K,) bool mask of the rare classes."""
         rare = torch.zeros(self.num_classes, dtype=torch.bool)
         if self.listed:
             rare[list(self.listed)] = True
@@ -347,7 +347,7 @@ class LongTailBank:
         return drawn
 
     def state_dict(self) -> dict[str, Any]:
-        """Counts and patches."""
+        """Return the pixel counts and the stored frames."""
         return {
             "counts": self.counts.clone(),
             "patches": {

@@ -1,4 +1,4 @@
-"""The teacher: the student's moving average (Mean Teacher, Tarvainen & Valpola, NeurIPS 2017), or another model."""
+"""The teacher: an EMA of the student (Mean Teacher, Tarvainen & Valpola, NeurIPS 2017), or a separate model."""
 
 import copy
 from contextlib import nullcontext
@@ -22,7 +22,7 @@ NetworkT = TypeVar("NetworkT", bound=nn.Module)
 
 
 def missing_teacher(source: TeacherSource) -> UserError:
-    """The error if a method was not given the other model that its options name."""
+    """Return the error for a method that was not given the separate teacher that its options name."""
     return UserError(
         f"the teacher of kind '{source.kind}' is missing: train with params.yaml, or pass a network with `set_teacher` "
         "and label images as the labels of the target's clips"
@@ -30,16 +30,17 @@ def missing_teacher(source: TeacherSource) -> UserError:
 
 
 class TeacherConfig(TeacherSource):
-    """Options of the teacher. Another model than the "ema" stays as it is, and the average is only deployed.
+    """Options of the teacher. Any kind other than "ema" is frozen; the student's EMA is then kept only for deployment.
 
     Attributes:
         kind: See TeacherSource.
-        offline: The teacher labels the target before the training, more carefully than a step could; null: it labels
-            the frames of every step. For the kinds "frozen", which needs it, "recipe" and "model".
+        offline: Options for pseudo-labeling the target once before training, with refinements that would be too slow at
+            every step; null: the teacher labels each batch. The kind "frozen" requires it, and "recipe" and "model"
+            allow it.
         decay: Decay α of the moving average of the weights, in [0, 1].
-        ramp: Decay of min(1 − 1/(i + 1), α) after i updates (published for DAFormer, HRDA and MIC), so that the teacher
-            follows the student closely at first.
-        flip: Average the teacher's probabilities over the frames and their mirror images.
+        ramp: Whether the decay is min(1 − 1/(i + 1), α) after i updates, so that the teacher follows the student
+            closely at first (published for DAFormer, HRDA and MIC).
+        flip: Whether the teacher averages its probabilities over the frames and their horizontal flips.
         deploy: The network that is saved and evaluated.
     """
 
@@ -53,39 +54,37 @@ class TeacherConfig(TeacherSource):
     @model_validator(mode="after")
     def _offline_where_it_stays(self) -> Self:
         if self.offline is None and self.kind == "frozen":
-            raise ValueError("the start model teaches by labels that it writes before the training: add `offline: {}`")
+            raise ValueError("the source model can only pseudo-label the target before training: add `offline: {}`")
         if self.offline is not None and self.kind in ("ema", "labels", "pseudo_labels"):
-            raise ValueError(
-                f"`offline` is for teachers that stay as they are, not for `kind: {self.kind}`: try `frozen`"
-            )
+            raise ValueError(f"`offline` is for frozen teachers, not for `kind: {self.kind}`: try `frozen`")
         if self.offline is None and self.optional:
-            raise ValueError("an `optional` teacher writes its labels before the training: add `offline: {}`")
+            raise ValueError("an `optional` teacher must pseudo-label the target before training: add `offline: {}`")
         return self
 
     @property
     def labels_before(self) -> bool:
-        """Whether the target has its labels before the first step."""
+        """Whether the target is pseudo-labeled before the first step."""
         return self.kind in ("labels", "pseudo_labels") or self.offline is not None
 
     def decay_at(self, step: int) -> float:
-        """The decay of the update that follows step `step` (from 0)."""
+        """Return the EMA decay for the update after step `step` (counted from 0)."""
         return ramped_decay(step, self.decay) if self.ramp else self.decay
 
 
 def frozen_copy(network: NetworkT) -> NetworkT:
-    """A copy in eval mode whose parameters take no gradient."""
+    """Return a copy of a network in eval mode, with `requires_grad` off."""
     return copy.deepcopy(network).eval().requires_grad_(False)
 
 
 def ramped_decay(step: int, decay: float) -> float:
-    """The decay after step `step` (from 0): at first lower, so that early weights soon count for nothing."""
+    """Return the EMA decay after step `step`; it starts low, so that the earliest weights fade quickly."""
     return min(1.0 - 1.0 / (step + 2), decay)
 
 
 def update_ema(teacher: nn.Module, student: nn.Module, decay: float, buffers: bool) -> None:
-    """θ' ← decay·θ' + (1 − decay)·θ over parameters and, if `buffers`, over floating-point buffers as well.
+    """Update θ' ← decay·θ' + (1 − decay)·θ for all parameters and, if `buffers`, all floating-point buffers.
 
-    Without `buffers`, the teacher keeps its own batch-norm statistics.
+    Without `buffers`, the teacher keeps its own BatchNorm statistics.
     """
     mine: list[Tensor] = list(teacher.parameters())
     theirs: list[Tensor] = list(student.parameters())
@@ -97,10 +96,10 @@ def update_ema(teacher: nn.Module, student: nn.Module, decay: float, buffers: bo
 
 @final
 class Teacher(nn.Module):
-    """An EMA copy of a video network, and the network that labels: the same, or another model, once it is given."""
+    """Holds the student's EMA and, once it is set, the separate model that makes the pseudo-labels instead."""
 
     def __init__(self, config: TeacherConfig, statistics: BatchNormPolicy, student: VideoNetwork) -> None:
-        """Copy the student, which has the weights that training starts from."""
+        """Copy the student, which must have its initial weights."""
         super().__init__()
         self.config = config
         self.statistics = statistics
@@ -109,19 +108,19 @@ class Teacher(nn.Module):
 
     @property
     def labeler(self) -> VideoNetwork:
-        """The network that labels; if it is another model that was not given, a UserError."""
+        """The network that makes pseudo-labels; raises a UserError if a separate teacher is needed but not set."""
         if self.other is None and self.config.is_another:
             raise missing_teacher(self.config)
         return self.other or self.network
 
     def start(self, student: VideoNetwork) -> None:
-        """Before the first step: take over the student's batch-norm statistics, if those were estimated."""
+        """Copy the student's BatchNorm statistics if they were estimated; called before the first step."""
         if self.statistics.config.estimated:
             copy_statistics(self.network, student)
 
     @torch.no_grad()
     def predict(self, frames: Tensor, optical_flow: OpticalFlowTable) -> Tensor:
-        """Probabilities (B, K, H, W) of the newest frame; batch-norm statistics follow the frames if estimated."""
+        """Return the newest frame's probabilities (B, K, H, W); estimated BatchNorm statistics track the frames."""
         with self.statistics.following(self.network) if self.other is None else nullcontext():
             probabilities = self._probabilities(frames, optical_flow)
             if self.config.flip:
@@ -134,10 +133,10 @@ class Teacher(nn.Module):
         return self.labeler.enlarged(output.logits.float(), (frames.shape[-2], frames.shape[-1])).softmax(1)
 
     def update(self, student: VideoNetwork, step: int) -> None:
-        """Move towards the student after step `step`."""
+        """Update the EMA with the student's weights after step `step`."""
         moving = self.statistics.config.statistics == "moving"
         update_ema(self.network, student, self.config.decay_at(step), buffers=moving)
 
     def deployed(self, student: VideoNetwork) -> VideoNetwork:
-        """The network that is saved and evaluated."""
+        """Return the network that is saved and evaluated."""
         return self.network if self.config.deploy == "teacher" else student

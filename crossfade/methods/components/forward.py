@@ -1,4 +1,4 @@
-"""How methods run a video network on clips of frames, and the cross-entropy terms of such a run."""
+"""Forward passes of a video network over clips, and the cross-entropy terms of their outputs."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
@@ -21,21 +21,18 @@ OpticalFlowTable = dict[tuple[int, int], OpticalFlow]
 
 
 def needs_of(network: VideoNetwork, labels: bool) -> ClipNeeds:
-    """Clips of as many frames as the network reads, with optical flow if it uses any."""
+    """Describe clips as long as the network's input, with optical flow if the network uses it."""
     return ClipNeeds.of(network.past, labels, optical_flow=network.uses_optical_flow)
 
 
 def check_features(network: VideoNetwork, option: str) -> None:
-    """Raise a UserError if a network lacks the features that `option` has read: models of one's own have logits alone.
-
-    Methods call it before a training begins.
-    """
+    """Raise a UserError if `option` needs features and the network, like a user's own model, exposes only logits."""
     with error_context(option):
         _ = network.frame.channels
 
 
 def newest(clip: Clip, count: int) -> Clip:
-    """The newest `count` frames of a clip, or all that it has, with their optical flow by their new positions."""
+    """Return the newest `count` frames of a clip (all, if it is shorter), with their optical flow reindexed."""
     spare = clip.length - count
     if spare <= 0:
         return clip
@@ -48,22 +45,22 @@ def newest(clip: Clip, count: int) -> Clip:
 
 
 def with_now_labels(clip: Clip, labels: Tensor) -> Clip:
-    """A clip whose frames all carry the newest frame's labels (B, H, W); losses read those of the newest alone."""
+    """Give all frames of a clip the labels (B, H, W) of its newest frame, the only ones that losses use."""
     return replace(clip, labels=labels[:, None].expand(-1, clip.length, -1, -1))
 
 
 def newest_optical_flow(optical_flow: OpticalFlowTable, spare: int) -> OpticalFlowTable:
-    """The optical flow that remains, by new positions, when a clip's oldest `spare` frames are dropped."""
+    """Drop the optical flow of a clip's oldest `spare` frames, and reindex the rest."""
     return {(i - spare, j - spare): m for (i, j), m in optical_flow.items() if min(i, j) >= spare}
 
 
 def run(
     network: VideoNetwork, frames: Tensor, optical_flow: OpticalFlowTable, edits: Edits | None = None
 ) -> VideoOutput:
-    """Unroll a network over the newest frames (B, T, 3, H, W) of a clip; frames it does not read are left out.
+    """Run a video network on clips (B, T, 3, H, W) and return its output for the newest frame.
 
-    Where the network reads more frames, those given count as the first of a video. `edits` replace encoder features of
-    the newest frame, by stride.
+    Frames that are older than the network needs are dropped. A clip that is too short counts as the start of a video.
+    `edits` maps a stride to a function that is applied to the newest frame's encoder features at that stride.
     """
     spare = max(0, frames.shape[1] - 1 - network.past)
     return network.unroll(frames[:, spare:], newest_optical_flow(optical_flow, spare), edits=edits)
@@ -71,18 +68,18 @@ def run(
 
 @dataclass(frozen=True)
 class FrameReading:
-    """The deployed output of a network for one frame of a clip, as if that frame were the newest.
+    """A network's final output for one frame of a clip, computed as if that frame were the newest.
 
     Attributes:
-        logits: (B, K, h, w) deployed logits.
-        embedding: (B, D, h, w) features that the deployed classifier reads.
+        logits: (B, K, h, w) logits after the temporal module.
+        embedding: (B, D, h, w) features that enter the final classifier.
     """
 
     logits: Tensor
     embedding: Tensor
 
     def resized(self, other: "FrameReading") -> "FrameReading":
-        """The same at the sizes of another network's output."""
+        """Resize the logits and the embedding to those of another network's output."""
         pairs = ((self.logits, other.logits), (self.embedding, other.embedding))
         return FrameReading(*(upsample(mine, (x.shape[-2], x.shape[-1])) for mine, x in pairs))
 
@@ -94,12 +91,13 @@ def read_at(
     positions: Sequence[int],
     known: VideoOutput | None = None,
 ) -> list[FrameReading]:
-    """The deployed outputs of a network for the frames at `positions` of a clip; each frame is encoded once.
+    """Compute a network's final outputs for the frames at `positions` in a clip, encoding each frame once.
 
-    Gradients reach the per-frame network through these frames and, if the temporal module learns through the past,
-    through those that they read. A frame with fewer frames before it than the network reads is read alone.
+    Gradients reach the per-frame network through these frames, and through their past frames if the temporal module
+    allows it. A frame that lacks enough past frames is segmented alone.
 
-    `known` is the network's output for the last frame, if it was run before; `positions` then start with that frame.
+    `known` is the network's output for the last frame, if that is available; `positions` must then start with that
+    frame.
     """
     learns, last = network.temporal.learns_through_past, frames.shape[1] - 1
     outputs: dict[int, FrameOutput] = {}
@@ -125,9 +123,9 @@ def read_at(
 def reading_at(
     network: VideoNetwork, outputs: Mapping[int, FrameOutput], frames: Tensor, optical_flow: OpticalFlowTable, at: int
 ) -> Reading:
-    """The temporal module's reading of the frame at position `at`, with `outputs` by position in `frames`.
+    """Apply the temporal module at position `at`, given per-frame `outputs` by position in `frames`.
 
-    If an output that it reads is missing, the frame is read alone.
+    If a past output that the module needs is missing, the frame is segmented alone.
     """
     whole = all(at + offset in outputs for offset in network.offsets)
     past = {offset: outputs[at + offset] for offset in network.offsets} if whole else {}
@@ -135,10 +133,10 @@ def reading_at(
 
 
 def run_frames(network: VideoNetwork, frames: Sequence[Tensor]) -> list[FrameOutput]:
-    """Run the per-frame network on batches (B, 3, H, W); in one forward where that does not change the outputs.
+    """Run the per-frame network on several batches (B, 3, H, W), concatenated if that does not change the outputs.
 
-    Where batch norm normalizes by the statistics of its inputs (train mode) each batch has a forward of its own, as
-    everywhere in training; in one forward the output for a frame would depend on the other frames.
+    If BatchNorm is in train mode, each batch gets its own forward pass, because its output would otherwise depend on
+    the other batches.
     """
     if any(layer.training for layer in batch_norms(network.frame)):
         return [network.frame(images) for images in frames]
@@ -154,7 +152,7 @@ def run_frames(network: VideoNetwork, frames: Sequence[Tensor]) -> list[FrameOut
 
 
 def frame_before(network: VideoNetwork, output: VideoOutput, frames: Tensor) -> FrameOutput:
-    """The per-frame output one frame before the newest: from `output`, or by a forward of its own without gradient."""
+    """Return the per-frame output for the previous frame, from `output` or else computed without gradient."""
     if -1 in output.past:
         return output.past[-1]
     with torch.no_grad():
@@ -168,10 +166,10 @@ def fuse(
     optical_flow: OpticalFlow | None,
     still: Tensor | None = None,
 ) -> Tensor:
-    """Fused logits of a frame and one neighbor, however far away; `past` None: there is none.
+    """Return a frame's logits fused with those of one neighbor at any distance; `past` is None without a neighbor.
 
-    With `still`, L (B, 1, H, W), w ← (1 − L)·w + L·z replaces validity, w being the neighbor's warped logits and z the
-    frame's own (the published `tail_mask: sum`, where L may exceed 1). For score fusion only.
+    With `still`, a mask L (B, 1, H, W), the neighbor's warped logits w become (1 − L)·w + L·z, where z are the frame's
+    own logits. This is the published `tail_mask: sum`, in which L may exceed 1. It works only with score fusion.
     """
     if network.past == 0 or past is None:
         return network.temporal.read(now, []).logits
@@ -193,19 +191,20 @@ def supervised_terms(
     denominator: Denominator = "valid",
     dice_weight: float = 0.0,
 ) -> tuple[VideoOutput, dict[str, Tensor]]:
-    """Cross-entropy of the newest frame as term `name` and, if the head has auxiliary logits, as `name`_aux.
+    """Run the network, and return its output and the newest frame's cross-entropy terms, `name` and `name`_aux.
 
-    Further logits of the temporal module are supervised along with the fused ones: Σ wᵢ·CEᵢ / Σ wᵢ, the fused with 1.
+    Any extra logits of the temporal module are supervised too: the term is Σ wᵢ·CEᵢ / Σ wᵢ, with w = 1 for the final
+    logits.
 
     Args:
         network: The network, in the mode it should run in.
-        clip: Frames with labels, true or pseudo.
+        clip: Frames with ground-truth labels or pseudo-labels.
         name: Name of the term.
         aux_weight: Weight of the auxiliary logits relative to the main ones; 0: none.
         weights: (B, H, W) weights of the pixels.
         factor: Factor of all terms.
         denominator: See `cross_entropy`.
-        dice_weight: Weight of the term `name`_dice, in which all pixels weigh the same; 0: none.
+        dice_weight: Loss weight `name`_dice, which ignores `weights`; 0: none.
     """
 
     def mean(logits: Tensor) -> Tensor:
@@ -230,5 +229,5 @@ def enlarged_cross_entropy(
     weights: Tensor | None = None,
     denominator: Denominator = "valid",
 ) -> Tensor:
-    """`cross_entropy` of a network's logits, enlarged in the way in which they are enlarged when deployed."""
+    """Compute `cross_entropy` after upsampling the logits in the same way as at inference."""
     return cross_entropy(logits, labels, weights, denominator, network.align_corners)

@@ -1,8 +1,8 @@
-"""What DAFormer, HRDA and MIC (Hoyer et al.) add to ClassMix; `mic`, `quadmix` and `stcl` may have each part.
+"""The parts that DAFormer, HRDA and MIC (Hoyer et al.) add to ClassMix; `mic`, `quadmix` and `stcl` can use each.
 
-- Masked consistency (MIC, CVPR 2023): the network sees target frames of which random blocks are hidden, and learns the
-  pseudo labels of the whole frames from their surroundings.
-- Feature distance (DAFormer, CVPR 2022): on things, features stay near those of a frozen encoder.
+- Masked image consistency (MIC, CVPR 2023): random blocks of target frames are masked, and the network has to predict
+  the pseudo-labels of the whole frames from the context.
+- Feature distance (DAFormer, CVPR 2022): on thing classes, features are kept close to those of a frozen encoder.
 - Rare-class sampling (DAFormer): source frames with rare classes are drawn more often.
 """
 
@@ -27,16 +27,16 @@ from crossfade.models.video_network import VideoNetwork
 from crossfade.validation import Section
 
 HIDDEN_RGB = (0.485, 0.456, 0.406)
-"""Color of hidden pixels: ImageNet's mean, which networks normalize to 0 (published: 0 after normalization)."""
+"""The color of masked pixels: ImageNet's mean, which networks normalize to 0, as published."""
 
 
 class MaskedConfig(Section):
     """Options of masked consistency.
 
     Attributes:
-        weight: Weight of the term (published: 1).
+        weight: Loss weight (published: 1).
         block: Side of a block as a share of the frame's shorter side (published: 64 pixels of crops of 1,024).
-        ratio: Share of the blocks that are hidden (published: 0.7).
+        ratio: Share of the blocks that are masked (published: 0.7).
     """
 
     weight: PositiveFloat = 1.0
@@ -45,7 +45,7 @@ class MaskedConfig(Section):
 
 
 def hide(frames: Tensor, config: MaskedConfig) -> Tensor:
-    """Give random blocks of frames (B, T, 3, H, W) the color `HIDDEN_RGB`, the same blocks in all frames of a clip."""
+    """Mask random blocks of frames (B, T, 3, H, W) with `HIDDEN_RGB`, the same blocks in all frames of a clip."""
     height, width = frames.shape[-2:]
     side = max(1, round(config.block * min(height, width)))
     grid = (math.ceil(height / side), math.ceil(width / side))
@@ -61,14 +61,14 @@ THINGS = frozenset(
 """Classes that ImageNet contains: the published list, and the names that other label spaces have for them."""
 
 RATIO = 0.75
-"""Share of a feature's pixels that have to belong to one thing for the feature to count (published)."""
+"""The share of a feature cell's pixels that must belong to one thing class for the cell to count (published)."""
 
 
 class FeatureDistanceConfig(Section):
     """Options of the feature distance.
 
     Attributes:
-        weight: Weight of the term (published: 0.005).
+        weight: Loss weight (published: 0.005).
         to: The frozen encoder: with its published weights ("imagenet"), or of the "start" model.
         things: Names of the classes on whose pixels the term counts; empty: those of `THINGS` that the pair has.
     """
@@ -86,7 +86,7 @@ class FeatureDistance(nn.Module):
         named = config.things or tuple(name for name in class_names if name.lower() in THINGS)
         if not named:
             raise UserError(
-                f"feature_distance finds no thing among the classes {', '.join(class_names)}: name some in "
+                f"feature_distance finds no thing class among {', '.join(class_names)}: name some in "
                 "feature_distance.things, or set feature_distance: null"
             )
         super().__init__()
@@ -103,9 +103,9 @@ class FeatureDistance(nn.Module):
         self.anchor = anchor.eval().requires_grad_(False)
 
     def term(self, output: FrameOutput, image: Tensor, labels: Tensor) -> Tensor:
-        """weight · mean over things of ‖F(x) − F₀(x)‖₂, the norm taken over channels; 0 where there is no thing.
+        """Compute weight · mean ‖F(x) − F₀(x)‖₂ over the cells of thing classes; 0 if there are none.
 
-        `output` is the network's for `image` (B, 3, H, W), in the colors in which it saw them.
+        `output` is the student's output for `image` (B, 3, H, W), its augmented input. The norm is taken over channels.
         """
         features = output.features[self.stride]
         with torch.no_grad():
@@ -118,7 +118,7 @@ class FeatureDistance(nn.Module):
 
 
 def _features(encoder: nn.Module, image: Tensor) -> dict[int, Tensor]:
-    """Features by stride, of an encoder or of a whole per-frame network."""
+    """Return the features, by stride, of an encoder or of a whole per-frame network."""
     features: dict[int, Tensor] = encoder.encode(image) if isinstance(encoder, FrameModel) else encoder(image)
     return features
 
@@ -128,8 +128,8 @@ class RareClassConfig(Section):
 
     Attributes:
         temperature: Temperature of the softmax over 1 − frequency; lower values draw rarer classes (published: 0.01).
-        min_share: Share of a frame's pixels from which on the frame counts as one that shows a class (published: 3,000
-            pixels of GTA's 1914×1052).
+        min_share: The share of a frame's pixels that a class needs to count as present in it (published: 3,000 pixels
+            of GTA's 1914×1052).
     """
 
     temperature: PositiveFloat = 0.01
@@ -137,13 +137,13 @@ class RareClassConfig(Section):
 
 
 class MICPartsConfig(Section):
-    """The parts that a method may have; null: off.
+    """Options for the parts of DAFormer and MIC that a method may use; null switches a part off.
 
     Attributes:
         masked: Masked consistency.
         feature_distance: Distance to another encoder's features.
         rare_classes: Rare-class sampling of the source's frames.
-        mix_photometric: Strong color changes of the mixed and of the masked frames.
+        mix_photometric: Strong color augmentation of the mixed and of the masked frames.
     """
 
     masked: MaskedConfig | None = None
@@ -153,11 +153,11 @@ class MICPartsConfig(Section):
 
 
 def rare_class_weights(counts: np.ndarray, pixels: int, config: RareClassConfig) -> np.ndarray:
-    """The probability (N,) with which each frame is drawn: first a class is drawn, then one of the frames that show it.
+    """Return each frame's sampling probability (N,): a class is drawn first, and then a frame that contains it.
 
-    P(c) = softmax((1 − f_c) / T) over the classes that occur, f_c being the share of all labeled pixels; P(frame) =
-    Σ_c P(c) · [frame shows c] / |frames that show c|. If no frame shows enough of a class, all frames with any pixel of
-    it count. `counts` (N, K) are the pixels of each class in each frame, out of `pixels`.
+    P(c) = softmax((1 − f_c) / T) over the classes that occur, f_c being the share of all labeled pixels; P(frame) = Σ_c
+    P(c) · [frame shows c] / |frames that show c|. If no frame shows enough of a class, all frames with any pixel of it
+    count. `counts` (N, K) are the pixels of each class in each frame, out of `pixels`.
     """
     occurs = counts.sum(0) > 0
     counts = counts[:, occurs].astype(np.float64)

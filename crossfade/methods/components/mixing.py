@@ -1,7 +1,7 @@
-"""Mixing of clips: patches are pasted into every frame, with labels, optical flow, validity and weights.
+"""Mixing of clips: patches are pasted into every frame, together with their labels, optical flow and loss weights.
 
-ClassMix (Olsson et al., WACV 2021), across domains as in DACS (Tranheden et al., WACV 2021), pastes one patch, classes
-of a source clip onto a target clip. Several patches make the fused domains of `cross_domain_mixing`.
+ClassMix (Olsson et al., WACV 2021), applied across domains as in DACS (Tranheden et al., WACV 2021), pastes a single
+patch: some classes of a source clip onto a target clip. The mixed domains of `cross_domain_mixing` have several.
 """
 
 from collections.abc import Sequence
@@ -17,7 +17,7 @@ from crossfade.optical_flow.warp import warp
 
 
 def class_ids(names: Sequence[str], class_names: Sequence[str], key: str) -> list[int]:
-    """Ids of the classes that the option `key` names; an unknown one is a UserError."""
+    """Return the ids of the class names given in the option `key`; raises a UserError for an unknown name."""
     for name in names:
         if name not in class_names:
             raise unknown_name(f"class in {key}", name, class_names)
@@ -25,7 +25,7 @@ def class_ids(names: Sequence[str], class_names: Sequence[str], key: str) -> lis
 
 
 def present_classes(labels: Tensor, num_classes: int) -> Tensor:
-    """(B, K) bool: which classes occur in each sample of `labels`, (B, ...) int64, 255 = ignore."""
+    """Return a (B, K) bool mask of the classes that occur in each sample of `labels` (B, ...); 255 is ignored."""
     flat = labels.flatten(1)
     found = torch.zeros(len(flat), 256, dtype=torch.bool, device=labels.device)
     return found.scatter_(1, flat.clamp(0, 255), True)[:, :num_classes]
@@ -43,14 +43,14 @@ def pick_classes(candidates: Tensor, count: int | str) -> Tensor:
 
 
 def class_mask(labels: Tensor, classes: Tensor) -> Tensor:
-    """Where a label (B, ...) int64 is one of its sample's classes (B, K) bool; never where it is ignored."""
+    """Return a mask of the pixels in `labels` (B, ...) whose class is among the sample's `classes`, (B, K) bool."""
     table = torch.zeros(len(classes), 256, dtype=torch.bool, device=classes.device)
     table[:, : classes.shape[1]] = classes
     return table.gather(1, labels.flatten(1)).view(labels.shape)
 
 
 def clip_mask(labels: Tensor, classes: Tensor, sure: Tensor | None = None) -> Tensor:
-    """`class_mask` of clips (B, T, H, W), within `sure`; a frame without any label has the newest frame's mask."""
+    """Return `class_mask` for clips (B, T, H, W), limited to `sure`; unlabeled frames get the newest frame's mask."""
     mask = class_mask(labels, classes)
     mask = mask if sure is None else mask & sure
     unlabeled = (labels == IGNORE).flatten(2).all(2)[:, :, None, None]
@@ -81,8 +81,8 @@ class Layer:
         frames: (B, T, 3, H, W).
         labels: (B, T, H, W) int64.
         mask: (B, T, H, W) bool: where it is pasted.
-        optical_flow: its optical flow. None for a patch that does not move: there the optical flow below is kept but
-            becomes invalid, so that nothing is propagated inside the patch.
+        optical_flow: its optical flow, or None for a still patch. Under a still patch, the optical flow is marked
+            invalid, so that nothing is propagated there.
         weight: (B, T, H, W) weights of its pixels in a loss; None: 1.
     """
 
@@ -167,13 +167,13 @@ def _mixed_optical_flow(
 
 
 def within_origin(optical_flow: OpticalFlow, here: Tensor, there: Tensor) -> OpticalFlow:
-    """Make optical flow i→j invalid where it leads from one layer to another; these are given as (B, H, W) each."""
+    """Invalidate optical flow i→j that leads from one layer into another; both layer maps are (B, H, W)."""
     reached, inside = warp(there[:, None].float(), optical_flow.flow, "nearest")
     return OpticalFlow(optical_flow.flow, optical_flow.valid & inside & (reached.round() == here[:, None]))
 
 
 def whole(clip: Clip, weight: Tensor | None) -> Layer:
-    """A clip with labels as the lowest layer; its pixels weigh `weight` (B, H, W) in all frames, None: 1."""
+    """Turn a labeled clip into the base layer, with the loss weights `weight` (B, H, W) in all frames; None: 1."""
     assert clip.labels is not None
     spread = None if weight is None else weight[:, None].expand(-1, clip.length, -1, -1)
     everywhere = torch.ones_like(clip.labels, dtype=torch.bool)
@@ -181,7 +181,7 @@ def whole(clip: Clip, weight: Tensor | None) -> Layer:
 
 
 def rolled(clip: Clip) -> Clip:
-    """The same clips, each replaced by its neighbor in the batch."""
+    """Return the batch with each clip replaced by its neighbor."""
     return Clip(
         clip.frames.roll(1, 0),
         None if clip.labels is None else clip.labels.roll(1, 0),

@@ -1,9 +1,10 @@
-"""Pseudo labels: how a network labels clips, how labels are warped along optical flow, and how they weigh in a loss.
+"""Pseudo-labels: how a network labels clips, how labels are warped by optical flow, and how they are weighted.
 
-A labeler predicts the newest frame (`own`) and the frame before, whose prediction is warped over optical flow
-(`warped`; TPS and STCL). The other combinations are those of UnifiedVideoDA's study (arXiv 2402.00868): agreement
-(UDA-VSS, MOM) with exemptions for confident pixels or rare classes, and greater confidence (DA-VSN). The study's upper
-bound needs the true labels; it is `crossfade.metrics.pseudo_label_quality`, which nothing that trains may import.
+The labeler predicts the newest frame (`own`) and the previous frame, whose prediction is warped by optical flow
+(`warped`, as in TPS and STCL). The other ways to combine the two follow the UnifiedVideoDA study (arXiv 2402.00868):
+keep pixels where they agree (UDA-VSS, MOM), optionally also confident pixels or rare classes, or take the more
+confident one (DA-VSN). The study's upper bound needs ground truth, so it is in
+`crossfade.metrics.pseudo_label_quality`, which training code must not import.
 """
 
 from dataclasses import dataclass, replace
@@ -28,15 +29,15 @@ OverOpticalFlow = Literal["now", "warped", "agreement", "agreement_or_sure", "ag
 
 
 class WeightingConfig(Section):
-    """How pseudo labels weigh by their confidence.
+    """Options for weighting pseudo-labels by their confidence.
 
     Attributes:
         threshold: Confidence above which a pixel counts as confident, in [0, 1].
-        class_decay: Above 0, each class has a running threshold of its own with this decay, never above `threshold`
-            (see `running_thresholds`).
-        weighting: "share": every pseudo label weighs the share of confident pixels of its frame; "batch_share": of its
-            batch (published for DACS, DAFormer and MIC); "threshold": confident pixels weigh 1, others 0; "none": all
-            weigh 1.
+        class_decay: If above 0, each class gets an adaptive threshold, an EMA with this decay that never exceeds
+            `threshold` (see `running_thresholds`).
+        weighting: "share": all pseudo-labels of a frame are weighted by its share of confident pixels; "batch_share":
+            by the batch's share (published for DACS, DAFormer and MIC); "threshold": confident pixels get weight 1 and
+            the others 0; "none": all get weight 1.
     """
 
     threshold: float = Field(default=0.9, ge=0.0, le=1.0)
@@ -45,21 +46,24 @@ class WeightingConfig(Section):
 
 
 class LabelConfig(WeightingConfig):
-    """How the target's pseudo labels are made and weighed.
+    """Options for making and weighting the target's pseudo-labels.
 
     Attributes:
-        labeler: "ema": the teacher; "self": the student in train mode; and, for methods with a frozen labeler,
-            "frozen": the start model; "frozen_then_self": that, and from `switch` on the student (published).
+        labeler: The network that makes them. "ema": the EMA teacher; "self": the student in train mode. `stcl` also has
+            "frozen": the source model; and "frozen_then_self": the source model until `switch`, then the student
+            (published).
         switch: Share of the steps after which the student labels (published: 8,000 of 40,000).
-        over_optical_flow: Which prediction is used, see `combine_over_optical_flow` (published: "warped"; all but "now"
-            cost the labeler a frame more).
-        fill: Labels where the optical flow is not valid: with "warped" the frame's "own" prediction (one more forward),
-            or "ignore"; "none": optical flow counts as valid everywhere (published).
-        mirror: Probability that the labeler sees the frames mirrored (published: 0.5).
-        mirror_warp: "correct": the optical flow is mirrored with its sign, and the prediction is mirrored back before
-            it is warped; "legacy": the optical flow is mirrored as an array, and the mirrored prediction is warped with
-            optical flow that is not mirrored (published).
-        conf_previous: Confidence of the frame before: "softmax", or the greatest "raw_logit" (published).
+        over_optical_flow: How the predictions for the current and the previous frame are combined; see
+            `combine_over_optical_flow` (published: "warped"). All values but "now" need one more forward pass of the
+            labeler.
+        fill: What "warped" does where the optical flow is invalid. "own": use the current frame's prediction (one more
+            forward pass); "ignore": ignore the pixel; "none": treat all optical flow as valid (published).
+        mirror: Probability that the labeler's input is flipped horizontally (published: 0.5).
+        mirror_warp: "correct": flipping negates the horizontal optical flow, and the prediction is flipped back before
+            it is warped. "legacy": the optical flow is flipped without the sign change, and the flipped prediction is
+            warped by unflipped optical flow (published).
+        conf_previous: How confidence is measured in earlier frames: by the "softmax", or by the largest "raw_logit"
+            (published).
     """
 
     labeler: Literal["ema", "frozen", "frozen_then_self", "self"] = "ema"
@@ -76,28 +80,28 @@ class LabelConfig(WeightingConfig):
         return self.over_optical_flow != "warped" or self.fill == "own"
 
     def without_frozen(self, method: str) -> "LabelConfig":
-        """The same options, checked for a method without a frozen labeler."""
+        """Return the options after checking that they ask for no frozen labeler, which `method` lacks."""
         if self.labeler not in ("self", "ema"):
             raise ValueError(f"{method} has no labeler '{self.labeler}': choose self or ema")
         return self
 
     def past(self, network_past: int) -> int:
-        """How many frames before the newest the labeler reads."""
+        """Return the number of earlier frames that the labeler needs."""
         return network_past + (0 if self.over_optical_flow == "now" else 1)
 
 
 @dataclass(frozen=True)
 class PseudoLabels:
-    """Pseudo labels of the newest T frames of a batch of clips.
+    """Pseudo-labels of the newest T frames of a batch of clips.
 
     Attributes:
         labels: (B, T, H, W) int64, newest last; 255 = ignore.
         confidence: (B, T, H, W) confidence of the labels.
-        disagreement: Share of the pixels with valid optical flow whose two predictions differ; None for a labeler with
-            one prediction.
-        own: (B, H, W) int64 prediction for the newest frame itself, of a labeler that combines two predictions.
-        warped: (B, H, W) int64 prediction for the frame before, warped to the newest; 255 where the optical flow is not
-            valid.
+        disagreement: Among the pixels with valid optical flow, the share where `own` and `warped` differ; None unless
+            both exist.
+        own: (B, H, W) int64 prediction for the newest frame alone, if the labels combine two frames' predictions.
+        warped: (B, H, W) int64 prediction for the previous frame, warped to the newest; 255 where the optical flow is
+            not valid.
     """
 
     labels: Tensor
@@ -116,10 +120,11 @@ def pseudo_labels(
     thresholds: Tensor | None = None,
     rare: Tensor | None = None,
 ) -> PseudoLabels:
-    """Label the newest frames of a clip, the newest one also from the frame before it; each frame is encoded once.
+    """Pseudo-label the newest `frames` frames of a clip, encoding each frame once.
 
-    The frame before is always labeled, older ones if the network reads them; the others are ignored with confidence 0.
-    Frames before the newest get their own predictions, never warped ones.
+    Only the newest frame's labels can include a warped prediction; earlier frames get their own predictions. Frames
+    older than the previous one are labeled only if the network takes them as input, and are otherwise ignored, with
+    confidence 0.
 
     Args:
         network: The labeler, in the mode it should run in.
@@ -139,7 +144,7 @@ def pseudo_labels(
     size = (clip.frames.shape[-2], clip.frames.shape[-1])
 
     def fused(at: int) -> Tensor:
-        """Logits (B, K, H, W) of the frame at a position, as the labeler saw it (mirrored or not)."""
+        """Return the logits (B, K, H, W) of the frame at a position, still flipped if the input was."""
         reading = reading_at(network, outputs, seen.frames, seen.optical_flow, at)
         return network.enlarged(reading.logits.float(), size)
 
@@ -179,7 +184,7 @@ def pseudo_labels(
 
 
 def _positions(network: VideoNetwork, config: LabelConfig, last: int, frames: int) -> list[int]:
-    """Positions of the frames that the labeler encodes, ascending."""
+    """Return the positions of the frames that the labeler encodes, in ascending order."""
     reads = (*network.offsets, 0)
     want_previous = config.over_optical_flow != "now"
     positions = {last + offset for offset in reads} if config.needs_own else set()
@@ -211,12 +216,12 @@ def combine_over_optical_flow(
     thresholds: Tensor | None = None,
     rare: Tensor | None = None,
 ) -> tuple[Tensor, Tensor]:
-    """Pseudo labels and confidences from the predictions for a frame and for the frame before it.
+    """Combine the predictions for the current and the warped previous frame into pseudo-labels and confidences.
 
     Args:
         own: (B, K, H, W) probabilities of the frame itself; None only with "warped": pixels without valid optical flow
             are then ignored.
-        warped: (B, K, H, W) probabilities of the frame before, warped to this one; None only with "now".
+        warped: (B, K, H, W) probabilities of the previous frame, warped to this one; None only with "now".
         valid: (B, 1, H, W) bool, where the optical flow is valid; elsewhere every combination falls back on `own`.
         how: "now": own alone; "warped": the neighbor's; "agreement": own, ignored where the two differ;
             "agreement_or_sure": the same, but own is kept above its class's threshold; "agreement_or_rare": the same,
@@ -257,7 +262,7 @@ def combine_over_optical_flow(
 
 @final
 class ConfidenceWeighting(nn.Module):
-    """Weighs pseudo labels, and keeps the running thresholds (K,) of the classes."""
+    """Weights pseudo-labels by confidence, and holds the adaptive per-class thresholds (K,)."""
 
     thresholds: Tensor
 
@@ -267,7 +272,7 @@ class ConfidenceWeighting(nn.Module):
         self.register_buffer("thresholds", torch.full((num_classes,), config.threshold))
 
     def weigh(self, labels: Tensor, confidence: Tensor) -> tuple[Tensor, Tensor]:
-        """`confidence_weight` of pseudo labels (B, H, W); running thresholds move on."""
+        """Return the `confidence_weight` of pseudo-labels (B, H, W), and update the adaptive thresholds."""
         p = self.config
         if p.class_decay == 0:
             return confidence_weight(confidence, p.threshold, p.weighting)
@@ -277,10 +282,10 @@ class ConfidenceWeighting(nn.Module):
 
 
 def running_thresholds(thresholds: Tensor, labels: Tensor, confidence: Tensor, ceiling: float, decay: float) -> Tensor:
-    """Thresholds (K,) that follow the mean confidence of each class, so that hard classes get pseudo labels as well.
+    """Move per-class thresholds (K,) toward each class's mean confidence, so that hard classes get labels too.
 
-    t_k ← decay·t_k + (1 − decay)·min(ceiling, mean confidence of the pixels labeled k); classes that a batch lacks
-    keep theirs. `labels` and `confidence` are (B, H, W).
+    t_k ← decay·t_k + (1 − decay)·min(ceiling, mean confidence of the pixels labeled k); classes that a batch lacks keep
+    theirs. `labels` and `confidence` are (B, H, W).
     """
     classes = len(thresholds)
     pixels = class_counts(labels, classes).sum(0)
@@ -290,9 +295,9 @@ def running_thresholds(thresholds: Tensor, labels: Tensor, confidence: Tensor, c
 
 
 def confidence_weight(confidence: Tensor, threshold: float | Tensor, weighting: Weighting) -> tuple[Tensor, Tensor]:
-    """Loss weights of pseudo labels (DACS, Tranheden et al., WACV 2021, equation 4), see WeightingConfig.
+    """Compute the loss weights of pseudo-labels (DACS, Tranheden et al., WACV 2021, equation 4); see WeightingConfig.
 
-    Pixels count as confident above `threshold`, one for all of them or (B, H, W).
+    A pixel is confident if it exceeds `threshold`, which is a number or a map (B, H, W).
 
     Returns:
         Weights (B, H, W), and the share of confident pixels of the batch, a scalar.

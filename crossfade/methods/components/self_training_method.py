@@ -1,7 +1,7 @@
-"""The base of the self-training methods: an EMA teacher, augmentation, pseudo labels and the collapse monitor.
+"""Base classes of the self-training methods: EMA teacher, augmentation, pseudo-labels and the collapse monitor.
 
-A step mirrors and zooms both clips, labels the target's newest frame, weighs the pseudo labels by their confidence, and
-leaves the loss terms of the student to the method (`student_terms`).
+A step flips and zooms the clips of both domains, pseudo-labels the newest target frame, and weights those labels by
+their confidence. The subclass then computes the student's loss terms in `student_terms`.
 """
 
 from abc import ABC, abstractmethod
@@ -49,25 +49,25 @@ from crossfade.models.video_network import VideoNetwork, VideoOutput
 from crossfade.visualization import mixed_figure
 
 RAREST = 1e-3
-"""Share of the pixels below which a class of labels by another model weighs no more: many of them are mistakes."""
+"""The class frequency below which a separate teacher's labels are not upweighted further; many of them are errors."""
 
 
 class SelfTrainingMethodConfig(MethodConfig):
     """Options that every self-training method has.
 
     Attributes:
-        teacher: Who labels the target, and which network is deployed.
-        batch_norm: Batch-norm statistics of student, teacher and deployed network.
+        teacher: Which model pseudo-labels the target, and which network is deployed.
+        batch_norm: BatchNorm statistics of student, teacher and deployed network.
         guards: Guards against a training that makes the network worse; off by default.
-        class_balance: Power of the inverse class frequency by which pixels with true labels weigh; 0: all the same.
-            Without it, rare classes are not learned in a few hundred steps. Pseudo labels never get these weights: a
-            rare class that is predicted wrongly would confirm itself. Those of another teacher have weights of their
-            own, see OfflineConfig.
+        class_balance: Exponent of the inverse class frequency that weights pixels with ground-truth labels; 0: equal
+            weights. Without it, rare classes are not learned in a few hundred steps. The student's own pseudo-labels
+            never get these weights, because false positives of a rare class would reinforce themselves. A separate
+            teacher's labels have their own weights; see OfflineConfig.
         aux_weight: Weight of the auxiliary head's cross-entropy, where the network has one.
-        source_geometric: Mirroring and zoom of the source.
-        target_geometric: Mirroring and zoom of the target.
-        source_photometric: Color changes of the supervised source frames.
-        target_style: Source frames, pasted ones included, take the look of target frames; null: off.
+        source_geometric: Random flip and zoom of the source.
+        target_geometric: Random flip and zoom of the target.
+        source_photometric: Color augmentation of the supervised source frames.
+        target_style: Style transfer from target frames to source frames, including pasted ones; null: off.
     """
 
     teacher: TeacherConfig = TeacherConfig()
@@ -82,24 +82,25 @@ class SelfTrainingMethodConfig(MethodConfig):
 
     @property
     def other_teacher(self) -> TeacherSource | None:
-        """See MethodConfig."""
+        """The teacher's options if it is a separate model; otherwise None."""
         return self.teacher if self.teacher.is_another else None
 
     @property
     def offline(self) -> OfflineConfig | None:
-        """See MethodConfig."""
+        """The options for pseudo-labeling the target before training, or None."""
         return self.teacher.offline
 
 
 @dataclass(frozen=True)
 class LabeledBatch:
-    """What the student learns from in step `step` (from 0) of `total`, and whether figures are wanted.
+    """The student's training data at step `step` (counted from 0) of `total`; `draw` asks for figures.
 
     Attributes:
-        labeled: The source clip, mirrored and zoomed, in its own colors, with true labels; None: the method reads none.
-        target: The same of the target, without labels.
-        pseudo: Pseudo labels of the target.
-        weight: (B, H, W) loss weights of the pseudo labels of the newest frame.
+        labeled: The labeled source clip, flipped and zoomed but without color augmentation; None if the method uses no
+            source.
+        target: The unlabeled target clip, transformed in the same way.
+        pseudo: Pseudo-labels of the target.
+        weight: (B, H, W) loss weights of the pseudo-labels of the newest frame.
     """
 
     labeled: Clip | None
@@ -112,13 +113,13 @@ class LabeledBatch:
 
     @property
     def source(self) -> Clip:
-        """The source clip of a method that reads one."""
+        """The source clip; only for methods that use the source."""
         assert self.labeled is not None
         return self.labeled
 
     @property
     def labels(self) -> Tensor:
-        """(B, H, W) int64 pseudo labels of the newest frame, 255 = none."""
+        """(B, H, W) int64 pseudo-labels of the newest frame, 255 = none."""
         return self.pseudo.labels[:, -1]
 
 
@@ -127,7 +128,7 @@ Figures = dict[str, np.ndarray]
 
 
 class SelfTrainingMethod(Method, ABC):
-    """A method whose student learns from pseudo labels of the target."""
+    """A method whose student learns from pseudo-labels of the target."""
 
     config: SelfTrainingMethodConfig
 
@@ -138,7 +139,7 @@ class SelfTrainingMethod(Method, ABC):
         network: VideoNetwork,
         class_names: Sequence[str],
     ) -> None:
-        """Copy the network as the teacher; pseudo labels weigh by `weighting`."""
+        """Copy the network as the EMA teacher; `weighting` says how pseudo-labels are weighted."""
         super().__init__(config, network, class_names)
         self.statistics = BatchNormPolicy(config.batch_norm, network)
         self.teacher = Teacher(config.teacher, self.statistics, network)
@@ -152,24 +153,27 @@ class SelfTrainingMethod(Method, ABC):
         self.distance = None if distance is None else FeatureDistance(distance, network, class_names)
 
     def set_teacher(self, network: VideoNetwork) -> None:
-        """See Method. A teacher that reads more frames than a clip has reads the newest as the first of a video."""
+        """Use a frozen copy of a separate network as the teacher.
+
+        If a clip is shorter than that network's input, it counts as the start of a video.
+        """
         self.teacher.other = frozen_copy(network).to(next(self.network.parameters()).device)
 
     def set_label_pixels(self, pixels: Sequence[int]) -> None:
-        """Set how frequent the classes are in labels written before the training; see `class_balance`."""
+        """Set the class frequencies of the offline pseudo-labels, for the teacher's `class_balance`."""
         balance = (self.config.offline or self.config.teacher).class_balance
         if balance > 0:
             self.label_weights = balanced_weights(pixels, balance, RAREST)
 
     def sampling_weights(self, source: Clips) -> np.ndarray | None:
-        """Higher probabilities for frames that show rare classes, with `rare_classes`."""
+        """Return the probabilities of rare-class sampling, or None if `rare_classes` is off."""
         if self.parts.rare_classes is None:
             return None
         height, width = source.domain.size
         return rare_class_weights(source.class_counts(), height * width, self.parts.rare_classes)
 
     def prepare(self, source: Iterable[Clip] | None, target: Iterable[Clip] | None) -> None:
-        """Estimate the batch-norm statistics that training starts with, and the class shares of the start model."""
+        """Estimate the BatchNorm statistics that training starts with, and the class shares of the source model."""
         assert target is not None
         self.statistics.start(self.network, target)
         self.teacher.start(self.network)
@@ -203,28 +207,28 @@ class SelfTrainingMethod(Method, ABC):
         return StepOutput(terms, scalars, figures, record)
 
     def frames_read(self, step: int, clip: Clip) -> Clip:
-        """The frames of a clip that a step reads; by default all."""
+        """Return the frames of a clip that a step uses; by default all."""
         return clip
 
     def _given(self, target: Clip) -> PseudoLabels:
-        """The labels that a clip brings, written before the training; they are certain."""
+        """Return the clip's offline pseudo-labels, with a confidence of 1."""
         labels = newest(target, self.network.past + 1).labels
         if labels is None:
             raise missing_teacher(self.config.teacher)
         return PseudoLabels(labels, (labels != IGNORE).float())
 
     def label(self, step: int, total: int, target: Clip) -> PseudoLabels:
-        """Pseudo labels of the newest frame of a mirrored and zoomed clip, by default the teacher's predictions."""
+        """Pseudo-label the newest frame of a flipped and zoomed clip, by default with the teacher."""
         probabilities = self.teacher.predict(target.frames, target.optical_flow)
         confidence, labels = probabilities.max(1)
         return PseudoLabels(labels[:, None], confidence[:, None])
 
     @abstractmethod
     def student_terms(self, batch: LabeledBatch) -> tuple[Terms, Figures]:
-        """The loss terms of the student, which is in train mode, and figures if `batch.draw`."""
+        """Return the loss terms of the student, which is in train mode, and figures if `batch.draw` is set."""
 
     def source_terms(self, source: Clip) -> tuple[VideoOutput, Clip, Terms]:
-        """The network's output for a labeled clip after its color changes, that clip, and the supervised terms."""
+        """Color-augment a labeled clip and run the student; returns its output, its input and the loss terms."""
         shown = photometric(source, self.config.source_photometric)
         weights = self.true_weight(source.labels_now)
         output, terms = supervised_terms(self.network, shown, "source", self.config.aux_weight, weights)
@@ -233,9 +237,9 @@ class SelfTrainingMethod(Method, ABC):
         return output, shown, terms
 
     def class_mixed(self, batch: LabeledBatch, classes: int | Literal["half"]) -> Mixed:
-        """The target with so many classes of the source, or "half" of those in the frame, pasted onto it (ClassMix).
+        """Paste `classes` source classes, or "half" of those in the frame, onto the target (ClassMix).
 
-        One set of classes serves all frames of a clip. With 0 classes, the target stays as it is.
+        All frames of a clip get the same classes. With 0 classes, the target is returned unmixed.
         """
         base = whole(with_now_labels(batch.target, batch.labels), batch.weight)
         if classes == 0:
@@ -255,7 +259,7 @@ class SelfTrainingMethod(Method, ABC):
         factor: float,
         dice_weight: float = 0.0,
     ) -> tuple[Terms, tuple[Tensor, Tensor]]:
-        """Cross-entropy of mixed clips under strong color changes, and what the network saw of them, for `figures`."""
+        """Color-augment mixed clips and compute their loss terms; also returns frames and labels for `figures`."""
         frames = photometric_frames(mixed.frames, colors)
         clip, weight = Clip(frames, mixed.labels, mixed.optical_flow, names), mixed.weight[:, -1]
         _, terms = supervised_terms(
@@ -264,7 +268,7 @@ class SelfTrainingMethod(Method, ABC):
         return terms, (frames, mixed.labels)
 
     def masked_terms(self, target: Clip, batch: LabeledBatch) -> Terms:
-        """Cross-entropy of target frames of which blocks are hidden, with `masked`; their colors change before that."""
+        """Compute the masked consistency loss on color-augmented target frames; empty if `masked` is off."""
         p, aux_weight = self.parts, self.config.aux_weight
         if p.masked is None:
             return {}
@@ -273,11 +277,11 @@ class SelfTrainingMethod(Method, ABC):
         return supervised_terms(self.network, clip, "masked", aux_weight, batch.weight, p.masked.weight)[1]
 
     def figures(self, batch: LabeledBatch, name: str, shown: dict[str, tuple[Tensor, Tensor]]) -> Figures:
-        """Batches of frames (B, T, 3, H, W) beside their labels (B, T, H, W) as one figure, if `batch.draw`."""
+        """Draw frames (B, T, 3, H, W) next to their labels (B, T, H, W) in one figure, if `batch.draw` is set."""
         return {name: mixed_figure(shown, self.num_classes)} if batch.draw and shown else {}
 
     def after_step(self, step: int) -> None:
-        """Move the teacher towards the student; a collapse takes both back to earlier weights."""
+        """Update the EMA teacher; after a class collapse, restore earlier weights of teacher and student."""
         self.teacher.update(self.network, step)
         if self.monitor is not None:
             self.monitor.after_step(step, self.network, self.teacher.network)
@@ -288,13 +292,13 @@ class SelfTrainingMethod(Method, ABC):
         return self.monitor is not None and self.monitor.stopped
 
     def finish(self, source: Iterable[Clip] | None, target: Iterable[Clip] | None) -> None:
-        """Give the deployed network its final batch-norm statistics, and the start model's share in its weights."""
+        """Set the deployed network's final BatchNorm statistics, and interpolate it with the source model."""
         self.statistics.finish(self.deployed(), target, source)
         if self.start is not None:
             update_ema(self.deployed(), self.start, 1.0 - self.config.guards.start_share, buffers=True)
 
     def state_dict(self) -> dict[str, Any]:
-        """The teacher, the thresholds of the classes, and the collapse monitor."""
+        """Return the state of the teacher, the per-class thresholds and the collapse monitor."""
         return {
             "teacher": self.teacher.network.state_dict(),
             "weighting": self.weighting.state_dict(),
@@ -309,11 +313,11 @@ class SelfTrainingMethod(Method, ABC):
             self.monitor.load_state_dict(state["monitor"])
 
     def deployed(self) -> VideoNetwork:
-        """The teacher or the student."""
+        """Return the EMA teacher or the student, as `teacher.deploy` says."""
         return self.teacher.deployed(self.network)
 
     def kept_step(self, total: int) -> int:
-        """The last step, or the last good one before a collapse."""
+        """Return the last step, or the last good one if a collapse ended the run."""
         return self.monitor.good_step if self.monitor is not None and self.monitor.stopped else total
 
     @property
@@ -324,10 +328,10 @@ class SelfTrainingMethod(Method, ABC):
 
 
 class PseudoLabelMethodConfig(SelfTrainingMethodConfig):
-    """Options of a self-training method whose pseudo labels may be warped from the frame before.
+    """Options of a self-training method whose pseudo-labels may be warped from the previous frame.
 
     Attributes:
-        labels: How pseudo labels are made and weighed.
+        labels: How pseudo-labels are made and weighted.
     """
 
     labels: LabelConfig = LabelConfig()
@@ -336,13 +340,13 @@ class PseudoLabelMethodConfig(SelfTrainingMethodConfig):
     def _mirrors_in_one_way(self) -> Self:
         if self.teacher.flip:
             raise ValueError(
-                f"{self.name} mirrors the labeler's frames by `labels.mirror` (a probability): remove `teacher.flip`"
+                f"{self.name} flips the labeler's input with `labels.mirror` (a probability): remove `teacher.flip`"
             )
         return self
 
 
 class PseudoLabelMethod(SelfTrainingMethod, ABC):
-    """A self-training method whose pseudo labels may be warped from the frame before."""
+    """A self-training method whose pseudo-labels may be warped from the previous frame."""
 
     config: PseudoLabelMethodConfig
 
@@ -350,18 +354,18 @@ class PseudoLabelMethod(SelfTrainingMethod, ABC):
         super().__init__(config, config.labels, network, class_names)
 
     def label(self, step: int, total: int, target: Clip) -> PseudoLabels:
-        """Pseudo labels of the newest frame by the teacher or by the student."""
+        """Pseudo-label the newest frame with the teacher or the student."""
         return self.labels_by(self.labeler(step, total), target, 1)
 
     def labeler(self, step: int, total: int) -> VideoNetwork:
-        """The network that labels at a step: another model as teacher comes before `labels.labeler`."""
+        """Return the network that labels at a step; a separate teacher takes precedence over `labels.labeler`."""
         p = self.config.labels
         if self.config.teacher.is_another and (p.labeler != "frozen_then_self" or step < p.switch * total):
             return self.teacher.labeler
         return self.teacher.network if p.labeler == "ema" else self.network
 
     def labels_by(self, network: VideoNetwork, target: Clip, frames: int) -> PseudoLabels:
-        """Pseudo labels of the newest `frames` frames by a network, in the mode it is in; see `pseudo_labels`."""
+        """Pseudo-label the newest `frames` frames with a network in its current mode; see `pseudo_labels`."""
         p, thresholds = self.config.labels, self.weighting.thresholds
         rare = None
         if p.over_optical_flow == "agreement_or_rare":

@@ -98,7 +98,7 @@ class Encoder(nn.Module):
                 raise
             own, given = ("x".join(map(str, size[-2:])) for size in (self.body.default_cfg["input_size"], image.shape))
             raise UserError(
-                f"encoder '{self.name}', which was made for images of {own} pixels, cannot read images of {given} "
+                f"encoder '{self.name}', which was made for images of {own} pixels, cannot take images of {given} "
                 f"({first_line(error)}): choose another encoder, such as convnext_tiny, or another size"
             ) from error
         finally:

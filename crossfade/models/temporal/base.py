@@ -12,7 +12,7 @@ from crossfade.models.temporal.schedule import Schedule, SlidingMemory
 from crossfade.optical_flow.field import OpticalFlow
 
 Slot = dict[str, Tensor]
-"""Memory of one frame: named tensors that only the module that made them interprets."""
+"""The stored state of one frame: named tensors that only the module that made them interprets."""
 
 
 @dataclass(frozen=True)
@@ -92,13 +92,13 @@ class TemporalModule(nn.Module, ABC):
         """
 
     def mismatch(self, slot: Slot, image: Tensor) -> Tensor:
-        """How poorly a slot fits the frame it is aligned with, a scalar; used by adaptive key-frame schedules."""
+        """Score how poorly an aligned slot fits a frame, as a scalar; adaptive key-frame schedules use this."""
         return image.new_zeros(())
 
 
 @final
 class NoMemory(TemporalModule):
-    """No memory: every frame is segmented on its own."""
+    """The absence of a temporal module: every frame is segmented on its own."""
 
     config_class = Arguments
     starts_as_identity = True

@@ -26,7 +26,7 @@ class DAVSSModuleConfig(Arguments):
         threshold: a frame whose mean distortion, in [0, 1], exceeds this also becomes a key frame.
         width: factor of the numbers of channels of the optical flow and correction networks; 1 as published.
         optical_flow: "own": estimated by a network of this module; "clip": the optical flow of the clip.
-        stride: of the grid on which logits are carried along; 4 as published. At 1 they blur less from frame to frame.
+        stride: of the grid on which logits are warped; 4 as published. At 1 they blur less from frame to frame.
         align_corners: how maps, also the logits of key frames, are resized; True as published; None: as in the frame
             model.
     """
@@ -126,7 +126,7 @@ def _size(maps: Tensor, stride: int = 1) -> tuple[int, int]:
 
 
 def _block(inputs: int, outputs: int) -> nn.Sequential:
-    """A separable 3x3 convolution, batch norm and ReLU after each half, and both once more at the end."""
+    """A separable 3x3 convolution, BatchNorm and ReLU after each half, and both once more at the end."""
     return nn.Sequential(
         nn.Conv2d(inputs, inputs, 3, padding=1, groups=inputs),
         nn.BatchNorm2d(inputs),

@@ -81,7 +81,7 @@ class DTERN(TemporalModule):
         return {"first": gather(trunk, first), "second": gather(trunk, second)}
 
     def read(self, output: FrameOutput, slots: list[Slot]) -> Reading:
-        """See the class."""
+        """Refine the frame's features with the exemplars of earlier frames, and classify them."""
         if not slots:
             return Reading(output.logits)
         x = self._trunk(output)

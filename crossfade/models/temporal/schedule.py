@@ -23,14 +23,14 @@ class Schedule(ABC):
 
     @abstractmethod
     def reads(self, t: int, stored: Sequence[int], mismatch: Callable[[int], float]) -> list[int]:
-        """The frames whose slots are read at frame `t`, oldest first, out of those that are `stored`.
+        """Return the indices of the `stored` frames whose slots are used at frame `t`, oldest first.
 
         `mismatch` tells how poorly the slot of a stored frame fits frame `t`.
         """
 
     @abstractmethod
     def keeps(self, t: int, stored: Sequence[int], read: Sequence[int]) -> list[int]:
-        """The frames whose slots are kept after frame `t`, at which those of `read` were read; may include `t`."""
+        """Return the frames whose slots are kept after frame `t`, where `read` were used; this may include `t`."""
 
 
 @final

@@ -66,7 +66,7 @@ class TMANet(TemporalModule):
         return {"features": output.features[self.stride]}
 
     def read(self, output: FrameOutput, slots: list[Slot]) -> Reading:
-        """See the class."""
+        """Attend from the frame's features over those of the earlier frames, and classify the result."""
         places = len(self.memory_keys)
         slots = slots or [self.encode(output)]
         memory = [slot["features"] for slot in [slots[0]] * (places - len(slots)) + slots]
