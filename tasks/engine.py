@@ -1,4 +1,4 @@
-"""What runs the stages of a flow, whether here or on a cluster."""
+"""The interface of engines, which execute a flow's stages on this machine or on a cluster."""
 
 import os
 import re
@@ -11,40 +11,40 @@ from pathlib import Path
 from tasks.graph import Stage
 
 LOGS = Path(".prefect/stages")
-"""Folder of what stages on other machines print; a file is deleted when its stage is done."""
+"""The folder for the logs of stages on other machines; a log is deleted when its stage has succeeded."""
 
 PERIOD = 2.0
-"""Seconds between two looks at a stage that runs on another machine."""
+"""Seconds between two status checks of a stage that runs on another machine."""
 
 NO_HTTPX = " *"
-"""At the end of $no_proxy, lets httpx alone ignore all proxies. Prefect's client, which is built on it, asks a server
-on this machine, and would else fail at a SOCKS proxy that it need not ask; stages may need the proxy."""
+"""A suffix of $no_proxy that makes httpx, and no other library, ignore all proxies. Prefect's client uses httpx to
+reach a server on this machine and would otherwise fail on a SOCKS proxy, which stages may still need."""
 
 
 class EngineError(Exception):
-    """A stage that must not be tried again: it was canceled, or it asks for what does not exist."""
+    """A stage failure that must not be retried: the stage was canceled, or its resources do not exist."""
 
 
 class Engine(ABC):
-    """Runs stages. The flow calls `run` in one thread for each stage whose needs are done."""
+    """Executes stages. The flow calls `run` in a separate thread for each stage whose dependencies are done."""
 
     def prepared(self) -> AbstractContextManager[None]:
-        """A context in which stages start sooner; it may be entered long before the first one, and more than once."""
+        """Return a context in which stages start faster; it may be entered early, and more than once."""
         return nullcontext()
 
     @abstractmethod
     def check(self, stages: Sequence[Stage]) -> None:
-        """Find out before the first stage runs whether one of them asks for more than there is.
+        """Check, before any stage runs, that the resources which the stages request exist.
 
         Raises:
-            EngineError: it does.
+            EngineError: a stage requests more than there is.
         """
 
     @abstractmethod
     def run(self, stage: Stage) -> Iterator[str]:
         """Run a stage to its end, yielding the lines that it prints.
 
-        The end says nothing about success: `is_done` does.
+        Returning does not mean that the stage succeeded; `is_done` tells that.
 
         Raises:
             EngineError: see there.
@@ -52,11 +52,11 @@ class Engine(ABC):
 
     @abstractmethod
     def stop(self) -> None:
-        """Interrupt all running stages, so that trainings save their state, and start no others."""
+        """Interrupt all running stages, so that trainings write a checkpoint, and start no others."""
 
 
 def environment(cpus: int) -> dict[str, str]:
-    """What a stage finds in its environment: this Python and its share of cores, unless the user has set that."""
+    """Return a stage's environment, with this Python on PATH and `cpus` threads unless the user has set a number."""
     path = f"{Path(sys.executable).parent}{os.pathsep}{os.environ.get('PATH', '')}"
     variables = {**dict.fromkeys(("OMP_NUM_THREADS", "CROSSFADE_WORKERS"), str(cpus)), **os.environ, "PATH": path}
     for name in variables.keys() & {"no_proxy", "NO_PROXY"}:
@@ -72,7 +72,7 @@ class Log:
         self.path, self._position, self._rest = path, 0, ""
 
     def lines(self) -> Iterator[str]:
-        """The whole lines that were added since the last call."""
+        """Yield the complete lines that were added since the last call."""
         if self.path.is_file():
             with self.path.open("rb") as file:
                 file.seek(self._position)

@@ -15,7 +15,7 @@ def choose(
     threads: int | None = None,
     shared_disk: bool = True,
 ) -> Engine:
-    """The engine with this name.
+    """Create the engine that `on` names.
 
     Args:
         on: "threads", "slurm", "slurm:partition=gpu,time=4:00:00" (any options of sbatch), "ray" (the cluster that this

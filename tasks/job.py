@@ -1,7 +1,7 @@
-"""One stage on a machine of a cluster: ``python -m tasks.job STAGE``. Jobs of Slurm and tasks of Ray start it.
+"""Runs one stage on a cluster node: ``python -m tasks.job STAGE``. Slurm jobs and Ray tasks start it.
 
-It ends when no process of the stage is left: a scheduler kills what remains when its job ends, and with it a training
-that is saving its state.
+It exits only after all processes of the stage have. A scheduler kills whatever remains when its job ends, which could
+be a training that is writing a checkpoint.
 """
 
 import os
@@ -16,7 +16,7 @@ from tasks.threads import ended_with_this
 
 
 def main() -> None:
-    """Run the stage. The first request to stop interrupts it; if it was about a time limit, the job is queued again."""
+    """Run the stage. The first stop signal interrupts it; if the signal announced a time limit, the job is requeued."""
     (name,) = sys.argv[1:]
     # The stage inherits how interrupts are received; Ray blocks them, and background processes of a shell ignore them.
     signal.signal(signal.SIGINT, signal.default_int_handler)

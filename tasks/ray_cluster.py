@@ -1,4 +1,4 @@
-"""Stages as tasks of a Ray cluster. Its machines share the disk with the project, or have a clone of it each."""
+"""Runs stages as Ray tasks. The nodes either share the project's disk, or each has its own clone of the project."""
 
 import logging
 import os
@@ -22,17 +22,17 @@ PATIENCE = 60.0
 """Seconds that interrupted stages may take to save their state."""
 
 LOSSES = 10
-"""Machines that a stage may lose before it fails."""
+"""The number of node failures that a stage survives."""
 
 CARRIED = ("CROSSFADE_", "MLFLOW_", "DVC_", "OMP_", "PYTHONPATH")
-"""Beginnings of environment variables that stages take from the flow; others are those of the machine."""
+"""Prefixes of the environment variables that stages inherit from the flow; the others come from the node."""
 
 HEAD = {"node:__internal_head__": 0.001}
-"""What only the first machine of a cluster has; without it there is no cluster."""
+"""A resource that only Ray's head node has."""
 
 
 class _Printed:
-    """Lives on the cluster's first machine, and holds what stages have printed until the flow takes it."""
+    """A Ray actor on the head node that buffers the stages' output until the flow fetches it."""
 
     def __init__(self) -> None:
         self._lines: dict[str, list[str]] = defaultdict(list)
@@ -99,7 +99,7 @@ class Ray(Engine):
                 )
 
     def run(self, stage: Stage) -> Iterator[str]:
-        """See Engine."""
+        """Run the stage as a Ray task and yield its output; without a shared disk, transfer its files through DVC."""
         if stage.local and not self._shared_disk:
             yield from self._here.run(stage)
             if is_done(stage.name):
@@ -137,7 +137,7 @@ class Ray(Engine):
             yield from done.stderr.splitlines() if done.returncode else ()
 
     def stop(self) -> None:
-        """See Engine."""
+        """Cancel the running tasks, and wait up to `PATIENCE` seconds for them to end."""
         with self._lock:
             self._stopped = True
         self._here.stop()
@@ -153,10 +153,10 @@ def _run(stage: Stage, folder: str, printed: Any, variables: dict[str, str], inp
 
     Args:
         stage: the stage.
-        folder: the project's.
+        folder: the project's folder.
         printed: receives what the stage prints, a `_Printed`.
-        variables: for its environment.
-        inputs: what it needs where no disk is shared; the result of the stage is then returned, unless it failed.
+        variables: environment variables for the stage.
+        inputs: the stage's inputs if no disk is shared; its outputs are then returned, unless it failed.
     """
     os.chdir(folder)
     commands = [[sys.executable, "-m", "tasks.job", stage.name]]

@@ -23,7 +23,7 @@ from tasks.engine import LOGS, PERIOD, Engine, EngineError, Log
 from tasks.graph import Stage, is_done, release
 
 NOTICE = 120
-"""Seconds before its time limit at which a stage that can continue later is asked to save its state."""
+"""Seconds before its time limit at which a resumable stage is told to write a checkpoint."""
 
 PATIENCE = 60.0
 """Seconds that canceled jobs may take to end, and a shared disk to show what another machine has written."""
@@ -35,16 +35,16 @@ ACTIVE = {
 """States of a job that has not ended, or may be started again."""
 
 IMPOSSIBLE = re.compile(r"PartitionTimeLimit|BadConstraints|Invalid(Account|QOS)|(QOS|Assoc)Max\w*PerJob\w*")
-"""Reasons for which a job would wait for ever."""
+"""Slurm's pending reasons for a job that can never start."""
 
 UNAVAILABLE = re.compile(r"PartitionNodeLimit|ReqNodeNotAvail|DOWN", re.IGNORECASE)
 """Reasons for which a job waits until nodes return."""
 
 AWAY = re.compile(r"contact|timed out|temporarily|zero bytes", re.IGNORECASE)
-"""What the commands of Slurm print while its controller is not reached."""
+"""Slurm's error messages while its controller is unreachable."""
 
 LATER = re.compile(rf"{AWAY.pattern}|Max\w*Submit|inactive or drain", re.IGNORECASE)
-"""What sbatch prints when it may take the same job later: also at a limit of jobs at once, and during maintenance."""
+"""Errors of sbatch that are worth a retry: those of `AWAY`, limits on submitted jobs, and maintenance."""
 
 
 @dataclass(frozen=True)
@@ -85,7 +85,7 @@ class Slurm(Engine):
         _call("sbatch", "--version")
 
     def check(self, stages: Sequence[Stage]) -> None:
-        """See Engine."""
+        """Have Slurm validate each distinct resource request, and raise an EngineError if it refuses one."""
         for needs in dict.fromkeys(stage.resources for stage in stages):
             first = next(stage for stage in stages if stage.resources == needs)
             request = ("sbatch", "--parsable", "--output=/dev/null", *self._requests(first))
@@ -97,7 +97,7 @@ class Slurm(Engine):
                     raise _refusal(first, done.stderr)
 
     def run(self, stage: Stage) -> Iterator[str]:
-        """See Engine."""
+        """Submit the stage or reattach to its job, yield its log, and resubmit it after a timeout if it resumes."""
         with self._places:
             while True:
                 number = self._find(stage.name) or (yield from self._submit(stage))
@@ -121,7 +121,7 @@ class Slurm(Engine):
                 yield f"job {number} ended as {state or 'unknown'}"
 
     def stop(self) -> None:
-        """See Engine."""
+        """Cancel the running jobs, and wait up to `PATIENCE` seconds for them to end."""
         self._stopped.set()
         if self._own:
             _call("scancel", *self._own)
@@ -151,7 +151,7 @@ class Slurm(Engine):
             self._own.discard(number)
 
     def _find(self, name: str) -> str | None:
-        """The number of the job that an earlier process submitted for this stage, if it has not ended."""
+        """Return the id of an active job that an earlier flow submitted for this stage, if there is one."""
         while True:
             mine = {n: job for n, job in self._look().items() if (job.name, job.folder) == (name, str(Path.cwd()))}
             if "COMPLETING" not in {job.state for job in mine.values()}:
@@ -159,7 +159,7 @@ class Slurm(Engine):
             time.sleep(PERIOD)  # it ends, or is about to be started again
 
     def _submit(self, stage: Stage) -> Generator[str, None, str]:
-        """Submit a job; returns its number. Says so if Slurm does not take it for a while."""
+        """Submit a job and return its id; yields a notice if Slurm keeps rejecting it temporarily."""
         LOGS.mkdir(parents=True, exist_ok=True)
         command = shlex.join([sys.executable, "-m", "tasks.job", stage.name])
         for attempt in count():
@@ -183,7 +183,7 @@ class Slurm(Engine):
         raise EngineError("the flow was interrupted")
 
     def _requests(self, stage: Stage) -> list[str]:
-        """What a stage needs, as options of sbatch."""
+        """Translate a stage's resources into options of sbatch."""
         needs = stage.resources
         return [
             f"--cpus-per-task={needs.cpus}",
@@ -195,10 +195,10 @@ class Slurm(Engine):
         ]
 
     def _look(self, since: float = 0.0) -> dict[str, _Job]:
-        """All jobs of this user by number, as they were after `since` and at most `PERIOD` seconds ago.
+        """Return this user's jobs by id, from a query made after `since` and at most `PERIOD` seconds ago.
 
-        All threads share one question to Slurm. While it does not answer they wait, so that a restart of its controller
-        is not taken for the end of a job.
+        All threads share one call of squeue. They wait while Slurm is unreachable, so that a restart of its controller
+        is not mistaken for the end of a job.
         """
         with self._looking:
             if self._looked < max(since, time.monotonic() - PERIOD):
@@ -213,7 +213,7 @@ class Slurm(Engine):
 
 
 def _call(*command: str, script: str | None = None) -> subprocess.CompletedProcess[str]:
-    """Run a command of Slurm; a script finds this process's environment, except for its GPUs.
+    """Run a Slurm command in this process's environment, without CUDA_VISIBLE_DEVICES.
 
     Raises:
         EngineError: there is no such command.
@@ -228,12 +228,12 @@ def _call(*command: str, script: str | None = None) -> subprocess.CompletedProce
 
 
 def _number(submitted: subprocess.CompletedProcess[str]) -> str:
-    """The number of a job, which `sbatch --parsable` prints with the name of the cluster if there are several."""
+    """Parse the job id from the output of `sbatch --parsable`, which may also have the cluster's name."""
     return submitted.stdout.strip().partition(";")[0]
 
 
 def _hint(number: str, job: _Job) -> str | None:
-    """What to say about a job that waits for a person."""
+    """Return a notice for a job that is held or waits for unavailable nodes; otherwise None."""
     if "held" in job.reason.lower():
         return f"job {number} is held ({job.reason}); it can start after: scontrol release {number}"
     if UNAVAILABLE.search(job.reason):
@@ -247,5 +247,5 @@ def _refusal(stage: Stage, reason: str) -> EngineError:
 
 
 def _sentence(printed: str) -> str:
-    """What a command of Slurm says first, without its own name."""
+    """Return the first line of a Slurm command's error message, without the command's name."""
     return re.sub(r"^\w+: (error: )?", "", (printed.splitlines() or ["no reason given"])[0])

@@ -30,7 +30,7 @@ def missing_teacher(source: TeacherSource) -> UserError:
 
 
 class TeacherConfig(TeacherSource):
-    """Options of the teacher. Any kind other than "ema" is frozen; the student's EMA is then kept only for deployment.
+    """Options of the teacher. With any kind but "ema", the student's EMA is kept only for deployment.
 
     Attributes:
         kind: See TeacherSource.
