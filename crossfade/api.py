@@ -325,6 +325,9 @@ def adapt(
     mean: Sequence[float] | None = None,
     std: Sequence[float] | None = None,
     processor: Any = None,
+    bgr: bool | None = None,
+    output: int | str | Sequence[int | str] | None = None,
+    activation: str | None = None,
     seed: int = 0,
     device: str | None = None,
     force: bool = False,
@@ -336,12 +339,12 @@ def adapt(
     """Adapt a model to unlabeled videos, and estimate whether that made it better.
 
     Args:
-        model: what `load_model` returns, or any module that maps images to logits. It stays as it is.
+        model: what `load_model` returns, or any segmentation module. It is not changed.
         videos: a file, folder or pattern, or several.
         out: the folder for the adapted model, in the format that the model came in, and for a page about it. Called
-            again with the same arguments, an interrupted adaptation goes on.
+            again with the same arguments, an interrupted adaptation resumes.
         minutes: limit of the time of the training steps.
-        classes, size, mean, std, processor: of a module, as in `load_model`.
+        classes, size, mean, std, processor, bgr, output, activation: describe a module, as in `load_model`.
         seed: determines everything random.
         device: a torch device; None: a GPU if there is one.
         force: keep the adapted weights even if they are not clearly better.
@@ -349,7 +352,7 @@ def adapt(
         teacher: "dinov2-small", "dinov2-base" or "dinov2-large", the name or folder of a model, or the options of any
             teacher; None: DINOv2-base, and DINOv2-large on a GPU.
         source: a folder of labeled images in the model's classes, which the teacher learns from and which are mixed
-            into the training, or "none"; None: rendered towns, if they show all of these classes.
+            into the training, or "none"; None: synthetic street scenes, if they show all of these classes.
         labels: a folder of label images for some frames of the videos.
 
     Returns:
@@ -370,10 +373,12 @@ def adapt(
     if not isinstance(model, Model | nn.Module):
         raise UserError(f"adapt takes a model, not {type(model).__name__}: load it first, with crossfade.load_model")
     start: Any = model
+    given: dict[str, Any] = {"classes": classes, "size": size, "mean": mean, "std": std, "processor": processor}
+    given |= {"bgr": bgr, "output": output, "activation": activation}
     if isinstance(model, nn.Module):
-        start = load_model(copy.deepcopy(model), classes=classes, size=size, mean=mean, std=std, processor=processor)
-    elif any(value is not None for value in (classes, size, mean, std, processor)):
-        raise UserError("classes, size, mean, std and processor are for a module: give them to crossfade.load_model")
+        start = load_model(copy.deepcopy(model), **given)
+    elif named := [name for name, value in given.items() if value is not None]:
+        raise UserError(f"arguments such as {named[0]} are for a module: give them to crossfade.load_model instead")
     paths = [str(video) for video in ([videos] if isinstance(videos, str | Path) else videos)]
     if steps is not None and steps < 1:
         raise UserError(f"steps is {steps}: give a number above 0, or leave it out")

@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, overload
 
 from crossfade.errors import unknown_name
+from crossfade.io.cores import available_cores
 from crossfade.io.files import expanded
 
 if TYPE_CHECKING:
@@ -138,8 +139,7 @@ def read_model_folders(options: argparse.Namespace, copies: Path, *names: str) -
 def add_runtime(parser: argparse.ArgumentParser) -> None:
     """Add the options of a training that do not change its result."""
     add_device(parser)
-    cores = len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1  # not on macOS
-    workers = os.environ.get("CROSSFADE_WORKERS", str(cores))  # checked like a typed value
+    workers = os.environ.get("CROSSFADE_WORKERS", str(available_cores()))  # checked like a typed value
     parser.add_argument("--workers", type=at_least(0), default=workers, help="processes that read or render data")
 
 

@@ -104,11 +104,27 @@ def smooth_frame(shape, seed=0):
     return cv2.resize(corners, shape[::-1], interpolation=cv2.INTER_CUBIC)
 
 
+@torch.no_grad()
 def spread_classes(module, images):
-    """Fit the batch norm layers of a random module to images, so that its labels depend on them; return the module."""
-    for layer in module.modules():
+    """Standardize a random module's layers on images, so that its labels vary within an image; return the module."""
+
+    def standardize(layer, inputs, output):
+        channels = output.movedim(1 if isinstance(layer, torch.nn.Conv2d) else -1, 0).flatten(1)
+        factor = 2 / channels.std(1).clamp(min=1e-6)
+        layer.weight.mul_(factor.view(-1, *[1] * (layer.weight.ndim - 1)))
+        layer.bias.sub_(channels.mean(1)).mul_(factor)
+        return layer.forward(*inputs)
+
+    for name, layer in module.named_modules():
         if isinstance(layer, torch.nn.BatchNorm2d):
             layer.momentum = 1.0
-    with torch.no_grad():
-        module.train()(images)
-    return module.eval()
+        if "queries" in name and isinstance(layer, torch.nn.Embedding):
+            layer.weight.normal_(std=3)
+    module.train()(images)
+    ends = ("classifier", "classifier.convolution", "class_predictor", "mask_projection")
+    hooks = [layer.register_forward_hook(standardize) for name, layer in module.named_modules()
+             if name.endswith(ends) and getattr(layer, "bias", None) is not None]  # fmt: skip
+    module.eval()(images)
+    for hook in hooks:
+        hook.remove()
+    return module

@@ -54,7 +54,7 @@ class OwnModelConfig(Arguments):
         size: (H, W) of the only images that it accepts; None if it accepts any.
         multiple: the height and the width of its images have to be multiples of this.
         gray: whether it takes one channel, which is normalized with the averages of `mean` and `std`.
-        channels_last: whether its code works with images in that memory layout, which is faster.
+        channels_last: whether its code works in that memory layout, which is faster.
         output: the key of its result among what it returns; None for the one that `logits_of` takes.
         training_output: the same in training mode, where that differs.
         activation: what the result has gone through, or "masks" for a mask classification model.
@@ -98,12 +98,18 @@ class OwnModel(FrameModel):
         self.transforms = {}
         if module is None and config.channels_last:
             DilatedDepthwise.replace_in(self.module)
+            self.convert_weights()
         place = next((value.device for value in self.module.parameters()), None)  # the user's may be on a GPU
         for name, values in (("mean", config.mean), ("std", config.std), ("luma", LUMA)):
             self.register_buffer(name, torch.tensor(values, device=place).view(1, 3, 1, 1), persistent=False)
         self.luma: Tensor
         self.mean: Tensor
         self.std: Tensor
+
+    def convert_weights(self) -> None:
+        """Store the weights in the layout of the images, which is faster. Never do that to a module of the user's."""
+        if self.config.channels_last:
+            self.module.to(memory_format=torch.channels_last)  # type: ignore[call-overload]
 
     def remember(self, first: bool = False) -> None:
         """Register a module that no library can build in `LOADED`; with `first`, also in place of one like it."""

@@ -126,7 +126,7 @@ def _with_settings(found: Found, settings: Any) -> Found:
 
 
 def _model(module: nn.Module, found: Found, processor: Any, files: Mapping[str, Any], unchanged: bool = False) -> Model:
-    """Try a module and wrap it; `unchanged` says that its library has just built it."""
+    """Try a module and wrap it; `unchanged` says that its library has just built it, so that it is not the user's."""
     fixed = [size for size in (found.size or SIZE, libraries.configured_size(found.config)) if size is not None]
     frame, origins = probe(module.eval(), found, fixed)
     config, number = frame.config, frame.num_classes
@@ -139,6 +139,8 @@ def _model(module: nn.Module, found: Found, processor: Any, files: Mapping[str, 
     if found.library == "module" or not (unchanged or is_rebuilt(frame)):
         found = libraries.registered(found, module)
         frame.config = config.model_copy(update={"library": found.library, "config": found.config})
+    if unchanged:
+        frame.convert_weights()
     frame.processor, frame.transforms = processor, files
     network_config = VideoNetworkConfig(frame=FrameModelConfig(kind="own", **frame.config.model_dump()))
     description = {

@@ -141,6 +141,8 @@ def _with_steps(found: Found, steps: list[tuple[str, Mapping[str, Any]]], source
 def with_encoder_colors(found: Found, options: Mapping[str, Any]) -> Found:
     """Assume the normalization with which the encoder of an smp model was pretrained; `options` built the model."""
     name = str(options.get("encoder_name", ""))
+    mean: tuple[float, ...]
+    std: tuple[float, ...]
     mean, std = next((colors for start, colors in _ENCODER_COLORS.items() if name.startswith(start)), (MEAN, STD))
     if options.get("encoder_weights") == "advprop":
         mean, std = _HALF

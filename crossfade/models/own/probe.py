@@ -1,5 +1,6 @@
 """Find out by trial runs which images a module accepts, which of its outputs is the result, and what that holds."""
 
+import copy
 import math
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
@@ -49,11 +50,10 @@ def probe(module: nn.Module, found: Found, fixed: Sequence[tuple[int, int]]) -> 
             result = _checked(output_at(output, key), module)
             config = config.model_copy(update={"output": key, "binary": result.shape[1] == 1})
             activation, origins["activation"] = _activation(OwnModel(config, 0, module), image, found)
-            key = _training_output(OwnModel(config, 0, module), image, result)
-            config = config.model_copy(update={"activation": activation, "training_output": key})
+            in_training = _training_output(OwnModel(config, 0, module), image, result)
+            config = config.model_copy(update={"activation": activation, "training_output": in_training})
         logits = _checked(OwnModel(config, 0, module)(image).logits, module)
-        faster = config.model_copy(update={"channels_last": True})
-        config = faster if _works(OwnModel(faster, 0, module), image) else config
+        config = config.model_copy(update={"channels_last": _works_channels_last(config, module, image)})
     return OwnModel(config, logits.shape[1], module), {name: origin for name, origin in origins.items() if origin}
 
 
@@ -132,7 +132,7 @@ def _chosen_output(output: Any, found: Found) -> tuple[Key, Origin | None]:
     if len(keys) == 1:
         return keys[0], None
     key = max(keys, key=lambda key: (maps[key].shape[1] > 1, math.prod(maps[key].shape[2:])))
-    return key, Origin(f"it returns {listed}, and the first one of the highest resolution is taken", assumed=True)
+    return key, Origin(f"the first one of the highest resolution; a test image gives {listed}", assumed=True)
 
 
 def _checked(logits: Tensor, module: nn.Module) -> Tensor:
@@ -196,9 +196,11 @@ def _training_output(frame: OwnModel, image: Tensor, result: Tensor) -> Key | No
     return None if key == frame.config.output else key
 
 
-def _works(frame: OwnModel, image: Tensor) -> bool:
-    """Check whether a module runs on a batch, also through its training branches."""
+def _works_channels_last(config: OwnModelConfig, module: nn.Module, image: Tensor) -> bool:
+    """Check whether a copy of a module runs in the channels-last layout, also through its training branches."""
     try:
+        frame = OwnModel(config.model_copy(update={"channels_last": True}), 0, copy.deepcopy(module))
+        frame.convert_weights()
         frame.run(torch.cat([image, image]))
         with _training_branches(frame.module):
             frame.run(torch.cat([image, image]))
