@@ -6,7 +6,7 @@ Examples use the model `tiny-random`, which has random weights, and the built-in
 import copy
 import logging
 from collections.abc import Generator, Iterable, Iterator, Sequence
-from contextlib import closing
+from contextlib import ExitStack, closing
 from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Generic, TypeVar, final, overload
@@ -16,14 +16,16 @@ from PIL import Image
 from torch import nn
 
 from crossfade.data.dataset import Domain
-from crossfade.data.video.reader import open_frames
+from crossfade.data.video.addresses import parse_input, parse_output
+from crossfade.data.video.live import RECONNECT, LiveVideo
 from crossfade.datasets import DATASETS
 from crossfade.device import choose_device
 from crossfade.errors import UserError
 from crossfade.evaluation import evaluator
 from crossfade.evaluation.result import Evaluation
 from crossfade.inference.averaging import AveragingConfig
-from crossfade.inference.stream import segment
+from crossfade.inference.predict import check_not_input, open_video, overlay_writer
+from crossfade.inference.stream import segment, segment_live
 from crossfade.io.files import expanded
 from crossfade.methods import METHODS, build_method
 from crossfade.metrics import METRICS
@@ -82,11 +84,15 @@ class PredictedFrame:
         frame: (H, W, 3) uint8 RGB, the frame of the video.
         labels: (H, W) uint8, the class of every pixel, an index into `Model.classes`.
         confidence: (H, W) float32 in [0, 1], the probability that the network assigns to that class.
+        index: the number of the frame in the video, from 0.
+        dropped: how many frames of live video were dropped since the previous result.
     """
 
     frame: np.ndarray
     labels: np.ndarray
     confidence: np.ndarray
+    index: int = 0
+    dropped: int = 0
 
     def __iter__(self) -> Iterator["PredictedFrame"]:
         """The frame alone, so that one image can be treated like a video."""
@@ -173,44 +179,59 @@ def predict(
     flip: bool = False,
     scales: Sequence[float] = (1.0,),
     steady: bool | None = None,
+    runtime: str | None = "torch",
 ) -> PredictedFrame: ...
 
 
 @overload
 def predict(
     model: Model,
-    video: str | Path | Iterable[np.ndarray | Image.Image],
+    video: str | int | Path | Iterable[np.ndarray | Image.Image],
     *,
     optical_flow: str | None = None,
     device: str | None = None,
     flip: bool = False,
     scales: Sequence[float] = (1.0,),
     steady: bool | None = None,
+    runtime: str | None = "torch",
+    out: str | Path | None = None,
+    drop_frames: bool | None = None,
+    reconnect: float = RECONNECT,
 ) -> Generator[PredictedFrame, None, None]: ...
 
 
 def predict(
     model: Model,
-    video: str | Path | Image.Image | Iterable[np.ndarray | Image.Image],
+    video: str | int | Path | Image.Image | Iterable[np.ndarray | Image.Image],
     *,
     optical_flow: str | None = None,
     device: str | None = None,
     flip: bool = False,
     scales: Sequence[float] = (1.0,),
     steady: bool | None = None,
+    runtime: str | None = "torch",
+    out: str | Path | None = None,
+    drop_frames: bool | None = None,
+    reconnect: float = RECONNECT,
 ) -> Generator[PredictedFrame, None, None] | PredictedFrame:
     """Segment a video frame by frame, or one image; memory does not grow with the length of the video.
 
     Args:
         model: from `load_model`; its network is moved to the device.
         video: a video file, a folder of frames, any iterable of frames, (H, W, 3) uint8 RGB or images of PIL, or one of
-            these.
+            these. Or live video: a camera's number, the address of a stream, or "-" for standard input.
         optical_flow: "dis", "farneback" or "none"; None: "dis" where the network uses optical flow.
         device: a torch device such as "cuda:1"; None: a GPU if there is one.
         flip: average with the mirrored frame: often more accurate, and half as fast.
         scales: average over the frame at these sizes, as factors of its height and width.
         steady: blend the probabilities of neighboring frames along optical flow, which lessens flicker; one image,
             unrelated frames and the first one after a cut stay as they are. None: as `model.steady` says.
+        runtime: "torch", or on a CPU "onnx" or "openvino"; None: as `crossfade predict` chooses.
+        out: also write the overlay, to an mp4, to the address of a stream, or to "-". The mp4 of a video that is not
+            live appears when the last result has been taken.
+        drop_frames: whether live video skips the frames that arrive while you or the network are busy; None: yes,
+            unless it is a recording.
+        reconnect: seconds during which a broken stream is opened again.
 
     Returns:
         For a video, a generator of one result for each frame, in order, at the size of the frame; for one image, its
@@ -231,23 +252,39 @@ def predict(
     if not isinstance(model, Model):
         raise UserError(f"predict takes a model, not {type(model).__name__}: load it first, with crossfade.load_model")
     model, averaging = model.with_steady(steady), validated(AveragingConfig, {"flip": flip, "scales": scales})
-    if isinstance(video, Image.Image) or (isinstance(video, np.ndarray) and video.ndim == 3):
-        return next(_predicted(model, [video], device, optical_flow, averaging))
-    return _predicted(model, video, device, optical_flow, averaging)
+    is_image = isinstance(video, Image.Image) or (isinstance(video, np.ndarray) and video.ndim == 3)
+    how = (device, optical_flow, averaging, runtime)
+    results = _predicted(model, [video] if is_image else video, how, out, drop_frames, reconnect)
+    return list(results).pop() if is_image else results
 
 
 def _predicted(
     model: Model,
-    video: str | Path | Iterable[np.ndarray | Image.Image],
-    device: str | None,
-    optical_flow: str | None,
-    averaging: AveragingConfig,
+    video: Any,
+    how: tuple[str | None, str | None, AveragingConfig, str | None],
+    out: str | Path | None,
+    drop_frames: bool | None,
+    reconnect: float,
 ) -> Generator[PredictedFrame, None, None]:
-    frames = open_frames(expanded(video)) if isinstance(video, str | Path) else _checked(video)
-    with closing(segment(model, frames, device, optical_flow, averaging, confidence=True)) as found:
-        for prediction in found:
-            assert prediction.confidence is not None
-            yield PredictedFrame(prediction.frame, prediction.labels, prediction.confidence)
+    source = parse_input(video) if isinstance(video, str | int | Path) else None
+    target = None if out is None else parse_output(out)
+    if isinstance(target, Path):
+        check_not_input(target, source)
+    with ExitStack() as stack:
+        frames = _checked(video) if source is None else stack.enter_context(open_video(source, drop_frames, reconnect))
+        write = None
+        if target is not None:
+            write = stack.enter_context(overlay_writer(target, frames, [model], reconnect=reconnect))
+        if isinstance(frames, LiveVideo):
+            predictions = (found for (found,) in segment_live([model], frames, *how, confidence=True))
+        else:
+            predictions = segment(model, frames, *how, confidence=True)
+        for k, found in enumerate(stack.enter_context(closing(predictions))):
+            if write is not None:
+                write([found])
+            assert found.confidence is not None
+            place = (k, 0) if found.position is None else (found.position.index, found.position.dropped)
+            yield PredictedFrame(found.frame, found.labels, found.confidence, *place)
 
 
 def _checked(video: Iterable[np.ndarray | Image.Image]) -> Iterator[np.ndarray]:

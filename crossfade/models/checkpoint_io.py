@@ -313,7 +313,7 @@ def _no_model_folder(path: Path) -> str:
         if any((path.parent / name).is_file() for name in (DESCRIPTION, "config.json")):
             return f"{path} is a file, and a model is a folder: give the folder that holds it, {path.parent}"
         if path.suffix in (".onnx", ".pt2"):
-            return f"{path} is an exported graph, not a model folder: give the model that it was exported from"
+            return f"{path} is an exported graph, and this needs a model folder: give the one that it was exported from"
         return f"{path} is a file, not a model folder: {weights_alone}"
     start = f"{path} is not a model folder (it has no {DESCRIPTION} and no config.json)"
     if inner := sorted(file.parent for name in (DESCRIPTION, "config.json") for file in path.glob(f"*/{name}")):

@@ -47,6 +47,7 @@ def understood(model: Model, name: str = "", option: str = "--{}") -> str:
     frame, title = _own_frame(model), f"model {name}".strip()
     millions = f"{sum(parameter.numel() for parameter in model.network.parameters()) / 1e6:.1f} million parameters"
     if frame is None:
+        millions = "an exported graph" if "graph" in model.description else millions
         size = f"made for height {model.size[0]}, width {model.size[1]}"
         size = str(model.size.resizing) if isinstance(model.size, InputSize) else size
         return f"{title}: {millions}, {len(model.classes)} classes ({model.label_space}), {size}"

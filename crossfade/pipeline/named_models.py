@@ -11,6 +11,7 @@ from crossfade.config.load import FILE as PARAMS
 from crossfade.config.load import parse, read_text
 from crossfade.data.label_space import load_label_space
 from crossfade.errors import UserError, unknown_name
+from crossfade.inference.exported import is_exported, load_exported
 from crossfade.io.files import expanded
 from crossfade.models.checkpoint_io import DESCRIPTION, Model, load_model, read_description
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
@@ -53,7 +54,8 @@ def load_named_model(name: str | Path, workspace: Workspace | None = None, **giv
 
     Args:
         name: a model folder, a name that `named_models` lists, or a registered model: "models:/street@champion"; also a
-            folder or a repository at huggingface.co of transformers or segmentation_models_pytorch.
+            folder or a repository at huggingface.co of transformers or segmentation_models_pytorch; or an
+            .onnx file that `crossfade export` wrote, which can only predict.
         workspace: the project whose trained models have names; by default, the current folder.
         given: arguments of `crossfade.load_model`; those that are None are skipped. A model of crossfade takes only
             `size`.
@@ -62,6 +64,10 @@ def load_named_model(name: str | Path, workspace: Workspace | None = None, **giv
         UserError: there is no such model, its folder is damaged, or it takes no such arguments.
     """
     given = {key: value for key, value in given.items() if value is not None}
+    if is_exported(name):
+        if given:
+            raise UserError(f"{name} is an exported graph with its own {', '.join(given)}: give that to the export")
+        return load_exported(expanded(name))
     place = workspace or Workspace()
     if (place.root / PARAMS).is_file():  # its networks may be those of an extension
         import_extensions(parse(read_text(place.root / PARAMS)), place.root)

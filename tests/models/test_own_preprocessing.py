@@ -230,13 +230,13 @@ def test_an_input_size_keeps_its_rule():
     [
         ("last.ckpt", "is a file, not a model folder: .* save_pretrained.* crossfade.load_model.* import-weights"),
         ("unet/model.safetensors", "give the folder that holds it, unet$"),
-        ("graph.onnx", "is an exported graph"),
+        ("graph.pt2", "is an exported graph"),
         (".", "give one of the folders in it, such as unet$"),
     ],
 )
 def test_a_file_as_a_model_gets_advice_that_works(name, words, unet, monkeypatch):
     monkeypatch.chdir(unet.parent)
-    for file in ("last.ckpt", "graph.onnx"):
+    for file in ("last.ckpt", "graph.pt2"):
         torch.save({"state_dict": {"weight": torch.from_numpy(np.ones(2))}}, file)
     with pytest.raises(UserError, match=words):
         cf.load_model(name)
