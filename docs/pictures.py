@@ -209,7 +209,9 @@ def shoot_prefect(url: str) -> None:
     (latest,) = _request(f"{url}/api/flow_runs/filter", {"sort": "START_TIME_DESC", "limit": 1})
     with browser_page(1400, 900) as page:
         page.goto(f"{url}/runs/flow-run/{latest['id']}")
-        page.locator("canvas").first.wait_for()
+        page.get_by_text("Task Runs", exact=True).last.click()
+        page.wait_for_timeout(20_000)  # the timeline is a canvas, which does not say when it is drawn
+        page.keyboard.press("c")  # fits it into the view
         save_screenshot(page, "prefect.png")
 
 

@@ -1,7 +1,7 @@
 # Ten recipes with three seeds each: the params.yaml of docs/thirty-runs.md.
 #
 # The data are rendered, and every training takes five steps on tiny frames. That is enough to check a cluster, and far
-# too little to compare methods: `crossfade use street_field` has the same recipes with 300 steps.
+# too little to compare methods: `crossfade use street_field` trains these methods for 300 steps.
 
 seeds: [0, 1, 2]
 
