@@ -73,6 +73,7 @@ nav:
       - Models:
           - Use a model: use-a-model.md
           - Did adaptation help?: verdict.md
+          - Video and deployment: deploy.md
           - Speed: speed.md
   - Methods:
       - The recipe dinov2_stcl: recipe.md
@@ -90,6 +91,7 @@ nav:
       - Results: results.md
       - What did not help: tried.md
   - Machines:
+      - GPUs: gpu.md
       - Clusters and Slurm: clusters.md
       - Ray: ray.md
       - Kubernetes: kubernetes.md
