@@ -2,12 +2,11 @@
 
 Adapts with every recipe of params.yaml to every pair, in one process and without DVC and MLflow, and appends a row for
 each to a table, so that an interrupted call continues where it stopped, and rows of earlier start models stay. A row
-holds the mIoU before and after, the class that lost most, and the label-free scores (`crossfade.adaptation.verdict`)
-to which `benchmarks.verdict` fits its estimator. Two more rows of each pair do harm on purpose: a training on the
-labels of other frames, and the model that was adapted to another pair. Prints, for each recipe, its mean gain, its
-worst target and its worst class. With --reference, a third model labels the frames as in `crossfade adapt`; such rows
-belong into benchmarks/reference.csv. Meant for ``crossfade use panel``; further pairs with a labeled target can be
-added.
+holds the mIoU before and after, the class that lost most, and the label-free scores (`crossfade.adaptation.verdict`).
+Two more rows of each pair do harm on purpose: a training on the labels of other frames, and the model that was adapted
+to another pair. Prints, for each recipe, its mean gain, its worst target and its worst class. With --reference, a third
+model labels the frames as in `crossfade promote`. Meant for ``crossfade use panel``; further pairs with a labeled
+target can be added.
 """
 
 import argparse
@@ -37,7 +36,7 @@ from crossfade.pipeline.train import adapt, train_recipe
 from crossfade.pipeline.workspace import Workspace
 from crossfade.training.config import Runtime
 
-TABLE = Path(__file__).with_name("panel.csv")
+TABLE = Path("panel.csv")
 KEY = ("model", "pair", "recipe", "seed")
 """`model` is the beginning of the hash of the weights that training starts from; rows of earlier ones stay."""
 WRONG_TARGET, SHUFFLED = "wrong_target", "shuffled_labels"
@@ -172,7 +171,7 @@ def summary(rows: Sequence[Row]) -> str:
 def main(arguments: Sequence[str] | None = None) -> int:
     """Measure what the table lacks, and print the summary."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--out", type=Path, default=TABLE, help="the table; default: benchmarks/panel.csv")
+    parser.add_argument("--out", type=Path, default=TABLE, help="the table; default: panel.csv")
     parser.add_argument("--reference", action="store_true", help="label the frames with a third model, too")
     parser.add_argument("--seed", type=int, default=0, help="seed of the trainings; default: 0")
     parser.add_argument("--workers", type=int, default=os.cpu_count() or 1, help="processes that render")

@@ -57,10 +57,11 @@ ALLOWED = {
     "config.own_data": {*_DATA, "datasets", *_CONFIG_FILES, "config.schema"},
     "config": set(),
     "pipeline": {*_USES, *_CONFIG_FILES, "config.schema"},
-    "adaptation": {*_PIPELINE, "config.experiments"},
+    "review": _USES,
+    "adaptation": {*_PIPELINE, "config.experiments", "review"},
     "api": {*_PIPELINE, "adaptation"},
     "": {"api", "legacy"},
-    "cli": {*_PIPELINE, "adaptation", "api", ""},
+    "cli": {*_PIPELINE, "review", "adaptation", "api", ""},
     "legacy.kept": {*_PIPELINE, "adaptation", "api"},
 }
 """From the bottom to the top: each package or module of crossfade, and what it may import besides itself. Modules of

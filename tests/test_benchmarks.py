@@ -7,7 +7,7 @@ import pytest
 from helpers.measured import allocating, failing
 from torchvision.models.optical_flow import RAFT
 
-from benchmarks import gpu, panel, training, verdict
+from benchmarks import gpu, panel, training
 from benchmarks.measure import cost, in_turns
 
 
@@ -52,28 +52,6 @@ def test_the_table_of_a_gpu_leaves_out_what_does_not_fit(capsys, monkeypatch):
     monkeypatch.setattr(gpu, "rendered_domain", lambda folder, look, scale: None)
     assert gpu.main(["--toy", "--device", "cpu", "--minutes", "0"]) == 0
     assert "not measured within 0 minutes: lite0, live video of 192x128; " in capsys.readouterr().out
-
-
-def test_verdicts_on_the_committed_adaptations_are_right_more_often_than_simpler_decisions(capsys, tmp_path):
-    status = verdict.main(["--plot", str(tmp_path / "gains.png")])
-    assert (tmp_path / "gains.png").stat().st_size > 10_000
-    lines = [line.split("|") for line in capsys.readouterr().out.splitlines() if "%" in line]
-    shares = [int(share.strip(" %")) for _, _, share, *_ in lines]
-    right, right_of_adapt, always, certain, third, third_of_adapt, always_there = shares
-    assert right > max(always, certain)
-    assert right >= 85
-    assert third > always_there
-    assert min(right_of_adapt, third_of_adapt) >= 90
-    assert [worst.strip() for *_, worst, _ in (lines[1], lines[5])] == ["+0.0", "+0.0"]  # never a model that got worse
-    assert status == (right < 90)
-
-
-def test_a_verdict_is_counted_on_targets_it_was_not_fitted_to():
-    rows = panel.read(panel.TABLE)
-    for known, unseen in verdict.halves(rows):
-        assert known
-        assert unseen
-        assert not {row["pair"] for row in known} & {row["pair"] for row in unseen}
 
 
 def test_the_panel_continues_its_table_and_names_the_worst_case(tmp_path):

@@ -15,11 +15,12 @@ from typing import Any
 from crossfade.adaptation.compare import compare
 from crossfade.adaptation.config import RECIPE, USUAL, AdaptConfig
 from crossfade.adaptation.own_labels import check_labels
-from crossfade.adaptation.page import adaptation_page, taught_by, write_before_after, write_first_look
+from crossfade.adaptation.page import taught_by, write_before_after, write_first_look
 from crossfade.adaptation.points import labeled_points
+from crossfade.adaptation.result import PAGE, write_result
 from crossfade.adaptation.steps import Work, fit_student, label, select_frames, steps_within, teach
 from crossfade.adaptation.verdict import Verdict
-from crossfade.adaptation.write import described, write_model
+from crossfade.adaptation.write import described, write_models
 from crossfade.data.answers import ANSWERS, mark_taught, read_answers
 from crossfade.data.dataset import fitted_size
 from crossfade.datasets.footage.files import open_videos
@@ -27,8 +28,7 @@ from crossfade.datasets.footage.index import SELECTION
 from crossfade.datasets.labeled.overview import SHEET
 from crossfade.device import choose_device
 from crossfade.errors import UserError
-from crossfade.evaluation.difference import sentence
-from crossfade.io.files import atomic_path, expanded, read_json
+from crossfade.io.files import expanded, read_json
 from crossfade.legacy.verdicts import WithEarlierRecipes
 from crossfade.models.checkpoint_io import Model
 from crossfade.models.own import with_distinct_classes
@@ -72,13 +72,7 @@ class Adapted:
     @property
     def summary(self) -> str:
         """Which model the folder holds and why, in a sentence."""
-        verdict = self.verdicts[self.recipe]
-        result = sentence("The adapted model", verdict.words, "the one it started from")
-        estimate = f"an estimated {verdict.points} points of mIoU on this footage"
-        if verdict.deploy:
-            return f"{result}, by {estimate}."
-        kept = "it was kept as requested" if self.deployed else "the folder holds the start model"
-        return f"{result} ({estimate}), and {kept}."
+        return self.verdicts[self.recipe].summary(self.deployed)
 
 
 def adapt_footage(
@@ -163,18 +157,16 @@ def adapt_footage(
     after = replace(
         start, network=student, size=config.size, description=described(start, paths, pseudo_labels, config, work)
     )
-    verdict = compare(before, after, fitted, frames, pseudo_labels, config, work)
-
-    deployed, verdicts = verdict.deploy or force, WithEarlierRecipes({RECIPE: verdict})
-    loaded = write_model(out, after if deployed else before, given, work)
+    findings, predictions = compare(before, after, fitted, frames, paths, config, work)
     shown = write_before_after(paths[0], before, after, out / "before_after.mp4", runtime.device)
-    result = Adapted(out, out / "index.html", shown.video, RECIPE, deployed, verdicts, shown.shares, loaded)
+
+    loaded = write_models(out, before, after, given, work)
     title = paths[0].name + (f" and {len(paths) - 1} more" if len(paths) > 1 else "")
     footage = read_json(frames.target.manifest.root / SELECTION)["sentences"]
-    text = adaptation_page(title, result.summary, verdicts, shown, footage, taught_by(pseudo_labels.summary, config))
-    with atomic_path(result.page) as temporary:
-        temporary.write_text(text, encoding="utf-8")
-    return result
+    taught = taught_by(pseudo_labels.summary, config)
+    report = write_result(out, findings, predictions, shown, title, footage, taught, force)
+    deployed, verdicts = report.kept == "adapted", WithEarlierRecipes({RECIPE: report.verdict})
+    return Adapted(out, out / PAGE, shown.video, RECIPE, deployed, verdicts, shown.shares, loaded[report.kept])
 
 
 def _check_out(out: Path) -> None:

@@ -1,54 +1,131 @@
-"""The last step of `crossfade adapt`: does the student agree more with the teacher than the source model does?
+"""Compare the adapted model with the source model without labels, on clips that no training has seen."""
 
-The question is asked on the clips that were held out, which neither the teacher nor the student has learned from.
-"""
-
-from dataclasses import replace
+from collections.abc import Sequence
 from pathlib import Path
 
+import numpy as np
 import torch
-from torch import Tensor
 
 from crossfade.adaptation.config import AdaptConfig
-from crossfade.adaptation.steps import Frames, PseudoLabels, Work
-from crossfade.adaptation.verdict import CLEAR, Verdict, decide, estimator, evidence, frames_of, view
+from crossfade.adaptation.report import Findings, Scores, Shrunk
+from crossfade.adaptation.steps import Frames, Work
 from crossfade.data.clip import IGNORE
-from crossfade.data.dataset import Domain
+from crossfade.data.dataset import Domain, Place
 from crossfade.data.spacing import spread_evenly
 from crossfade.datasets.street.towns import rendered_towns, street_classes
+from crossfade.metrics.confusion import ConfusionMatrix
 from crossfade.models.checkpoint_io import Model
-from crossfade.models.frame.base import best_classes
-from crossfade.models.video_network import VideoNetwork
+from crossfade.review.clips import Moment
+from crossfade.review.predictions import Predictions, Reviewed, fingerprint, last_labels, thumbnail
 from crossfade.teachers.base import Teacher
-from crossfade.teachers.model import probabilities
 from crossfade.teachers.teach import load_fitted
 
-COMPARED = 8
-"""The largest number of frames of each domain that the two models are compared on."""
+COMPARED, SOURCE_FRAMES = 8, 4
+"""The largest numbers of held-out frames and of source frames that the two models are compared on."""
+RARE = 0.001
+"""A class with a smaller share of the pixels is left out of the mean IoU, where a few pixels would weigh too much."""
+SHRUNK = 0.5
+"""A class has shrunk if it keeps less than this share of its area."""
+LIGHTS = (((0.5, 0.55, 0.7), 1.6, 0.0), ((1.0, 0.95, 0.85), 0.6, 0.15))
+"""Dusk and glare, each as the gains of red, green and blue, a gamma, and an offset. Frames get them in turns."""
 
 
 def compare(
-    before: Model, after: Model, fitted: Path, frames: Frames, labels: PseudoLabels, config: AdaptConfig, work: Work
-) -> Verdict:
-    """Compare two models, each at its own size; without a teacher in the folder `fitted`, by the other evidence."""
-    context, labeled = work.context(config), frames.source or frames.labeled_target
-    if labeled is None and any(street_classes(config.label_space)):
-        labeled = rendered_towns(COMPARED, config.label_space, context.cache / "towns", work.workers).at(config.size)
-    networks = [each.network.to(context.device) for each in (before, after)]
-    shown = frames_of(labeled or labels.target, frames.held_out, COMPARED, context.device, reference=False)
-    if (teacher := load_fitted(fitted, context)) is not None:
-        shown = replace(shown, reference=_reference(teacher, networks[0], frames.held_out).to(context.device))
-    views = [view(network, shown.resized(each.size)) for network, each in zip(networks, (before, after), strict=True)]
-    found = evidence(*views)
-    # The estimator's own threshold is a guard against models that forget, and refuses gains of several points.
-    return decide(found, estimator(True).model_copy(update={"clear": CLEAR}) if "reference" in found else None)
+    before: Model, after: Model, fitted: Path, frames: Frames, videos: Sequence[Path], config: AdaptConfig, work: Work
+) -> tuple[Findings, Predictions]:
+    """Compare two models with the teacher in the folder `fitted`; also return their predictions, for a review."""
+    models, device, classes, domain = (before, after), work.runtime.device, before.classes, frames.held_out
+    places = _spread(domain, COMPARED)
+    clips = [_frames_until(domain, place, before) for place in places]
+    labels, reference, agreement, other_light = _segment(models, clips, device), None, None, None
+    if (teacher := load_fitted(fitted, work.context(config))) is not None:
+        reference = _reference(teacher, domain, places, labels[0])
+        agreement = _mean_iou(labels, reference, len(classes))
+        relit = [[_relit(frame, k) for frame in clip] for k, clip in enumerate(clips)]
+        other_light = _mean_iou(_segment(models, relit, device), reference, len(classes))
+    findings = Findings(
+        frames=len(places),
+        changed=float((labels[0] != labels[1]).mean()),
+        agreement=agreement,
+        other_light=other_light,
+        source=_on_source(models, frames, config, work),
+        shrunk=_shrunk(labels, reference, classes),
+    )
+    # The name of a clip begins with the position of its video.
+    moments = [Moment(str(videos[int(clip.name.partition("-")[0])]), clip.frames[k].time) for clip, k in places]
+    return findings, Predictions(
+        models=(Reviewed("The adapted model", fingerprint(after)), Reviewed("the source model", fingerprint(before))),
+        classes=classes,
+        colors=before.colors,
+        moments=tuple(moments),
+        rate=config.footage.rate,
+        thumbnails=np.stack([thumbnail(clip[-1]) for clip in clips]),
+        labels=labels[::-1],
+        teacher=reference,
+    )
 
 
-def _reference(teacher: Teacher, start: VideoNetwork, domain: Domain) -> Tensor:
-    """The teacher's labels (N, H, W) of the compared frames; 255 where it or `start` sees a class that it lacks."""
-    labels = []
-    for place in spread_evenly([(video, k) for video in domain.videos for k in range(len(video.frames))], COMPARED):
-        seen = [teacher.predict(domain, place), *([probabilities(start, domain, place)] if teacher.unknown else [])]
-        ids = best_classes(torch.stack([each.cpu() for each in seen]))
-        labels.append(ids[0].masked_fill(torch.isin(ids, torch.tensor(teacher.unknown)).any(0), IGNORE))
-    return torch.stack(labels)
+def _spread(domain: Domain, count: int, labeled: bool = False) -> list[Place]:
+    places = [(clip, k) for clip in domain.videos for k, frame in enumerate(clip.frames) if frame.label or not labeled]
+    return spread_evenly(places, count)
+
+
+def _frames_until(domain: Domain, place: Place, model: Model) -> list[np.ndarray]:
+    """Read a frame, after as many earlier ones as the model looks back."""
+    clip, now = place
+    return [domain.image(clip, k) for k in range(max(0, now - model.network.past), now + 1)]
+
+
+def _segment(models: Sequence[Model], clips: Sequence[Sequence[np.ndarray]], device: str | None) -> np.ndarray:
+    """Segment the last frame of each clip with each model, and return class ids (models, N, H, W)."""
+    return np.array([[last_labels(model, clip, device) for clip in clips] for model in models])
+
+
+def _reference(teacher: Teacher, domain: Domain, places: Sequence[Place], source: np.ndarray) -> np.ndarray:
+    """Return the teacher's class ids (N, H, W), and 255 where it or the source model has a class that it lacks."""
+    labels = np.array([teacher.predict(domain, place).max(0).indices.cpu().numpy() for place in places], np.uint8)
+    return np.where(np.isin(labels, teacher.unknown) | np.isin(source, teacher.unknown), np.uint8(IGNORE), labels)
+
+
+def _relit(frame: np.ndarray, turn: int) -> np.ndarray:
+    gains, gamma, offset = LIGHTS[turn % len(LIGHTS)]
+    table = 255 * (np.linspace(0, 1, 256)[:, None] ** gamma * gains + offset)
+    return np.asarray(table.clip(0, 255).astype(np.uint8)[frame, np.arange(3)])
+
+
+def _on_source(models: Sequence[Model], frames: Frames, config: AdaptConfig, work: Work) -> Scores | None:
+    """Score both models on the labeled source, or on rendered towns if there is none and they have its classes."""
+    source = frames.source
+    if source is None and any(street_classes(config.label_space)):
+        folder = work.context(config).cache / "compared_towns"
+        source = rendered_towns(SOURCE_FRAMES, config.label_space, folder, work.workers)
+    if source is None:
+        return None
+    places = _spread(source, SOURCE_FRAMES, labeled=True)
+    labels = _segment(models, [_frames_until(source, place, models[0]) for place in places], work.runtime.device)
+    return _mean_iou(labels, np.stack([source.label_of(*place) for place in places]), len(models[0].classes))
+
+
+def _mean_iou(labels: np.ndarray, reference: np.ndarray, classes: int) -> Scores | None:
+    """Compute both models' mean IoU with a reference; None if that ignores every pixel."""
+    matrices = ConfusionMatrix(classes), ConfusionMatrix(classes)
+    for matrix, predicted in zip(matrices, labels, strict=True):
+        matrix.update(torch.from_numpy(predicted), torch.from_numpy(reference))
+    if not matrices[0].pixels:
+        return None
+    rare = (matrices[0].counts.sum(1) < RARE * matrices[0].pixels).nonzero().flatten().tolist()
+    return Scores(*(matrix.miou(leave_out=rare) for matrix in matrices))
+
+
+def _shrunk(labels: np.ndarray, reference: np.ndarray | None, classes: Sequence[str]) -> list[Shrunk]:
+    """List the classes that have lost most of their area, the largest first."""
+
+    def shares(ids: np.ndarray) -> list[float]:
+        return list((np.bincount(ids.ravel(), minlength=IGNORE + 1) / ids.size).tolist())
+
+    before, after, teacher = shares(labels[0]), shares(labels[1]), None if reference is None else shares(reference)
+    return [
+        Shrunk(name=classes[k], shares=Scores(before[k], after[k]), teacher=teacher[k] if teacher else None)
+        for k in sorted(range(len(classes)), key=lambda k: -before[k])
+        if before[k] >= RARE and after[k] < SHRUNK * before[k]
+    ]

@@ -8,44 +8,50 @@ from pathlib import Path
 from typing import Any
 
 import numpy as np
+from markupsafe import Markup
 
 from crossfade import visualization
 from crossfade.adaptation.config import AdaptConfig
-from crossfade.adaptation.verdict import Verdict
+from crossfade.adaptation.flicker import Flicker
 from crossfade.data.video.reader import FrameSource, open_frames
 from crossfade.data.video.writer import BROWSER_CODEC, VideoWriter
 from crossfade.inference.predict import FOLDER_RATE
 from crossfade.inference.stream import Prediction, segment
-from crossfade.io.files import write_png
+from crossfade.io.files import atomic_path, write_png
 from crossfade.models.checkpoint_io import Model
 from crossfade.report.page import PictureRow, environment
 from crossfade.report.tables import Cell, Column, Row, Table
 
 _log = logging.getLogger(__name__)
 
-FRAMES, SHOWN = 80, 5
+FRAMES, SHOWN = 40, 4
 """Number of frames of the before/after video, and of those that the page shows."""
 HIGHEST_RATE = 8.0
-"""Frames per second of that video, at most, so that its frames last ten seconds and are segmented soon."""
+"""Frames per second of that video, at most, so that its frames last five seconds and are segmented quickly."""
 SMALLEST = 0.005
 """Classes whose share stays below this are left out of the table."""
+BEGIN, END = "<!-- result -->", "<!-- /result -->"
+"""The comments around the result in the page. Text cannot imitate them, because it is escaped."""
 
 
 @dataclass(frozen=True)
 class BeforeAfter:
-    """The beginning of a video as the start model and the adapted one see it.
+    """The beginning of a video as the source model and the adapted one segment it.
 
     Attributes:
         video: an mp4 of the frames, before and after.
-        differences: of each part of the video the frame on which the two models differ most.
+        differences: for each part of the video, the frame on which the two models differ most.
         shares: class name → its share of the pixels before and after, in [0, 1].
         colors: {class name: (r, g, b)}.
+        flicker: the share of the pixels whose class changes from one frame to the next along the optical flow, before
+            and after; None if no pixel can be followed.
     """
 
     video: Path
     differences: Sequence[PictureRow]
     shares: Mapping[str, tuple[float, float]]
     colors: Mapping[str, tuple[int, int, int]]
+    flicker: tuple[float, float] | None = None
 
 
 def write_first_look(videos: Sequence[Path], model: Model, out: Path, device: str | None) -> None:
@@ -62,11 +68,13 @@ def write_before_after(video: Path, before: Model, after: Model, out: Path, devi
     rate = _shown_rate(open_frames(video, partly=True))
     predictions = zip(*(_predictions(video, model, device) for model in (before, after)), strict=True)
     differing: dict[int, tuple[float, PictureRow]] = {}
+    flicker = Flicker()
     with VideoWriter(out, rate, BROWSER_CODEC) as writer:
         for k, (first, second) in enumerate(predictions):
             painted = [visualization.overlay(p.frame, p.labels, after.colors) for p in (first, second)]
             panels = dict(zip(("video", "before", "after"), (first.frame, *painted), strict=True))
             writer.add(visualization.strip([*panels.values()], [*panels], height=240))
+            flicker.add(first.frame, (first.labels, second.labels))
             counts += [np.bincount(p.labels.ravel(), minlength=counts.shape[1]) for p in (first, second)]
             share, part = float((first.labels != second.labels).mean()), k * SHOWN // FRAMES
             if share > differing.get(part, (0.0, None))[0]:
@@ -78,22 +86,23 @@ def write_before_after(video: Path, before: Model, after: Model, out: Path, devi
         [row for _, row in differing.values()],
         {name: (old, new) for name, (old, new) in zip(after.classes, shares, strict=True)},
         dict(zip(after.classes, map(tuple, after.colors.tolist()), strict=True)),
+        flicker.shares(),
     )
 
 
 def _predictions(video: Path, model: Model, device: str | None) -> Iterator[Prediction]:
-    """The beginning of a video, as a model sees it."""
+    """Segment the beginning of a video."""
     source = open_frames(video, partly=True)
     return segment(model, (frame for _, _, frame in islice(source.sampled(_shown_rate(source)), FRAMES)), device)
 
 
 def _shown_rate(source: FrameSource) -> float:
-    """Frames per second of the before/after video; it has every frame of a folder."""
+    """Return the frame rate of the before/after video, which shows every frame of a folder."""
     return FOLDER_RATE if source.rate is None else min(source.rate, HIGHEST_RATE)
 
 
 def taught_by(summary: Mapping[str, Any], config: AdaptConfig) -> str:
-    """Sentences on what the student has learned from; `summary` is that of `label_target`."""
+    """Say what the student has learned from; `summary` is that of `label_target`."""
     teacher, unknown = summary["teacher"] or "The source model itself", summary["unknown"]
     sentences = [f"{teacher} has labeled {summary['frames']} frames"]
     sentences[0] += (
@@ -106,42 +115,37 @@ def taught_by(summary: Mapping[str, Any], config: AdaptConfig) -> str:
     return " ".join(sentences)
 
 
-def adaptation_page(
-    title: str, result: str, verdicts: Mapping[str, Verdict], shown: BeforeAfter, footage: Sequence[str], taught: str
-) -> str:
-    """The whole page as HTML, with everything inside.
-
-    Three arguments are sentences: which model the folder contains (`result`), what was read and left out (`footage`),
-    and what has labeled the frames (`taught`).
-    """
-    return environment().get_template("adaptation.html").render(
-        title=title, result=result, shown=shown, footage=footage, candidates=_candidates(verdicts, taught),
-        shares=_shares(shown.shares),
-    )  # fmt: skip
+def adaptation_page(title: str, result: Markup, shown: BeforeAfter, footage: Sequence[str]) -> str:
+    """Render the page as one HTML file. `result` is from `result_section`; `footage` says what was read."""
+    template = environment().get_template("adaptation.html")
+    return template.render(title=title, result=result, shown=shown, footage=footage, shares=_shares(shown.shares))
 
 
-def _candidates(verdicts: Mapping[str, Verdict], taught: str) -> Table:
-    """How every candidate compares with the start model."""
-    rows = [Row([*map(Cell, (name, v.words, v.points, "; ".join(v.reasons)))]) for name, v in verdicts.items()]
-    return Table(
-        title="Why",
-        caption="The adapted model, compared with the start model on frames of these videos that were not trained on",
-        columns=[Column("recipe", True), Column("answer", True), Column("estimated gain, points"), Column("why", True)],
-        rows=rows,
-        notes=[
-            "The gain in mIoU is a rough estimate without labels, from how much more the adapted model agrees with its "
-            "teacher. It is wrong where the teacher is, and it says nothing about other footage.",
-            taught,
-        ],
-    )
+def result_section(summary: str, advice: Sequence[str], table: Table) -> Markup:
+    """Render the part of the page that a review changes: which model is kept, what to do next, and the findings."""
+    text = environment().get_template("adaptation_result.html").render(summary=summary, advice=advice, table=table)
+    return Markup(f"{BEGIN}\n{text}\n{END}")
+
+
+def replace_result(page: Path, result: Markup) -> None:
+    """Put another `result_section` into a page that was written before. A page that the user has removed stays so."""
+    if page.is_file():
+        before, _, rest = page.read_text(encoding="utf-8").partition(BEGIN)
+        write_page(page, f"{before}{result}{rest.partition(END)[2]}")
+
+
+def write_page(page: Path, text: str) -> None:
+    """Write a page atomically; bytes of file names that are not UTF-8 become question marks."""
+    with atomic_path(page) as temporary:
+        temporary.write_text(text, encoding="utf-8", errors="replace")
 
 
 def _shares(shares: Mapping[str, tuple[float, float]]) -> Table:
-    """Shares of the pixels, the largest first."""
+    """Build the table of the classes' shares of the pixels, the largest first."""
     shown = sorted(((name, *share) for name, share in shares.items() if max(share) >= SMALLEST), key=lambda s: -s[1])
     rows = [Row([Cell(name), Cell(f"{100 * old:.1f}"), Cell(f"{100 * new:.1f}")]) for name, old, new in shown]
     return Table(
-        title="What each class takes",
+        title="Area of each class",
         caption="Share of the pixels of the first video, %",
         columns=[Column("class", True), Column("before"), Column("after")],
         rows=rows,

@@ -1,32 +1,24 @@
-"""Is an adapted model better than the one it started from? An answer without labels.
+"""The verdict on a model, and the label-free comparison of two models of an experiment.
 
-No score without labels can be trusted alone: self-training lowers the entropy of right and of wrong predictions, and a
-model that sees road everywhere is perfectly steady. `evidence` therefore compares two models in numbers that fail in
-different ways, and `decide` estimates the gain in mIoU by a weighted sum of a few of them. `python -m
-benchmarks.verdict` fits it to adaptations whose true gain is known, and counts how often it is right on other targets.
-
-Where a larger third model has labeled the frames, the model that agrees more with it is nearly always the better one:
-how much more is then the estimate, and no other number counts.
+Without labels, only the agreement with a larger model can be measured, and that is not accuracy. A verdict therefore
+has points of mIoU only if it rests on the answers of `crossfade review`, and says "not checked" otherwise.
 """
 
 import logging
 import math
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
-from functools import cache
-from pathlib import Path
 from typing import Literal, Self
 
 import torch
 from torch import Tensor
 
 from crossfade.data.clip import IGNORE
-from crossfade.data.dataset import ClipDataset, Domain
+from crossfade.data.dataset import ClipDataset
 from crossfade.data.spacing import spread_evenly
 from crossfade.data.transforms.target_style import match_histograms
 from crossfade.errors import UserError
-from crossfade.evaluation.difference import NO_DIFFERENCE, in_words
-from crossfade.io.files import read_json
+from crossfade.evaluation.difference import NO_DIFFERENCE, in_words, sentence
 from crossfade.metrics.confusion import ConfusionMatrix
 from crossfade.models.checkpoint_io import load_model
 from crossfade.models.frame.base import best_classes, resized_labels, upsample
@@ -34,41 +26,30 @@ from crossfade.models.shipped import model_path
 from crossfade.models.starting_weights import with_classes
 from crossfade.models.video_network import VideoNetwork
 from crossfade.pipeline.domain_pair import DomainPair
-from crossfade.validation import Section, validated
+from crossfade.review.estimate import Estimate
 
 _log = logging.getLogger(__name__)
 
 THIRD_MODEL = "street-dinov2"
-"""The larger model, with whose labels of the target both are compared."""
+"""The larger model whose predictions for the target both models are compared with."""
 THIRD_HEIGHT = 480
-"""Pixels of the height to which frames are resized for it."""
+"""The height in pixels at which it reads frames."""
 COMPARED = 24
 """The largest number of frames of each domain."""
 BATCH, BATCH_PIXELS = 8, 8 * 384 * 512
 """The largest number of frames, and of their pixels, in a forward pass."""
 WATCHED = 0.005
-"""Smallest share of the start model's pixels with which a class counts in "classes"."""
+"""The share of the source model's pixels from which on a class counts in `evidence`."""
 
-FILE = Path(__file__).with_name("verdict.json")
-"""The estimator that `benchmarks.verdict` has fitted."""
-WITH_REFERENCE = FILE.with_name("verdict_with_reference.json")
-"""The estimator for frames that a third model has labeled."""
 CLEAR = 0.5
-"""A smaller estimated difference, in points of mIoU, is not clear."""
-WEIGHTY = 0.1
-"""A score that moves the estimate by fewer points is no reason."""
-ALIKE = 0.01
-"""Share of pixels with another label below which two models hardly differ."""
-REASONS = {
-    "change": ("it sees parts of the video differently, which mostly pays", "it sees the video as the start model"),
-    "mirrored": ("it sees mirrored frames the same way", "it sees mirrored frames differently"),
-    "source": ("it segments labeled frames in the colors of the video well", "it makes more errors on labeled frames"),
+"""The smallest change of a label-free score, in percentage points, that counts as a difference."""
+UNKNOWN = 100.0
+"""The margin of a verdict that is not checked: it allows any gain."""
+SCORES = {
+    "reference": "agreement with a larger model",
+    "source": "mIoU on source frames in the colors of the video",
 }
-"""The scores that count, and what is said of each when it speaks for and against the adapted model."""
-REFERENCE = {
-    "reference": ("a larger model sees the video more as it does", "a larger model sees the video less as it does")
-}
-"""The same where a third model has labeled the frames."""
+"""The scores of `evidence` that can decide; the first that is known does."""
 
 Answer = Literal["better", "no clear difference", "worse"]
 
@@ -81,7 +62,7 @@ class ComparisonFrames:
         target: (N, 3, H, W) float32 RGB in [0, 1], unlabeled.
         source: (M, 3, H, W), labeled frames of the source, each with the colors of a target frame.
         labels: (M, H, W) int64 class ids of `source`, 255 = ignored.
-        reference: the same of `target`, as a third model sees it, see `seen_by`; None: without one.
+        reference: (N, H, W) a third model's class ids for `target` (see `seen_by`), or None.
     """
 
     target: Tensor
@@ -90,19 +71,18 @@ class ComparisonFrames:
     reference: Tensor | None = None
 
     def resized(self, size: tuple[int, int]) -> "ComparisonFrames":
-        """The same for a model that reads frames of another size (h, w)."""
+        """Resize the frames for a model that reads another size (h, w)."""
         reference = None if self.reference is None else resized_labels(self.reference, size)
         target, source = upsample(self.target, size), upsample(self.source, size)
         return ComparisonFrames(target, source, resized_labels(self.labels, size), reference)
 
     @torch.inference_mode()
     def seen_by(self, network: VideoNetwork, start: VideoNetwork | None = None, height: int = THIRD_HEIGHT) -> Self:
-        """The same frames with a third model's labels, to compare the two models with.
+        """Add a third model's predictions for the target frames as the reference.
 
         Args:
             network: that model, in eval mode and on the frames' device, with the same classes.
-            start: the model before the adaptation. Where it sees a class that the third model does not know, that one
-                has no say; None: it knows all of them.
+            start: the source model. Pixels where it predicts a class that the third model lacks are ignored.
             height: to which frames are resized for the third model, in pixels; the aspect ratio stays.
         """
         size = self.target.shape[-2], self.target.shape[-1]
@@ -133,18 +113,7 @@ def comparison_frames(
     """
     if pair.source is None:
         raise UserError(f"the pair {pair.name} has no labeled source, without which two models cannot be compared")
-    return frames_of(pair.source, pair.target, COMPARED, device, reference, start)
-
-
-def frames_of(
-    source: Domain,
-    target: Domain,
-    count: int,
-    device: torch.device | str = "cpu",
-    reference: bool = True,
-    start: VideoNetwork | None = None,
-) -> ComparisonFrames:
-    """As `comparison_frames`, of at most `count` frames each of a labeled and of an unlabeled domain."""
+    source, target, count = pair.source, pair.target, COMPARED
     labeled, unlabeled = ClipDataset(source, labels=True), ClipDataset(target)
     clips = [labeled[k] for k in spread_evenly(range(len(labeled)), count)]
     images = torch.cat([unlabeled[k].now for k in spread_evenly(range(len(unlabeled)), count)])
@@ -163,7 +132,7 @@ def frames_of(
 
 @dataclass(frozen=True)
 class View:
-    """What one model makes of the frames, see `view`.
+    """The predictions and label-free scores of one model; see `view`.
 
     Attributes:
         labels: (N, h, w) class ids of the target frames, at the stride of the model.
@@ -245,57 +214,50 @@ def view(network: VideoNetwork, frames: ComparisonFrames) -> View:
 
 
 def _segmented(network: VideoNetwork, frames: Tensor, size: tuple[int, int]) -> Tensor:
-    """Class ids (B, *size) of frames (B, 3, h, w), each segmented by itself."""
+    """Segment each of the frames (B, 3, h, w) by itself, and return class ids (B, *size)."""
     return best_classes(network.enlarged(network.frame(frames).logits, size))
 
 
 def _disputed(matrix: ConfusionMatrix) -> list[int]:
-    """The classes that only one of two models sees, or neither: which of them is right cannot be known."""
+    """List the classes that at most one of two models predicts, where neither is known to be right."""
     shares = torch.minimum(matrix.counts.sum(0), matrix.counts.sum(1)) / matrix.pixels
     return [k for k, share in enumerate(shares.tolist()) if share <= WATCHED]
 
 
-class Estimator(Section):
-    """A linear model of the gain in points of mIoU, which is 0 for two equal models.
-
-    Attributes:
-        margin: the true gain, if it is below ten points, is within so many points of the estimate in nine of ten cases.
-        scores: score → the points that one unit of it adds, at least 0.
-        clear: the estimated gain above which a model is called better.
-    """
-
-    margin: float
-    scores: dict[str, float]
-    clear: float = CLEAR
-
-    def contributions(self, evidence: Mapping[str, float]) -> dict[str, float]:
-        """The points that each score adds to the estimated gain."""
-        known = counted(evidence)
-        return {name: weight * known[name] for name, weight in self.scores.items()}
-
-
-def counted(evidence: Mapping[str, float]) -> dict[str, float]:
-    """The scores as they count: seeing mirrored frames the same way proves nothing, seeing them differently does."""
-    if "reference" in evidence:
-        return {"reference": evidence["reference"]}
-    return {name: min(evidence[name], 0.0) if name == "mirrored" else evidence[name] for name in REASONS}
-
-
 @dataclass(frozen=True)
 class Verdict:
-    """The answer.
+    """Whether a model should replace the one that it is compared with.
 
     Attributes:
         answer: "better", "no clear difference" or "worse", for programs; `words` is for people.
-        gain: estimated difference in mIoU between the adapted model and its start model, in points.
-        margin: see Estimator.
-        reasons: one to three, the weightiest first.
+        gain: if `checked`, the estimated difference in mIoU in points. Otherwise it is the change of the label-free
+            score that decided, in percentage points, which estimates no mIoU. It is never NaN.
+        margin: the half width of the 90 % interval around `gain`; 100 if the verdict is not checked.
+        reasons: one to three statements, the most important first.
     """
 
     answer: Answer
     gain: float
     margin: float
     reasons: tuple[str, ...]
+
+    @classmethod
+    def of_review(cls, estimate: Estimate) -> Self:
+        """Build the verdict that the answers of a review give."""
+        answer: Answer = "no clear difference" if not estimate.is_clear else "better" if estimate.gain > 0 else "worse"
+        return cls(answer, estimate.gain, estimate.margin, (f"{estimate.answers} answers of crossfade review",))
+
+    @classmethod
+    def without_labels(cls, change: float, reasons: tuple[str, ...]) -> Self:
+        """Build the verdict that the change of a label-free score gives, in percentage points."""
+        change = change if math.isfinite(change) else 0.0
+        answer: Answer = "better" if change > CLEAR else "worse" if change < -CLEAR else "no clear difference"
+        return cls(answer, change, UNKNOWN, reasons)
+
+    @property
+    def checked(self) -> bool:
+        """Whether `gain` was measured against true classes."""
+        return self.margin < UNKNOWN
 
     @property
     def words(self) -> str:
@@ -304,34 +266,35 @@ class Verdict:
 
     @property
     def points(self) -> str:
-        """The estimated gain with its margin, "+2.5 ± 3.6"."""
-        return f"{self.gain:+.1f} ± {self.margin:.1f}"
+        """The gain in mIoU with its margin, such as "+2.5 ± 3.6", or "not checked"."""
+        return f"{self.gain:+.1f} ± {self.margin:.1f}" if self.checked else "not checked"
 
     @property
     def deploy(self) -> bool:
-        """Whether the adapted model should replace its start model."""
+        """Whether the model should replace the other one."""
         return self.answer == "better"
 
+    def summary(self, deployed: bool) -> str:
+        """State the verdict on an adapted model, and whether the result's folder holds that model."""
+        if self.checked:
+            found = f"{sentence('The adapted model', self.words, 'the source model')} ({self.points} points of mIoU)"
+        elif self.answer == NO_DIFFERENCE:
+            found = sentence("The adapted model", NO_DIFFERENCE, "the source model")
+        else:
+            how = "more" if self.deploy else "less"
+            found = f"The adapted model agrees {how} with the teacher than the source model does"
+        kept = "it" if deployed else "the source model"
+        joint = "so" if deployed == self.deploy else "and" if self.answer == NO_DIFFERENCE else "but as requested"
+        unchecked = "" if self.checked else " The gain in mIoU is not checked."
+        return f"{found}, {joint} the folder holds {kept}.{unchecked}"
 
-@cache
-def estimator(with_reference: bool = False) -> Estimator:
-    """The fitted estimator; with or without a third model's labels."""
-    file = WITH_REFERENCE if with_reference else FILE
-    return validated(Estimator, read_json(file), file.name)
 
+def decide(evidence: Mapping[str, float]) -> Verdict:
+    """Decide without labels whether an adapted model should replace its source model.
 
-def decide(evidence: Mapping[str, float], known: Estimator | None = None) -> Verdict:
-    """Decide whether an adapted model should replace its start model, by default with the fitted estimator."""
-    known = known or estimator("reference" in evidence)
-    contributions = known.contributions(evidence)
-    gain = sum(contributions.values())
-    answer: Answer = "better" if gain > known.clear else "worse" if gain < -CLEAR else "no clear difference"
-    parts = sorted(contributions.items(), key=lambda part: -abs(part[1]))
-    against = answer != "better"
-    reasons = [
-        (REASONS | REFERENCE)[name][against] for name, points in parts if (-points if against else points) > WEIGHTY
-    ]
-    if not reasons:
-        alike = evidence["change"] < ALIKE
-        reasons = ["the two models hardly differ" if alike else "the estimated difference is too small to be sure of"]
-    return Verdict(answer, gain, known.margin, tuple(reasons[:3]))
+    It should if it agrees more with the larger model. If there is none, the labeled source frames decide.
+    """
+    for name, title in SCORES.items():
+        if math.isfinite(change := 100 * evidence.get(name, math.nan)):
+            return Verdict.without_labels(change, (f"its {title} changes by {change:+.1f} percentage points",))
+    return Verdict.without_labels(0.0, ("nothing is known about the two models",))

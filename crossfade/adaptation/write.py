@@ -1,51 +1,72 @@
-"""Write the model that an adaptation keeps into the result's folder, in the format that the source model came in."""
+"""Write both models of an adaptation in the format that the source model came in, and put one of them in use."""
 
 import shutil
 from collections.abc import Sequence
 from pathlib import Path
-from typing import Any
+from typing import Any, Literal
 
 from crossfade.adaptation.config import RECIPE, AdaptConfig
 from crossfade.adaptation.steps import PseudoLabels, Work
 from crossfade.data.label_space import LabelSpace
 from crossfade.datasets.folder.config import OwnFolderConfig
 from crossfade.device import choose_device
-from crossfade.io.files import atomic_path, temporary_folder
+from crossfade.errors import UserError
+from crossfade.io.files import atomic_folder, atomic_path
 from crossfade.models.checkpoint_io import CARD, DESCRIPTION, Model, load_model, save_model
 from crossfade.models.frame.own import OwnModel
-from crossfade.models.own import CONFIG, NOTES, SETTINGS, save_own_model, trained_own_model
+from crossfade.models.own import CONFIG, NOTES, PREPROCESSING_FILES, SETTINGS, save_own_model, trained_own_model
 from crossfade.tracking.provenance import read_run, write_run
 from crossfade.versions import options_of
 
-EARLIER = (DESCRIPTION, CARD, CONFIG, SETTINGS, "preprocessor_config.json", "run.json")
+EARLIER = (DESCRIPTION, CARD, CONFIG, SETTINGS, *PREPROCESSING_FILES, "run.json")
 """Files of an earlier result that one in another format would not replace."""
+MODELS = "models"
+"""The subfolder of a result that holds both models, each in the folder of its `Choice`."""
+
+Choice = Literal["adapted", "source"]
 
 
-def write_model(out: Path, model: Model, given: Model, work: Work) -> Model:
-    """Write a model into `out`, beside the page, and return it; one of another library is a copy of the `given` one."""
-    is_own = isinstance(model.network.frame, OwnModel)
-    with temporary_folder(work.folder / "model") as temporary:
-        folder = temporary / "model"
-        if is_own:
-            model = trained_own_model(given, model.network).with_steady(model.steady)
-            save_own_model(folder, model)
-        else:
-            space = LabelSpace(model.label_space, model.classes, model.colors, {})
-            notes = {key: model.description[key] for key in NOTES if key in model.description}
-            save_model(folder, model.network, model.config, space, model.size, **notes)
-            write_run(folder, choose_device(work.runtime.device), **model.description.get("run", {}))
-        for name in EARLIER:
-            (out / name).unlink(missing_ok=True)
-        for file in sorted(folder.iterdir(), key=lambda file: file.name == DESCRIPTION):  # which makes it complete
-            with atomic_path(out / file.name) as copy:
-                shutil.copyfile(file, copy)
-    return model if is_own else load_model(out)
+def model_folder(out: Path, which: Choice) -> Path:
+    """Return the folder of one of the two models of a result."""
+    return out / MODELS / which
+
+
+def write_models(out: Path, before: Model, after: Model, given: Model, work: Work) -> dict[Choice, Model]:
+    """Write the source model and the adapted model below the result's folder, and return them as they load."""
+    models: dict[Choice, Model] = {"source": before, "adapted": after}
+    return {which: _write_model(model_folder(out, which), model, given, work) for which, model in models.items()}
+
+
+def _write_model(folder: Path, model: Model, given: Model, work: Work) -> Model:
+    """Write a model in place of a folder and return it. One of another library is written as a copy of `given`."""
+    if isinstance(given.network.frame, OwnModel):
+        model = trained_own_model(given, model.network).with_steady(model.steady)
+        save_own_model(folder, model)
+        return model
+    space = LabelSpace(model.label_space, model.classes, model.colors, {})
+    notes = {key: model.description[key] for key in NOTES if key in model.description}
+    with atomic_folder(folder) as temporary:
+        save_model(temporary, model.network, model.config, space, model.size, **notes)
+        write_run(temporary, choose_device(work.runtime.device), **model.description.get("run", {}))
+    return load_model(folder)
+
+
+def put_in_use(out: Path, which: Choice) -> None:
+    """Copy the files of one of the two models into the result's folder itself, where commands load it from."""
+    files = sorted(file for file in model_folder(out, which).glob("[!.]*") if file.is_file())
+    if not files:
+        raise UserError(f"{model_folder(out, which)} is missing or empty: repeat crossfade adapt to write it")
+    for name in EARLIER:
+        (out / name).unlink(missing_ok=True)
+    for file in sorted(files, key=lambda file: file.name in (DESCRIPTION, CONFIG)):  # these mark a complete model
+        with atomic_path(out / file.name) as copy:
+            shutil.copyfile(file, copy)
 
 
 def described(
     start: Model, videos: Sequence[Path], labels: PseudoLabels, config: AdaptConfig, work: Work
 ) -> dict[str, Any]:
-    """The description of an adapted model: that of its source model, with the facts of the adaptation."""
+    """Describe an adapted model by the description of its source model and the facts of the adaptation."""
     names = ", ".join(video.name for video in videos[:10]) + (", …" if len(videos) > 10 else "")
     with_labels = "without labels" if config.footage.train_labels is None else "with the labels of a few frames"
     own = isinstance(config.source, OwnFolderConfig)

@@ -41,6 +41,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 def main(options: argparse.Namespace) -> int:
     """Adapt, write the model folder and a page about it, and print which model it holds, why, and what changed."""
     from crossfade.adaptation.adapt import adapt_footage
+    from crossfade.adaptation.report import Report
 
     if options.classes is not None and options.model is None:
         raise UserError("--classes names those of a model of your own: name it, too, by --model")
@@ -60,14 +61,11 @@ def main(options: argparse.Namespace) -> int:
         labels=options.labels,
         table=options.table,
     )
-    print("share of the pixels of the first video, before and after:")
-    rows = [(name, f"{old:6.1%}", f"{new:6.1%}") for name, (old, new) in result.shares.items() if max(old, new) >= 0.01]
-    for line in columns(rows):
+    for line in columns([("percent", "source model", "adapted model"), *Report.read(result.model).findings.rows()]):
         print(f"  {line}")
-    verdict = result.verdicts[result.recipe]
     print(result.summary)
-    print(f"why:           {'; '.join(verdict.reasons)}")
     print(f"model:         {result.model}")
     print(f"report:        {result.page}")
+    print(f"check it:      crossfade review {quote(str(result.model))}")
     print(f"use it:        crossfade predict VIDEO --model {quote(str(result.model))} --out overlay.mp4")
     return 0

@@ -28,6 +28,12 @@ def _is_not(name: str, *kinds: type) -> Callable[[Mapping[str, Any]], bool]:
 
 NAMES = {
     "adaptation.adapt:footage_params": Kept("legacy.kept.footage_params:footage_params", "see AdaptConfig"),
+    **{
+        f"adaptation.verdict:{name}": Kept(f"legacy.kept.estimator:{name}", "crossfade review measures the gain")
+        for name in (
+            "ALIKE", "Estimator", "FILE", "REASONS", "REFERENCE", "WEIGHTY", "WITH_REFERENCE", "counted", "estimator",
+        )
+    },
     "config.checks:check_references": Kept("legacy.kept.checks:check_references", "check_params checks references too"),
     "config.schema:RENAMED": Kept("legacy.kept.constants:RENAMED"),
     "data.video.reader:name_for_opencv": Kept(
@@ -112,7 +118,7 @@ NAMES = {
     ),
     "tracking.send:MAKING": Kept("tracking.database:MAKING"),
     "tracking.send:PAUSES": Kept("legacy.kept.constants:PAUSES", "PAUSE is the longest pause"),
-}
+}  # fmt: skip
 """Names that have left a module."""
 
 MEMBERS = {
@@ -148,6 +154,7 @@ CALLS = {
     "adaptation.verdict:ComparisonFrames.seen_by": Kept(
         "legacy.kept.comparison_frames:seen_by", "give height by name", when=_is("start", Integral)
     ),
+    "adaptation.verdict:decide": Kept("legacy.kept.estimator:decide", "leave out the estimator"),
     "data.label_space:class_ids": Kept(
         "legacy.kept.data:class_ids", "give a mapping from plain names to class ids", when=_is_not("names", Mapping)
     ),

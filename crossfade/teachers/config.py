@@ -14,9 +14,9 @@ class TeacherSource(Section):
     """Whose predictions a student learns from.
 
     Attributes:
-        kind: "ema": the EMA of the student's weights; "frozen": the source model, which training starts from; "recipe": the
-            model of the recipe that a recipe of `continued` names as `start`; "model": that in `folder`; "labels":
-            the label images in `folder`; "pseudo_labels": those that the entry `name` of `teachers` has written.
+        kind: "ema": the EMA of the student's weights; "frozen": the source model; "recipe": the model of the recipe
+            that a recipe of `continued` names as `start`; "model": that in `folder`; "labels": the label images in
+            `folder`; "pseudo_labels": those that the entry `name` of `teachers` has written.
         folder: of a model, or the name of a model that comes with crossfade; or of label images. Relative to the
             project.
         optional: if the model in `folder` cannot be downloaded, fall back to a smaller variant that is on disk, and

@@ -17,6 +17,7 @@ from helpers.small_adaptation import make_small, small_experiment, write_pan
 import crossfade as cf
 from crossfade.adaptation import adapt, steps
 from crossfade.adaptation.config import AdaptConfig
+from crossfade.adaptation.report import Findings
 from crossfade.adaptation.verdict import Verdict
 from crossfade.cli.main import main
 from crossfade.config.schema import check_params
@@ -84,7 +85,7 @@ def test_adapt_writes_a_model_and_resumes(out, capsys):
     assert repeated(out) == set()
     assert "crossfade predict VIDEO --model adapted" in capsys.readouterr().out
     page = (out / "index.html").read_text()
-    assert "kept as requested" in page or "better than the one it started from, by an estimated +" in page
+    assert "the folder holds it. The gain in mIoU is not checked." in page
     assert "read 36 frames of 1 video," in page
     assert "test_vit has labeled 4 frames, and optical flow has carried the labels to" in page
     assert "data:video/mp4" in page
@@ -124,11 +125,11 @@ def test_a_teacher_that_is_fitted_again_reads_no_frame_again(out):
 
 
 def test_the_verdict_sees_no_frame_that_was_trained_on(out, monkeypatch):
-    seen = {}
+    seen, compare = {}, adapt.compare
 
-    def compared(before, after, fitted, frames, *_):
+    def compared(before, after, fitted, frames, *more):
         seen.update({name: {video.name for video in getattr(frames, name).videos} for name in ("target", "held_out")})
-        return Verdict("better", 5.0, 2.0, ("a reason",))
+        return compare(before, after, fitted, frames, *more)
 
     monkeypatch.setattr(adapt, "compare", compared)
     assert main(ADAPT) == 0
@@ -155,11 +156,11 @@ def test_earlier_programs_find_the_verdict_under_earlier_recipes(out, place):
 
 
 def test_the_source_model_is_kept_unless_an_adapted_one_is_better(out, monkeypatch, capsys):
-    monkeypatch.setattr(adapt, "compare", lambda *_: Verdict("worse", -3.0, 2.0, ("classes have lost pixels",)))
+    monkeypatch.setattr(Findings, "verdict", Verdict.without_labels(-3.0, ("it agrees less",)))
     assert main(ADAPT) == 0
     assert (
-        "The adapted model is worse than the one it started from (an estimated -3.0 ± 2.0 points of mIoU on this "
-        "footage), and the folder holds the start model."
+        "The adapted model agrees less with the teacher than the source model does, so the folder holds the source "
+        "model. The gain in mIoU is not checked."
     ) in capsys.readouterr().out
     kept, start = load_model(out), cf.load_model("street-lite0")
     assert (module_hash(kept.network), kept.size, kept.steady) == (module_hash(start.network), (36, 48), False)

@@ -1,25 +1,18 @@
 """What unlabeled frames tell about an adapted model, and the verdict on it."""
 
 import copy
+import math
 from dataclasses import replace
 
 import pytest
 import torch
 from helpers.toy_training import ToyNetwork
 
-from crossfade.adaptation.verdict import (
-    REASONS,
-    REFERENCE,
-    ComparisonFrames,
-    Estimator,
-    decide,
-    estimator,
-    evidence,
-    view,
-)
+from crossfade.adaptation.verdict import ComparisonFrames, Verdict, decide, evidence, view
 from crossfade.data.clip import IGNORE
 from crossfade.models.temporal.base import NoMemory
 from crossfade.models.video_network import VideoNetwork
+from crossfade.review.estimate import Estimate
 
 
 @pytest.fixture
@@ -80,12 +73,27 @@ def test_a_third_model_that_sees_nothing_in_common_is_left_out(start, frames):
     assert decide(found).gain == 0
 
 
-def test_a_small_gain_is_not_called_no_difference():
-    found = dict.fromkeys(REASONS, 0.0) | {"change": 0.3, "reference": 0.01}
+def test_a_verdict_without_labels_has_no_points_of_miou():
+    verdict = decide({"reference": 0.12, "source": -0.3})
+    assert (verdict.deploy, verdict.checked, verdict.points) == (True, False, "not checked")
+    assert verdict.summary(True).endswith("so the folder holds it. The gain in mIoU is not checked.")
+    assert decide({"reference": 0.002}).answer == "no clear difference"
+    assert decide({"source": -0.25}).answer == "worse"
+
+
+@pytest.mark.parametrize("found", [{}, {"reference": math.nan, "source": math.nan}, {"source": math.inf}])
+def test_a_verdict_is_never_nan(found):
     verdict = decide(found)
-    assert verdict.answer == "no clear difference"
-    assert verdict.reasons == ("the estimated difference is too small to be sure of",)
-    assert decide(found | {"change": 0.001}).reasons == ("the two models hardly differ",)
+    assert (verdict.answer, verdict.gain, verdict.margin) == ("no clear difference", 0.0, 100.0)
+
+
+@pytest.mark.parametrize(
+    ("gain", "words"), [(5.0, "better"), (2.5, "probably better"), (1.0, "no clear difference"), (-4.5, "worse")]
+)
+def test_a_verdict_from_answers_has_points(gain, words):
+    verdict = Verdict.of_review(Estimate(gain, 4.0, 40))
+    assert (verdict.words, verdict.deploy, verdict.points) == (words, "better" in words, f"{gain:+.1f} ± 4.0")
+    assert "not checked" not in verdict.summary(verdict.deploy)
 
 
 def test_models_of_two_sizes_are_compared_on_the_same_frames(start, frames):
@@ -111,7 +119,9 @@ def test_with_a_third_model_the_one_that_agrees_with_it_is_better(start, frames)
         assert found["source"] < -0.3
         verdict = decide(found)
         assert verdict.answer == answer
-        assert verdict.reasons == (REFERENCE["reference"][answer != "better"],)
+        assert verdict.reasons == (
+            f"its agreement with a larger model changes by {verdict.gain:+.1f} percentage points",
+        )
 
 
 def test_a_third_model_has_no_say_where_the_start_model_sees_what_it_does_not_know(start, frames):
@@ -128,7 +138,10 @@ def test_a_third_model_has_no_say_where_the_start_model_sees_what_it_does_not_kn
     assert (seen[red | green] != IGNORE).float().mean() > 0.9
 
 
-def test_the_estimated_gain_decides_and_the_weightiest_scores_are_the_reasons():
+def test_an_earlier_program_decides_with_its_own_estimator():
+    with pytest.warns(DeprecationWarning, match="crossfade review measures the gain"):
+        from crossfade.adaptation.verdict import REASONS, Estimator
+
     known = Estimator(margin=2.0, scores={"source": 50.0, "mirrored": 10.0, "change": 10.0})
     same = {"source": 0.0, "mirrored": 0.0, "change": 0.0}
     better = decide(same | {"source": 0.02, "mirrored": 0.05}, known)
@@ -142,7 +155,10 @@ def test_the_estimated_gain_decides_and_the_weightiest_scores_are_the_reasons():
     assert (unclear.answer, unclear.deploy) == ("no clear difference", False)
 
 
-def test_the_shipped_estimator_keeps_the_start_model_after_a_collapse(start, frames):
-    assert set(estimator().scores) <= set(REASONS)
+def test_the_estimator_of_earlier_programs_decides_as_today():
+    from crossfade.adaptation.verdict import estimator
+
     harmful = {"change": 0.4, "mirrored": 0.0, "source": -0.25}
-    assert decide(harmful).answer == "worse"
+    for found in (harmful, harmful | {"reference": 0.05}):
+        earlier, today = decide(found, estimator("reference" in found)), decide(found)
+        assert (earlier.answer, earlier.gain, earlier.points) == (today.answer, today.gain, "not checked")

@@ -7,7 +7,7 @@ from pathlib import Path
 from crossfade.adaptation import page
 from crossfade.adaptation.verdict import Verdict
 from crossfade.report.page import PictureRow
-from crossfade.report.tables import Table
+from crossfade.report.tables import Cell, Column, Row, Table
 
 
 @dataclass(frozen=True)
@@ -39,9 +39,10 @@ def adaptation_page(adaptation: Adaptation) -> str:
     """The whole page as HTML, with everything inside."""
     a = adaptation
     shown = page.BeforeAfter(a.video, a.differences, a.shares, a.colors)
-    return page.adaptation_page(
-        a.title, a.result, a.verdicts, shown, a.footage, taught="The start model is the one before the adaptation."
-    )
+    rows = [Row([*map(Cell, (name, v.words, v.points, "; ".join(v.reasons)))]) for name, v in a.verdicts.items()]
+    columns = [Column("recipe", True), Column("answer", True), Column("gain in mIoU"), Column("why", True)]
+    table = Table(title="Why", caption="Each adapted model, compared with the source model", columns=columns, rows=rows)
+    return page.adaptation_page(a.title, page.result_section(a.result, (), table), shown, a.footage)
 
 
 def header(self: Table) -> list[str]:

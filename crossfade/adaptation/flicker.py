@@ -1,0 +1,44 @@
+"""Measure how much the predictions of two models flicker."""
+
+from collections.abc import Sequence
+from typing import final
+
+import numpy as np
+import torch
+
+from crossfade.data.clip import IGNORE
+from crossfade.data.dataset import fitted_size, resize_frame, resize_labels
+from crossfade.inference.stream import estimated_optical_flow
+from crossfade.optical_flow.config import OpticalFlowConfig
+from crossfade.optical_flow.warp import warp_labels
+
+SIZE = (192, 256)
+"""About the height and width at which flicker is measured."""
+
+
+@final
+class Flicker:
+    """Counts the pixels whose class changes along the optical flow from one frame to the next."""
+
+    def __init__(self) -> None:
+        # No model uses Farnebäck's flow, so none is favored by it.
+        self._between = estimated_optical_flow(OpticalFlowConfig(estimator="farneback"), "cpu")
+        self._previous: tuple[np.ndarray, list[torch.Tensor]] | None = None
+        self._changed, self._followed = [0, 0], 0
+
+    def add(self, frame: np.ndarray, labels: Sequence[np.ndarray]) -> None:
+        """Take the next frame (H, W, 3) and both models' class ids (H, W) for it."""
+        size = fitted_size((frame.shape[0], frame.shape[1]), SIZE)
+        small = resize_frame(frame, size)
+        now = [torch.tensor(resize_labels(each, size))[None].long() for each in labels]
+        if self._previous is not None:
+            flow = self._between(small, self._previous[0])
+            for k, earlier in enumerate(self._previous[1]):
+                warped = warp_labels(earlier, flow, IGNORE)
+                self._changed[k] += int(((warped != now[k]) & (warped != IGNORE)).sum())
+            self._followed += int((warped != IGNORE).sum())
+        self._previous = small, now
+
+    def shares(self) -> tuple[float, float] | None:
+        """Return each model's share of changes among the pixels that could be followed; None if there were none."""
+        return (self._changed[0] / self._followed, self._changed[1] / self._followed) if self._followed else None

@@ -1,0 +1,135 @@
+"""`report.json`: what is known about an adapted model, and which model the result's folder holds."""
+
+from pathlib import Path
+from typing import NamedTuple, Self
+
+from crossfade.adaptation.verdict import Verdict
+from crossfade.adaptation.write import Choice
+from crossfade.errors import error_context
+from crossfade.io.files import read_json, write_json
+from crossfade.report.tables import Cell, Column, Row, Table
+from crossfade.review.estimate import Estimate
+from crossfade.validation import Section, validated
+
+REPORT = "report.json"
+
+
+class Scores(NamedTuple):
+    """One measure of the source model and of the adapted model, from 0 to 1."""
+
+    before: float
+    after: float
+
+
+class Shrunk(Section):
+    """A class that has lost most of its area, with its shares of the pixels; `teacher` is the teacher's share."""
+
+    name: str
+    shares: Scores
+    teacher: float | None
+
+
+class Findings(Section):
+    """What can be measured without labels. A measure is None where what it needs is missing.
+
+    Attributes:
+        frames: the number of held-out frames.
+        changed: the share of their pixels on which the two models differ.
+        agreement: the mean IoU with the teacher's predictions for these frames.
+        other_light: the same for the frames in simulated dusk and glare.
+        source: the mean IoU on labeled frames of the source.
+        flicker: see `BeforeAfter`.
+        shrunk: the classes that have lost most of their area in the held-out frames.
+    """
+
+    frames: int
+    changed: float
+    agreement: Scores | None
+    other_light: Scores | None
+    source: Scores | None
+    flicker: Scores | None = None
+    shrunk: list[Shrunk]
+
+    @property
+    def verdict(self) -> Verdict:
+        """The verdict by the agreement with the teacher."""
+        if self.agreement is None:
+            return Verdict.without_labels(0.0, ("there is no teacher to compare the two models with",))
+        before, after = self.agreement
+        reasons = [f"agreement with the teacher on held-out frames goes from {before:.1%} to {after:.1%}"]
+        if self.shrunk:
+            reasons.append(f"these classes have lost most of their area: {', '.join(c.name for c in self.shrunk)}")
+        return Verdict.without_labels(100 * (after - before), tuple(reasons))
+
+    def rows(self) -> list[tuple[str, str, str]]:
+        """List each measure that is known with its two values in percent."""
+        measures = {
+            "agreement with the teacher": self.agreement,
+            "the same in dusk and glare": self.other_light,
+            "score on the source": self.source,
+            "flicker": self.flicker,
+        }
+        for each in self.shrunk:
+            teacher = "" if each.teacher is None else f" (teacher: {100 * each.teacher:.1f})"
+            measures[f"area of {each.name}{teacher}"] = each.shares
+        return [(name, f"{100 * s.before:.1f}", f"{100 * s.after:.1f}") for name, s in measures.items() if s]
+
+
+class Report(Section):
+    """The content of report.json.
+
+    Attributes:
+        findings: what is known without labels.
+        taught: sentences on what the student has learned from.
+        predictions: the id of the predictions that a review of this result asks about.
+        review: what the answers of that review say; None while there are too few.
+        kept: the model that the folder holds.
+    """
+
+    findings: Findings
+    taught: str
+    predictions: str
+    review: Estimate | None
+    kept: Choice
+
+    @classmethod
+    def read(cls, out: Path) -> Self:
+        """Read the report of a result; a damaged one is a UserError."""
+        with error_context(str(out / REPORT)):
+            return validated(cls, read_json(out / REPORT))
+
+    def write(self, out: Path) -> None:
+        """Write the report into the result's folder."""
+        write_json(out / REPORT, self.model_dump(mode="json"))
+
+    @property
+    def verdict(self) -> Verdict:
+        """The verdict of the review, or else that of the findings."""
+        return self.findings.verdict if self.review is None else Verdict.of_review(self.review)
+
+    @property
+    def summary(self) -> str:
+        """Which model the folder holds and why."""
+        return self.verdict.summary(self.kept == "adapted")
+
+    def table(self) -> Table:
+        """Build the page's table of the findings."""
+        findings = self.findings
+        return Table(
+            title="What is known without labels",
+            caption="Percent",
+            columns=[Column("measure", True), Column("source model"), Column("adapted model")],
+            rows=[Row([*map(Cell, row)]) for row in findings.rows()],
+            notes=[
+                f"The two models differ in {findings.changed:.1%} of the pixels of {findings.frames} held-out frames. "
+                "Agreement is the mean IoU with the teacher's predictions for these frames. It shows what the student "
+                "has learned, and not whether the teacher is right.",
+                "Dusk and glare are simulated by changing the colors of the same frames. The score on the source is "
+                "the mean IoU on a few labeled source frames, which training may have seen.",
+                "Flicker is the share of the pixels that change their class between two frames of the video below.",
+                "The table lists the area of each class that has lost more than half of it."
+                if findings.shrunk
+                else "No class has lost more than half of its area.",
+                self.taught,
+            ],
+        )

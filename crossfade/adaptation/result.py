@@ -1,0 +1,97 @@
+"""The folder that `crossfade adapt` writes, and how a review or the user changes which model it holds."""
+
+from collections.abc import Sequence
+from pathlib import Path
+from shlex import quote
+
+from markupsafe import Markup
+
+from crossfade.adaptation.page import BeforeAfter, adaptation_page, replace_result, result_section, write_page
+from crossfade.adaptation.report import REPORT, Findings, Report, Scores
+from crossfade.adaptation.write import Choice, put_in_use
+from crossfade.errors import UserError
+from crossfade.review.estimate import Estimate
+from crossfade.review.predictions import PREDICTIONS, Predictions
+from crossfade.review.session import Review
+
+PAGE = "index.html"
+
+
+def is_result(folder: Path) -> bool:
+    """Return whether a folder is a finished adaptation that can be reviewed."""
+    return (folder / REPORT).is_file() and (folder / PREDICTIONS).is_file()
+
+
+def write_result(
+    out: Path,
+    findings: Findings,
+    predictions: Predictions,
+    shown: BeforeAfter,
+    title: str,
+    footage: Sequence[str],
+    taught: str,
+    force: bool,
+) -> Report:
+    """Choose one of the two models that are in `out` already, and write the report and the page.
+
+    Answers that were given about the same predictions before still count. `footage` and `taught` are sentences for the
+    page, and `force` keeps the adapted model whatever the verdict is.
+    """
+    predictions.save(out / PREDICTIONS)
+    estimate = Review(predictions, out).estimate()
+    report = Report(
+        findings=findings.model_copy(update={"flicker": shown.flicker and Scores(*shown.flicker)}),
+        taught=taught,
+        predictions=predictions.id,
+        review=estimate,
+        kept="adapted" if force else _choice(estimate, "adapted" if findings.verdict.deploy else "source"),
+    )
+    put_in_use(out, report.kept)
+    write_page(out / PAGE, adaptation_page(title, _section(out, report), shown, footage))
+    report.write(out)
+    return report
+
+
+def take_review(out: Path, review: Review) -> Report:
+    """Record a review in its adaptation's report and page, and keep the better model if the difference is clear.
+
+    Raises:
+        UserError: `crossfade adapt` has written other models into the folder during the review.
+    """
+    report, estimate = Report.read(out), review.estimate()
+    if report.predictions != review.predictions.id:
+        raise UserError(f"the models in {out} have changed during the review: start crossfade review again")
+    if estimate == report.review:  # without new answers, a choice by --keep stands
+        return report
+    return _update(out, report.model_copy(update={"review": estimate, "kept": _choice(estimate, report.kept)}))
+
+
+def keep_model(out: Path, which: Choice) -> Report:
+    """Make the folder hold the adapted model or the source model, without training."""
+    return _update(out, Report.read(out).model_copy(update={"kept": which}))
+
+
+def _choice(estimate: Estimate | None, otherwise: Choice) -> Choice:
+    if estimate is None or not estimate.is_clear:
+        return otherwise
+    return "adapted" if estimate.gain > 0 else "source"
+
+
+def _update(out: Path, report: Report) -> Report:
+    put_in_use(out, report.kept)
+    replace_result(out / PAGE, _section(out, report))
+    report.write(out)
+    return report
+
+
+def _section(out: Path, report: Report) -> Markup:
+    command, other = f"crossfade review {quote(str(out))}", "source" if report.kept == "adapted" else "adapted"
+    if report.review is None:
+        check = f"`{command}` checks it in about two minutes, by asking you for the classes of a few points."
+    else:
+        check = (
+            f"This rests on {report.review.answers} answers about {report.findings.frames} held-out frames, and the "
+            f"margin is that of a 90 % interval. `{command}` asks for more."
+        )
+    switch = f"`{command} --keep {other}` switches to the {other} model."
+    return result_section(report.summary, [f"{check} {switch}"], report.table())

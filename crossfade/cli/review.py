@@ -1,0 +1,144 @@
+"""`crossfade review`: find out which of two models is better, by naming the classes of a few points in a browser."""
+
+import argparse
+import os
+import platform
+import sys
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from crossfade.cli.options import a_path, add_device, add_model_options, at_least, one_of, read_models
+from crossfade.errors import UserError
+from crossfade.io.files import expanded
+
+if TYPE_CHECKING:
+    from crossfade.review.predictions import Predictions
+    from crossfade.review.session import Review
+
+FRAMES, MOST_FRAMES = 24, 200
+RATE = 12.0
+"""The frames per second at which other footage is read."""
+
+
+def add_arguments(parser: argparse.ArgumentParser) -> None:
+    """Declare the options of `crossfade review`."""
+    parser.add_argument("model", metavar="MODEL", help="a result of crossfade adapt, or any model")
+    parser.add_argument("videos", nargs="*", metavar="VIDEO", help="default: the frames that adapt held out")
+    parser.add_argument("--beside", metavar="MODEL", help="the model to compare with; default: the source model")
+    parser.add_argument("--out", type=a_path, metavar="DIR", help="for VIDEO or --beside; default: review")
+    parser.add_argument("--frames", type=at_least(1), help=f"how many frames of the videos; default: {FRAMES}")
+    parser.add_argument("--keep", type=one_of("adapted", "source"), help="keep adapted or source, without a review")
+    parser.add_argument("--port", type=at_least(0), default=0, help="default: any free port")
+    add_model_options(parser)
+    add_device(parser)
+
+
+def main(options: argparse.Namespace) -> int:
+    """Serve the page until the person finishes or presses Ctrl-C, and then record what the answers say."""
+    from crossfade.adaptation.result import is_result, keep_model, take_review
+    from crossfade.review.predictions import PREDICTIONS, Predictions
+    from crossfade.review.session import Review
+
+    folder, is_own = expanded(options.model), not options.videos and options.beside is None
+    _check(options, is_result(folder), is_own)
+    if options.keep is not None:
+        print(keep_model(folder, options.keep).summary)
+        return 0
+    if is_own:
+        review = Review(Predictions.load(folder / PREDICTIONS), folder)
+    else:
+        out = options.out or Path("review")
+        review = Review(_predict(options, folder if is_result(folder) else None, out), out)
+    if not review.points:
+        print("The two models predict the same on all reviewed frames, so there is nothing to ask.")
+        return 0
+    _serve(review, options.port)
+    _conclude(review)
+    if is_own:
+        print(f"kept:          the {take_review(folder, review).kept} model, in {folder}")
+        print(f"report:        {folder / 'index.html'}")
+    return 0
+
+
+def _check(options: argparse.Namespace, is_result: bool, is_own: bool) -> None:
+    """Refuse options that do not go together."""
+    if not is_result and not (options.videos and options.beside):
+        raise UserError(
+            f"{options.model} is no finished result of this version's crossfade adapt: run that (again), or name the "
+            "videos and the model to compare with, as in crossfade review MODEL VIDEO --beside MODEL"
+        )
+    if options.keep is not None and not is_own:
+        raise UserError("--keep chooses between the two models of an adaptation: leave out the videos and --beside")
+    if options.out is not None and is_own:
+        raise UserError(f"the review of an adaptation is saved in {options.model} itself: leave out --out")
+    if options.frames is not None and not options.videos:
+        raise UserError("--frames counts frames of the videos that you name: name some, or leave it out")
+    if (options.frames or FRAMES) > MOST_FRAMES:
+        raise UserError(f"--frames is {options.frames}, and at most {MOST_FRAMES} frames can be reviewed")
+
+
+def _predict(options: argparse.Namespace, result: Path | None, out: Path) -> "Predictions":
+    """Segment the frames with both models, and store the predictions in `out`; `result` is MODEL, if adapt wrote it."""
+    from crossfade.adaptation.result import is_result
+    from crossfade.adaptation.write import model_folder
+    from crossfade.datasets.footage.files import open_videos
+    from crossfade.review.clips import spread_moments
+    from crossfade.review.predictions import PREDICTIONS, Predictions, predict_both
+
+    is_review = (out / PREDICTIONS).is_file() and not is_result(out)
+    if out.exists() and not is_review and (not out.is_dir() or any(out.iterdir())):
+        raise UserError(f"{out} exists and is not the folder of an earlier review: choose a new --out")
+    if options.videos:
+        videos, left_out = open_videos(options.videos)
+        for sentence in left_out:
+            print(sentence)
+        moments, rate = spread_moments([*videos.items()], options.frames or FRAMES, RATE), RATE
+    else:
+        assert result is not None
+        held_out = Predictions.load(result / PREDICTIONS)
+        moments, rate = [*held_out.moments], held_out.rate
+    names = options.model, options.beside
+    if result is not None and options.beside is None:
+        names = str(model_folder(result, "adapted")), str(model_folder(result, "source"))
+    model, baseline = read_models(options, *names)
+    predictions = predict_both(names, (model, baseline), moments, rate, options.device)
+    predictions.save(out / PREDICTIONS)
+    return predictions
+
+
+def _serve(review: "Review", port: int) -> None:
+    import threading
+    import webbrowser
+    from contextlib import suppress
+
+    from crossfade.review.pictures import read_pictures
+    from crossfade.review.server import HOST, ReviewServer
+
+    review.answers()  # a mistake in the file is reported here, and not in the browser
+    pictures = read_pictures(review.predictions, review.file.parent)
+    with ReviewServer(review, pictures, port) as server, suppress(KeyboardInterrupt):
+        print(f"open:          {server.address}")
+        if "SSH_CONNECTION" in os.environ or "SLURM_JOB_ID" in os.environ:
+            tunnel = f"ssh -N -L {server.server_port}:{HOST}:{server.server_port} {platform.node()}"
+            print(f"but first, on your own computer: {tunnel}")
+        elif sys.platform != "linux" or "DISPLAY" in os.environ or "WAYLAND_DISPLAY" in os.environ:
+            threading.Thread(target=webbrowser.open, args=(server.address,), daemon=True).start()
+        print("Press Finish on the page, or Ctrl-C here. Every answer is saved at once.", flush=True)
+        server.serve_forever(poll_interval=0.1)
+
+
+def _conclude(review: "Review") -> None:
+    """Print the estimate, and record it in MLflow."""
+    from crossfade.review.estimate import FEWEST
+    from crossfade.tracking.reviews import record_review
+
+    (model, baseline), frames = review.predictions.models, len(review.predictions.moments)
+    if (estimate := review.estimate()) is None:
+        print(f"An estimate needs {FEWEST} answers with a class: the same command continues this review.")
+    else:
+        print(estimate.sentence(model.name, baseline.name))
+    print(f"answers:       {len(review.answers())} on {frames} frames, in {review.file}")
+    if estimate is not None:
+        title, fingerprints = f"{model.name} beside {baseline.name}", (model.fingerprint, baseline.fingerprint)
+        if record_review(title, fingerprints, vars(estimate), review.file):
+            print("MLflow:        recorded in the experiment 'reviews'")

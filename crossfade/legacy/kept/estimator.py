@@ -1,0 +1,82 @@
+"""The linear estimator of the gain in mIoU that both releases offered.
+
+Their fitted weights did not hold for real drives. The two files therefore state the rule of today's `decide`, with a
+margin that means "not checked"; an estimator of the user's own works as it did.
+"""
+
+import math
+from collections.abc import Mapping
+from functools import cache
+from pathlib import Path
+
+from crossfade.adaptation import verdict
+from crossfade.adaptation.verdict import CLEAR, Answer, Verdict
+from crossfade.io.files import read_json
+from crossfade.validation import Section, validated
+
+FILE = Path(__file__).with_name("verdict.json")
+WITH_REFERENCE = FILE.with_name("verdict_with_reference.json")
+WEIGHTY = 0.1
+"""A score that moves the estimate by fewer points is not given as a reason."""
+ALIKE = 0.01
+"""Two models that differ in a smaller share of the pixels hardly differ."""
+REASONS = {
+    "change": ("it sees parts of the video differently, which mostly pays", "it sees the video as the start model"),
+    "mirrored": ("it sees mirrored frames the same way", "it sees mirrored frames differently"),
+    "source": ("it segments labeled frames in the colors of the video well", "it makes more errors on labeled frames"),
+}
+"""What is said of each score when it speaks for and against the adapted model."""
+REFERENCE = {
+    "reference": ("a larger model sees the video more as it does", "a larger model sees the video less as it does")
+}
+
+
+class Estimator(Section):
+    """A linear model of the gain in points of mIoU.
+
+    Attributes:
+        margin: the half width of the interval around the estimate.
+        scores: score → the points that one unit of it adds.
+        clear: the estimated gain above which a model is called better.
+    """
+
+    margin: float
+    scores: dict[str, float]
+    clear: float = CLEAR
+
+    def contributions(self, evidence: Mapping[str, float]) -> dict[str, float]:
+        """Return the points that each score adds to the estimated gain."""
+        known = counted(evidence)
+        return {name: weight * known[name] for name, weight in self.scores.items()}
+
+
+def counted(evidence: Mapping[str, float]) -> dict[str, float]:
+    """Return the scores that count; consistency under mirroring counts only against a model."""
+    if "reference" in evidence:
+        return {"reference": evidence["reference"]}
+    return {name: min(evidence[name], 0.0) if name == "mirrored" else evidence[name] for name in REASONS}
+
+
+@cache
+def estimator(with_reference: bool = False) -> Estimator:
+    """Read the estimator for comparisons with or without a third model."""
+    file = WITH_REFERENCE if with_reference else FILE
+    return validated(Estimator, read_json(file), file.name)
+
+
+def decide(evidence: Mapping[str, float], known: Estimator | None = None) -> Verdict:
+    """Decide with an estimator whether an adapted model should replace its source model."""
+    if known is None:
+        return verdict.decide(evidence)
+    contributions = {name: points for name, points in known.contributions(evidence).items() if not math.isnan(points)}
+    gain = sum(contributions.values(), 0.0)
+    answer: Answer = "better" if gain > known.clear else "worse" if gain < -CLEAR else "no clear difference"
+    parts = sorted(contributions.items(), key=lambda part: -abs(part[1]))
+    against = answer != "better"
+    reasons = [
+        (REASONS | REFERENCE)[name][against] for name, points in parts if (-points if against else points) > WEIGHTY
+    ]
+    if not reasons:
+        alike = evidence["change"] < ALIKE
+        reasons = ["the two models hardly differ" if alike else "the estimated difference is too small to be sure of"]
+    return Verdict(answer, gain, known.margin, tuple(reasons[:3]))

@@ -1,0 +1,216 @@
+// The page of `crossfade review`. Names of classes and files reach the document through textContent only.
+"use strict";
+
+const KEYS = "abcdefghijklmnopqrstuvwxyz123456789";
+const ZOOMS = [2, 3, 5, 8, 13];
+const $ = (id) => document.getElementById(id);
+const pictures = new Map();
+const keys = new Map();
+let state = null;
+let busy = true; // An answer counts only while its point is on the screen.
+let zoom = 2;
+let playing = 0;
+
+function picture(address) {
+  if (!pictures.has(address)) {
+    const image = new Image();
+    image.src = address;
+    pictures.set(address, image.decode().then(() => image, (error) => {
+      pictures.delete(address);
+      throw error;
+    }));
+  }
+  return pictures.get(address);
+}
+
+function still(point) {
+  return picture(point.pictures[point.center]);
+}
+
+function ring(canvas, x, y, radius) {
+  const pen = canvas.getContext("2d");
+  const unit = canvas.width / (canvas.clientWidth || canvas.width);
+  for (const [color, width] of [["#000", 4], ["#ffe600", 2]]) {
+    pen.strokeStyle = color;
+    pen.lineWidth = width * unit;
+    pen.beginPath();
+    pen.arc(x, y, radius * unit, 0, 2 * Math.PI);
+    for (const [right, down] of [[1, 0], [0, 1], [-1, 0], [0, -1]]) {
+      pen.moveTo(x + right * radius * unit * 0.4, y + down * radius * unit * 0.4);
+      pen.lineTo(x + right * radius * unit * 1.6, y + down * radius * unit * 1.6);
+    }
+    pen.stroke();
+  }
+}
+
+// The ring marks the point in its own frame only, because the scene moves in the others.
+function draw(image, marked) {
+  const [frame, near, { x, y }] = [$("frame"), $("zoom"), state.point];
+  const [width, height] = [image.naturalWidth, image.naturalHeight];
+  frame.parentElement.style.setProperty("--aspect", width / height);
+  frame.height = 900;
+  frame.width = Math.round(900 * width / height);
+  frame.getContext("2d").drawImage(image, 0, 0, frame.width, frame.height);
+  const scale = near.width * ZOOMS[zoom] / Math.min(width, height);
+  const pen = near.getContext("2d");
+  pen.clearRect(0, 0, near.width, near.height);
+  pen.imageSmoothingQuality = "high";
+  pen.drawImage(image, near.width / 2 - x * width * scale, near.height / 2 - y * height * scale, width * scale, height * scale);
+  if (marked) {
+    ring(frame, x * frame.width, y * frame.height, 11);
+    ring(near, near.width / 2, near.height / 2, 16);
+  }
+}
+
+async function play() {
+  if (busy || !state.point) return;
+  const [point, turn] = [state.point, ++playing];
+  const images = await Promise.all(point.pictures.map(picture));
+  for (const k of [...images.keys(), point.center]) {
+    if (turn !== playing) return;
+    draw(images[k], k === point.center);
+    await new Promise((wake) => setTimeout(wake, (k === point.center ? 3000 : 1000) / state.rate));
+  }
+}
+
+async function magnify(step) {
+  if (busy || !state.point) return;
+  zoom = Math.min(ZOOMS.length - 1, Math.max(0, zoom + step));
+  playing++;
+  draw(await still(state.point), true);
+}
+
+// A class gets its initial if that is free, else another of its letters, else any key that is left.
+function assignKeys(names) {
+  const assigned = names.map(() => null);
+  for (const choices of [(name) => name.slice(0, 1), (name) => name, () => KEYS]) {
+    names.forEach((name, k) => {
+      assigned[k] ??= [...choices(name.toLowerCase())].find((key) => KEYS.includes(key) && !assigned.includes(key));
+    });
+  }
+  return assigned;
+}
+
+function addClasses() {
+  const assigned = assignKeys(state.classes);
+  state.classes.forEach((name, k) => {
+    const button = $("classes").appendChild(document.createElement("button"));
+    button.style.setProperty("--color", `rgb(${state.colors[k].join()})`);
+    if (assigned[k]) {
+      button.appendChild(document.createElement("kbd")).textContent = assigned[k];
+      button.setAttribute("aria-keyshortcuts", assigned[k]);
+      keys.set(assigned[k], button);
+    }
+    button.appendChild(document.createElement("span")).textContent = name;
+    button.addEventListener("click", () => answer(k));
+  });
+  $("search").hidden = assigned.every(Boolean);
+}
+
+function filterClasses() {
+  const text = $("search").value.toLowerCase();
+  state.classes.forEach((name, k) => { $("classes").children[k].hidden = !name.toLowerCase().includes(text); });
+}
+
+function showResult() {
+  const { estimate, needed, answers } = state;
+  const missing = state.point ? `${needed} more until the first estimate` : "too few for an estimate";
+  $("result").textContent = estimate ? estimate.sentence : `${answers} answered, ${missing}.`;
+  $("interval").hidden = !estimate;
+  if (!estimate) return;
+  const end = 10 * Math.ceil((Math.abs(estimate.gain) + estimate.margin) / 10 || 1);
+  const percent = (points) => `${50 * points / end}%`;
+  $("range").style.left = percent(end + estimate.gain - estimate.margin);
+  $("range").style.width = percent(2 * estimate.margin);
+  $("gain").style.left = percent(end + estimate.gain);
+  $("least").textContent = `−${end} (worse)`;
+  $("most").textContent = `+${end} (better)`;
+}
+
+async function show(next, finished) {
+  const image = next.point && !finished ? await still(next.point) : null;
+  const first = !state;
+  state = next;
+  if (first) addClasses();
+  $("asking").hidden = $("unsure").hidden = !image;
+  $("actions").hidden = finished;
+  $("place").textContent = image ? state.point.place : "";
+  $("question").textContent = image ? "What is at the center of the ring?"
+    : finished ? "The review is finished. You can close this tab." : "No points are left.";
+  $("undo").disabled = !state.answers;
+  $("undone").textContent = state.answers ? `Undo “${state.last ?? "can't tell"}”` : "Undo";
+  $("search").value = "";
+  filterClasses();
+  showResult();
+  if (image) draw(image, true);
+  if (image && state.next) still(state.next).catch(fail);
+}
+
+function fail(error) {
+  const lost = error instanceof TypeError || error instanceof DOMException;
+  $("error").textContent = lost
+    ? "The server does not answer. Your earlier answers are saved: run crossfade review again and open its new address."
+    : error.message;
+  $("error").hidden = false;
+}
+
+async function send(route, body) {
+  busy = true;
+  playing++;
+  document.body.setAttribute("aria-busy", true);
+  try {
+    const response = await fetch(route, body && { method: "POST", body: JSON.stringify(body) });
+    if (!response.ok) throw new Error(await response.text());
+    await show(await response.json(), route === "finish");
+    $("error").hidden = true;
+  } catch (error) {
+    fail(error);
+  }
+  busy = !state || $("actions").hidden;
+  document.body.setAttribute("aria-busy", false);
+}
+
+function act(route, body) {
+  if (!busy) send(route, { answers: state.answers, ...body });
+}
+
+function answer(label) {
+  if (state?.point) act("answer", { point: state.point.id, label });
+}
+
+function searchKey(event) {
+  if (event.key === "Enter") {
+    const exact = state.classes.findIndex((name) => name.toLowerCase() === $("search").value.toLowerCase());
+    if ($("search").value) ($("classes").children[exact] ?? $("classes").querySelector("button:not([hidden])"))?.click();
+  }
+  if (event.key === "Enter" || event.key === "Escape") $("search").blur();
+}
+
+for (const [id, shortcuts, action] of [
+  ["play", [" "], () => play().catch(fail)],
+  ["closer", ["+", "="], () => magnify(1)],
+  ["farther", ["-"], () => magnify(-1)],
+  ["unsure", ["0", "?"], () => answer(null)],
+  ["undo", ["backspace"], () => act("undo")],
+  ["finish", ["escape"], () => act("finish")],
+]) {
+  $(id).addEventListener("click", action);
+  for (const key of shortcuts) keys.set(key, $(id));
+}
+for (const id of ["frame", "zoom"]) $(id).addEventListener("click", () => $("play").click());
+$("search").addEventListener("input", filterClasses);
+
+// After a click with the mouse, Space must play the video and not press that button again.
+document.addEventListener("click", (event) => { if (event.detail) event.target.closest("button")?.blur(); });
+document.addEventListener("keydown", (event) => {
+  if (event.ctrlKey || event.metaKey || event.altKey) return;
+  if (event.target === $("search")) return searchKey(event);
+  if (event.key === " " && event.target.closest("button")) return;
+  const target = event.key === "/" && !$("search").hidden ? $("search") : keys.get(event.key.toLowerCase());
+  if (!target) return;
+  event.preventDefault();
+  if (target === $("search")) target.focus();
+  else if (!event.repeat) target.click();
+});
+
+send("state");

@@ -1,0 +1,141 @@
+"""Estimate the gain in mIoU of one model over another from the true classes of a few points.
+
+Draws from the prior (`crossfade.review.prior`) give the mean and the covariance of the gain and of the answers in each
+stratum. The estimate is the linear regression of the gain on the answers that were given, as in a Kalman filter. Its
+variance does not depend on what the answers are, so the most informative order of the strata is known beforehand.
+
+People stop when they like the result, and an ordinary interval then misses the truth too often. The margin is therefore
+that of a confidence sequence, which is meant to hold after all answers at once: the normal mixture boundary of Robbins,
+"Statistical methods related to the law of the iterated logarithm", 1970, with the prior as the mixture.
+"""
+
+import math
+from dataclasses import dataclass
+from typing import final
+
+import numpy as np
+from scipy.linalg import solve_triangular
+
+from crossfade.data.clip import IGNORE
+from crossfade.evaluation.difference import in_words, sentence
+from crossfade.review.prior import NONE, OTHER, draw_truths
+from crossfade.review.strata import Strata
+
+MISSES = 0.1
+"""The share of reviews in which the interval may miss the true gain at some time."""
+FEWEST = 20
+"""The number of answers below which the estimate is mostly the prior's, and is neither shown nor used."""
+DRAWS, BATCH = 3000, 500
+"""The number of draws from the prior, and of those that are in memory at once."""
+ASKED = 250
+"""The largest number of strata that points are drawn from."""
+_SEEN = OTHER
+"""The number of outcomes that an answer is recorded as; the last one follows from these."""
+
+
+@dataclass(frozen=True)
+class Estimate:
+    """The gain of a model over a baseline on the reviewed frames.
+
+    Attributes:
+        gain: in points of mIoU.
+        margin: the half width of the 90 % interval, which holds whenever the person stops.
+        answers: the number of answers that it rests on.
+    """
+
+    gain: float
+    margin: float
+    answers: int
+
+    @property
+    def words(self) -> str:
+        """Say "better", "probably better", "no clear difference", "probably worse" or "worse"."""
+        return in_words(self.gain, self.margin, self.is_clear)
+
+    @property
+    def is_clear(self) -> bool:
+        """Whether the gain is more than half its margin away from zero."""
+        return abs(self.gain) > self.margin / 2
+
+    def sentence(self, model: str, baseline: str) -> str:
+        """State the result with the names of the two models."""
+        points = f"{self.gain:+.1f} ± {self.margin:.1f} points of mIoU, from {self.answers} answers"
+        return f"{sentence(model, self.words, baseline)}: {points}."
+
+
+@final
+class GainEstimator:
+    """Chooses the strata to ask about, and turns the answers into estimates.
+
+    Attributes:
+        asked: the strata that points may be drawn from, in which the two models differ.
+    """
+
+    def __init__(self, strata: Strata) -> None:
+        """Compute the prior's mean and covariance, which takes about a second."""
+        self._labels = strata.labels
+        self.asked = np.flatnonzero(strata.labels[:, 0] != strata.labels[:, 1])[:ASKED]
+        rng, gains, parts = np.random.default_rng(0), [], []
+        for _ in range(DRAWS // BATCH):
+            draws = draw_truths(strata, BATCH, rng)
+            gains.append(draws.gains)
+            parts.append(draws.answers[:, self.asked, :_SEEN].reshape(BATCH, -1))
+        gain, answers = np.concatenate(gains).astype(float), np.concatenate(parts).astype(float)
+        self._gain, self._variance, self._mean = float(gain.mean()), float(gain.var()), answers.mean(0)
+        answers -= self._mean
+        self._covariance = answers.T @ answers / len(gain)
+        self._with_gain = answers.T @ (gain - self._gain) / len(gain)
+        mean = self._mean.reshape(-1, _SEEN, 1)
+        # The covariance of one answer around the probabilities of its stratum; 1e-6 is for outcomes that cannot occur.
+        self._noise = (mean + 1e-6) * np.eye(_SEEN) - mean * mean.mT - self._blocks()
+
+    def plan(self, count: int) -> np.ndarray:
+        """Choose the strata of so many points, each the one whose answer narrows the interval most.
+
+        There are none if the models agree everywhere.
+        """
+        if not len(self.asked):
+            return self.asked
+        blocks, with_gain = self._blocks() + self._noise, self._with_gain.copy()
+        explained, chosen = np.zeros((count * _SEEN, len(with_gain))), []
+        for k in range(count):
+            each = with_gain.reshape(-1, _SEEN, 1)
+            chosen.append(best := int((each * np.linalg.solve(blocks, each)).sum((1, 2)).argmax()))
+            own, earlier = slice(best * _SEEN, (best + 1) * _SEEN), explained[: k * _SEEN]
+            whiten = np.linalg.inv(np.linalg.cholesky(blocks[best]))
+            new = whiten @ (self._covariance[own] - earlier[:, own].T @ earlier)
+            explained[k * _SEEN : (k + 1) * _SEEN] = new
+            with_gain -= (whiten @ with_gain[own]) @ new
+            parts = new.T.reshape(-1, _SEEN, _SEEN)
+            blocks -= parts @ parts.mT
+        return np.asarray(self.asked[chosen])
+
+    def follow(self, strata: np.ndarray, answers: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
+        """Estimate the gain after each answer.
+
+        Args:
+            strata: (n,) the strata of the points, which are among `asked`.
+            answers: (…, n) the class ids that were answered; 255 for "can't tell".
+
+        Returns:
+            The gains (…, n) and their margins (n,) in points of mIoU.
+        """
+        asked, count = np.searchsorted(self.asked, strata), len(strata)
+        rows = (asked[:, None] * _SEEN + np.arange(_SEEN)).ravel()
+        covariance = self._covariance[np.ix_(rows, rows)]
+        covariance.reshape(count, _SEEN, count, _SEEN)[range(count), :, range(count)] += self._noise[asked]
+        root = np.linalg.cholesky(covariance)
+        matches = self._labels[strata] == answers[..., None]
+        outcomes = np.where(answers == IGNORE, NONE, np.where(matches.any(-1), matches.argmax(-1), OTHER))
+        residuals = np.eye(OTHER + 1, _SEEN)[outcomes].reshape(-1, len(rows)) - self._mean[rows]
+        weights = solve_triangular(root, self._with_gain[rows], lower=True)
+        moves = solve_triangular(root, residuals.T, lower=True).T * weights
+        gains = self._gain + moves.cumsum(1)[:, _SEEN - 1 :: _SEEN].reshape(answers.shape)
+        prior = max(self._variance, 1e-12)
+        variances = (prior - (weights**2).cumsum()[_SEEN - 1 :: _SEEN]).clip(1e-12)
+        return gains, np.sqrt(variances * (np.log(prior / variances) - 2 * math.log(MISSES)))
+
+    def _blocks(self) -> np.ndarray:
+        """Return the covariance of the outcomes' probabilities within each stratum, (S, 4, 4)."""
+        count = len(self.asked)
+        return np.asarray(self._covariance.reshape(count, _SEEN, count, _SEEN)[range(count), :, range(count)])

@@ -1,0 +1,71 @@
+"""The clips that the page of a review shows, as JPEGs. They are cached, because decoding long videos takes time."""
+
+import json
+import zipfile
+from collections.abc import Iterator
+from dataclasses import dataclass
+from pathlib import Path
+
+import numpy as np
+
+from crossfade.datasets.footage.index import shrink
+from crossfade.errors import UserError
+from crossfade.io.files import DAMAGED_ZIP, jpeg_bytes, write_zip
+from crossfade.progress import ProgressBar
+from crossfade.review.clips import read_clips
+from crossfade.review.predictions import Predictions, thumbnail
+
+CACHE = ".clips.zip"
+STILL, MOVING = 1440, 540
+"""The largest heights of the frame that is asked about, which is enlarged, and of those around it."""
+CHANGED = 4.0
+"""The mean difference of two thumbnails, in gray levels, above which they show different frames."""
+
+
+@dataclass(frozen=True)
+class Pictures:
+    """One clip: the index of the reviewed frame in its video, the JPEGs, and that frame's position among them."""
+
+    index: int
+    jpegs: list[bytes]
+    center: int
+
+
+def read_pictures(predictions: Predictions, folder: Path) -> list[Pictures]:
+    """Return the clip of each frame of the predictions, from the cache in `folder` or else from the videos.
+
+    Raises:
+        UserError: a video is gone, or is not the one that was segmented.
+    """
+    try:
+        return _cached(folder / CACHE, predictions.id)
+    except DAMAGED_ZIP:  # or missing, or of other predictions
+        write_zip(folder / CACHE, _members(predictions))
+    return _cached(folder / CACHE, predictions.id)
+
+
+def _cached(path: Path, name: str) -> list[Pictures]:
+    with zipfile.ZipFile(path) as archive:
+        return [
+            Pictures(index, [archive.read(f"{k}-{n}.jpg") for n in range(count)], center)
+            for k, (index, count, center) in enumerate(json.loads(archive.read(f"{name}.json")))
+        ]
+
+
+def _members(predictions: Predictions) -> Iterator[tuple[str, bytes]]:
+    positions, about = {moment: k for k, moment in enumerate(predictions.moments)}, {}
+    with ProgressBar("reading the videos", len(positions)) as bar:
+        for clip in read_clips(predictions.moments, predictions.rate):
+            k, seen = positions.get(clip.moment), thumbnail(clip.frames[clip.center]).astype(float)
+            if k is None or np.abs(seen - predictions.thumbnails[k]).mean() > CHANGED:
+                break
+            for n, frame in enumerate(clip.frames):
+                yield f"{k}-{n}.jpg", jpeg_bytes(shrink(frame, STILL if n == clip.center else MOVING), 90)
+            about[k] = clip.index, len(clip.frames), clip.center
+            bar.advance()
+    if missing := [moment for moment, k in positions.items() if k not in about]:
+        raise UserError(
+            f"{missing[0].video} has changed since the models segmented it: put the earlier one back, or repeat the "
+            "command that made this folder"
+        )
+    yield f"{predictions.id}.json", json.dumps([about[k] for k in sorted(about)]).encode()

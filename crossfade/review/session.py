@@ -1,0 +1,109 @@
+"""One review: the points to ask about, the answers so far, and what they say.
+
+The answers file is the only state. It is read and written at every answer, so a review resumes where it was left.
+"""
+
+from collections.abc import Sequence
+from functools import cached_property
+from pathlib import Path
+from typing import NamedTuple, final
+
+import numpy as np
+
+from crossfade.data.answers import ANSWERS, Answer, read_answers, write_answers
+from crossfade.data.clip import IGNORE
+from crossfade.errors import unknown_name
+from crossfade.review.clips import Moment
+from crossfade.review.estimate import FEWEST, Estimate, GainEstimator
+from crossfade.review.predictions import Predictions
+from crossfade.review.strata import Strata
+
+POINTS = 300
+"""The largest number of points of a review; more would hardly narrow the interval."""
+
+
+class Point(NamedTuple):
+    """A pixel of the predictions: the position of its frame among them, its row and its column."""
+
+    frame: int
+    row: int
+    column: int
+
+
+@final
+class Review:
+    """The review of some predictions, whose answers are kept in a folder."""
+
+    def __init__(self, predictions: Predictions, folder: Path) -> None:
+        self.predictions, self.file = predictions, folder / ANSWERS
+        self._size = predictions.labels.shape[2:]
+        self._frames = {moment: k for k, moment in enumerate(predictions.moments)}
+        self._ids = {name: k for k, name in enumerate(predictions.classes)} | {None: IGNORE}
+
+    @cached_property
+    def points(self) -> list[Point]:
+        """All points in the order in which they are asked; none if the models agree everywhere."""
+        rng = np.random.default_rng(int(self.predictions.id, 16))
+        drawn = self._strata.draw(self._estimator.plan(POINTS), rng)
+        return list(dict.fromkeys(Point(*place) for place in drawn.tolist()))
+
+    def open_points(self) -> list[Point]:
+        """Return the points that have no answer yet."""
+        answered = {self._point(answer) for answer in read_answers(self.file) if answer.review == self.predictions.id}
+        return [point for point in self.points if point not in answered]
+
+    def position(self, point: Point) -> tuple[float, float]:
+        """Return the center (x, y) of a point as fractions of the frame's width and height."""
+        return round((point.column + 0.5) / self._size[1], 5), round((point.row + 0.5) / self._size[0], 5)
+
+    def answer(self, point: Point, index: int, label: str | None) -> None:
+        """Record the class of a point, whose frame has this index in its video; None stands for "can't tell"."""
+        (video, seconds), (x, y) = self.predictions.moments[point.frame], self.position(point)
+        new = Answer(video=video, frame=index, seconds=seconds, x=x, y=y, label=label, review=self.predictions.id)
+        write_answers(self.file, [*read_answers(self.file), new])
+
+    def undo(self) -> None:
+        """Remove the last answer that judges this review, if there is one."""
+        answers = read_answers(self.file)
+        if judging := self._judging(answers):
+            write_answers(self.file, [answer for answer in answers if answer is not judging[-1]])
+
+    def answers(self) -> list[Answer]:
+        """Return the answers that judge: those that were given for these predictions and have taught no model."""
+        return self._judging(read_answers(self.file))
+
+    def estimate(self) -> Estimate | None:
+        """Estimate the gain of the model over the baseline; None while there are fewer than `FEWEST` answers."""
+        answers = self.answers()
+        if sum(answer.label is not None for answer in answers) < FEWEST:
+            return None
+        strata = np.array([self._stratum(answer) for answer in answers])
+        gains, margins = self._estimator.follow(strata, np.array([self._ids[answer.label] for answer in answers]))
+        return Estimate(float(gains[-1]), float(margins[-1]), len(answers))
+
+    def _judging(self, answers: Sequence[Answer]) -> list[Answer]:
+        own = [answer for answer in answers if answer.review == self.predictions.id and not answer.taught]
+        for answer in own:
+            if answer.label not in self._ids:
+                raise unknown_name(f"class in {self.file}:", str(answer.label), self.predictions.classes)
+        return [answer for answer in own if self._stratum(answer) is not None]
+
+    def _point(self, answer: Answer) -> Point | None:
+        frame = None if answer.seconds is None else self._frames.get(Moment(answer.video, answer.seconds))
+        return None if frame is None else Point(frame, *answer.pixel(self._size))
+
+    def _stratum(self, answer: Answer) -> int | None:
+        """Find the stratum of an answer; None if an edit has moved it to where no point is drawn."""
+        if (point := self._point(answer)) is None:
+            return None
+        stratum = self._strata.at(*point)
+        return stratum if stratum in self._estimator.asked else None
+
+    @cached_property
+    def _strata(self) -> Strata:
+        model, baseline = self.predictions.labels
+        return Strata.of(model, baseline, self.predictions.teacher, len(self.predictions.classes))
+
+    @cached_property
+    def _estimator(self) -> GainEstimator:
+        return GainEstimator(self._strata)
