@@ -1,8 +1,9 @@
 """`crossfade init`: create a project, the folder in which an experiment is run."""
 
 import argparse
+from pathlib import Path
 from shlex import quote
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Literal
 
 from crossfade.cli.options import a_path
 from crossfade.errors import UserError
@@ -62,7 +63,7 @@ def _plan(options: argparse.Namespace) -> "Experiment":
     from crossfade.evaluation.own_domains import check_domains
     from crossfade.pipeline.named_models import load_named_model
 
-    labels = False if str(options.target_labels) == "none" else options.target_labels
+    labels: Path | Literal[False] | None = False if str(options.target_labels) == "none" else options.target_labels
     source, target = Side(options.source, options.source_labels), Side(options.target, labels, options.target_classes)
     own = plan_experiment(source, target, options.classes)
     said = [*own.sentences]

@@ -1,4 +1,4 @@
-"""`crossfade labels`: show label spaces."""
+"""`crossfade labels`: show a label space, or how a list of classes is understood."""
 
 import argparse
 from pathlib import Path
@@ -20,7 +20,7 @@ def main(options: argparse.Namespace) -> int:
 
     from crossfade.config.load import FILE
     from crossfade.data.class_list import LISTS, ClassList, find_label_space
-    from crossfade.data.label_space import OWN, label_space_names
+    from crossfade.data.label_space import IGNORE, OWN, label_space_names
 
     console = Console()
     if options.name is None:
@@ -33,17 +33,21 @@ def main(options: argparse.Namespace) -> int:
         own = read_params().label_spaces
     space = find_label_space(options.name, own)
     table = Table(title=escape(space.name), title_justify="left", box=box.SIMPLE_HEAD, pad_edge=False)
-    for heading in ("id", "class", "", *space.tables):
-        table.add_column(heading, no_wrap=heading == "class", min_width=len(heading))
-    for k, (name, color) in enumerate(zip(space.classes, space.colors.tolist(), strict=True)):
-        ids = [", ".join(str(i) for i, to in ids.items() if to == k) or "–" for ids in space.tables.values()]
-        swatch = f"[on rgb({color[0]},{color[1]},{color[2]})]    [/]"
-        table.add_row(str(k), escape(name) + (" (not scored)" if name in space.unscored else ""), swatch, *ids)
+    is_own = OWN in space.tables
+    headings = ("output", "class", "", "color", "id in labels") if is_own else ("id", "class", "", *space.tables)
+    for heading in headings:
+        table.add_column(heading, no_wrap=heading in ("class", "color"), min_width=len(heading))
+    for k, (name, color) in enumerate(zip(space.classes, space.colors, strict=True)):
+        cells = [", ".join(str(i) for i, to in ids.items() if to == k) or "–" for ids in space.tables.values()]
+        code = f"#{color.tobytes().hex()}"
+        title = escape(name) + (" (not scored)" if name in space.unscored else "")
+        table.add_row(str(k), title, f"[on {code}]    [/]", *([code] if is_own else []), *cells)
     least = console.measure(table, options=console.options.update_width(1000)).minimum
     console.width = max(console.width, least + len(table.columns))  # a narrow terminal wraps lines; nothing is cut off
     console.print(table)
-    if OWN in space.tables:
-        console.print("ignored: what the list says, and 255 unless a class has it; other ids are errors")
+    if is_own:
+        ignored = sorted(k for k, to in ({IGNORE: IGNORE} | space.tables[OWN]).items() if to == IGNORE)
+        console.print(f"ignored ids: {', '.join(map(str, ignored)) or 'none'}; other ids are errors", highlight=False)
     else:
         console.print("all other ids of these data sets, and 255, are ignored", highlight=False)
     return 0

@@ -263,7 +263,8 @@ def _look(name: str, side: Side) -> _Found:
     """Find the frames and labels of one domain, and read some of them."""
     config = OwnFolderConfig.model_validate({"root": str(side.root), "frames": SAMPLE, **side.section})
     with error_context(name):
-        files, splits = find_files(config), ("train", "val")
+        files = find_files(config)
+        splits: tuple[str, ...] = ("train", "val")
         if files.images:
             splits = tuple({split for split, _ in find_videos(config, files)})
             labels, notes = [*files.matched.values()], files.notes

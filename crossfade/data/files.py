@@ -1,7 +1,7 @@
-"""Whether the user's files are still as they were when something was made of them.
+"""Detects whether the user's files have changed since a data set was prepared from them.
 
-Sizes and times of change tell it at once; where only times differ, the content decides. What is known is kept in a
-hidden file beside the folder of what was made.
+File sizes and modification times are compared first; if only the times differ, hashes of the content decide. The last
+known state is kept in a hidden note beside the data set's folder.
 """
 
 import hashlib
@@ -26,7 +26,7 @@ change in nanoseconds, and its whole path."""
 
 
 def file_states(paths: Iterable[Path]) -> list[FileState]:
-    """The states of all files among and below paths, in order; what is hidden or does not exist is left out."""
+    """List the states of all files at and below some paths, in order, without hidden and missing ones."""
     folders: list[str] = []
     states: list[FileState] = []
     for path in map(os.path.abspath, paths):  # keeps links, by which the files are named
@@ -37,7 +37,7 @@ def file_states(paths: Iterable[Path]) -> list[FileState]:
 
 
 def have_changed(folder: Path, files: Sequence[FileState], result: str = FRAMES) -> bool:
-    """Whether files, given by their present states, have other content than when `folder` was made from them.
+    """Tell whether the content of files, given by their states, has changed since `folder` was made from them.
 
     Without a note of the files, they must be older than the file `result` in `folder`.
     """
@@ -54,7 +54,7 @@ def have_changed(folder: Path, files: Sequence[FileState], result: str = FRAMES)
 
 
 def files_version(folder: Path, files: Sequence[FileState], recorded: str | None = None) -> str:
-    """A name that changes whenever the content of a data set's files, given by their present states, does.
+    """Return a version string that changes whenever the content of a data set's files does.
 
     Files that are not on this machine have no states and count as unchanged. `recorded` is the name that they had when
     they were read, for files without a note.
@@ -96,7 +96,7 @@ def _sizes(files: Sequence[FileState]) -> str:
 
 
 def _content(folder: Path, files: Sequence[FileState]) -> str | None:
-    """A hash of the content of files, of which those that have changed are read; None if one is gone."""
+    """Hash the content of files, reading only those whose hash is not cached; None if one is gone."""
     known = cached_hashes(hash_cache(folder))
     new = [path for _, size, changed, path in files if (path, size, changed) not in known]
     try:
@@ -116,7 +116,7 @@ def _digest(values: Any) -> str:
 
 
 def _states(path: str) -> Iterator[FileState]:
-    """The state of a file, or of each one below a folder; a folder that links lead to twice is read once."""
+    """Yield the state of a file, or of each one below a folder; a folder that links lead to twice is read once."""
     try:
         found = os.stat(path)  # noqa: PTH116 (for 100,000 files, making Path objects takes longer than all the rest)
     except OSError:

@@ -28,12 +28,12 @@ _log = logging.getLogger(__name__)
 
 
 def is_hidden(name: str) -> bool:
-    """Whether a name is hidden, as "._a.png" (macOS) and ".ipynb_checkpoints" are, or one of `SYSTEM_NAMES`."""
+    """Tell whether a name is hidden, as "._a.png" (macOS) and ".ipynb_checkpoints" are, or one of `SYSTEM_NAMES`."""
     return name.startswith(".") or name in SYSTEM_NAMES
 
 
 def listed_paths(line: str) -> list[str]:
-    """The paths in a line of a list file, with slashes between their components.
+    """Return the paths in a line of a list file, with slashes between their components.
 
     They are separated by white space, or by commas or semicolons as in a spreadsheet. Paths that end in .png or .jpg
     may contain spaces, and what is beside them is no path.
@@ -44,7 +44,7 @@ def listed_paths(line: str) -> list[str]:
 
 
 def listed_lines(text: str) -> list[tuple[int, str]]:
-    """(number, text) of the lines of a list that refer to something: no empty ones, comments or titles of columns."""
+    """Return (number, text) of the lines of a list file, without empty lines, comments and the header."""
     lines = [(number, line.strip()) for number, line in enumerate(text.splitlines(), 1)]
     lines = [(number, line) for number, line in lines if listed_paths(line) and not line.startswith(("#", "sep="))]
     titled = lines and all(word.lower() in TITLES for word in listed_paths(lines[0][1]))
@@ -52,12 +52,12 @@ def listed_lines(text: str) -> list[tuple[int, str]]:
 
 
 def real_path(path: Path) -> Path:
-    """The absolute path with links resolved; a link that leads to itself is kept."""
+    """Return the absolute path with links resolved; a link that leads to itself is kept."""
     return Path(os.path.realpath(path))  # Path.resolve raises an error for such links before Python 3.13
 
 
 def existing_folder(root: Path, key: str = "this data set's `root`") -> Path:
-    """The absolute path of a folder that the user has named under `key`; UserError if there is none."""
+    """Return the absolute path of a folder that the user has named under `key`; UserError if there is none."""
     found = real_path(expanded(root))
     if not found.is_dir():
         raise UserError(f"there is no folder {found}: set {key} to the folder that contains the files")
@@ -65,7 +65,7 @@ def existing_folder(root: Path, key: str = "this data set's `root`") -> Path:
 
 
 def list_files(folder: Path, ending: str, hint: str) -> list[str]:
-    """The sorted names of a folder's files that end in `ending`, without hidden ones.
+    """List the sorted names of a folder's files that end in `ending`, without hidden ones.
 
     UserError if there are none, which ends in `hint`: what the user should do.
     """
@@ -79,12 +79,12 @@ def list_files(folder: Path, ending: str, hint: str) -> list[str]:
 
 
 def files_with_suffix(folder: Path, suffixes: Collection[str]) -> list[Path]:
-    """The files of a folder, sorted, whose suffix in lower case is one of `suffixes`; hidden files are left out."""
+    """List the files of a folder whose suffix in lower case is one of `suffixes`, sorted and without hidden ones."""
     return sorted(path for path in folder.iterdir() if path.suffix.lower() in suffixes and not is_hidden(path.name))
 
 
 def list_folders(folder: Path, hint: str) -> list[str]:
-    """The sorted names of a folder's subfolders, without hidden ones; arguments and errors as in `list_files`."""
+    """List the sorted names of a folder's subfolders, without hidden ones; errors as in `list_files`."""
     if not folder.is_dir():
         raise UserError(f"there is no folder {folder}: {hint}")
     found = sorted(entry.name for entry in folder.iterdir() if entry.is_dir() and not is_hidden(entry.name))
@@ -94,10 +94,9 @@ def list_folders(folder: Path, hint: str) -> list[str]:
 
 
 def read_lines(path: Path, hint: str, key: Callable[[str], str] = str) -> list[tuple[int, str]]:
-    """(number, text) of each line of a list file, see `listed_lines`; numbers count from 1, as in an editor.
+    """Read (number, text) of each line of a list file, see `listed_lines`; numbers count from 1, as in an editor.
 
-    UserError if it is missing or empty, which ends in `hint`, or if two lines refer to the same thing: `key` tells to
-    what.
+    UserError, ending in `hint`, if the file is missing or empty, and also if two lines have the same `key`.
     """
     if not path.is_file():
         raise UserError(f"there is no list {path}: {hint}")

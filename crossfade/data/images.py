@@ -40,7 +40,7 @@ _log = logging.getLogger(__name__)
 
 
 def split_ref(ref: str) -> tuple[str, str | None]:
-    """("archive.zip", "member") of a ref into an archive, ("file", None) of any other."""
+    """Split a ref into ("archive.zip", "member"), or into ("file", None) if it names no archive."""
     file, mark, member = ref.partition(".zip!")  # an exclamation mark elsewhere is part of a name
     return (f"{file}.zip", member) if mark else (ref, None)
 
@@ -128,7 +128,7 @@ def read_label(root: Path, ref: str, form: LabelForm = "ids") -> np.ndarray:
 class Palette:
     """The colors of the indices that a data set's label images store: the same ones in all of them.
 
-    Programs that shrink images sort the palette of each one anew, so that an index alone does not tell the class.
+    PNG optimizers reorder the palette of each image, so that an index alone does not tell the class.
     """
 
     def __init__(self) -> None:
@@ -160,7 +160,7 @@ class Palette:
 
 
 def _gray_or_index(path: Path, data: bytes, header: Image.Image, form: LabelForm) -> np.ndarray:
-    """The gray values or indices of a PNG, which OpenCV would convert to colors."""
+    """Read the gray values or indices of a PNG, which OpenCV would convert to colors."""
     try:
         header.verify()  # compares the checksums, which decoding does not
         image = Image.open(io.BytesIO(data))
@@ -179,7 +179,7 @@ def _gray_or_index(path: Path, data: bytes, header: Image.Image, form: LabelForm
 
 
 def _from_palette(path: Path, indices: np.ndarray, image: Image.Image, form: LabelForm) -> np.ndarray:
-    """The ids of an indexed image. Programs that shrink files may store gray images with a palette in any order."""
+    """Read the ids of an indexed image. PNG optimizers may store gray images with a palette in any order."""
     colors = np.array(image.getpalette("RGB"), np.uint8).reshape(-1, 3)
     grays = colors[:, 0]
     is_gray = bool((colors == colors[:, :1]).all()) and indices.max(initial=0) < len(grays)
@@ -296,7 +296,7 @@ def _check_complete(path: Path, data: bytes) -> None:
 
 
 def _scan_start(data: bytes) -> int:
-    """Where the pixels of a JPEG begin, after its headers, which may contain a complete small JPEG."""
+    """Find where the pixels of a JPEG begin, after its headers, which may contain a complete small JPEG."""
     position = 2
     while position + 4 <= len(data) and data[position] == 0xFF and data[position + 1] != 0xDA:
         position += 2 + int.from_bytes(data[position + 2 : position + 4], "big")
@@ -330,5 +330,5 @@ def _read_bytes(root: Path, ref: str) -> bytes:
 
 @lru_cache(maxsize=64)
 def _archive(path: str, _changed: int, _process: int) -> zipfile.ZipFile:
-    """An open archive. Opening takes longer than reading a frame; a forked process must not share its file position."""
+    """Open an archive once per process: that takes longer than a frame, and forks must not share a file position."""
     return zipfile.ZipFile(path)

@@ -1,12 +1,12 @@
 """Label spaces: ordered lists of classes with colors, and tables that map the ids of data sets to these classes.
 
-Each label space is a JSON file in `label_spaces/`: {"classes": [{"name", "color"}, …], "unscored": [class name, …] or
-absent, "from": {table of ids: {"<id>": class name, or null = ignored, …}}}. An id that a table does not list is an
-error.
+Each built-in label space is a JSON file in `label_spaces/`: {"classes": [{"name", "color"}, …], "unscored": [class
+name, …] (optional), "from": {table of ids: {"<id>": class name, or null = ignored, …}}}. A table of ids is a label
+mapping; an id that it does not list is an error.
 
-A table of ids can also be the user's own: the JSON text of {"<id>": class name, or color as "#804080"}. Each label
-space finds its classes there, "Traffic-Light" for "traffic light", too, and by the names that the label spaces have
-that it has tables from. Label spaces of the user's own are in crossfade/data/class_list.py.
+A table can also be the user's own, given as the JSON text of {"<id>": class name, or a color such as "#804080"}. Its
+classes are matched by name, regardless of case and punctuation, and also by the names that they have in the label
+spaces that this one has tables from. The user's own label spaces are made in crossfade/data/class_list.py.
 """
 
 import colorsys
@@ -66,7 +66,7 @@ class LabelSpace:
 
     @cached_property
     def names(self) -> dict[str, int]:
-        """{plain name: class id, or 255 = ignored} of the classes, and of those that other label spaces call so."""
+        """{plain name or color: class id, or 255 = ignored}, including the names in related label spaces."""
         names = {color.tobytes().hex(): k for k, color in enumerate(self.colors)}
         names |= {plain(name): k for k, name in enumerate(self.classes)} | dict(self.also)
         for title in self.tables.keys() & {*label_space_names()} - {self.name}:
@@ -76,9 +76,9 @@ class LabelSpace:
         return names
 
     def own_table(self, table: Mapping[str, str | None], where: str) -> dict[int, int]:
-        """{id: class id, or 255 = ignored} of a table {"<id>": class name, or null = ignored} that a user wrote.
+        """Convert a user's table {"<id>": class name, or null = ignored} to {id: class id, or 255 = ignored}.
 
-        `where` names the table in errors: those of `class_ids`, with the nearest class.
+        UserError, which names the table by `where` and suggests the nearest class, if a name is unknown.
         """
         known, lacking = {}, []
         for key, name in table.items():
@@ -100,7 +100,7 @@ class LabelSpace:
         return class_ids(known, self.names, where)
 
     def synonym(self, name: str) -> str | None:
-        """The class that another label space calls by this name."""
+        """Find the class that another label space calls by this name."""
         for other in map(load_label_space, label_space_names()):
             theirs = other.names.get(plain(name), IGNORE)
             if theirs != IGNORE:
@@ -116,7 +116,7 @@ class LabelSpace:
         return next((own for own in self.classes if near and self.names[near[0]] == self.names[plain(own)]), None)
 
     def table(self, ids: str) -> np.ndarray:
-        """The table of ids named `ids`, (256,) uint8: id → class id, 255 = ignored or not listed."""
+        """Return the table named `ids` as an array, (256,) uint8: id → class id, 255 = ignored or not listed."""
         lookup = np.full(256, IGNORE, np.uint8)
         for raw, mapped in self._known(ids).items():
             lookup[raw] = mapped
@@ -155,14 +155,14 @@ class LabelSpace:
         return np.where(unknown, np.uint8(IGNORE), found.astype(np.uint8))
 
     def knows(self, ids: str) -> bool:
-        """Whether there is a mapping from a table of ids."""
+        """Tell whether there is a mapping from a table of ids."""
         try:
             return bool(self._known(ids))
         except UserError:
             return False
 
     def _unknown(self, label: int, ids: str, where: str) -> UserError:
-        """The error for an id, or a color, of a label image that has no meaning."""
+        """Make the error for an id or a color of a label image that belongs to no class."""
         color = json.loads(ids).get(str(label)) if ids.startswith("{") else None
         if color is not None:
             values, file = ", ".join(map(str, bytes.fromhex(color[1:]))), where.rpartition("!")[2]
@@ -198,12 +198,12 @@ class LabelSpace:
 
 
 def plain(name: str) -> str:
-    """A class name without capitals, spaces, hyphens and underscores, in which tools differ."""
+    """Normalize a class name by dropping case, spaces and punctuation, in which tools differ."""
     return re.sub(r"[\W_]+", "", unicodedata.normalize("NFKC", name)).casefold()
 
 
 def class_ids(table: Mapping[str, str | None], names: Mapping[str, int], where: str) -> dict[int, int]:
-    """{id: class id, or 255 = ignored} of a table {"<id>": class name, or null = ignored}.
+    """Convert a table {"<id>": class name, or null = ignored} to {id: class id, or 255 = ignored}.
 
     `names` are {plain name: class id} of a label space. UserError if an id is no number from 0 to 255 or occurs twice,
     or a class is unknown; `where` names the table there.
@@ -221,7 +221,7 @@ def class_ids(table: Mapping[str, str | None], names: Mapping[str, int], where: 
 
 
 def class_colors(num_classes: int) -> np.ndarray:
-    """Distinct colors by class id: (256, 3) uint8, black for ignored pixels."""
+    """Make distinct colors by class id: (256, 3) uint8, black for ignored pixels."""
     table = np.zeros((256, 3), np.uint8)
     for k in range(num_classes):
         table[k] = np.round(255 * np.array(colorsys.hsv_to_rgb((k * 0.618) % 1.0, 0.75, 0.6 + 0.4 * (k % 2))))
@@ -229,10 +229,10 @@ def class_colors(num_classes: int) -> np.ndarray:
 
 
 def usual_colors(names: Sequence[str], taken: Iterable[Sequence[int]] = ()) -> np.ndarray:
-    """(K, 3) uint8: the colors that label spaces give to classes of these names, and other ones for the rest.
+    """Choose colors for classes, (K, 3) uint8: those that built-in label spaces have for their names, or new ones.
 
-    Those of the label space that has most of the names count, or of Cityscapes, whose colors simulators use, too. All
-    differ, also from those in `taken`.
+    The label space that has most of the names is preferred, and then Cityscapes, whose colors simulators use. All
+    colors differ from each other and from those in `taken`.
     """
     wanted = [plain(name) for name in names]
 
@@ -252,7 +252,7 @@ def usual_colors(names: Sequence[str], taken: Iterable[Sequence[int]] = ()) -> n
 
 @cache
 def published_table(ids: str) -> dict[str, str | None]:
-    """{"<id>": class, or None} of a table that label spaces know, by the one with most classes; else UserError."""
+    """Return a built-in table as {"<id>": class, or None}, in its finest classes; UserError if it is unknown."""
     spaces = [load_label_space(name) for name in label_space_names()]
     known = {OWN, *(table for space in spaces for table in space.tables)}
     if ids not in known - {OWN}:
@@ -262,7 +262,7 @@ def published_table(ids: str) -> dict[str, str | None]:
 
 
 def label_space_names() -> list[str]:
-    """The names of all label spaces, sorted."""
+    """List the names of the built-in label spaces, sorted."""
     return sorted(path.stem for path in FOLDER.glob("*.json"))
 
 

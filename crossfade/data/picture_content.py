@@ -20,7 +20,7 @@ HANDFUL, COVERED = 32, 0.95
 FLAT = 0.7
 """In a mask, at least this share of the pixels equal their right neighbor."""
 SMOOTH = 0.75
-"""In a photo that is so dark that it has few colors, at least this share of the steps between neighbors are of size 1."""
+"""In a photo so dark that it has few colors, at least this share of the steps between neighbors are of size 1."""
 ROWS = 64
 """Approximate number of rows of a picture that are examined."""
 SERIES = 16

@@ -59,7 +59,7 @@ class Agreement:
 
 def agreement(counts: np.ndarray, model: Model, space: LabelSpace, labels: str, reader: LabelReader) -> Agreement:
     """Compare `predictions_by_id` with the table of ids `labels`, in the classes of a label space."""
-    table, classes = space.table(labels), _classes_in(space, model)
+    table, classes = space.table(labels), classes_in(space, model)
     seen = np.stack([counts[:, classes == k].sum(1) for k in range(len(space.classes))], 1)
     pixels = counts.sum(1)
     total = max(1, pixels.sum() - (pixels[IGNORE] if table[IGNORE] == IGNORE else 0))
@@ -90,7 +90,7 @@ def looks(counts: np.ndarray, model: Model, reader: LabelReader) -> str:
     )
 
 
-def _classes_in(space: LabelSpace, model: Model) -> np.ndarray:
+def classes_in(space: LabelSpace, model: Model) -> np.ndarray:
     """Return the class in a label space of each of a model's outputs, or 255."""
     if model.classes == space.classes:
         return np.arange(len(model.classes))

@@ -9,13 +9,13 @@ from crossfade.evaluation.result import Evaluation
 
 NO_DIFFERENCE = "no clear difference"
 ENOUGH_VIDEOS = 10
-"""From so many videos on, whole videos are left out in turn; the frames of one are alike."""
+"""Number of videos from which the jackknife leaves out whole videos, because the frames of one are correlated."""
 
 
 def in_words(gain: float, margin: float, clear: bool) -> str:
-    """What a difference says: "better", "probably better", "no clear difference", "probably worse" or "worse".
+    """Put a difference into words: "better", "probably better", "no clear difference", "probably worse" or "worse".
 
-    Above 0, the first model is better; in nine of ten cases, the true difference is within `margin` of `gain`.
+    A `gain` above 0 favors the first model; `margin` is half the width of its 90% confidence interval.
     """
     if not clear:
         return NO_DIFFERENCE
@@ -24,7 +24,7 @@ def in_words(gain: float, margin: float, clear: bool) -> str:
 
 
 def sentence(first: str, words: str, second: str) -> str:
-    """The answer of `in_words` with the names of both models, without a full stop."""
+    """Make a sentence of `in_words` and the names of both models, without a full stop."""
     return f"{first} is {'not clearly better or worse' if words == NO_DIFFERENCE else words} than {second}"
 
 
@@ -34,7 +34,7 @@ class Difference:
 
     Attributes:
         gain: in points; above 0, the first model is better.
-        margin: in nine of ten cases, the difference on all such frames is within so many points of `gain`.
+        margin: half the width of the 90% confidence interval of `gain`, in points.
         units: how many "frames" or "videos" this rests on.
         unit: which of them.
     """
@@ -53,7 +53,7 @@ class Difference:
 def difference(first: Evaluation, second: Evaluation) -> Difference:
     """Compare two models by leaving out each labeled frame, or each video, in turn (the jackknife).
 
-    Frames that follow each other say nearly the same, so the margin grows with how alike the effects of neighbors are.
+    Consecutive frames are correlated, so the margin is widened by the autocorrelation of their effects.
     Fewer than two labeled frames are a UserError.
     """
     from scipy.stats import t as student_t
@@ -77,7 +77,7 @@ def difference(first: Evaluation, second: Evaluation) -> Difference:
 
 
 def _points(counts: np.ndarray) -> np.ndarray:
-    """mIoU in points from (…, 3, K) counts, see `Evaluation.by_frame`, over the classes that labels show."""
+    """Compute mIoU in points from (…, 3, K) counts, see `Evaluation.by_frame`, over the classes that labels show."""
     right, labeled, predicted = np.moveaxis(counts.astype(float), -2, 0)
     iou = np.where(labeled > 0, right / np.maximum(labeled + predicted - right, 1), np.nan)
     return np.asarray(100 * np.nanmean(iou, -1))

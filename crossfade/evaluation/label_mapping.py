@@ -7,7 +7,15 @@ from dataclasses import replace
 
 import numpy as np
 
-from crossfade.data.label_space import OWN, LabelSpace, label_space_names, load_label_space, published_table
+from crossfade.data.label_space import (
+    IGNORE,
+    OWN,
+    LabelSpace,
+    label_space_names,
+    load_label_space,
+    plain,
+    published_table,
+)
 from crossfade.data.synonyms import with_synonyms
 from crossfade.datasets.labeled.overview import Example
 from crossfade.datasets.labeled.reader import LabelReader
@@ -38,7 +46,9 @@ def shared_spaces(models: Sequence[Model]) -> list[LabelSpace]:
 
 
 def scored_space(models: Sequence[Model], reader: LabelReader) -> LabelSpace:
-    """Choose the first label space that the labels and all models know; the last resort is the user's own list.
+    """Choose the first label space that the labels and all models know.
+
+    The user's own list comes first if it joins classes of a model, and otherwise last.
 
     Raises:
         UserError: there is none.
@@ -47,7 +57,9 @@ def scored_space(models: Sequence[Model], reader: LabelReader) -> LabelSpace:
     if table.listed is not None:
         with suppress(UserError):  # a list of one class is no label space
             listed = table.listed.label_space(table.where)
-            spaces += [listed] if all(_knows(model, listed) for model in models) else []
+            joins = any(listed.also.get(plain(name), IGNORE) != IGNORE for model in models for name in model.classes)
+            if all(_knows(model, listed) for model in models):
+                spaces.insert(0 if joins else len(spaces), listed)
     for space in spaces:
         if space.knows(reader.labels):
             return space

@@ -10,7 +10,7 @@ import numpy as np
 from crossfade.data.class_list import find_classes
 from crossfade.data.dataset import STRETCHED, Domain, fitted_size, stretch
 from crossfade.data.estimate_optical_flow import estimate_data_set
-from crossfade.data.label_space import OWN, LabelSpace
+from crossfade.data.label_space import IGNORE, OWN, LabelSpace
 from crossfade.data.manifest import Frame, Manifest, Video
 from crossfade.data.spacing import spread_evenly
 from crossfade.data.video.reader import FrameSource
@@ -21,7 +21,7 @@ from crossfade.datasets.labeled.overview import Example, mapping_lines, read_exa
 from crossfade.datasets.labeled.reader import LabelReader
 from crossfade.datasets.labeled.table import IdTable, read_table
 from crossfade.errors import UserError
-from crossfade.evaluation.agreement import agreement, predictions_by_id
+from crossfade.evaluation.agreement import agreement, classes_in, predictions_by_id
 from crossfade.evaluation.label_mapping import ASK, LEAST_ALIKE, guess_table, scored_space
 from crossfade.inference.predict import FOLDER_RATE
 from crossfade.io.files import expanded, write_png
@@ -156,6 +156,10 @@ def find_labeled_frames(
     if any(stretch(source.size, first) > STRETCHED for source in opened.sources):
         said.append(f"warning: all frames are resized like the first ones ({first[1]}x{first[0]}), which distorts some")
     said.append(f"scored in the {len(space.classes)} classes of '{space.name}'")
+    if lacking := [
+        name for name, k in zip(models[0].classes, classes_in(space, models[0]), strict=True) if k == IGNORE
+    ]:
+        said.append(f"these lack {', '.join(lacking)}: where the model predicts such a class, its next best one counts")
     return LabeledFrames(opened.sources, opened.by_source, reader.table, space, reader, examples, said)
 
 

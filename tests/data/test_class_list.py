@@ -199,7 +199,9 @@ def test_a_file_in_the_project(tmp_path, monkeypatch, capsys):
     assert check_params(text, root=tmp_path).pairs["street"].space.classes == ("road", "car")
     monkeypatch.chdir(tmp_path)
     assert main(["labels", "classes.txt"]) == 0
-    assert " car " in capsys.readouterr().out
+    lines = [line.split() for line in capsys.readouterr().out.splitlines()]
+    assert ["1", "car", "#00008e", "1"] in lines
+    assert lines[-1][:3] == ["ignored", "ids:", "255;"]
 
 
 def test_the_graph_knows_the_version_of_every_file(tmp_path):

@@ -80,7 +80,10 @@ def test_a_list_joins_classes_of_the_model():
     Path("list.txt").write_text("ground = road, sidewalk\nbuilding\nsky\nplants = vegetation, terrain\n")
     said, miou = labeled([0, 0, 1, 2, 3], "list.txt")
     assert "0 = ground (50%)" in said
+    assert "these lack wall, fence, pole," in said
     assert miou == 1.0
+    Path("list.txt").write_text("road = sidewalk\nbuilding\nsky\nvegetation\n")
+    assert labeled([0, 0, 1, 2, 3], "list.txt")[1] == 1.0
 
 
 def test_outputs_of_one_name_are_scored_as_one_class():
