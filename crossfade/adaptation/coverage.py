@@ -4,6 +4,9 @@ The rule is uncertainty herding (Bae et al., "Uncertainty Herding: One Active Le
 ICLR 2025), applied to patches. A patch is covered as far as it resembles its nearest patch in a labeled frame, and each
 step adds the frame that raises the coverage most, with patches weighted by their uncertainty. Uncertainty alone would
 choose several frames of the one hardest scene, and variety alone would choose what the teacher knows already.
+
+Unlike the paper, this neither calibrates the probabilities nor narrows the kernel, because there are no labels yet to
+do it with.
 """
 
 from collections.abc import Sequence
