@@ -9,6 +9,7 @@ which lies in the second half of that drive. Several processes may share `--work
 
 import argparse
 import os
+import shutil
 import subprocess
 import sys
 from collections.abc import Callable, Mapping, Sequence
@@ -73,14 +74,20 @@ def _source(drives: Mapping[str, Drive]) -> dict[str, Any]:
     return {"scores": scored, "clip": steadiness(model, drives[CLIP], (False, True))}
 
 
-def _adapted(name: str, seed: int, steps: int | None, drives: Mapping[str, Drive], work: Path) -> dict[str, Any]:
-    """Run the command as a user would, and score what it has written."""
-    frames, out = drives[name].first_half.linked(work / "frames" / name), work / "adapted" / name
+def adapt(frames: Path, out: Path, seed: int, steps: int | None = None, options: Sequence[str] = ()) -> str:
+    """Run the command as a user would, keeping the adapted model in any case, and return what it has printed."""
     steps = steps or AdaptConfig.of_recipe([str(frames)]).training.steps
-    command = ["adapt", str(frames), "--out", str(out), "--seed", str(seed), "--steps", str(steps), "--force"]
-    printed = subprocess.run(
-        [sys.executable, "-m", "crossfade.cli.main", *command], check=True, stdout=subprocess.PIPE, text=True
-    ).stdout
+    command = ["adapt", str(frames), "--out", str(out), "--seed", str(seed), "--steps", str(steps), "--force", *options]
+    program = [sys.executable, "-m", "crossfade.cli.main"]
+    return subprocess.run([*program, *command], check=True, stdout=subprocess.PIPE, text=True).stdout
+
+
+def _adapted(name: str, seed: int, steps: int | None, drives: Mapping[str, Drive], work: Path) -> dict[str, Any]:
+    """Adapt to the first half of a drive, and score teacher and student."""
+    frames, out = drives[name].first_half.linked(work / "frames" / name), work / "adapted" / f"{name}-{seed}"
+    if not out.exists() and (others := sorted(out.parent.glob(f"{name}-*"))):
+        shutil.copytree(others[0], out)  # frames, optical flow and rendered towns do not depend on the seed
+    printed = adapt(frames, out, seed, steps)
     student, scored = cf.load_model(out), {each: drives[each] for each in DRIVES}
     return {
         "verdict": next(line for line in printed.splitlines() if line.startswith("The adapted model")),

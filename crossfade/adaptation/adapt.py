@@ -1,11 +1,12 @@
 """Adapt a model to videos of the user, without labels (`crossfade adapt`).
 
 This is the recipe `dinov2_stcl` of the experiment `footage` without a project: a teacher on DINOv2 labels some frames,
-and a copy of the source model learns from them by STCL, with the source mixed in so that it does not forget. The result
-replaces the source model only if the verdict is for it (`crossfade.adaptation.compare`).
+and a copy of the source model learns from them by STCL, with the source mixed in so that it does not forget. The result's
+folder keeps both models; `crossfade.adaptation.report` decides which of them is the folder's own.
 """
 
 import copy
+import math
 import os
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
@@ -14,6 +15,7 @@ from typing import Any
 
 from crossfade.adaptation.compare import compare
 from crossfade.adaptation.config import RECIPE, USUAL, AdaptConfig
+from crossfade.adaptation.forecast import Forecast
 from crossfade.adaptation.own_labels import check_labels
 from crossfade.adaptation.page import taught_by, write_before_after, write_first_look
 from crossfade.adaptation.points import labeled_points
@@ -50,12 +52,12 @@ class Adapted:
     """The result of an adaptation.
 
     Attributes:
-        model: the model folder; it holds the adapted model if that is better, or else the start model.
+        model: the model folder; it holds the adapted model, unless the verdict is against that one.
         page: index.html, with the reasons, the video and the classes' shares.
         video: the first video before and after the adaptation, side by side.
         recipe: the recipe of the adapted model.
         deployed: whether `model` holds it.
-        verdicts: recipe → how its model compares with the start model.
+        verdicts: recipe → how its model compares with the source model.
         shares: class → its share of the pixels of the first video before and after, in [0, 1].
         loaded: the model of the folder, as `crossfade.load_model` returns it.
     """
@@ -95,7 +97,8 @@ def adapt_footage(
 ) -> Adapted:
     """Adapt a model to videos and write it, with a page and a before/after video, to a folder.
 
-    A picture of the first frames as the source model sees them, `first_look.png`, is written before the training.
+    The source model's predictions for the first frames, `first_look.png`, are written before the training. If `out`
+    holds answers of `crossfade review`, the teacher learns from them.
 
     Args:
         videos: files, patterns, folders of videos or folders of frames; they need no labels.
@@ -104,7 +107,7 @@ def adapt_footage(
         seed: determines everything random.
         runtime: where and how the trainings run.
         workers: processes that render and read data; their number changes no result.
-        force: keep the adapted model even if it is not clearly better than the source model.
+        force: keep the adapted model even if the verdict is against it.
         model: the source model: a name or folder as for `crossfade.load_model`, or what that returns; None:
             `street-lite0`. A model of one's own is written in the format of its library.
         classes: the names of its classes, for the name or folder of a model of one's own that does not say them.
@@ -122,7 +125,7 @@ def adapt_footage(
             teach the model's classes.
     """
     if isinstance(model, str) and expanded(model).resolve() == out.resolve():
-        raise UserError("--model and --out are the same folder: choose a new --out, so that the start model is kept")
+        raise UserError("--model and --out are the same folder: choose a new --out, so that the source model is kept")
     _check_out(out)
     if isinstance(model, Model):
         given = model
@@ -145,14 +148,24 @@ def adapt_footage(
     start = with_distinct_classes(start)
     check_labels(config, start, out / SHEET)
     write_first_look(paths[:4], start, out / "first_look.png", runtime.device)
+    forecast = Forecast.of(config, start, [*opened.values()], math.inf if steps else minutes, work)
 
+    forecast.announce("select")
     frames = select_frames(config, work)
+
+    forecast.announce("teach")
     points = labeled_points(answers, paths, frames.target, config.teacher)
     fitted = teach(frames, config, work, [*points.values()])
     mark_taught(out / ANSWERS, points)
+
+    forecast.announce("label")
     pseudo_labels = label(fitted, start, frames, config, work)
+
+    forecast.announce("fit")
     config = config.with_steps(steps or steps_within(minutes, start, frames, pseudo_labels, config, work))
     student = fit_student(start, frames, pseudo_labels, config, work)
+
+    forecast.announce("compare")
     before = replace(start, size=fitted_size(shape, start.size))
     after = replace(
         start, network=student, size=config.size, description=described(start, paths, pseudo_labels, config, work)

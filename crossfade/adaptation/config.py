@@ -53,7 +53,7 @@ OWN_STEPS = 800
 TEACHER_PIXELS = 480 * 640, 512 * 1024
 """The smallest and the largest frames of the teacher: its patches are 16 pixels wide, and its time grows with the
 square of their number."""
-GPU_TEACHER = {"encoder": "dinov2-large", "frames": 300, "source_frames": 400}
+GPU_TEACHER = {"encoder": "dinov2-large", "frames": 300, "source_frames": 400, "size": [640, 848]}
 GPU_HEAD, GPU_TRAINING = {"source_steps": 2000, "target_steps": 400}, {"steps": 3000, "batch": 8}
 """The budget on a GPU."""
 
@@ -144,7 +144,8 @@ class AdaptConfig:
             optimizer=updated(self.training.optimizer, **optimizer),
         )
         checks_flow = getattr(start.network.temporal, "validity", True)  # published score fusion does not
-        least, most = ((pixels / math.prod(start.size)) ** 0.5 for pixels in TEACHER_PIXELS)
+        wanted = math.prod(vars(self.teacher)["size"])
+        least, most = ((max(wanted, pixels) / math.prod(start.size)) ** 0.5 for pixels in TEACHER_PIXELS)
         scale = min(4.0, most, max(1.0, least))
         return replace(
             self,

@@ -28,13 +28,13 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         default=3.0,
         help="time for the training steps, at most; default: 3",
     )
-    parser.add_argument("--steps", type=at_least(1), help="so many training steps, however long they take")
+    parser.add_argument("--steps", type=at_least(1), help="the number of training steps, in place of --minutes")
     parser.add_argument("--teacher", help="dinov2-small, dinov2-base, dinov2-large, or a model")
-    parser.add_argument("--source", metavar="DIR", help="labeled images to mix in, or none; default: towns")
+    parser.add_argument("--source", metavar="DIR", help="your labeled source, or none; default: rendered towns")
     parser.add_argument("--labels", type=a_path, metavar="PATH", help="label images or an export for some frames")
     parser.add_argument("--table", help="what their ids mean; default: the model's ids")
     parser.add_argument("--seed", type=at_least(0), default=0, help="determines everything random; default: 0")
-    parser.add_argument("--force", action="store_true", help="keep the adapted model even if it is not better")
+    parser.add_argument("--force", action="store_true", help="keep the adapted model even if it seems worse")
     add_runtime(parser)
 
 

@@ -15,7 +15,7 @@ ROUNDED = 1.05
 
 
 def find_label_images(domain: Domain, folder: Path) -> dict[str, Path]:
-    """{ref of a frame: its label image}, of which each belongs to one frame; see docs/teachers.md for the names."""
+    """Match label images to frames by name: {image reference: label file}; see docs/teachers.md for the names."""
     files = {
         path.relative_to(folder).with_suffix("").as_posix(): path
         for path in sorted(folder.rglob("*.png"))
@@ -42,13 +42,13 @@ def find_label_images(domain: Domain, folder: Path) -> dict[str, Path]:
 
 
 def _names(frame: Frame) -> Iterator[str]:
-    """The path of a frame without its suffix, the same without its first folder, and so on."""
+    """List the names that a frame's label may have: its path without the suffix, and ever shorter endings of it."""
     parts = PurePosixPath(frame.image.replace(".zip!", "/")).with_suffix("").parts
     return ("/".join(parts[k:]) for k in range(len(parts)))
 
 
 def with_label_images(domain: Domain, images: Mapping[str, Path], table: str) -> Domain:
-    """A domain with the labels of another model in place of its own.
+    """Return a domain with pseudo-labels in place of its own labels.
 
     `images` has the label image of a frame, which shows the whole frame, by the frame's ref; frames without one have no
     label. `table` is that of the ids in the images.

@@ -30,7 +30,7 @@ _log = logging.getLogger(__name__)
 @final
 @dataclass(frozen=True)
 class KeptPredictions:
-    """As `Stream`, but each frame is read as the first of a video, and its logits are kept for later trainings.
+    """A `Stream` that segments each frame without earlier ones, and caches its logits on disk for later trainings.
 
     Attributes:
         folder: may be removed at any time; damaged files in it are made again.
@@ -42,7 +42,7 @@ class KeptPredictions:
     identity: str
 
     def stream(self) -> Self:
-        """It has no memory, so that one serves every video."""
+        """Return the same stream, since it has no temporal state and can serve every video."""
         return self
 
     def step(self, frame: Tensor, optical_flow: OpticalFlow | None) -> Tensor:
@@ -58,13 +58,13 @@ class KeptPredictions:
         return logits
 
     def _key(self, frame: Tensor) -> str:
-        """A hash of the frame and of all that changes its logits, also in the last digit."""
+        """Hash the frame together with everything that can change its logits, even in the last digit."""
         how = f"{self.identity} {tuple(frame.shape)} {frame.device.type} {torch.get_num_threads()}"
         return hashlib.sha256(how.encode() + frame.cpu().numpy().tobytes()).hexdigest()[:32]
 
 
 def kept_predictions(model: Model, label_space: LabelSpace, partly: bool, folder: Path) -> KeptPredictions:
-    """A model with the classes of a label space, whose logits are cached in a folder; see `with_classes`."""
+    """Map a model to the classes of a label space, and cache its logits in a folder; see `with_classes`."""
     network = with_classes(model, label_space, partly)
     if unknown := [label_space.classes[k] for k in network.frame.unknown]:
         _log.warning("the teacher does not know %s: there, the source model labels", ", ".join(unknown))
@@ -75,7 +75,7 @@ def kept_predictions(model: Model, label_space: LabelSpace, partly: bool, folder
 def probabilities(
     network: VideoNetwork | KeptPredictions, domain: Domain, place: Place, averaging: AveragingConfig = ONCE
 ) -> Tensor:
-    """Probabilities (K, H, W) of the classes in a frame, at the domain's size."""
+    """Predict the class probabilities (K, H, W) of a frame, at the domain's size."""
     stream = AveragedStream(network.stream, averaging)
     _, frame = frame_to_tensor(domain.image(*place), domain.size)
     return frame_logits(stream, frame, None, next(stream.network.parameters()).device)[0].exp()
@@ -101,14 +101,14 @@ class ModelOptions(TeacherOptions):
 
 @final
 class ModelTeacher(Teacher):
-    """A trained network that stays as it is and reads each frame as the first of a video."""
+    """A frozen network that segments each frame without earlier ones."""
 
     config_class = ModelOptions
 
     def __init__(
         self, network: VideoNetwork | KeptPredictions, averaging: AveragingConfig, size: tuple[int, int] | None = None
     ) -> None:
-        """The network is in eval mode, and was made for frames of `size`; None: it reads those of the domain."""
+        """Wrap a network in eval mode whose input size is `size`; None: the domain's size."""
         self.network, self.averaging, self.size = network, averaging, size
         self.unknown = network.stream().network.frame.unknown
 
@@ -129,7 +129,7 @@ class ModelTeacher(Teacher):
 
     @classmethod
     def version(cls, config: ModelOptions, root: Path) -> str:
-        """The hash of the model's weights."""
+        """Return the hash of the model's weights."""
         return str(read_description(model_path(config.folder, root))["weights"]["sha256"])
 
     def predict(self, domain: Domain, place: Place) -> Tensor:

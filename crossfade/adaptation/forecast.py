@@ -1,0 +1,113 @@
+"""Estimate how long `crossfade adapt` will take, and announce each step with the time that is left for all of them.
+
+The estimate scales the work of each step by three short probes: a matrix product, a forward pass of the source model,
+and the decoding of a few frames. It does not include downloads, and it ignores that finished steps are skipped.
+"""
+
+import logging
+import math
+import time
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass
+from itertools import islice
+from typing import Self
+
+import torch
+
+from crossfade.adaptation.config import AdaptConfig
+from crossfade.adaptation.steps import Work
+from crossfade.data.video.reader import FrameSource
+from crossfade.datasets.street.dataset import StreetConfig
+from crossfade.device import choose_device
+from crossfade.models.checkpoint_io import Model
+from crossfade.teachers.foundation import FoundationOptions
+from crossfade.teachers.precision import Precision
+
+_log = logging.getLogger(__name__)
+
+STEPS = {
+    "select": "select frames and estimate optical flow",
+    "teach": "fit the teacher",
+    "label": "write pseudo-labels",
+    "fit": "train the student",
+    "compare": "compare the models and write the report",
+}
+TRANSFORMERS = {"dinov2-small": (12, 384), "dinov2-base": (12, 768), "dinov2-large": (24, 1024)}
+"""The depth and the width of each encoder; any other is taken to be as large as dinov2-base."""
+SPEEDUP = {Precision(True, True): 2.5, Precision(False, True): 2.0, Precision(True, False): 1.5, Precision(): 1.0}
+"""How many times as fast as in float32 the encoder is."""
+SECONDS_PER_TOWN, SECONDS_PER_FLOW, SECONDS_PER_REFINEMENT, SECONDS_FOR_HEAD = 0.35, 0.15, 0.3, 10.0
+"""The work that no probe measures, on one core of a current CPU."""
+PASSES_PER_CROP, PASSES_PER_LABEL, PASSES_TO_COMPARE = 3.5, 3, 200
+"""Work in forward passes of the source model: training on a crop, refining a label, and the whole last step."""
+
+
+@dataclass(frozen=True)
+class Forecast:
+    """The expected seconds of each of `STEPS`."""
+
+    seconds: Mapping[str, float]
+
+    @classmethod
+    def of(cls, config: AdaptConfig, start: Model, videos: Sequence[FrameSource], minutes: float, work: Work) -> Self:
+        """Probe the machine and estimate the steps; `minutes` limits the training."""
+        device, teacher, training = choose_device(work.runtime.device), config.teacher, config.training
+        forward = _forward_seconds(start, config.size, device)
+        frames = sum(video.count or 0 for video in videos)
+        sampled = sum((video.count or 0) * min(1.0, config.footage.rate / (video.rate or 1e-9)) for video in videos)
+        kept = min(sampled, config.footage.clips * config.footage.clip_frames)
+        towns = config.source.splits["train"].videos if isinstance(config.source, StreetConfig) else 0
+        encode = _encoder_seconds(teacher, device) if isinstance(teacher, FoundationOptions) else 0.0
+        labeled = min(teacher.frames, kept)
+        crops = 2 * training.batch * math.prod(training.crop or config.size) / math.prod(config.size)
+        prepare = (towns * SECONDS_PER_TOWN + kept * SECONDS_PER_FLOW) / work.workers
+        return cls(
+            {
+                "select": 2 * frames * _decoding_seconds(videos[0]) + prepare,  # each video is read twice
+                "teach": (labeled + vars(teacher).get("source_frames", 0)) * encode + SECONDS_FOR_HEAD,
+                "label": labeled * (PASSES_PER_LABEL * forward + SECONDS_PER_REFINEMENT),
+                "fit": min(60 * minutes, training.steps * crops * PASSES_PER_CROP * forward),
+                "compare": PASSES_TO_COMPARE * forward + 8 * encode,
+            }
+        )
+
+    def announce(self, step: str) -> None:
+        """Say that a step begins, and how long it and all later ones will take."""
+        number = [*STEPS].index(step)
+        left = 10 * math.ceil(sum(self.seconds[later] for later in [*STEPS][number:]) / 10)
+        _log.warning(
+            "step %d of %d: %s (about %d:%02d left in all)", number + 1, len(STEPS), STEPS[step], *divmod(left, 60)
+        )
+
+
+def _seconds(work: Callable[[], object]) -> float:
+    """Time the second call of a function, because the first one also warms up."""
+    work()
+    began = time.perf_counter()
+    work()
+    return time.perf_counter() - began
+
+
+@torch.no_grad()
+def _forward_seconds(model: Model, size: tuple[int, int], device: torch.device) -> float:
+    frame, image = model.network.to(device).eval().frame, torch.zeros(1, 3, *size, device=device)
+    image = image.contiguous(memory_format=torch.channels_last)
+    return _seconds(lambda: float(frame(image).logits.sum()))
+
+
+def _decoding_seconds(video: FrameSource, frames: int = 10) -> float:
+    began = time.perf_counter()
+    read = sum(1 for _ in islice(video.sampled(video.rate or 1.0), frames))
+    return (time.perf_counter() - began) / max(1, read)
+
+
+def _encoder_seconds(teacher: FoundationOptions, device: torch.device) -> float:
+    """Estimate the encoder's time for one frame from its number of multiplications."""
+    matrix = torch.ones(1024, 1024, device=device)
+    per_multiplication = _seconds(lambda: float((matrix @ matrix)[0, 0])) / 1024**3
+    (depth, width), tokens = (
+        TRANSFORMERS.get(teacher.encoder, TRANSFORMERS["dinov2-base"]),
+        math.prod(teacher.size) / 256,
+    )
+    precision = Precision.fastest(device) if teacher.precision == "fastest" else Precision()
+    return depth * tokens * width * (12 * width + 2 * tokens) * per_multiplication / SPEEDUP[precision]
