@@ -29,6 +29,7 @@ def main(options: argparse.Namespace) -> int:
 To correct the teacher's masks in CVAT:
   1. Create a task from the pictures, and paste {out / CVAT / "labels.json"} into the tab "Raw" of its labels.
   2. Choose Actions > Upload annotations, the format "CVAT 1.1", and {out / CVAT / "annotations.xml"}.
+     Leave "Convert masks to polygons" off.
   3. Correct the masks, save, and export the task as "CVAT for images 1.1".
 To correct them in Label Studio:
   1. Start it so that it may read the pictures:
