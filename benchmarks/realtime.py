@@ -34,7 +34,7 @@ from crossfade.inference.stream import labels_at
 from crossfade.models.checkpoint_io import Model
 
 SIZE = (480, 640)
-RUNS, CALLS = 5, 3
+RUNS, CALLS = 5, 4
 """Interleaved runs, and the calls of which each run takes the fastest."""
 RUNTIMES = ["onnx"] if missing_packages("openvino") else ["onnx", "openvino"]
 
@@ -45,6 +45,7 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("what", choices=("speed", "accuracy"))
     parser.add_argument("--model", default="street-lite0")
+    parser.add_argument("--size", type=int, nargs=2, default=SIZE, metavar=("H", "W"), help="the model's input size")
     parser.add_argument("--frames", type=Path, help="speed: a video or a folder of frames to calibrate on")
     parser.add_argument("--peer", type=Path, help="speed: the ONNX file of a network to compare with")
     parser.add_argument("--camvid", type=Path, help="accuracy: CamVid in SegNet's layout")
@@ -53,7 +54,7 @@ def main() -> None:
     options = parser.parse_args()
     if (options.frames if options.what == "speed" else options.camvid) is None:
         parser.error("speed needs --frames, and accuracy needs --camvid")
-    model = replace(cf.load_model(options.model), size=SIZE)
+    model = replace(cf.load_model(options.model), size=tuple(options.size))
     with TemporaryDirectory() as temporary:
         folder = options.work or Path(temporary)
         if options.what == "speed":
@@ -67,7 +68,7 @@ def exported(model: Model, frames: Path, folder: Path) -> dict[str, Path]:
     files = {name: folder / f"{name}.onnx" for name in ("float", "int8")}
     for name, file in files.items():
         if not file.exists():
-            agreement = export(model, "onnx", file, size=SIZE, int8=[frames] if name == "int8" else []).agreement
+            agreement = export(model, "onnx", file, size=model.size, int8=[frames] if name == "int8" else []).agreement
             if agreement is not None:
                 print(f"int8 agrees with the original on {agreement.pixels:.1%} of the pixels\n", flush=True)
     return files
@@ -87,9 +88,10 @@ def accuracy(model: Model, drive: Drive, folder: Path) -> None:
 def speed(model: Model, frames: Path, peer: Path | None, folder: Path) -> None:
     """Print the time of each graph up to the logits, and up to class ids at the size of the frame."""
     torch.set_num_threads(1)
-    frame = frame_to_tensor(next(iter(open_frames(frames))), SIZE)[1].contiguous()
+    image = next(iter(open_frames(frames)))
+    frame, own_frame = (frame_to_tensor(image, size)[1].contiguous() for size in (SIZE, model.size))
     ours = {f"model, {name}": file for name, file in exported(model, frames, folder).items()}
-    to_logits = {name: partial(run, frame) for name, run in _loaded(ours)}
+    to_logits = {name: partial(run, own_frame) for name, run in _loaded(ours)}
     to_labels = {name: partial(_labels, work) for name, work in to_logits.items()}
     if peer is not None:
         whole, cut = _peer_graphs(peer, frame, folder)

@@ -1,4 +1,4 @@
-"""Average what a network predicts for a frame: in overlapping windows, at several sizes, and for its mirror image."""
+"""Test-time augmentation (flipping and several scales) and sliding-window inference, as streams over a video."""
 
 import itertools
 from collections.abc import Callable
@@ -29,12 +29,11 @@ class AnyStream(Protocol):
 
 
 class AveragingConfig(Section):
-    """How often and in which forms a network reads each frame; the probabilities of each pixel are averaged.
+    """Test-time augmentation: the class probabilities of several views of each frame are averaged.
 
     Attributes:
-        flip: read the mirror image besides.
-        scales: factors of the frame's height and width, each of which is read; at other factors than 1, the
-            sizes are multiples of 32 pixels.
+        flip: also segment the horizontally flipped frame.
+        scales: factors by which the frame is resized; at factors other than 1, sizes are rounded to multiples of 32.
     """
 
     flip: bool = False
@@ -42,20 +41,20 @@ class AveragingConfig(Section):
 
     @property
     def forms(self) -> list[tuple[float, bool]]:
-        """The scale of each form, and whether it is mirrored."""
+        """The scale of each view, and whether it is flipped."""
         return [(scale, mirrored) for scale in self.scales for mirrored in ((False, True) if self.flip else (False,))]
 
 
 ONCE = AveragingConfig()
-"""Each frame is read once, as it is."""
+"""No test-time augmentation."""
 
 
 @final
 class AveragedStream:
-    """As `Stream`, but the network reads each frame in several forms, with a memory for each."""
+    """A stream with test-time augmentation; each view has its own temporal memory."""
 
     def __init__(self, start: Callable[[], AnyStream], config: AveragingConfig) -> None:
-        """Start a stream over one video; `start` returns a new stream for each form."""
+        """Start a stream over one video; `start` returns a new stream for each view."""
         self._streams = [(start(), *form) for form in config.forms]
         self.network = self._streams[0][0].network
 
@@ -74,7 +73,7 @@ class AveragedStream:
 
 
 def _scaled(frame: Tensor, optical_flow: OpticalFlow | None, scale: float) -> tuple[Tensor, OpticalFlow | None]:
-    """A frame and its optical flow at another size."""
+    """Resize a frame and its optical flow."""
     if scale == 1:
         return frame, optical_flow
     height, width = (max(32, 32 * round(side * scale / 32)) for side in frame.shape[-2:])
@@ -84,12 +83,12 @@ def _scaled(frame: Tensor, optical_flow: OpticalFlow | None, scale: float) -> tu
 
 @final
 class WindowedStream:
-    """As `Stream`, but the network reads windows of each frame; every window has a memory of its own."""
+    """A stream with sliding-window inference; each window has its own temporal memory."""
 
     def __init__(self, network: VideoNetwork, window: Size, stride: Size) -> None:
         """Start a stream over one video, with windows of (h, w) every `stride` rows and columns.
 
-        Smaller frames are read whole.
+        Frames that are smaller than a window are segmented whole.
         """
         self.network, self._window, self._stride = network, window, stride
         self._streams: dict[Size, Stream] = {}
@@ -114,5 +113,5 @@ class WindowedStream:
 
 
 def _starts(whole: int, part: int, step: int) -> list[int]:
-    """Where windows of length `part` begin, every `step` pixels; the last one ends where the frame does."""
+    """Return the offsets of windows of length `part`, every `step` pixels; the last one ends with the frame."""
     return sorted({*range(0, whole - part, step), whole - part})

@@ -1,6 +1,6 @@
 """Steady video: blend the class probabilities of the previous frame, warped along optical flow, into the present ones.
 
-It needs no training and reads nothing but frames and logits, so it goes around the stream of any network.
+It needs no training and uses only frames and logits, so it wraps the stream of any network.
 """
 
 from typing import final
@@ -23,8 +23,8 @@ TOLERANCE = 0.1
 BRIGHT, DARK = 0.2, 0.04
 """Between these brightnesses the tolerance shrinks in proportion, because all things look alike in the dark."""
 NEIGHBORS, CUT = 0.4, 0.5
-"""Shares of the edges that the optical flow leaves unexplained: from the first on the past counts less in the whole
-frame, and from the second on not at all."""
+"""Thresholds for the share of edges that optical flow does not explain. Above the first, the previous probabilities
+lose weight in the whole frame; above the second, the frame counts as a cut."""
 LONGEST_WAIT = 15
 """Most frames for which blending stays off after a series of cuts."""
 FLOW = OpticalFlowConfig(estimator="dis", preset="fast")
@@ -36,13 +36,13 @@ COARSEST = 4
 
 
 def are_neighbors(seconds: float) -> bool:
-    """Whether frames that are so far apart in time may be blended."""
+    """Tell whether frames that are this far apart in time may be blended."""
     return seconds <= FLOW.max_gap + 1e-6
 
 
 @final
 class SteadyStream:
-    """As `Stream`, for one video, with less flicker.
+    """Wraps the stream of one video to reduce its flicker.
 
     The logits of the inner stream pass unchanged at the first frame, after `forget`, at a change of size, and wherever
     optical flow does not explain a frame by the one before: at cuts, and between unrelated photos. A series of cuts
@@ -54,7 +54,7 @@ class SteadyStream:
         self.network = inner.network
         self._inner, self._estimator = inner, build_estimator(FLOW)
         self._previous: tuple[torch.Size, Tensor, Tensor] | None = None  # shape, small frame, probabilities
-        self._cuts = 0  # that no neighbor has made up for
+        self._cuts = 0  # recent cuts, minus the neighboring frames since then
 
     def forget(self) -> None:
         """Blend nothing into the next frame; the memory of the network's own temporal module stays."""
@@ -86,29 +86,29 @@ class SteadyStream:
 
 
 def _small(frame: Tensor) -> Tensor:
-    """A frame (1, 3, H, W) at the size at which optical flow is estimated."""
+    """Resize a frame (1, 3, H, W) to the size at which optical flow is estimated."""
     factor = max(0.5, SHORTEST / min(frame.shape[-2:]))
     return F.interpolate(frame, [round(side * factor) for side in frame.shape[-2:]], mode="bilinear")
 
 
 def _grid(frame: Tensor, logits: Tensor) -> Size:
-    """(h, w) at which the probabilities of a frame are blended."""
+    """Return the size (h, w) at which the probabilities of a frame are blended."""
     return max(logits.shape[-2], frame.shape[-2] // COARSEST), max(logits.shape[-1], frame.shape[-1] // COARSEST)
 
 
 def _image(frame: Tensor) -> np.ndarray:
-    """A frame (1, 3, H, W) in [0, 1] as (H, W, 3) uint8."""
+    """Convert a frame (1, 3, H, W) in [0, 1] to (H, W, 3) uint8."""
     return (frame[0] * 255).round().to("cpu", torch.uint8).permute(1, 2, 0).contiguous().numpy()
 
 
 def _difference(frame: Tensor, warped: Tensor) -> Tensor:
-    """How much the colors of two frames (1, 3, H, W) differ, in multiples of what is tolerated: (1, 1, H, W)."""
+    """Return the color difference (1, 1, H, W) of two frames (1, 3, H, W), in multiples of the tolerance."""
     tolerated = frame.mean(1, keepdim=True).clamp(DARK, BRIGHT) * (TOLERANCE / BRIGHT)
     return (frame - warped).abs().mean(1, keepdim=True) / tolerated
 
 
 def _unexplained(frame: Tensor, warped: Tensor) -> float:
-    """How much the edges of two frames (1, 3, H, W) differ: 0 if they are the same, about 0.7 if they are unrelated.
+    """Compare the edges of two frames (1, 3, H, W): 0 if they are the same, about 0.7 if they are unrelated.
 
     Colors would not tell a cut: two dark streets differ less in them than neighboring frames of a sunny one.
     """

@@ -1,10 +1,13 @@
 """Live video, from and to servers on the loopback interface and pipes that the tests set up."""
 
+import base64
 import io
 import os
+import re
 import shutil
 import signal
 import socket
+import struct
 import subprocess
 import sys
 import threading
@@ -14,7 +17,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager, suppress
 from functools import partial
 from http.server import HTTPServer, SimpleHTTPRequestHandler
-from itertools import islice
+from itertools import islice, takewhile
 from pathlib import Path
 
 import av
@@ -61,7 +64,9 @@ def encoded(count):
     """An MPEG-TS stream whose frame k is `gray(k)`."""
     buffer = io.BytesIO()
     with av.open(buffer, "w", format="mpegts") as container:
-        stream = container.add_stream("libx264", RATE, {"tune": "zerolatency", "qp": "1"})
+        stream = container.add_stream(
+            "libx264", RATE, {"tune": "zerolatency", "qp": "1", "g": "60", "sc_threshold": "0"}
+        )
         stream.height, stream.width = SIZE
         for frame in (*(av.VideoFrame.from_ndarray(gray(k)) for k in range(count)), None):
             container.mux(stream.encode(frame))
@@ -250,6 +255,39 @@ def test_a_receiver_that_restarts_gets_the_video_again(caplog):
                 if "takes the video again" in caplog.text:
                     break
     assert times(io.BytesIO(received.getvalue()))
+
+
+def rtsp_camera(connection):
+    """Answer as a network camera does: ask for a password, and send H.264 from between two key frames on."""
+    requests, login = connection.makefile("rb"), base64.b64encode(b"ann:hunter2").decode()
+    sdp = "v=0\r\ns=camera\r\nt=0 0\r\nm=video 0 RTP/AVP 96\r\na=rtpmap:96 H264/90000\r\na=control:video\r\n"
+    answers = {
+        "DESCRIBE": f"Content-Length: {len(sdp)}\r\n\r\n{sdp}",
+        "SETUP": "Session: 1\r\nTransport: RTP/AVP/TCP;unicast;interleaved=0-1\r\n\r\n",
+    }
+    while request := b"".join(takewhile(bytes.strip, requests)).decode():
+        verb, number = request.split()[0], re.search(r"CSeq: \d+", request)[0]
+        if login not in request:
+            connection.sendall(f'RTSP/1.0 401 No\r\n{number}\r\nWWW-Authenticate: Basic realm="a"\r\n\r\n'.encode())
+            continue
+        connection.sendall((f"RTSP/1.0 200 OK\r\n{number}\r\n" + answers.get(verb, "\r\n")).encode())
+        if verb == "PLAY":
+            with av.open(io.BytesIO(encoded(80))) as clip:
+                frames = [bytes(packet) for packet in clip.demux() if packet.size][5:]
+            units = [(k, unit) for k, frame in enumerate(frames) for unit in re.split(b"\0?\0\0\1", frame)[1:]]
+            for sequence, (k, unit) in enumerate(units):
+                rtp = struct.pack("!BBHII", 128, 96, sequence, k * 90000 // RATE, 1) + unit
+                connection.sendall(struct.pack("!cBH", b"$", 0, len(rtp)) + rtp)
+            return
+
+
+def test_a_network_camera_with_a_password(model):
+    with server(rtsp_camera) as address:
+        address = address.replace("tcp://", "rtsp://ann:hunter2@") + "/live"
+        results = [*cf.predict(model, address, drop_frames=False, reconnect=0)]
+    assert [result.frame.mean() for result in results[:15]] == pytest.approx(
+        [gray(k).mean() for k in range(60, 75)], abs=2
+    )
 
 
 @needs_ffmpeg

@@ -155,7 +155,7 @@ def test_a_model_folder_records_it_and_the_switch_overrides_it(folder):
 def test_a_folder_of_another_library_records_it(kind, tmp_path):
     model = cf.load_model(save_library_model(tmp_path / "theirs", kind, ("road", "car", "sky")), size=SIZE)
     save_own_model(tmp_path / "plain", model)
-    assert not (tmp_path / "plain" / SETTINGS).exists()
+    assert not cf.load_model(tmp_path / "plain").steady
     save_own_model(tmp_path / "steady", model.with_steady(True))
     loaded = cf.load_model(tmp_path / "steady", size=SIZE)  # which its library reads
     assert (model.steady, loaded.steady) == (False, True)

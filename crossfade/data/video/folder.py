@@ -1,4 +1,4 @@
-"""Which pictures of a folder are the frames of a video, and in which order.
+"""Find the images of a folder that are the frames of a video, and their order.
 
 Beside the photos there may be other pictures of the same frames, as data sets and cameras name them: "x_mask.png",
 "x_L.png", "x_gtFine_color.png", "x_thumb.jpg", "depth_0001.png", or "x.png" for the photo "x.jpg".
@@ -33,7 +33,7 @@ class _Kind(NamedTuple):
     suffix: str
 
     def rank(self) -> tuple[int, bool, bool]:
-        """Lower for the kind that is rather the photo; "color" is one beside "depth", but not beside a plain name."""
+        """Return a sort key that puts the likeliest photo first: a plain name, then "color", then "depth" or "mask"."""
         words = [word for word in re.split(r"[\W_]+", f"{self.head} {self.tail}") if word]
         unlike = any(map(_NO_PHOTO.fullmatch, words)) or self.tail.lower() == "_l"  # CamVid's labels
         colored = any(re.fullmatch("colou?rs?", word, re.IGNORECASE) for word in words)
@@ -41,7 +41,7 @@ class _Kind(NamedTuple):
 
 
 def frame_files(folder: Path) -> tuple[list[Path], list[Path]]:
-    """The frames of a folder and the other pictures of the same frames, without hidden files.
+    """Return the frames of a folder, and the other images of the same frames; hidden files are ignored.
 
     Frames are in natural order (frame2 before frame10), or by time (0.95 before 1.0). UserError if there are several
     pictures of the same frames, and their names do not tell which are the photos.
@@ -71,7 +71,7 @@ def frame_files(folder: Path) -> tuple[list[Path], list[Path]]:
 
 
 def _split(files: Sequence[Path]) -> list[tuple[str, _Kind]]:
-    """The frame that each picture shows, and its kind, by the names of all."""
+    """Infer from the file names which frame each image shows, and which kind of image it is."""
     stems = {file.stem for file in files}
     owner: dict[str, str] = {}  # {"x_mask": "x"} where both exist
     for stem in stems:

@@ -26,7 +26,7 @@ from crossfade.data.video.decoding import RgbConverter, decode
 from crossfade.data.video.reader import Clock
 from crossfade.errors import UserError, unknown_name
 
-SCHEMES = ("rtsp", "rtsps", "rtmp", "rtmps", "http", "https", "srt", "tcp", "udp")
+SCHEMES = ("rtsp", "rtsps", "rtmp", "rtmps", "http", "https", "tcp", "udp")
 """The protocols of the streams that can be read."""
 RECONNECT = 30.0
 """Default for the seconds during which a broken stream is opened again."""

@@ -28,7 +28,7 @@ from crossfade.data.video.writer import (
 from crossfade.errors import UserError, unknown_name
 from crossfade.io.files import writing
 
-CONTAINERS = {"udp": "mpegts", "tcp": "mpegts", "srt": "mpegts", "rtmp": "flv", "rtmps": "flv", "rtsp": "rtsp"}
+CONTAINERS = {"udp": "mpegts", "tcp": "mpegts", "rtmp": "flv", "rtmps": "flv", "rtsp": "rtsp"}
 """The container format for each protocol that can be written."""
 STREAM_ENCODER = ("libx264", {"preset": "ultrafast", "tune": "zerolatency", "crf": "23"})
 """H.264 is the codec that every streaming server takes; these options hold no frame back."""
