@@ -107,11 +107,6 @@ def towns_once(request) -> Iterator[None]:
         yield
 
 
-@pytest.fixture(scope="module")
-def hints_once():
-    return None
-
-
 @pytest.fixture(scope="session")
 def common(request, tmp_path_factory) -> Path:
     """A folder that all workers of a run share."""
