@@ -1,8 +1,8 @@
 """Adapt a model to videos of the user, without labels (`crossfade adapt`).
 
 This is the recipe `dinov2_stcl` of the experiment `footage` without a project: a teacher on DINOv2 labels some frames,
-and a copy of the source model learns from them by STCL, with the source mixed in so that it does not forget. The result's
-folder keeps both models; `crossfade.adaptation.report` decides which of them is the folder's own.
+and a copy of the source model learns from them by STCL, with the source mixed in so that it does not forget. The result
+keeps both models, and `crossfade.adaptation.report` decides which of them the folder loads as.
 """
 
 import copy

@@ -1,0 +1,143 @@
+"""How fast `crossfade adapt` is: its teacher against float32, the command against an earlier version, and long videos.
+
+    python -m benchmarks.adapt_speed teacher --camvid PATH
+    python -m benchmarks.adapt_speed command VIDEO … --against CHECKOUT [--times 5]
+    python -m benchmarks.adapt_speed growth VIDEO
+
+`command` also prints a profile of each run: the time at which each line of its output appeared. `growth` repeats the
+video with FFmpeg.
+"""
+
+import argparse
+import os
+import subprocess
+import sys
+import time
+from collections.abc import Sequence
+from pathlib import Path
+from statistics import median
+from tempfile import TemporaryDirectory
+
+import torch
+
+import crossfade as cf
+from benchmarks.drives import PREDICTED, SCORED, Drive, print_table, score
+from crossfade.cli.command import run
+from crossfade.data.spacing import spread_evenly
+from crossfade.teachers.base import TeacherContext
+from crossfade.teachers.foundation import FoundationOptions, FoundationTeacher
+from crossfade.teachers.precision import Precision, ReducedEncoder
+
+PROJECT = Path(__file__).parents[1]
+REPEATS = (10, 100)
+"""How often `growth` repeats the video. The shorter one already has as many clips as are ever kept."""
+
+
+def main(words: Sequence[str] | None = None) -> int:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("what", choices=("teacher", "command", "growth"))
+    parser.add_argument("videos", nargs="*", type=Path)
+    parser.add_argument("--camvid", type=Path, help="CamVid in SegNet's layout; without it, mIoU is not measured")
+    parser.add_argument("--against", type=Path, help="a checkout of another version")
+    parser.add_argument("--times", type=int, default=5)
+    options = parser.parse_args(words)
+    videos = [video.absolute() for video in options.videos]
+    if options.what == "teacher":
+        _teacher(options.camvid, options.times)
+    elif not videos:
+        parser.error(f"{options.what} needs a video")
+    elif options.what == "command":
+        _command(videos, options.against, options.times)
+    else:
+        _growth(videos[0])
+    return 0
+
+
+def _teacher(camvid: Path | None, times: int) -> None:
+    """Time the encoder of street-dinov2-base in both precisions in turns, and score both on real frames."""
+    network, cpu = cf.load_model("street-dinov2-base").network, torch.device("cpu")
+    precisions = {"fp32": Precision(), "fastest": Precision.fastest(cpu)}
+    encoders = {name: ReducedEncoder(network.frame, precision) for name, precision in precisions.items()}
+    frame, seconds = torch.rand(1, 3, *FoundationOptions().size), {name: [] for name in encoders}
+    for _ in range(times + 1):  # the first turn warms up
+        for name, encoder in encoders.items():
+            began = time.perf_counter()
+            encoder(frame)
+            seconds[name].append(time.perf_counter() - began)
+    rows = []
+    for name, precision in precisions.items():
+        ratios = [exact / own for exact, own in zip(seconds["fp32"][1:], seconds[name][1:], strict=True)]
+        miou = "–"
+        if camvid is not None:
+            with TemporaryDirectory() as cache:
+                context = TeacherContext(PREDICTED, Path(), Path(cache), cpu)
+                teacher = FoundationTeacher(network, FoundationOptions(precision=name), context)
+                miou = f"{score(teacher, Drive(spread_evenly(sorted(camvid.glob('train/*.png')), SCORED)))['miou']:.1f}"
+        rows.append([str(precision), _spread(seconds[name][1:]), _spread(ratios), miou])
+    print_table(["precision", "seconds per frame", "times as fast", "mIoU"], rows)
+
+
+def _command(videos: Sequence[Path], against: Path | None, times: int) -> None:
+    """Run the command with its defaults in this checkout and in another one, in turns."""
+    checkouts = {"this version": PROJECT} | ({} if against is None else {"the other": against.absolute()})
+    turns = [[_adapt(videos, checkout) for checkout in checkouts.values()] for _ in range(times)]
+    rows = [
+        [
+            name,
+            _spread([turn[k][0] for turn in turns], 0),
+            _spread([turn[-1][0] / turn[k][0] for turn in turns]),
+            f"{max(turn[k][1] for turn in turns):.0f}",
+        ]
+        for k, name in enumerate(checkouts)
+    ]
+    print_table(["version", "seconds", "times as fast", "peak memory, MiB"], rows)
+
+
+def _growth(video: Path) -> None:
+    """Adapt to a video that is repeated more and more often, with a short training, whose time does not grow."""
+    rows = []
+    for repeats in REPEATS:
+        with TemporaryDirectory() as folder:
+            longer = Path(folder) / f"longer{video.suffix}"
+            loop = ["-stream_loop", str(repeats - 1), "-i", str(video), "-an", "-c", "copy"]
+            subprocess.run(["ffmpeg", "-loglevel", "error", *loop, str(longer)], check=True)
+            seconds, peak = _adapt([longer], PROJECT, ["--steps", "20"])
+        rows.append([f"{repeats} times", f"{seconds:.0f}", f"{peak:.0f}"])
+    print_table(["video", "seconds", "peak memory, MiB"], rows)
+
+
+def _adapt(videos: Sequence[Path], checkout: Path, options: Sequence[str] = ()) -> tuple[float, float]:
+    """Run `crossfade adapt` of a checkout in an empty folder; return its seconds and its largest process's MiB."""
+    command = [
+        sys.executable,
+        "-u",
+        "-m",
+        "crossfade.cli.main",
+        "adapt",
+        *map(str, videos),
+        "--out",
+        "adapted",
+        *options,
+    ]
+    variables = os.environ | {"PYTHONPATH": str(checkout)}
+    with TemporaryDirectory() as folder:
+        began = time.perf_counter()
+        process = subprocess.Popen(
+            command, cwd=folder, env=variables, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True
+        )
+        for line in process.stdout:
+            print(f"{time.perf_counter() - began:6.1f} s  {line}", end="", flush=True)
+        _, status, usage = os.wait4(process.pid, 0)
+        if status != 0:
+            raise SystemExit(f"benchmark: crossfade adapt of {checkout} failed, see above")
+        return time.perf_counter() - began, usage.ru_maxrss / 1024
+
+
+def _spread(values: Sequence[float], digits: int = 2) -> str:
+    """Format the median, and the range if there are several values."""
+    middle, least, most = (f"{value:.{digits}f}" for value in (median(values), min(values), max(values)))
+    return f"{middle} ({least} to {most})" if len(values) > 1 else middle
+
+
+if __name__ == "__main__":
+    sys.exit(run(main, "error"))
