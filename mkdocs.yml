@@ -69,11 +69,12 @@ nav:
       - Data:
           - Your own data: own-data.md
           - A few labels: few-labels.md
+          - Pick frames and label them: labeling.md
           - Published data sets: data-sets.md
       - Models:
-          - Use a model: use-a-model.md
+          - Load a model: use-a-model.md
           - Did adaptation help?: verdict.md
-          - Video and deployment: deploy.md
+          - Predict and deploy: deploy.md
           - Speed: speed.md
   - Methods:
       - The recipe dinov2_stcl: recipe.md

@@ -25,6 +25,7 @@ NEEDS = {
     ". .venv/bin/activate": "a shell",
     "cd": "a shell",
     "crossfade adapt": "minutes: tests/adaptation/test_adapt.py",
+    "crossfade pick": "an adaptation: tests/adaptation/test_pick.py",
     "crossfade init mine": "labeled images: tests/config/test_own_data.py",
     "crossfade import-weights": "a published checkpoint: tests/pretrained/test_import_weights.py",
     "cp": "a clone of crossfade next to the project",
