@@ -22,9 +22,10 @@ from crossfade.models.frame.encoder_weights import MIT, OFFLINE, PACKAGED, hub_w
 from crossfade.models.frame.load_timm import load_timm
 from crossfade.models.frame.plain_vit import Level, PlainViT, is_plain_vit
 
-NOT_ABOUT_SIZE = re.compile(
-    r"cuda|cublas|cudnn|\bmps|\bhip\b|miopen|device|memory|deterministic|dtype|(input|weight|scalar) type",
-    re.IGNORECASE,
+GPU_LIBRARIES = ("CUDA", "CUBLAS", "cuDNN", "CUDNN", "MPS", "HIP", "MIOpen")
+"""Names that occur in the errors of a GPU."""
+_NOT_ABOUT_SIZE = re.compile(
+    "|".join([*GPU_LIBRARIES, "device", "memory", "deterministic", "dtype", "(Input|weight|scalar) type"])
 )
 """Words in torch's errors about a device, its memory or a data type, which another image size would not mend."""
 SWIN = ("swin_transformer", "swin_transformer_v2", "swin_transformer_v2_cr")
@@ -94,7 +95,7 @@ class Encoder(nn.Module):
         try:
             maps = self.body((image - self.mean) / self.std)
         except (AssertionError, RuntimeError, ValueError) as error:  # with which timm's models refuse a size
-            if isinstance(error, torch.OutOfMemoryError) or NOT_ABOUT_SIZE.search(str(error)):
+            if isinstance(error, torch.OutOfMemoryError) or _NOT_ABOUT_SIZE.search(str(error)):
                 raise
             own, given = ("x".join(map(str, size[-2:])) for size in (self.body.default_cfg["input_size"], image.shape))
             raise UserError(
