@@ -10,7 +10,13 @@ from crossfade.datasets.folder.config import OwnFolderConfig
 from crossfade.datasets.folder.index import as_footage, find_files
 from crossfade.datasets.labeled.matching import Label
 from crossfade.datasets.labeled.opening import open_footage
-from crossfade.datasets.labeled.overview import mapping_lines, read_examples, sheet_rows
+from crossfade.datasets.labeled.overview import (
+    is_black_and_white,
+    mapping_lines,
+    read_examples,
+    sheet_rows,
+    white_is_ignored,
+)
 from crossfade.datasets.labeled.reader import LabelReader
 from crossfade.datasets.labeled.table import read_table
 from crossfade.errors import UserError, error_context
@@ -38,6 +44,8 @@ def check_labels(config: AdaptConfig, model: Model, sheet: Path) -> None:
             said = mapping_lines(examples, reader, space)
             found = agreement(predictions_by_id(model, examples), model, space, reader.labels, reader)
             is_assumed = table == OWN and not reader.exports
+            if is_assumed and is_black_and_white(examples, reader, space):
+                raise UserError(f"{white_is_ignored(space)} in a classes.txt in their folder")
             if is_assumed and found.contradictions:
                 raise UserError(
                     f"the labels do not seem to use the model's ids ({'; '.join(found.contradictions)}): put a "

@@ -180,7 +180,7 @@ def _is_own_form(raw: Any) -> bool:
         return False
     entries = [entry for entry in raw["classes"] if isinstance(entry, dict)]
     is_foreign = any("name" not in entry or isinstance(entry.get("color"), str) for entry in entries)
-    return "ignored" in raw or any("also" in entry for entry in entries) or not is_foreign
+    return "ignored" in raw or any("also" in entry for entry in entries) or (bool(entries) and not is_foreign)
 
 
 def _class_list(entries: Sequence[Entry], path: Path) -> ClassList:

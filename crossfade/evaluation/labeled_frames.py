@@ -17,9 +17,9 @@ from crossfade.data.video.reader import FrameSource
 from crossfade.datasets.footage.survey import SMALLEST_CUT, THUMBNAIL
 from crossfade.datasets.labeled.matching import Label
 from crossfade.datasets.labeled.opening import open_labeled
-from crossfade.datasets.labeled.overview import Example, mapping_lines, read_examples, sheet_rows
+from crossfade.datasets.labeled.overview import Example, is_black_and_white, mapping_lines, read_examples, sheet_rows
 from crossfade.datasets.labeled.reader import LabelReader
-from crossfade.datasets.labeled.table import IdTable, read_table
+from crossfade.datasets.labeled.table import IdTable, binary_table, read_table
 from crossfade.errors import UserError
 from crossfade.evaluation.agreement import agreement, classes_in, predictions_by_id
 from crossfade.evaluation.label_mapping import ASK, LEAST_ALIKE, guess_table, scored_space
@@ -138,6 +138,9 @@ def find_labeled_frames(
     origin = f"the labels are read by {reader.table.where}"
     if listed is not None:
         origin = f"assumed: the labels are read by {listed}; --table corrects it"
+    elif table is None and len(models[0].classes) == 2 and is_black_and_white(examples, reader):
+        reader.table = binary_table(*models[0].classes)
+        origin = f"assumed: the labels are read by {reader.table.where}; --table corrects it"
     elif table is None and not reader.exports:
         reader.table = read_table(guess_table(models, counts, examples, reader))
         guess = "the model's own classes" if reader.table.labels == OWN else reader.table.where
@@ -149,7 +152,7 @@ def find_labeled_frames(
     doubts = [agreement(seen, model, space, reader.labels, reader) for seen, model in zip(counts, models, strict=False)]
     if doubts and all(doubt.contradictions for doubt in doubts):
         problem = f"by {reader.table.where}, {'; '.join(doubts[0].contradictions)}"
-        if listed is not None:
+        if table is None:
             raise UserError(f"{problem}: {ASK}")
         said.append(f"warning: {problem}")
     first = opened.sources[0].size

@@ -89,6 +89,7 @@ def read(tmp_path, name, text):
         ("a.csv", "Nr;Klasse\n2;road\n0;sky\n1;traffic sign\n"),
         ("a.json", '{"2": {"class": "road"}, "0": {"class": "sky"}, "1": {"class": "traffic sign"}}'),
         ("a.json", '{"road": {"id": 2}, "sky": {"id": 0}, "traffic sign": {"id": 1}}'),
+        ("a.json", '{"classes": ["__ignore__", "sky", "traffic sign", "road"]}'),
         ("a.json", '["__ignore__", "sky", "traffic sign", "road"]'),
         ("a.json", '{"labels": {"road": 2, "sky": 0, "traffic sign": 1}, "channels": 3}'),
         ("a.json", '[{"name": "road", "id": 2, "x": 1}, {"name": "sky", "id": 0}, {"name": "traffic sign", "id": 1}]'),

@@ -94,6 +94,21 @@ def test_outputs_of_one_name_are_scored_as_one_class():
         assert miou == 1.0
 
 
+@pytest.mark.parametrize("white", [255, [255] * 3])
+def test_white_is_the_second_class_of_a_binary_model(white):
+    for k in range(2):
+        write_png(
+            Path(f"frames/{k}.png"),
+            CITY.colors[[0, 10]][np.minimum(STRIPES, 1)] + np.eye(64, dtype=np.uint8)[..., None],
+        )
+    model, black = perfect(["background", "sky"], CITY.colors[[0, 10]]), 0 * np.array(white)
+    said, miou = labeled([black, *[white] * 4], model=model)
+    assert "assumed: the labels are read by the rule that black is background and white is sky" in said
+    assert miou == 1.0
+    with pytest.raises(UserError, match="would be sky, but looks like background"):
+        labeled([white, *[black] * 4], model=model)
+
+
 def test_a_model_that_sees_one_class_everywhere_contradicts_nothing():
     blind = perfect(["sky", "road", "car"], np.array([(0, 0, 0), (900, 900, 900), (900, 900, 900)]))
     assert "warning" not in labeled([0, 0, 0, 13, 13], "cityscapes19", blind)[0]

@@ -49,7 +49,9 @@ def from_text(text: str, where: str) -> list[Entry]:
     if len(lines) == 1 and "=" not in text:  # "road, sky, car"
         lines = [(lines[0][0], cell) for cell in re.split("[,;\t]", lines[0][1]) if cell.strip()]
     parsed = [_take_apart(number, line, where) for number, line in lines]
-    ignoring = [line for line in parsed if VOID.fullmatch(plain(line.name)) and "=" in line.text and not line.runs]
+    ignoring = [
+        line for line in parsed if VOID.fullmatch(plain(line.name)) and (line.ids or line.also) and not line.runs
+    ]
     classes = [line for line in parsed if line not in ignoring]
     _detach_last_numbers(classes)
     classes = _without_titles(classes, where)
@@ -124,7 +126,7 @@ def _take_apart(number: int, text: str, where: str) -> _Line:
     words = [token for token in tokens if not re.fullmatch(_NUMBER, token)]
     line.runs = [[*run] for is_word, run in groupby(tokens, words.__contains__) if not is_word]
     line.name, line.has_several_cells = next(iter(words), ""), len(words) > 1 or "::" in text
-    if re.search(r"[{}\[\]<>]", line.name) and not re.fullmatch(r"<\w+>", line.name):
+    if re.search("[{}]", line.name) or line.name.count("[") != line.name.count("]"):
         raise line.error(where, "is not the name of a class")
     return line
 

@@ -4,6 +4,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
+from crossfade.data.annotations import read_annotations
 from crossfade.data.picture_content import contents_of, is_jpeg
 from crossfade.data.video.folder import IMAGE_SUFFIXES
 from crossfade.datasets.folder.pictures import Picture, describe, is_named_by_chance, list_pictures, sort_out
@@ -64,7 +65,8 @@ def sort_pictures(root: Path, chosen: str | None = None, without: Path | None = 
 def label_pictures(place: Path, frames: Sequence[Path] = ()) -> list[Picture]:
     """List the pictures at a place that the user has named for labels, without the `frames` and other photos.
 
-    Where all look like photos or are JPEGs, all are listed, so that the reader says what is wrong with them.
+    Where all look like photos or are JPEGs, all are listed, so that the reader says what is wrong with them. Those
+    that a labeling tool has exported with its annotations are not.
     """
     folders = {folder: folder.resolve() for folder in {frame.parent for frame in frames}}
     taken, real = {folders[frame.parent] / frame.name for frame in frames}, place.resolve()
@@ -72,7 +74,8 @@ def label_pictures(place: Path, frames: Sequence[Path] = ()) -> list[Picture]:
     contents = contents_of(place / path for path in paths if not is_jpeg(path))
     pictures = [describe(path) for path in paths]
     kept = [p for p in pictures if contents.get(place / p.path, "photo") != "photo" or _is_called_label(p)]
-    return kept or pictures
+    is_export = not kept and bool(pictures) and read_annotations(place) is not None
+    return [] if is_export else kept or pictures
 
 
 def _is_called_label(picture: Picture) -> bool:

@@ -82,6 +82,15 @@ def classes_of(example: Example, reader: LabelReader, space: LabelSpace) -> np.n
     return np.asarray(space.table(reader.labels)[example.ids])
 
 
+def is_black_and_white(examples: Sequence[Example], reader: LabelReader, space: LabelSpace | None = None) -> bool:
+    """Tell whether labels are binary masks; with a `space`, also that it has two classes and ignores white."""
+    present = np.flatnonzero(np.sum([example.counts for example in examples], 0)).tolist()
+    is_binary = {*map(reader.stored_as, present)} in ({"0", "255"}, {"#000000", "#ffffff"})
+    if space is None or not is_binary:
+        return is_binary
+    return len(space.classes) == 2 and IGNORE in present and space.table(reader.labels)[IGNORE] == IGNORE
+
+
 def mapping_lines(examples: Sequence[Example], reader: LabelReader, space: LabelSpace) -> list[str]:
     """Say which id, color or name in the examples is which class, and what share of the pixels it has.
 
@@ -102,7 +111,16 @@ def mapping_lines(examples: Sequence[Example], reader: LabelReader, space: Label
     more = f", and {len(present) - LISTED} more" if len(present) > LISTED else ""
     has_background = space.names.get("background", IGNORE) != IGNORE
     said = [sentence for export in reader.exports for sentence in export.sentences(has_background)]
-    return [*said, f"classes in {counted(len(examples), 'label')}: {', '.join(entries)}{more}"]
+    said.append(f"classes in {counted(len(examples), 'label')}: {', '.join(entries)}{more}")
+    if is_black_and_white(examples, reader, space):
+        said.append(f"warning: {white_is_ignored(space)}")
+    return said
+
+
+def white_is_ignored(space: LabelSpace) -> str:
+    """Say how binary masks are read as the two classes of a label space."""
+    lines = f"`0 {space.classes[0]}` and `255 {space.classes[1]}`"
+    return f"the labels are black and white, and white is ignored: if it is a class, list the classes as {lines}"
 
 
 def _check_palette(reader: LabelReader, space: LabelSpace) -> None:

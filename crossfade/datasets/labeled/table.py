@@ -68,10 +68,18 @@ def read_table(table: str) -> IdTable:
     """Read a list of classes, or look up a built-in table or "own"; UserError if it is unknown or cannot be read."""
     path = expanded(table)
     if path.suffix.lower() in LISTS:
-        listed = read_classes(path)
-        named = dict(listed.ids())
-        text = json.dumps({str(k): name for k, name in named.items()})
-        return IdTable(text, {k: k for k in named}, str(path), listed=listed)
+        return _of_list(read_classes(path), str(path))
     if table == OWN:  # only the label space knows these ids, and it checks them when it maps a label
         return IdTable(table, {k: k for k in range(256)}, "the label space")
     return IdTable(table, {int(k): int(k) for k in published_table(table)}, f"the table '{table}'")
+
+
+def binary_table(black: str, white: str) -> IdTable:
+    """Make the table of masks in black and white, given the names of their two classes."""
+    classes = [{"name": name, "id": value, "color": [value] * 3} for name, value in ((black, 0), (white, 255))]
+    return _of_list(ClassList.model_validate(classes), f"the rule that black is {black} and white is {white}")
+
+
+def _of_list(listed: ClassList, where: str) -> IdTable:
+    named = dict(listed.ids())
+    return IdTable(json.dumps({str(k): name for k, name in named.items()}), {k: k for k in named}, where, listed=listed)
