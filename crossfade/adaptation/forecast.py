@@ -60,7 +60,7 @@ class Forecast:
         encode = _encoder_seconds(teacher, device) if isinstance(teacher, FoundationOptions) else 0.0
         labeled = min(teacher.frames, kept)
         crops = 2 * training.batch * math.prod(training.crop or config.size) / math.prod(config.size)
-        prepare = (towns * SECONDS_PER_TOWN + kept * SECONDS_PER_FLOW) / work.workers
+        prepare = (towns * SECONDS_PER_TOWN + kept * SECONDS_PER_FLOW) / max(work.workers, 1)
         return cls(
             {
                 "select": 2 * frames * _decoding_seconds(videos[0]) + prepare,  # each video is read twice
