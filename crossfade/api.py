@@ -372,6 +372,7 @@ def adapt(
     teacher: str | TeacherOptions | None = None,
     source: str | Path | None = None,
     labels: str | Path | None = None,
+    table: str | Path | None = None,
 ) -> AdaptedModel[AnyModel]:
     """Adapt a model to unlabeled videos, and estimate whether that made it better.
 
@@ -390,7 +391,9 @@ def adapt(
             teacher; None: DINOv2-base, and DINOv2-large on a GPU.
         source: a folder of labeled images in the model's classes, which the teacher learns from and which are mixed
             into the training, or "none"; None: synthetic street scenes, if they show all of these classes.
-        labels: a folder of label images for some frames of the videos.
+        labels: a folder of label images, or the export of a labeling tool, for some frames of the videos.
+        table: what the ids of `labels`, or else of `source`, mean: a list of classes or the name of a built-in table;
+            None: a list in their folder says it, or they are the model's ids.
 
     Returns:
         The model with new weights, and a report.
@@ -422,6 +425,7 @@ def adapt(
     report = adapt_footage(
         paths, expanded(out), minutes, seed, Runtime(device=device), force=force, model=start,
         steps=steps, teacher=teacher, source=source, labels=None if labels is None else expanded(labels),
+        table=None if table is None else str(table),
     )  # fmt: skip
     adapted: Any = report.loaded
     return AdaptedModel(adapted.network.frame.module if isinstance(model, nn.Module) else adapted, report)
