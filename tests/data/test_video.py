@@ -427,9 +427,10 @@ def test_hidden_files_are_not_frames(tmp_path):
 
 
 def test_names_of_frames_are_unique(tmp_path):
-    folder = write_folder(tmp_path / "f", [1, 2])
-    cv2.imwrite(str(folder / "frame1.jpg"), picture(3))
-    video = open_frames(folder)
+    photo = np.random.default_rng(0).integers(0, 256, (48, 64, 3), np.uint8)  # a flat PNG would count as a mask
+    for name in ("frame1.png", "frame2.png", "frame1.jpg"):
+        cv2.imwrite(str(tmp_path / name), photo)
+    video = open_frames(tmp_path)
     assert [video.name(k) for k in range(3)] == ["frame1.jpg", "frame1.png", "frame2"]
 
 

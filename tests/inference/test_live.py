@@ -238,6 +238,25 @@ def test_a_file_on_a_web_server_is_read_whole_and_once(model, tmp_path):
     assert [result.index for result in results] == [*range(12)]
 
 
+def test_a_recording_that_breaks_off_is_an_error_and_its_beginning_is_kept(tmp_path, capsys):
+    with av.open(tmp_path / "in.mp4", "w", container_options={"movflags": "faststart"}) as container:
+        stream = container.add_stream("mpeg4", RATE)
+        stream.height, stream.width = SIZE
+        noise = np.random.default_rng(0).integers(0, 256, (60, *SIZE, 3), np.uint8)
+        for frame in (*map(av.VideoFrame.from_ndarray, noise), None):
+            container.mux(stream.encode(frame))
+    data = (tmp_path / "in.mp4").read_bytes()
+
+    def half(connection):
+        connection.recv(4096)
+        connection.sendall(b"HTTP/1.1 200 OK\r\nContent-Length: %d\r\n\r\n" % len(data) + data[: len(data) // 2])
+
+    with server(half) as address:
+        assert predict(address.replace("tcp", "http") + "/in.mp4", tmp_path / "out.mp4") == 2
+    assert "of its 2.0 s, so the results are incomplete" in capsys.readouterr().err
+    assert 5 < len(times(tmp_path / "out.mp4")) < 40
+
+
 def test_frames_are_sent_as_a_stream_no_faster_than_they_play(model):
     received, start = io.BytesIO(), time.monotonic()
     with server(receives(received)) as address:

@@ -20,10 +20,11 @@ import numpy as np
 from av.container import InputContainer
 from av.format import Flags
 from av.video.frame import VideoFrame
+from av.video.stream import VideoStream
 
 from crossfade.data.video.addresses import PIPE, is_address, is_camera, scheme, shown
 from crossfade.data.video.decoding import RgbConverter, decode
-from crossfade.data.video.reader import Clock
+from crossfade.data.video.reader import USUAL_RATE, Clock
 from crossfade.errors import UserError, unknown_name
 
 SCHEMES = ("rtsp", "rtsps", "rtmp", "rtmps", "http", "https", "tcp", "udp")
@@ -81,7 +82,7 @@ class LiveVideo:
         reconnections: how often the source was opened again.
 
     Raises:
-        UserError: the source cannot be opened, or delivers no video.
+        UserError: the source cannot be opened or delivers no video; at the end, a recording was incomplete.
     """
 
     size: tuple[int, int]
@@ -229,6 +230,20 @@ class LiveVideo:
                 self._newest = frame, self._received, self._seconds, self._last_received
                 self._received += 1
                 self._changed.notify_all()
+        if self.recorded and frame.time is not None and first.time is not None:
+            self._check_length(
+                container, stream, frame.time - first.time + float(frame.duration * (stream.time_base or 0))
+            )
+
+    def _check_length(self, container: InputContainer, stream: VideoStream, seconds: float) -> None:
+        """Report a recording that ended early: by a UserError, or by a warning if its sound may just be longer."""
+        own = float((stream.duration or 0) * (stream.time_base or 0))
+        stated = own or (container.duration or 0) / av.time_base
+        if stated - seconds > (max(0.1, 3 / (self.rate or USUAL_RATE)) if own else 1.0):
+            ended = f"{self.title} ended after {seconds:.1f} of its {stated:.1f} s"
+            if own:
+                raise UserError(f"{ended}, so the results are incomplete: copy it to a file, and give that")
+            _log.warning("%s: the results are incomplete, unless the rest is sound only", ended)
 
     def _describe(self, container: InputContainer, first: VideoFrame, rate: float) -> None:
         """Set the attributes from the first frame."""
