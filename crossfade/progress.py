@@ -1,4 +1,4 @@
-"""Progress bars on standard error, and sizes of files in words. No other module draws a progress bar."""
+"""Draws progress bars on standard error, and formats file sizes. No other module draws a progress bar."""
 
 import sys
 import time
@@ -56,7 +56,7 @@ class ProgressBar:
         self._progress.stop()
 
     def advance(self, amount: float = 1, note: str | None = None) -> None:
-        """Add to what is done, and show a few words beside the bar from now on; may be called from any thread."""
+        """Advance the bar by `amount`, and replace the text beside it if `note` is given; this is thread-safe."""
         self._progress.advance(self._task, amount)
         if note is not None:
             self._progress.update(self._task, note=note)
@@ -64,7 +64,7 @@ class ProgressBar:
 
 @final
 class StepProgress:
-    """Progress of a training: a bar in a terminal, and elsewhere (in a log file) a line for each fifth of the steps."""
+    """Shows training progress as a bar in a terminal, or as one line per fifth of the steps in a log file."""
 
     def __init__(self, title: str, first: int, total: int, shown: bool) -> None:
         """Create a bar that is not drawn yet, for a training of which `first` steps were done before."""
@@ -96,7 +96,7 @@ class StepProgress:
 
 
 def readable(size: float) -> str:
-    """A number of bytes in words, for example "22.5 GB"."""
+    """Format a number of bytes with its unit, for example "22.5 GB"."""
     power = 0
     while size >= 1000 and power < 4:
         size, power = size / 1000, power + 1

@@ -1,4 +1,4 @@
-"""Registries: a name and the place of what it stands for, one line each."""
+"""Loads registries: explicit mappings from a name to the import path of a class or an object."""
 
 from collections.abc import Mapping
 from importlib import import_module
@@ -8,7 +8,7 @@ Registered = TypeVar("Registered")
 
 
 def load_classes(package: str, places: Mapping[str, str], base: type[Registered]) -> dict[str, type[Registered]]:
-    """Import the classes that a registry names, `base` or derived of it: name → "module.Class" in the package."""
+    """Import the classes of a mapping {name: "module.Class"} within `package`; each must be a subclass of `base`."""
     classes = {name: _load(package, place) for name, place in places.items()}
     for name, found in classes.items():
         if not issubclass(found, base):
@@ -17,7 +17,7 @@ def load_classes(package: str, places: Mapping[str, str], base: type[Registered]
 
 
 def load_objects(package: str, places: Mapping[str, str], kind: type[Registered]) -> dict[str, Registered]:
-    """Import the objects of a class that a registry names: name → "module.NAME" in the package."""
+    """Import the objects of a mapping {name: "module.NAME"} within `package`; each must be an instance of `kind`."""
     objects = {name: _load(package, place) for name, place in places.items()}
     for name, found in objects.items():
         if not isinstance(found, kind):

@@ -1,4 +1,4 @@
-"""pydantic's errors as sentences: the first problem, where it is, and the nearest valid key or name."""
+"""Turns pydantic's errors into short messages: the first problem, where it is, and the nearest valid key or name."""
 
 import math
 from collections.abc import Iterator, Mapping
@@ -12,21 +12,21 @@ from crossfade.errors import UserError, unknown_key, unknown_name
 Model = TypeVar("Model", bound=BaseModel)
 
 LARGEST = 2**63 - 1
-"""The largest whole number that every library takes."""
+"""The largest signed 64-bit integer; some libraries fail on larger values."""
 
 
 class Section(BaseModel):
-    """Options that belong together: unknown keys are errors, and instances do not change."""
+    """The base class of configuration sections: unknown keys are errors, and instances are immutable."""
 
     model_config = ConfigDict(extra="forbid", frozen=True)
 
 
 def validated(model: type[Model], raw: Mapping[str, Any], where: str = "") -> Model:
-    """Validate what was read from a file, where it has the dotted path `where`.
+    """Validate `raw` against a pydantic model; `where` is its dotted path in the file, for error messages.
 
     Raises:
         UserError: "<where>.<key>: <what is wrong>", for the first problem; also for numbers that are infinite or have
-            more than 64 bits, and for true in place of 1, which no model needs to forbid.
+            more than 64 bits, and for a boolean in place of a number or the reverse.
     """
     try:
         result = model.model_validate(dict(raw))
@@ -43,7 +43,7 @@ def validated(model: type[Model], raw: Mapping[str, Any], where: str = "") -> Mo
 
 
 def _numbers(value: Any, place: str) -> Iterator[tuple[str, int | float]]:
-    """Every number in nested mappings and sequences, with its dotted path."""
+    """Yield (dotted path, value) for every number in nested mappings and sequences."""
     if isinstance(value, (int, float)):
         yield place, value
     elif isinstance(value, Mapping):
@@ -70,10 +70,10 @@ def problem(error: ValidationError, model: type[BaseModel], where: str = "") -> 
 
 
 def _walk(model: type[BaseModel], location: tuple[int | str, ...]) -> tuple[list[str], list[str]]:
-    """Follow pydantic's location of a problem through the models.
+    """Follow the location of a pydantic error through the nested models.
 
-    Returns the keys as they are in the file (pydantic also lists the tags of unions, which are no keys), and those that
-    are valid where the last one is.
+    Returns the path of keys as written in the file, without the union tags that pydantic inserts, and the keys that are
+    valid in place of the last one.
     """
     keys: list[str] = []
     siblings: list[str] = []
@@ -95,7 +95,7 @@ def _walk(model: type[BaseModel], location: tuple[int | str, ...]) -> tuple[list
 
 
 def _models_in(annotation: Any) -> list[type[BaseModel]]:
-    """The models that a value of this type may be; of a container those of its items."""
+    """List the pydantic models in a type annotation, looking inside unions and containers."""
     if get_origin(annotation) is Annotated:
         return _models_in(get_args(annotation)[0])
     if get_origin(annotation) in (Union, UnionType, dict, list, tuple):
@@ -104,6 +104,6 @@ def _models_in(annotation: Any) -> list[type[BaseModel]]:
 
 
 def _tags(model: type[BaseModel]) -> list[Any]:
-    """The values of a model's literal fields, by which a union picks its member."""
+    """List the values of a model's `Literal` fields, by which a discriminated union selects it."""
     annotations = [field.annotation for field in model.model_fields.values()]
     return [value for one in annotations if get_origin(one) is Literal for value in get_args(one)]

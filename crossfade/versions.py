@@ -1,8 +1,8 @@
-"""What makes a result out of date: a number for each piece of code that makes results, and other inputs.
+"""Version numbers of the code that produces results, and the test of whether a stored result is up to date.
 
-Raise a number in the same commit as a change that gives other results for the same inputs. Whatever was made with the
-former number is then made again, by DVC as well as by `crossfade train`. Any other edit leaves the numbers alone.
-tests/test_versions.py fails if results have changed and their number has not.
+Increase a number in the same commit as a change that gives different results for the same inputs. DVC and `crossfade
+train` then rebuild whatever was made with the old number. Other edits leave the numbers alone. tests/test_versions.py
+fails if results have changed and their number has not.
 """
 
 from collections.abc import Mapping
@@ -11,22 +11,22 @@ from typing import Any
 from pydantic import BaseModel
 
 RENDERER = 6
-"""The frames, labels and exact optical flow of rendered data sets."""
+"""The version of the frames, labels and exact optical flow of rendered data sets."""
 
 OPTICAL_FLOW = 1
-"""The optical flow that is estimated from frames."""
+"""The version of the optical flow that is estimated from frames."""
 
 INDEX = 1
-"""What the index of a pair records of its data sets."""
+"""The version of what the index of a domain pair records about its data sets."""
 
 TRAINING = 1
-"""Every trained model: what networks, methods, the sampling of clips and the trainer do."""
+"""The version of all trained models; it covers the networks, the methods, clip sampling and the trainer."""
 
 _RELEASED = {
     "street 6": "be9d27589eaa776ab6f19ac27986b880952f2ed9055e73c94e56783925d9b409",
     "training 1": "04292d9d0720",
 }
-"""Names that release 0.1.0 wrote into dvc.lock and run.json; what it made is up to date as long as they stay."""
+"""The hashes that release 0.1.0 wrote into dvc.lock and run.json for these versions, so its results stay valid."""
 
 
 RELEASED_LABEL_SPACES = {
@@ -51,35 +51,35 @@ RELEASED_LABEL_SPACES = {
     ),
     "c6b56e7bb49b032257e8da7643b460c2d84c8f5008050efe93af4e25c4b76c34": "5c082a78 23a97e72 b0353801",  # vspw124
 }
-"""The names that release 0.1.0 gave to label spaces, and what they contain: the classes alone, and with each table."""
+"""The label space hashes of release 0.1.0, each with short hashes of its classes alone and with each mapping."""
 
 
 def name_of(what: str, number: int) -> str:
-    """The name by which a version is recorded and compared."""
+    """Return the string under which a version is recorded, such as "index 1", or its hash from release 0.1.0."""
     name = f"{what} {number}"
     return _RELEASED.get(name, name)
 
 
 TRAINED_BY = name_of("training", TRAINING)
-"""The version of trainings as models and checkpoints record it."""
+"""The training version, as it is recorded in models and checkpoints."""
 
 
 class Options(dict[str, Any]):
-    """All options of a configuration as plain values; the `unset` ones have their defaults, see `options_of`."""
+    """A configuration as a dict of plain values; `unset` names the options that have their default values."""
 
     unset: frozenset[str] = frozenset()
 
 
 def options_of(config: BaseModel) -> Options:
-    """The same as `config.model_dump(mode="json")`, for `up_to_date` to compare."""
+    """Dump a configuration like `config.model_dump(mode="json")`, also marking its defaults for `up_to_date`."""
     return _options(config, config.model_dump(mode="json"))
 
 
 def up_to_date(recorded: Any, inputs: Any) -> bool:
-    """Whether a result that was made from `recorded`, as a file has it, is the one that `inputs` would give.
+    """Return whether the `recorded` inputs of a stored result equal the current `inputs`.
 
-    An option that the record lacks did not exist then, and changes nothing as long as it has its default.
-    Configurations are therefore given as `Options`.
+    An option that is missing from the record was added later, and is ignored as long as it has its default value.
+    Configurations must therefore be given as `Options`.
     """
     if isinstance(inputs, Mapping):
         unset = inputs.unset if isinstance(inputs, Options) else frozenset()
@@ -95,7 +95,7 @@ def up_to_date(recorded: Any, inputs: Any) -> bool:
 
 
 def _options(value: Any, plain: Any) -> Any:
-    """A configuration, or a container of some, as plain values that know which options are unset."""
+    """Convert the dump `plain` of a configuration `value` recursively to `Options`, marking the default values."""
     if isinstance(value, BaseModel):
         options = Options({name: _options(getattr(value, name), each) for name, each in plain.items()})
         fields = type(value).model_fields

@@ -17,7 +17,7 @@ from crossfade.data.label_space import class_colors
 BACKGROUND = (255, 255, 255)
 INK = (32, 36, 44)
 TYPE_SIZE = 13
-"""Pixels of the type of captions."""
+"""The font size of captions, in pixels."""
 
 
 def colorize(labels: np.ndarray, colors: np.ndarray) -> np.ndarray:
@@ -29,7 +29,7 @@ def colorize(labels: np.ndarray, colors: np.ndarray) -> np.ndarray:
 
 
 def overlay(image: np.ndarray, labels: np.ndarray, colors: np.ndarray, alpha: float = 0.5) -> np.ndarray:
-    """Blend a frame with the colors of its classes, of weight `alpha` in [0, 1]; ignored pixels keep the frame."""
+    """Blend a frame with its class colors at opacity `alpha` in [0, 1]; ignored pixels are left unchanged."""
     blend = cv2.addWeighted(image, 1 - alpha, colorize(labels, colors), alpha, 0)
     ignored = labels == IGNORE
     if ignored.any():
@@ -61,7 +61,7 @@ def strip(panels: Sequence[np.ndarray], captions: Sequence[str], height: int | N
 
     Args:
         panels: images; resized to one height, keeping their aspect ratio.
-        height: of the panels in pixels; None: that of the first panel.
+        height: the height of the panels in pixels; by default that of the first panel.
         gap: white pixels between panels.
     """
     rows = height or panels[0].shape[0]

@@ -1,4 +1,4 @@
-"""The answers file: the true classes of single points, as a person gave them in `crossfade review`."""
+"""Reads and writes the answers file: the true classes of single points, given by a person in `crossfade review`."""
 
 import json
 from collections.abc import Collection, Sequence
@@ -25,9 +25,9 @@ class Answer(Section):
         seconds: the time of that frame, if it is known.
         x, y: the point, as fractions of the frame's width and height from its top left corner.
         label: the name of the class; None: the person could not tell.
-        review: the id of the comparison that the point was drawn for. An answer judges that comparison only, so one
-            without an id, which was written by hand, only teaches.
-        taught: whether a model has learned from the answer, which then judges no more.
+        review: the id of the comparison that the point was drawn for. An answer counts only in that comparison; one
+            without an id, which was written by hand, is used only for training.
+        taught: whether a model was trained on the answer, which excludes it from comparisons.
     """
 
     video: str
@@ -72,7 +72,7 @@ def write_answers(path: Path, answers: Sequence[Answer]) -> None:
 
 
 def mark_taught(path: Path, taught: Collection[Answer]) -> None:
-    """Record in the file that a model has learned from these of its answers."""
+    """Mark the given answers in the file as used for training."""
     answers, chosen = read_answers(path), set(taught)
     marked = [answer.model_copy(update={"taught": True}) if answer in chosen else answer for answer in answers]
     if marked != answers:

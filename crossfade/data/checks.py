@@ -68,11 +68,10 @@ def check_times(manifest: Manifest, video: Video) -> None:
 
 
 def count_classes(manifest: Manifest, splits: tuple[str, ...], space: LabelSpace) -> np.ndarray:
-    """Count the pixels of each class over all labeled frames of the splits: (K,) int64.
+    """Count the pixels of each class over all labeled frames of the splits, as (K,) int64.
 
-    Every label image is decoded and mapped, so that this also checks them: UserError if one is truncated, differs in
-    size from its frame, has an id that is not in its table, or another palette than the others or than the user's own
-    classes.
+    This also validates every label image. It raises a UserError if one is truncated, differs in size from its frame,
+    has an id without a mapping, or has a palette that contradicts the other labels or the user's class colors.
     """
     counts, palette = np.zeros(256, np.int64), Palette()
     for video in manifest.split(*splits):
@@ -95,9 +94,9 @@ def count_classes(manifest: Manifest, splits: tuple[str, ...], space: LabelSpace
 
 
 def check_colors(colors: Mapping[int, tuple[int, ...]], space: LabelSpace, subject: str) -> None:
-    """Raise a UserError if a palette, {index: color}, shows ids in the colors of other classes of a label space.
+    """Raise a UserError if a palette, {index: color}, gives an id the color of a different class of the label space.
 
-    Programs that compress images turn colors into indices in an order of their own. `subject` names the images.
+    This happens when an image optimizer reorders the palette. `subject` names the images in the message.
     """
     by_id, by_color = space.table(OWN), {k: space.names.get(bytes(color).hex()) for k, color in colors.items()}
     if any(by_color[k] is None and any(color) and by_id[k] != IGNORE for k, color in colors.items()):

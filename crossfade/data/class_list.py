@@ -37,16 +37,16 @@ USUAL = (
     "classes.txt", "data.yaml", "labelmap.txt", "_classes.csv", "classes.json", "classes.csv", "class_names.txt",
     "class_dict.csv", "label_colors.txt", "config.json",
 )  # fmt: skip
-"""Names by which the list of a data set's classes is found in its folder."""
+"""File names under which a class list is looked for in a data set's folder."""
 
 Id = Annotated[int, Field(ge=0, le=255)]
 
 
 class OwnClass(BaseModel):
-    """One class of the user's own.
+    """One user-defined class.
 
     Attributes:
-        name: as tables and pictures show it.
+        name: the name that is shown in tables and images.
         id: the id, or the ids, that it has in label images; without it, its position in the list.
         color: [red, green, blue] in pictures and in label images that store colors; without it, the usual color of a
             class of this name.
@@ -62,7 +62,7 @@ class OwnClass(BaseModel):
 
 
 class ClassList(BaseModel):
-    """The classes of a label space of the user's own, in order.
+    """The ordered classes of a user-defined label space.
 
     Attributes:
         classes: each as `OwnClass`, or its name alone.
@@ -105,7 +105,7 @@ class ClassList(BaseModel):
         yield from ((k, None) for k in self.ignored if isinstance(k, int))
 
     def label_space(self, name: str) -> LabelSpace:
-        """Make the label space of these classes, without those called void; UserError if fewer than two remain."""
+        """Build the label space of these classes, without void ones; raises UserError if fewer than two remain."""
         kept = [entry for entry in self.classes if not VOID.fullmatch(plain(entry.name))]
         if len(kept) < 2:
             raise UserError(f"the label space '{name}' needs two classes or more, and has {len(kept)}: add classes")
@@ -115,7 +115,8 @@ class ClassList(BaseModel):
         also = {plain(other): k for k, entry in enumerate(kept) for other in entry.also}
         left_out = [entry for entry in self.classes if entry not in kept]
         void = [other for entry in left_out for other in entry.also]
-        void += [bytes(entry.color).hex() for entry in left_out if entry.color]  # colors are known like names
+        # Colors are looked up in the same mapping as names.
+        void += [bytes(entry.color).hex() for entry in left_out if entry.color]
         also |= {plain(other): IGNORE for other in (*self.ignored, *void) if isinstance(other, str)}
         table = {k: position.get(str(other), IGNORE) for k, other in self.ids()}
         return LabelSpace(name, tuple(position), np.array(colors, np.uint8), {OWN: table}, also=also)
@@ -169,13 +170,13 @@ def find_classes(folder: Path) -> Path | None:
 
 
 def _lists_classes(config: Path) -> bool:
-    """Tell a config.json with classes from the settings of a camera or a simulator."""
+    """Return whether a config.json lists classes, as opposed to the settings of a camera or a simulator."""
     text = read_text(config)
     return any(f'"{key}"' in text for key in KEYS)
 
 
 def _is_own_form(raw: Any) -> bool:
-    """Tell whether a file holds a `ClassList` as params.yaml does."""
+    """Return whether parsed JSON or YAML is a `ClassList` in the format of params.yaml."""
     if not (isinstance(raw, dict) and isinstance(raw.get("classes"), list) and raw.keys() <= {"classes", "ignored"}):
         return False
     entries = [entry for entry in raw["classes"] if isinstance(entry, dict)]
@@ -184,7 +185,7 @@ def _is_own_form(raw: Any) -> bool:
 
 
 def _class_list(entries: Sequence[Entry], path: Path) -> ClassList:
-    """Give positions as ids to entries that state none, and join the entries of one name."""
+    """Build a class list from parsed entries: a missing id is the position, and entries of one name are merged."""
     position = -1 if entries and entries[0]["name"] == "__ignore__" else 0  # labelme counts from -1
     classes: dict[str, Entry] = {}
     ignored: list[int | str] = []
@@ -203,7 +204,7 @@ def _class_list(entries: Sequence[Entry], path: Path) -> ClassList:
         first["id"] += [k for k in ids if k not in first["id"]]
         first["also"] += entry.get("also", [])
         if color and color != first["color"] and max(color) < 256:
-            first["also"].append(bytes(color).hex())  # label spaces know colors like names
+            first["also"].append(bytes(color).hex())  # Label spaces look up colors in the same mapping as names.
     if not classes:
         raise UserError(f"{path} contains no class, so that every id would be ignored: add class names")
     for name, entry in classes.items():  # simulators paint both the background and unlabeled pixels black

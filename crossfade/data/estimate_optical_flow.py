@@ -1,4 +1,4 @@
-"""Obtains the optical flow of a data set: one archive per video, several videos at once; finished videos are kept."""
+"""Computes or imports a data set's optical flow, one archive per video, in parallel; finished videos are reused."""
 
 import hashlib
 import json
@@ -30,7 +30,7 @@ from crossfade.progress import ProgressBar
 from crossfade.versions import OPTICAL_FLOW, up_to_date
 
 ROUNDING = 1e-6
-"""Seconds by which a gap may exceed the largest one that is allowed, because times are rounded."""
+"""Tolerance in seconds for comparisons with `max_gap`, because timestamps are rounded."""
 
 INDEX = "index.json"
 """The file that lists the archives; it is written last."""
@@ -38,7 +38,7 @@ INDEX = "index.json"
 RECORDED = (
     "estimator", "preset", "weights", "spans", "max_gap", "relative_tolerance", "absolute_tolerance",
 )  # fmt: skip
-"""Parameters that are recorded in any case. Others are if they are set, so that a new one makes nothing out of date."""
+"""Parameters that are always recorded. Others are recorded only if set, so adding one invalidates no result."""
 
 
 @dataclass(frozen=True)
@@ -64,14 +64,14 @@ class _Job:
 
     @property
     def pairs(self) -> list[tuple[int, int]]:
-        """The pairs (later, earlier) of frames."""
+        """The (later, earlier) index pairs of the frames whose optical flow is needed."""
         if self.config.estimator == "none":
             return []
         return neighbors([frame.time for frame in self.video.frames], self.config.spans, self.config.max_gap)
 
     @cached_property
     def origin(self) -> dict[str, Any]:
-        """What the archive is made of."""
+        """The parameters and the hash of the inputs, which the archive stores to detect that it is out of date."""
         return {"parameters": dict(self.identity), "inputs": _inputs(self)}
 
 
@@ -132,7 +132,7 @@ def estimate_data_set(
 
 
 def neighbors(times: Sequence[float], spans: Sequence[int], max_gap: float) -> list[tuple[int, int]]:
-    """The pairs (i, i - s) of frames for all `spans` s that are at most `max_gap` seconds apart, with i increasing."""
+    """List the frame pairs (i, i - s) for all `spans` s that are at most `max_gap` seconds apart, in order of i."""
     return [
         (i, i - span)
         for i in range(len(times))
@@ -168,7 +168,7 @@ def _estimate_video(job: _Job) -> None:
 
 
 def _both(job: _Job) -> set[tuple[int, int]]:
-    """The pairs and their reverses; of published optical flow only those that have files."""
+    """Return the frame pairs in both directions; for published flow, a reverse pair counts only if it has a file."""
     pairs = job.pairs
     if job.config.estimator != "archive":
         return {*pairs, *((j, i) for i, j in pairs)}
@@ -176,14 +176,14 @@ def _both(job: _Job) -> set[tuple[int, int]]:
 
 
 def _recorded(config: OpticalFlowConfig) -> dict[str, Any]:
-    """The parameters for the index, without folders, which do not change the result."""
+    """Return the parameters that index.json records; folders are left out, because they do not affect the result."""
     given = config.model_dump(mode="json", exclude_defaults=True, exclude={"root", "ahead"}).keys()
     known = config.model_dump(mode="json", include={*RECORDED, *given})
     return known | ({"version": OPTICAL_FLOW} if OPTICAL_FLOW > 1 and config.estimator not in FILL else {})
 
 
 def is_estimated(folder: Path, config: OpticalFlowConfig) -> bool:
-    """Whether the optical flow in a folder is complete and what `config` gives, from whatever frames."""
+    """Return whether a folder holds complete optical flow made with `config`; the frames are not compared."""
     file, parameters = folder / INDEX, _recorded(config)
     recorded = read_json(file).get("parameters", parameters) if file.is_file() else None
     files = _own_files(config)  # none if another machine has them
@@ -191,13 +191,13 @@ def is_estimated(folder: Path, config: OpticalFlowConfig) -> bool:
 
 
 def _own_files(config: OpticalFlowConfig) -> list[FileState]:
-    """The files besides the frames that optical flow is obtained from: weights, or published optical flow."""
+    """List the states of the input files other than frames: the estimator's weights, or published optical flow."""
     folders = (*(config.root or ()), *(config.ahead or ()))
     return file_states([expanded(path) for path in (config.weights, *folders) if path is not None])
 
 
 def _identity(config: OpticalFlowConfig) -> dict[str, Any]:
-    """The parameters that determine the result, with the hash of a weights file instead of its path."""
+    """Return the parameters that determine the result, with the hash of a weights file instead of its path."""
     known = {key: value for key, value in _recorded(config).items() if key != "weights"}
     known["preset"] = config.chosen_preset
     known["weights"] = None if config.weights is None else sha256(expanded(config.weights))
@@ -205,14 +205,14 @@ def _identity(config: OpticalFlowConfig) -> dict[str, Any]:
 
 
 def _known_hashes(manifest: Manifest, video: Video) -> dict[str, str]:
-    """{file: SHA-256} of a video's frames and exact optical flow, from the manifest."""
+    """Look up {file: SHA-256} for a video's frames and exact optical flow in the manifest."""
     refs = [video.truth, *(frame.image for frame in video.frames)]
     files, known = {split_ref(ref)[0] for ref in refs if ref is not None}, manifest.files or {}
     return {file: known[file]["sha256"] for file in files if file in known}
 
 
 def _inputs(job: _Job) -> str:
-    """A digest of everything that is read: refs, times and the content of the files."""
+    """Hash everything that a job reads: frame references, timestamps, the frame size and the files' content."""
     video = job.video
     refs = [video.truth] if job.config.estimator == "exact" else [frame.image for frame in video.frames]
     names = {str(job.manifest.saved_ref(name)): name for ref in refs if ref is not None for name in [split_ref(ref)[0]]}
@@ -278,7 +278,7 @@ def _estimate_from_frames(job: _Job, pairs: list[tuple[int, int]], writer: Optic
 
 
 def _recent_frames(job: _Job, span: int) -> Callable[[int], NDArray[np.uint8]]:
-    """A function that reads frames, in increasing order, and keeps the last `span` + 1 of them in memory."""
+    """Return a function that reads a frame by index and caches it; frames more than `span` behind are evicted."""
     kept: dict[int, NDArray[np.uint8]] = {}
 
     def frame(index: int) -> NDArray[np.uint8]:
@@ -304,4 +304,4 @@ FILL: dict[str, Callable[[_Job, list[tuple[int, int]], OpticalFlowWriter], None]
     "archive": lambda job, pairs, writer: job.published.copy(pairs, writer),
     "none": lambda job, pairs, writer: None,
 }
-"""How an archive is filled by the estimators that do not read frames."""
+"""The functions that fill an archive for those "estimators" that do not compute flow from frames."""

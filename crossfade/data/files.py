@@ -1,7 +1,7 @@
 """Detects whether the user's files have changed since a data set was prepared from them.
 
 File sizes and modification times are compared first; if only the times differ, hashes of the content decide. The last
-known state is kept in a hidden note beside the data set's folder.
+known state is kept in a hidden JSON file, the note, beside the data set's folder.
 """
 
 import hashlib
@@ -18,18 +18,17 @@ from crossfade.errors import UserError
 from crossfade.io.files import read_json, write_json
 
 GENERATED = ("artifacts", "dvc.lock", "mlflow.db", "mlartifacts", "mlruns")
-"""What a project's folder contains beside the user's files, if those are in it."""
+"""Files and folders that a project generates; they are skipped if the user's data are in the project's folder."""
 
 FileState = tuple[str, int, int, str]
-"""A file as it is at one time: its name below the path that leads to it, its size in bytes, the time of its last
-change in nanoseconds, and its whole path."""
+"""A snapshot of a file: (name relative to the listed path, size in bytes, modification time in ns, full path)."""
 
 
 def file_states(paths: Iterable[Path]) -> list[FileState]:
     """List the states of all files at and below some paths, in order, without hidden and missing ones."""
     folders: list[str] = []
     states: list[FileState] = []
-    for path in map(os.path.abspath, paths):  # keeps links, by which the files are named
+    for path in map(os.path.abspath, paths):  # Links are not resolved, because the files are named by them.
         if not any(path.startswith(f"{folder}/") for folder in folders):
             states += sorted(_states(path))
             folders.append(path)
@@ -37,9 +36,9 @@ def file_states(paths: Iterable[Path]) -> list[FileState]:
 
 
 def have_changed(folder: Path, files: Sequence[FileState], result: str = FRAMES) -> bool:
-    """Tell whether the content of files, given by their states, has changed since `folder` was made from them.
+    """Return whether the content of the files has changed since `folder` was built from them.
 
-    Without a note of the files, they must be older than the file `result` in `folder`.
+    If there is no note of their earlier state, they count as changed unless they are older than `folder`/`result`.
     """
     note, made = _note(folder), folder / result
     if not note.is_file():
@@ -56,8 +55,8 @@ def have_changed(folder: Path, files: Sequence[FileState], result: str = FRAMES)
 def files_version(folder: Path, files: Sequence[FileState], recorded: str | None = None) -> str:
     """Return a version string that changes whenever the content of a data set's files does.
 
-    Files that are not on this machine have no states and count as unchanged. `recorded` is the name that they had when
-    they were read, for files without a note.
+    Files that are not on this machine have no states and count as unchanged. `recorded` is the version from when they
+    were read; it is used if there is no note.
     """
     note = _note(folder)
     known = read_json(note) if note.is_file() else None
@@ -70,9 +69,9 @@ def files_version(folder: Path, files: Sequence[FileState], recorded: str | None
 
 
 def note_files(folder: Path, before: Sequence[FileState], after: Sequence[FileState]) -> None:
-    """Note the content of the files that `folder` was made from, given their states when reading began and ended.
+    """Record the state and the content hash of the files that `folder` was built from, for `have_changed`.
 
-    If these differ, the result is out of date already.
+    `before` and `after` are their states when reading began and ended. If these differ, the result is already stale.
     """
     if before:
         note, state, content = _note(folder), _state(before), None
@@ -107,7 +106,7 @@ def _content(folder: Path, files: Sequence[FileState]) -> str | None:
 
 
 def _write(note: Path, known: dict[str, str | None]) -> None:
-    with suppress(UserError):  # a project that can only be read is opened, too
+    with suppress(UserError):  # A read-only project must still open.
         write_json(note, known)
 
 

@@ -22,13 +22,13 @@ TITLES = {
     "image", "images", "label", "labels", "mask", "masks", "video", "videos", "frame", "frames", "name", "names",
     "file", "files", "filename", "path", "paths", "id", "ids", "split",
 }  # fmt: skip
-"""Titles of columns, which spreadsheets write above a list."""
+"""Common column headers, which mark the first line of a list file as a header."""
 
 _log = logging.getLogger(__name__)
 
 
 def is_hidden(name: str) -> bool:
-    """Tell whether a name is hidden, as "._a.png" (macOS) and ".ipynb_checkpoints" are, or one of `SYSTEM_NAMES`."""
+    """Return whether a file name starts with a dot, as "._a.png" (macOS) does, or is one of `SYSTEM_NAMES`."""
     return name.startswith(".") or name in SYSTEM_NAMES
 
 
@@ -36,7 +36,7 @@ def listed_paths(line: str) -> list[str]:
     """Return the paths in a line of a list file, with slashes between their components.
 
     They are separated by white space, or by commas or semicolons as in a spreadsheet. Paths that end in .png or .jpg
-    may contain spaces, and what is beside them is no path.
+    may contain spaces; if a line has such paths, its other words are dropped.
     """
     path = r"""[^\s,;"'].*?\.(?:png|jpg)(?=[\s,;"']|$)|[^\s,;"']+"""
     found: list[str] = re.findall(path, line.replace("\\", "/"), re.IGNORECASE)
@@ -67,7 +67,7 @@ def existing_folder(root: Path, key: str = "this data set's `root`") -> Path:
 def list_files(folder: Path, ending: str, hint: str) -> list[str]:
     """List the sorted names of a folder's files that end in `ending`, without hidden ones.
 
-    UserError if there are none, which ends in `hint`: what the user should do.
+    Raises a UserError if there are none; its message ends in `hint`, which tells the user what to do.
     """
     if not folder.is_dir():
         raise UserError(f"there is no folder {folder}: {hint}")
@@ -138,7 +138,7 @@ def match_labels(images: Iterable[str], labels: Iterable[str]) -> dict[str, str]
 def labels_of(images: Sequence[str], folder: Path, labels: Sequence[str], hint: str | None) -> dict[str, str]:
     """Return {image: its label image in `folder`} by `match_labels`, and warn of the files that stay unmatched.
 
-    It is a UserError if no image has a label. With a `hint`, which says what to do, so is any image without a label.
+    Raises a UserError if no image has a label or, when a `hint` on what to do is given, if any image lacks one.
     """
     matched = match_labels(images, labels)
     if not matched:

@@ -1,4 +1,4 @@
-"""Reading of frames and label images, from files and out of zip archives.
+"""Reads frames and label images from files and from zip archives.
 
 A *ref* names one file: a path ("clips/a.png", absolute or relative to a root), or a member of a zip archive
 ("train/000.zip!rgb/0003.png").
@@ -34,7 +34,7 @@ JPEG = ("JPEG", "MPO")
 COMPARED = 64
 """Number of images of a folder from which the range of its 16-bit values is determined."""
 CLIPPED = 0.05
-"""Share of a frame's values outside of that range from which the user is warned."""
+"""The user is warned if more than this fraction of a frame's values lies outside that range."""
 
 _log = logging.getLogger(__name__)
 
@@ -59,7 +59,7 @@ def read_image(root: Path, ref: str, shrink: int = 1) -> np.ndarray:
     if header.format in JPEG:
         if shrink == 1 and header.mode in ("L", "RGB"):
             pixels = _decode_jpeg(root / ref, data)
-            if "exif" not in header.info:  # which may say how the camera was held, and OpenCV turns the image by it
+            if "exif" not in header.info:  # An EXIF orientation requires OpenCV, which applies it.
                 return pixels
         return cv2.cvtColor(_decode(root / ref, data, REDUCED.get(shrink, cv2.IMREAD_COLOR)), cv2.COLOR_BGR2RGB)
     image = _to_8_bits(root, ref, _decode_any_depth(root / ref, data))
@@ -67,7 +67,7 @@ def read_image(root: Path, ref: str, shrink: int = 1) -> np.ndarray:
 
 
 def image_size(path: Path) -> tuple[int, int]:
-    """Return the (H, W) of an image as `read_image` decodes it, from the beginning and the end of its file."""
+    """Return the (H, W) that `read_image` would give, from the file's header; a truncated file raises UserError."""
     try:
         with Image.open(path) as image, path.open("rb") as file:
             file.seek(-min(8, path.stat().st_size), os.SEEK_END)
@@ -103,7 +103,7 @@ def read_stored(path: Path) -> np.ndarray:
 
 
 def read_label(root: Path, ref: str, form: LabelForm = "ids") -> np.ndarray:
-    """Decode a label image to (H, W) uint8 ids as the data set defines them; a PNG, as others may change ids.
+    """Decode a label image to the data set's raw ids, (H, W) uint8. It must be a PNG, as other formats may alter ids.
 
     UserError if it is missing, damaged, or not of the `form`:
 
@@ -126,7 +126,7 @@ def read_label(root: Path, ref: str, form: LabelForm = "ids") -> np.ndarray:
 
 
 class Palette:
-    """The colors of the indices that a data set's label images store: the same ones in all of them.
+    """Checks that all indexed label images of a data set use the same color for each index.
 
     PNG optimizers reorder the palette of each image, so that an index alone does not tell the class.
     """
@@ -136,13 +136,13 @@ class Palette:
 
     @property
     def colors(self) -> dict[int, tuple[int, ...]]:
-        """{index: its color} of the images so far."""
+        """The color of each index that has occurred in the images checked so far."""
         return {index: color for index, (color, _) in self._seen.items()}
 
     def check(self, root: Path, ref: str, ids: np.ndarray) -> None:
         """Raise a UserError if an index of a label image has another color than in the images before.
 
-        `ids` is what it contains, as `read_label` returns it. An image without a palette is in order.
+        `ids` is the image's content, as `read_label` returns it. An image without a palette always passes.
         """
         path = root / ref
         header = _header(path, _read_bytes(root, ref))
@@ -222,7 +222,7 @@ def _header(path: Path, data: bytes) -> Image.Image:
 
 
 def _decode(path: Path, data: bytes, mode: int) -> np.ndarray:
-    """Decode with OpenCV, to the order blue, green, red."""
+    """Decode an image with OpenCV, whose channel order is BGR."""
     image = cv2.imdecode(np.frombuffer(data, np.uint8), mode) if data else None
     if image is None:
         raise _undecodable(path)
@@ -265,7 +265,7 @@ def _warn_once(folder: Path, values: ValueRange) -> None:
 
 @lru_cache(maxsize=1024)
 def _range_of_folder(folder: Path, suffix: str) -> ValueRange | None:
-    """Find the range of a folder's images of more than 8 bits; a single image may be too dark to show it."""
+    """Estimate the value range of a folder's images of more than 8 bits from a sample; one image may be too dark."""
 
     def deep_images() -> Iterator[np.ndarray]:
         for path in spread_evenly(files_with_suffix(folder, (suffix,)), COMPARED):
@@ -304,7 +304,7 @@ def _scan_start(data: bytes) -> int:
 
 
 def read_original(root: Path, ref: str, is_label: bool) -> bytes:
-    """Return the file of a frame or of a label image, for a copy elsewhere; errors as in `read_image`.
+    """Return the bytes of a frame or a label image, to be copied elsewhere; errors are those of `read_image`.
 
     A frame of more than 8 bits becomes a PNG of 8, because its brightness depends on the other frames of its folder.
     """
@@ -330,5 +330,5 @@ def _read_bytes(root: Path, ref: str) -> bytes:
 
 @lru_cache(maxsize=64)
 def _archive(path: str, _changed: int, _process: int) -> zipfile.ZipFile:
-    """Open an archive once per process: that takes longer than a frame, and forks must not share a file position."""
+    """Open a zip file once per process: opening is slower than reading a frame, and forks must not share a handle."""
     return zipfile.ZipFile(path)

@@ -1,12 +1,12 @@
-"""Label spaces: ordered lists of classes with colors, and tables that map the ids of data sets to these classes.
+"""Label spaces: ordered lists of classes with colors, and label mappings from the ids of data sets to these classes.
 
 Each built-in label space is a JSON file in `label_spaces/`: {"classes": [{"name", "color"}, …], "unscored": [class
-name, …] (optional), "from": {table of ids: {"<id>": class name, or null = ignored, …}}}. A table of ids is a label
-mapping; an id that it does not list is an error.
+name, …] (optional), "from": {mapping's name: {"<id>": class name, or null = ignored, …}}}. The code and the options
+call a label mapping a "table". An id that it does not list is an error.
 
-A table can also be the user's own, given as the JSON text of {"<id>": class name, or a color such as "#804080"}. Its
-classes are matched by name, regardless of case and punctuation, and also by the names that they have in the label
-spaces that this one has tables from. The user's own label spaces are made in crossfade/data/class_list.py.
+A mapping can also be the user's own, given as the JSON text of {"<id>": class name, or a color such as "#804080"}. Its
+classes are matched by name, regardless of case and punctuation, and also by their names in the label spaces that this
+one has mappings from. User-defined label spaces are built in crossfade/data/class_list.py.
 """
 
 import colorsys
@@ -25,20 +25,20 @@ from crossfade.errors import UserError, unknown_name
 from crossfade.io.files import read_json
 
 IGNORE = 255
-"""The id of pixels that no loss and no metric counts."""
+"""The ignore index: pixels with this id are excluded from all losses and metrics."""
 
 LARGEST_UNKNOWN_SHARE = 1e-3
 """Largest share of the pixels of a color-coded label image whose color belongs to no class."""
 
 VOID = re.compile("unlabell?ed|void|ignored?")
-"""Names of classes that models do not learn. "background" is not among them, because it may be a class to learn."""
+"""Matches names of classes that are never trained on; "background" is not one, as it may be a real class."""
 
 NO_CLASS = re.compile("background|unlabell?ed|void|ignored?|000000")
 """What tools call pixels without a class, which many paint black; they are ignored unless a label space has such a
 class."""
 
 OWN = "own"
-"""The table of the ids that the user's own label images have: that of the label space itself."""
+"""The name of the mapping for labels that use the ids of the label space itself."""
 
 FOLDER = Path(__file__).parent / "label_spaces"
 
@@ -51,7 +51,7 @@ class LabelSpace:
         name: name of its file.
         classes: names of the classes; the id of a class is its position.
         colors: (K, 3) uint8 RGB.
-        tables: {name of a table of ids: {id: class id, or 255 = ignored}}.
+        tables: {name of a label mapping: {id: class id, or 255 = ignored}}.
         unscored: classes that are trained on but left out of the mean IoU; confusing their pixels with another class
             still counts as an error of that class.
         also: {plain name: class id, or 255 = ignored} of other names that the user has given to classes.
@@ -66,7 +66,7 @@ class LabelSpace:
 
     @cached_property
     def names(self) -> dict[str, int]:
-        """{plain name or color: class id, or 255 = ignored}, including the names in related label spaces."""
+        """The class id (255 = ignored) of every normalized name and hex color, including names from related spaces."""
         names = {color.tobytes().hex(): k for k, color in enumerate(self.colors)}
         names |= {plain(name): k for k, name in enumerate(self.classes)} | dict(self.also)
         for title in self.tables.keys() & {*label_space_names()} - {self.name}:
@@ -78,7 +78,7 @@ class LabelSpace:
     def own_table(self, table: Mapping[str, str | None], where: str) -> dict[int, int]:
         """Convert a user's table {"<id>": class name, or null = ignored} to {id: class id, or 255 = ignored}.
 
-        UserError, which names the table by `where` and suggests the nearest class, if a name is unknown.
+        Raises a UserError that suggests the nearest class if a name is unknown; `where` names the table in it.
         """
         known, lacking = {}, []
         for key, name in table.items():
@@ -95,12 +95,12 @@ class LabelSpace:
             way = ". Add such names to `also` of a class, or to `ignored`, in its list" if OWN in self.tables else ""
             known_ones = ", ".join(self.classes)
             raise UserError(
-                f"{where}: '{lacking[0]}' is no class of {self.name}{hint}{others} It has: {known_ones}{way}"
+                f"'{lacking[0]}' in {where} is not a class of {self.name}{hint}{others} It has: {known_ones}{way}"
             )
         return class_ids(known, self.names, where)
 
     def synonym(self, name: str) -> str | None:
-        """Find the class that another label space calls by this name."""
+        """Return the class of this label space that a built-in label space calls `name`, or None."""
         for other in map(load_label_space, label_space_names()):
             theirs = other.names.get(plain(name), IGNORE)
             if theirs != IGNORE:
@@ -116,16 +116,16 @@ class LabelSpace:
         return next((own for own in self.classes if near and self.names[near[0]] == self.names[plain(own)]), None)
 
     def table(self, ids: str) -> np.ndarray:
-        """Return the table named `ids` as an array, (256,) uint8: id → class id, 255 = ignored or not listed."""
+        """Return the label mapping `ids` as a (256,) uint8 lookup table; ignored and unlisted ids give 255."""
         lookup = np.full(256, IGNORE, np.uint8)
         for raw, mapped in self._known(ids).items():
             lookup[raw] = mapped
         return lookup
 
     def map(self, label: np.ndarray, ids: str, where: str) -> np.ndarray:
-        """Replace the ids of a data set, (H, W) uint8, by class ids, 255 = ignored.
+        """Map a label's raw ids, (H, W) uint8, to class ids, with 255 for ignored pixels.
 
-        `ids` names their table, and `where` the file, for the UserError if it has an id that the table does not list.
+        `ids` names the label mapping. An id that it does not list raises a UserError, which names the file `where`.
         """
         mapped: np.ndarray = self.table(ids)[label]
         if (mapped == IGNORE).any():
@@ -155,7 +155,7 @@ class LabelSpace:
         return np.where(unknown, np.uint8(IGNORE), found.astype(np.uint8))
 
     def knows(self, ids: str) -> bool:
-        """Tell whether there is a mapping from a table of ids."""
+        """Return whether this label space can map labels that use the label mapping `ids`."""
         try:
             return bool(self._known(ids))
         except UserError:
@@ -174,7 +174,7 @@ class LabelSpace:
             known = ", ".join(map(str, sorted(self.tables[OWN])))
             return UserError(
                 f"label image {where} has id {label}, which no class of '{self.name}' has (it has {known}): add it to "
-                "a class or to `ignored`, or name another table of ids"
+                "a class or to `ignored`, or choose another label mapping"
             )
         return UserError(
             f"label image {where} has id {label}, which the table '{ids}' of label space '{self.name}' does not list: "
@@ -183,7 +183,7 @@ class LabelSpace:
 
     def _known(self, ids: str) -> dict[int, int]:
         if ids.startswith("{"):
-            return self.own_table(json.loads(ids), "the table of ids")
+            return self.own_table(json.loads(ids), "the class list of the labels")
         if ids == OWN and ids not in self.tables and self.name in self.tables:
             return self.tables[self.name]
         if ids not in self.tables and OWN in self.tables:
@@ -252,11 +252,11 @@ def usual_colors(names: Sequence[str], taken: Iterable[Sequence[int]] = ()) -> n
 
 @cache
 def published_table(ids: str) -> dict[str, str | None]:
-    """Return a built-in table as {"<id>": class, or None}, in its finest classes; UserError if it is unknown."""
+    """Return a built-in mapping as {"<id>": class or None}, in its finest label space; raises UserError if unknown."""
     spaces = [load_label_space(name) for name in label_space_names()]
     known = {OWN, *(table for space in spaces for table in space.tables)}
     if ids not in known - {OWN}:
-        raise unknown_name("table of ids", ids, known)
+        raise unknown_name("label mapping", ids, known)
     finest = max(spaces, key=lambda space: len({*space.tables.get(ids, {}).values()}))
     return {str(k): None if to == IGNORE else finest.classes[to] for k, to in finest.tables[ids].items()}
 

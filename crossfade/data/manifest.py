@@ -22,12 +22,12 @@ from crossfade.data.manifest_io import FRAMES, FileTable, damaged, hash_cache, h
 from crossfade.errors import UserError
 
 UNLABELED = "none"
-"""The table of ids of a data set without any labels."""
+"""The name of the label mapping of a data set that has no labels."""
 
 
 @dataclass(frozen=True)
 class Frame:
-    """One frame: refs of its image and its label image, None if it is not labeled, and its seconds in the video."""
+    """One frame: the refs of its image and its label (None if it is unlabeled), and its timestamp in seconds."""
 
     image: str
     label: str | None
@@ -59,8 +59,8 @@ class Reading:
     Attributes:
         labels: how its label images store ids; see `read_label`.
         crop_bottom: rows that are cut off at the bottom of images and labels.
-        ego_class: the connected part of this id that touches the middle of the bottom row is the camera's own car and
-            is ignored; None: there is none.
+        ego_class: the connected part of this id that touches the middle of the bottom row is the ego vehicle and is
+            ignored; None if there is none.
     """
 
     labels: LabelForm = "ids"
@@ -69,7 +69,7 @@ class Reading:
 
 
 def optical_flow_file(folder: Path, video: Video) -> Path:
-    """The archive of a video in the folder that the optical flow stage writes."""
+    """Return the path of a video's optical flow archive in the output folder of the optical flow stage."""
     return folder / video.split / f"{video.name}.optical_flow"
 
 
@@ -79,10 +79,10 @@ class Manifest:
 
     Attributes:
         data_set: its name in params.yaml.
-        labels: name of the table of ids that its label images use ("cityscapes19", "camvid11"), or `UNLABELED`.
+        labels: name of the label mapping that its label images use ("cityscapes19", "camvid11"), or `UNLABELED`.
         root: the folder that refs are relative to.
         videos: the videos of all splits.
-        ego_mask: ref of an image that is non-zero where the camera's own car is visible, if there is one.
+        ego_mask: ref of an image that is non-zero where the ego vehicle is visible, if there is one.
         files: {file: {size, sha256}} of every file that refs name, so that changes on disk are noticed.
         reading: how its images are decoded.
         bases: {name: folder} of files that are not below `root`. An absolute ref below such a folder is saved as
@@ -104,13 +104,13 @@ class Manifest:
         return image[: image.shape[0] - self.reading.crop_bottom]
 
     def label(self, ref: str) -> np.ndarray:
-        """Read one label image as `read_label` does, with 255 on the camera's own car."""
+        """Read one label image as `read_label` does, with 255 (ignored) on the ego vehicle."""
         label = read_label(self.root, ref, self.reading.labels)
         label = label[: label.shape[0] - self.reading.crop_bottom]
         return label if self.reading.ego_class is None else _without_ego(label, self.reading.ego_class)
 
     def split(self, *names: str) -> tuple[Video, ...]:
-        """The videos of the named splits; UserError if there is no such split."""
+        """Return the videos of the named splits; raises UserError for an unknown split."""
         known = {video.split for video in self.videos}
         for name in names:
             if name not in known:
@@ -118,7 +118,7 @@ class Manifest:
         return tuple(video for video in self.videos if video.split in names)
 
     def with_labels_of(self, labels: Collection[str | None]) -> "Manifest":
-        """The same data set with no other label images than those whose refs are given."""
+        """Return a copy that keeps only the labels whose refs are given; all other frames become unlabeled."""
 
         def kept(frame: Frame) -> Frame:
             return frame if frame.label is None or frame.label in labels else replace(frame, label=None)
@@ -127,7 +127,7 @@ class Manifest:
         return replace(self, videos=videos)
 
     def save(self, folder: Path) -> "Manifest":
-        """Write `folder`/manifest.parquet and files.parquet, with the size and hash of every file, and `load` them."""
+        """Write manifest.parquet and files.parquet (file sizes and hashes) to `folder`, and return the result."""
         inside = self.root.resolve() == folder.resolve()
         about: dict[str, Any] = {
             "data_set": self.data_set,
@@ -152,7 +152,7 @@ class Manifest:
         return Manifest.load(folder)
 
     def saved_ref(self, ref: str | None) -> str | None:
-        """The form in which a ref is saved: @name/… if it is below one of `bases`."""
+        """Return a ref as it is saved: a path below one of `bases` becomes @name/…, and any other is unchanged."""
         if ref is None or not ref.startswith("/"):
             return ref
         for name, base in sorted(self.bases.items(), key=lambda item: -len(str(item[1]))):  # the innermost first
@@ -162,7 +162,7 @@ class Manifest:
 
     @staticmethod
     def load(folder: Path) -> "Manifest":
-        """Read what `save` wrote; sizes and hashes are read when `files` is first used. UserError if it is damaged."""
+        """Load a manifest from `folder`; file sizes and hashes are read lazily. Raises UserError if it is damaged."""
         about, (images, labels, times) = read_frames(folder, ["image", "label", "time"])
         try:
             bases = {name: Path(base) for name, base in about.get("bases", {}).items()}
@@ -192,14 +192,14 @@ class Manifest:
             yield self.ego_mask
 
     def _content(self, video: Video, files: Mapping[str, dict[str, Any]]) -> str:
-        """A hash of the images and times of a video's frames."""
+        """Hash a video's frame size and the refs, timestamps and content of its frames."""
         known = [[self.saved_ref(f.image), f.time, files[split_ref(f.image)[0]]["sha256"]] for f in video.frames]
         return hashlib.sha256(json.dumps([video.size, known]).encode()).hexdigest()
 
     def _hash_files(self, cache: Path, generated: bool) -> dict[str, dict[str, Any]]:
-        """{file: {size in bytes, sha256}} of every file that refs name.
+        """Compute {file: {size in bytes, sha256}} for every file that the manifest refers to.
 
-        If it is `generated`, files below the root are written anew each time, so that caching their hashes is useless.
+        For a `generated` data set, the files below the root are rewritten each time, so their hashes are not cached.
         """
         files = list(dict.fromkeys(split_ref(ref)[0] for ref in self._refs()))
         paths = {file: os.path.join(self.root, file) for file in files}  # noqa: PTH118 (faster than Path)
@@ -211,7 +211,7 @@ class Manifest:
 
 
 def _resolved_ref(bases: Mapping[str, str], ref: Any) -> Any:
-    """The inverse of `Manifest.saved_ref`."""
+    """Expand a saved ref @name/… to its absolute path; this is the inverse of `Manifest.saved_ref`."""
     if not bases or ref is None or not ref.startswith("@"):
         return ref
     name, _, rest = ref.partition("/")
@@ -219,7 +219,7 @@ def _resolved_ref(bases: Mapping[str, str], ref: Any) -> Any:
 
 
 def _without_ego(label: np.ndarray, ego_class: int) -> np.ndarray:
-    """255 on the 8-connected part of `ego_class` that touches the middle of the bottom row."""
+    """Set the ego vehicle to 255: the 8-connected region of `ego_class` that touches the middle of the bottom row."""
     middle = label.shape[1] // 2
     if label[-1, middle] != ego_class:
         return label

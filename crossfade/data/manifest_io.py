@@ -1,4 +1,4 @@
-"""A manifest on disk: two small Parquet tables, so that 150,000 frames open in less than a second.
+"""Stores a manifest as two small Parquet tables, so that 150,000 frames open in less than a second.
 
 ``manifest.parquet`` has a row per frame; its schema's metadata describe the data set and its videos. ``files.parquet``
 has the size and SHA-256 of every file and is read only when they are needed. Both contain a hash of themselves, which
@@ -37,10 +37,9 @@ PROGRESS_FROM = 1 << 30
 
 @final
 class FileTable(Mapping[str, dict[str, Any]]):
-    """{file: {size, sha256}}, read from files.parquet in `folder` on first use; a pickled copy reads it again.
+    """A lazy mapping {file: {size, sha256}}, read from `folder`/files.parquet on first use and again after unpickling.
 
-    `content` is the hash in the manifest that the table belongs to, and `resolve` turns a file's saved ref into its
-    ref.
+    `content` is the content hash of the manifest that the table must belong to, and `resolve` expands a saved ref.
     """
 
     def __init__(self, folder: Path, content: str, resolve: Callable[[str], str]) -> None:
@@ -119,7 +118,7 @@ def write_table(path: Path, table: Any) -> None:
 
 
 def _checksum(table: Any) -> bytes:
-    """A SHA-256 of the description and all values of a table, as hexadecimal digits."""
+    """Compute the hexadecimal SHA-256 of a table's description and all its values."""
     digest = hashlib.sha256((table.schema.metadata or {}).get(KEY, b""))
     for name in table.column_names:
         digest.update(repr((name, values(table, name))).encode())
@@ -147,7 +146,7 @@ def read_table(path: Path) -> Any:
 
 
 def values(table: Any, name: str) -> list[Any]:
-    """A column of a pyarrow table as a list; UserError if there is none."""
+    """Return a column of a pyarrow table as a list; raises UserError if it is missing."""
     if name not in table.column_names:
         raise UserError(
             f"a table of a data set has no column '{name}': run its download stage again (dvc repro --force download)"
@@ -157,17 +156,17 @@ def values(table: Any, name: str) -> list[Any]:
 
 
 def damaged(path: Path, error: Exception) -> UserError:
-    """The error for a table that cannot be read because of `error`."""
+    """Build the UserError for a table that cannot be read because of `error`."""
     return UserError(f"{path} is damaged ({error}): delete it and run the download stage again")
 
 
 def hash_cache(folder: Path) -> Path:
-    """The file that caches the hashes of what belongs to a folder below artifacts/, a hidden one beside it."""
+    """Return the path of the hash cache for a folder below artifacts/, which is a hidden file beside it."""
     return folder.with_name(f".{folder.name}.hashes.parquet")
 
 
 def hash_files(paths: Mapping[str, str], cache: Path | None) -> dict[str, dict[str, Any]]:
-    """{file: {size in bytes, sha256 as hexadecimal digits}} of {file: its path}, several at a time.
+    """Hash the files {name: path} in parallel, and return {name: {size in bytes, hexadecimal sha256}}.
 
     `cache` is a Parquet file that keeps hashes by path, size and time of change; without it, every file is hashed.
     """
@@ -192,7 +191,7 @@ def hash_files(paths: Mapping[str, str], cache: Path | None) -> dict[str, dict[s
 
 
 def _stat(path: str) -> tuple[int, int]:
-    """(size in bytes, time of change in nanoseconds)."""
+    """Return a file's size in bytes and modification time in nanoseconds; raises UserError if it is missing."""
     try:
         known = os.stat(path)  # noqa: PTH116 (for 300,000 files, making Path objects takes longer than this call)
     except OSError as error:  # also a link that leads to itself
@@ -206,7 +205,7 @@ def _hashes(paths: list[str]) -> Iterator[str]:
 
 
 def cached_hashes(cache: Path) -> dict[tuple[str, int, int], str]:
-    """{(path, size, time of change): SHA-256} of what `hash_files` has kept; empty without such a file."""
+    """Read the cache of `hash_files` as {(path, size, modification time): SHA-256}; empty if missing or damaged."""
     if not cache.is_file():
         return {}
     try:

@@ -16,11 +16,11 @@ def orientation_of(image: Image.Image) -> int:
 
 
 def is_sideways(orientation: int) -> bool:
-    """Tell whether an orientation exchanges height and width."""
+    """Return whether an EXIF orientation swaps height and width."""
     return orientation > 4
 
 
 def upright(pixels: np.ndarray, orientation: int) -> np.ndarray:
-    """Turn stored pixels, (H, W) or (H, W, C), as a viewer does for a photo of this orientation."""
+    """Rotate or flip stored pixels, (H, W) or (H, W, C), by an EXIF orientation, as an image viewer does."""
     flipped = [(), (1,), (0, 1), (0,)][(orientation - 1) % 4]
     return np.ascontiguousarray(np.flip(pixels.swapaxes(0, 1) if is_sideways(orientation) else pixels, flipped))

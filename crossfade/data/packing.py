@@ -1,4 +1,4 @@
-"""Copying the files of a data set into its folder below artifacts/, an archive per video.
+"""Copies the files of a data set into its folder below artifacts/, as one archive per video.
 
 A data set that lies on the user's disk is otherwise only indexed. DVC carries what is below artifacts/ to machines that
 do not have the data set (`crossfade run --no-shared-disk`).
@@ -24,10 +24,11 @@ def pack(manifest: Manifest, folder: Path, workers: int = 1) -> Manifest:
     """
     labels = {manifest.ego_mask, *(frame.label for video in manifest.videos for frame in video.frames)}
     files = manifest.files or {}
-    indexed = manifest.root.resolve() != folder.resolve()  # where all of its files are
+    # Such a data set is only indexed, so all of its files lie outside.
+    indexed = manifest.root.resolve() != folder.resolve()
 
     def key(ref: str) -> str:
-        """Equal frames have one key and one copy, so that a frame in two splits is still noticed."""
+        """Return a frame's content hash, so that duplicates share one copy and leaks between splits are still found."""
         return str(files[ref]["sha256"]) if ref in files and ref not in labels else ref
 
     copies: dict[str, str] = {}
@@ -63,6 +64,6 @@ def pack(manifest: Manifest, folder: Path, workers: int = 1) -> Manifest:
 
 
 def _file_name(ref: str) -> str:
-    """The name of the original file, which error messages then show."""
+    """Return the name of the original file, which the copy keeps for error messages."""
     file, member = split_ref(ref)
     return PurePosixPath(member or file).name

@@ -1,4 +1,4 @@
-"""Tells photos from label images by their pixels, where names do not tell or are misleading.
+"""Distinguishes photos from label images by their pixels, for cases where file names are unclear or misleading.
 
 A label image consists of flat regions in a handful of colors. Only a few pictures of each series are decoded.
 """
@@ -13,27 +13,27 @@ import numpy as np
 from PIL import Image
 
 Content = Literal["photo", "mask", "unclear"]
-"""What a picture shows. "unclear" covers a single color, noise in few colors, and a file that cannot be decoded."""
+"""The kind of an image. "unclear" covers a single color, noise in few colors, and a file that cannot be decoded."""
 
 HANDFUL, COVERED = 32, 0.95
-"""In a mask, so many colors cover this share of the pixels; the rest may be smoothed borders."""
+"""In a mask, the HANDFUL most frequent colors cover this fraction of the pixels; the rest may be smoothed borders."""
 FLAT = 0.7
 """In a mask, at least this share of the pixels equal their right neighbor."""
 SMOOTH = 0.75
-"""In a photo so dark that it has few colors, at least this share of the steps between neighbors are of size 1."""
+"""A dark photo also has few colors, but more than this fraction of its nonzero neighbor differences equal 1."""
 ROWS = 64
 """Approximate number of rows of a picture that are examined."""
 SERIES = 16
-"""Largest number of series in a folder. Names that would give more, such as hashes, do not tell series apart."""
+"""Maximum number of file name series per folder; if there would be more, as with hashes, names are grouped coarsely."""
 
 
 def is_jpeg(path: Path | str) -> bool:
-    """Tell whether a file has the suffix of a JPEG, a format that cannot store labels because it changes pixels."""
+    """Return whether a file has a JPEG suffix; that format is lossy and therefore cannot store labels."""
     return str(path).lower().endswith((".jpg", ".jpeg"))
 
 
 def content_of(file: Path) -> Content:
-    """Decode one picture and tell what it shows."""
+    """Decode one image and classify it as "photo", "mask" or "unclear" by its number of colors and its flat regions."""
     try:
         with Image.open(file) as image:
             pixels = np.asarray(image)
@@ -52,7 +52,7 @@ def content_of(file: Path) -> Content:
 
 
 def contents_of(files: Iterable[Path]) -> dict[Path, Content]:
-    """Tell what each picture shows, from five pictures of its series; a series that is mixed is decoded as a whole."""
+    """Classify images as photos or masks from five samples per series; a mixed series is classified file by file."""
     found: dict[Path, Content] = {}
     for series in _series(files):
         last = len(series) - 1
@@ -66,7 +66,7 @@ def contents_of(files: Iterable[Path]) -> dict[Path, Content]:
 
 
 def masks_among(files: Sequence[Path]) -> set[Path]:
-    """Return the pictures that look like labels, if there are photos beside them; else all may be flat renderings."""
+    """Return the images that look like labels; without any photo among them, none is, as all may be flat renderings."""
     contents = contents_of(file for file in files if not is_jpeg(file))
     has_photos = len(contents) < len(files) or "photo" in contents.values()
     return {file for file, content in contents.items() if has_photos and content == "mask"}

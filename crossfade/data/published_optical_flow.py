@@ -1,4 +1,4 @@
-"""Published optical flow: found by its file names, checked, and resized to the frames' grid.
+"""Imports precomputed optical flow: finds its files by name, checks them, and resizes the flow to the frames.
 
 The names are built from the numbers in a frame's name, never by replacing text in it: in aachen_000019_000019, sequence
 and frame have the same number, and replacing both gives the file of another sequence (as happens in TPS).
@@ -31,10 +31,9 @@ TENTHS = {
     "VIPER": "{sequence}_{t:05d}{s:05d}_int16_x10.npy",
     "SYNTHIA": "{t:06d}_int16_x10.npy",
 }
-"""Names in TPS and STCL, by the data set whose frames have such names; all files are in one folder."""
+"""File name patterns of the int16x10 flow of TPS and STCL, by data set; all files are in one folder."""
 BESIDE = {"kitti": ("{folder}/{stem}.png", "{stem}.png"), "flo": ("{folder}/{stem}.flo", "{stem}.flo")}
-"""Names of the other formats: that of the frame on whose grid the optical flow is defined, with or without its folder
-(UnifiedVideoDA)."""
+"""File name patterns of the other formats: the name of the flow's first frame, with or without its folder."""
 
 
 @dataclass(frozen=True)
@@ -65,17 +64,17 @@ class FrameName:
 
 
 def templates(config: OpticalFlowConfig, family: str) -> tuple[str, ...]:
-    """Patterns of the files' names, the preferred one first; `family` is that of the frames, see `FrameName`."""
+    """Return the file name patterns of the flow, the preferred one first; for `family`, see `FrameName`."""
     if config.names is not None:
         return (config.names,)
     return (TENTHS[family],) if config.kind == "int16x10" else BESIDE[str(config.kind)]
 
 
 def candidates(config: OpticalFlowConfig, i: str, j: str, backward: bool) -> list[Path]:
-    """Where the file of the optical flow from frame `i`, on whose grid it is defined, to frame `j` may be.
+    """List the possible paths of the optical flow from frame `i` to frame `j`, the preferred one first.
 
-    The preferred path comes first; there is none without optical flow in this direction. UserError if the names do not
-    contain the second frame although there are several spans, or `names` is not a pattern.
+    The list is empty if no folder is configured for this direction. Raises a UserError if there are several spans but
+    the file names do not contain the second frame, or if `names` is not a valid pattern.
     """
     first, second = FrameName.parse(i), FrameName.parse(j)
     patterns = templates(config, first.family)
@@ -100,7 +99,7 @@ def candidates(config: OpticalFlowConfig, i: str, j: str, backward: bool) -> lis
 
 
 def find(config: OpticalFlowConfig, i: str, j: str, backward: bool) -> Path | None:
-    """The first of the `candidates` that exists; None if there is none."""
+    """Return the first of the `candidates` that exists, or None."""
     return next((path for path in candidates(config, i, j, backward) if path.is_file()), None)
 
 
@@ -119,11 +118,11 @@ class Published:
     config: OpticalFlowConfig
 
     def frames(self, i: int, j: int) -> tuple[str, str]:
-        """The refs of frames i and j."""
+        """Return the refs of frames i and j."""
         return self.video.frames[i].image, self.video.frames[j].image
 
     def path(self, i: int, j: int) -> Path | None:
-        """The file of the optical flow i→j; None if there is none."""
+        """Return the file of the optical flow from frame i to frame j, or None if there is none."""
         return find(self.config, *self.frames(i, j), backward=j < i)
 
     def read(self, i: int, j: int) -> OpticalFlow | None:
@@ -182,7 +181,7 @@ def check_published(videos: Sequence[tuple[Published, Sequence[tuple[int, int]]]
 
 
 def _check_direction(files: Sequence[tuple[Published, int, int]]) -> None:
-    """Raise an error if, for most of a few pairs, the same alternative fits better than the files."""
+    """Raise a UserError if, for most sampled pairs, an alternative such as the reversed flow fits better."""
     checked = [files[k] for k in evenly_spaced(len(files), CHECKED)]
     found = []
     for video, i, j in checked:
@@ -219,7 +218,7 @@ def read_published(path: Path, kind: str, size: tuple[int, int], cut: int) -> Op
 
 
 def _resized(flow: NDArray[np.float32], valid: NDArray[np.bool_], size: tuple[int, int]) -> OpticalFlow:
-    """As `OpticalFlow.resized`, but unknown values (-512 px in some formats) do not affect known ones."""
+    """Resize flow like `OpticalFlow.resized`, but keep invalid values (-512 px in some formats) out of valid ones."""
     known = torch.from_numpy(valid)[None, None]
     optical_flow = OpticalFlow(torch.from_numpy(flow)[None] * known, known)
     if optical_flow.size == size:

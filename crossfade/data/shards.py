@@ -21,12 +21,12 @@ BYTES_PER_PIXEL = 2.0
 
 
 def shards_folder(shards: Path, content: str, size: tuple[int, int]) -> Path:
-    """The folder, in that of all shards, of a data set with this hash of its `content`, for frames of `size` (H, W)."""
+    """Return the subfolder of `shards` for a data set with the hash `content`, at the frame `size` (H, W)."""
     return shards / f"{content[:16]}-{size[0]}x{size[1]}-{RESIZING}"
 
 
 def write_shards(domain: Domain, folder: Path, workers: int = 1) -> Iterator[tuple[Video, bool]]:
-    """Write the shards of a domain's splits with some threads; yield each video, and whether it was written now.
+    """Write a domain's missing shards in parallel, and yield each video with whether its shard is new.
 
     Shards that exist are kept. UserError if a frame cannot be read, or the disk has no room for frames of this size.
     """

@@ -9,7 +9,7 @@ Item = TypeVar("Item")
 
 
 def evenly_spaced(length: int, count: int) -> list[int]:
-    """At most `count` increasing indices, spread evenly over a sequence from the first to the last; [0] for one."""
+    """Return up to `count` evenly spaced indices from 0 to `length` - 1, including both; a count of 1 gives [0]."""
     return [int(k) for k in np.linspace(0, length - 1, min(count, length)).round()]
 
 

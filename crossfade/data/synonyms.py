@@ -9,7 +9,7 @@ from crossfade.data.label_space import IGNORE, VOID, label_space_names, load_lab
 from crossfade.validation import validated
 
 REST = re.compile("background|others?")
-"""A class for everything that no other class is."""
+"""Matches the names of a catch-all class."""
 
 PARTS = {
     "drivablearea": ("road",),
@@ -20,7 +20,7 @@ PARTS = {
     "people": ("person", "rider"),
     "vehicle": ("car", "truck", "bus", "train", "motorcycle", "bicycle"),
 }
-"""Classes that no label space has, most of them categories of Cityscapes, and what belongs to them."""
+"""Coarse classes that no built-in label space has, mostly Cityscapes categories, and the classes they contain."""
 
 
 def with_synonyms(classes: Sequence[str], colors: Sequence[Sequence[int]]) -> ClassList:
@@ -41,11 +41,13 @@ def with_synonyms(classes: Sequence[str], colors: Sequence[Sequence[int]]) -> Cl
     spaces = [load_label_space(title) for title in label_space_names()]
     lists = [{*map(plain, space.classes)} for space in spaces]
     known, own = set().union(*lists), {plain(name): name for name in classes}
-    parts: dict[str, tuple[str, ...]] = {}  # names that also mean a class, if no other is called so
+    # For each class, the names that also refer to it unless another class has that name.
+    parts: dict[str, tuple[str, ...]] = {}
     for name in classes:
         first = plain(name.partition(",")[0])  # of "car, auto"
         parts[name] = PARTS.get(first.removesuffix("s"), (first, first.removesuffix("s")))
-    for name in sorted(parts, key=lambda name: len({*parts[name]} & known)):  # groups have what is left
+    # Specific classes choose first, and groups get what is left.
+    for name in sorted(parts, key=lambda name: len({*parts[name]} & known)):
         own = {part: name for part in parts[name] if part in known} | own
     rest = next((name for name in classes if REST.fullmatch(plain(name))), None)
     also: dict[str | None, list[str]] = {}
@@ -60,7 +62,8 @@ def with_synonyms(classes: Sequence[str], colors: Sequence[Sequence[int]]) -> Cl
     for name, color in zip(classes, colors, strict=True):
         ids = outputs[plain(name)]
         entry = {"name": name, "id": ids if len(ids) > 1 else ids[0], "color": tuple(color), "also": also.get(name, [])}
-        if VOID.fullmatch(plain(name)):  # a class like the others, for a model that has it
+        # The model predicts this class, so it is renamed in order not to be dropped as void.
+        if VOID.fullmatch(plain(name)):
             entry |= {"name": f"{name} pixels", "also": [name]}
         if any(entry["color"] == other.get("color") for other in entries):
             del entry["color"]

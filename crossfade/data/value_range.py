@@ -14,7 +14,7 @@ OUTLIERS = 0.1
 
 @dataclass(frozen=True)
 class ValueRange:
-    """The values that become black and white.
+    """The range of pixel values that is mapped to 0 … 255.
 
     Attributes:
         low, high: the ends of the range.

@@ -78,7 +78,7 @@ class BddConfig(FolderConfig):
 
     @property
     def indices(self) -> tuple[int, ...]:
-        """Return the numbers of the video frames that are indexed for each still, in order."""
+        """The numbers of the video frames that are indexed for each still, in order."""
         return tuple(self.frame + self.stride * k for k in range(-self.before, self.after + 1))
 
     def folder_of(self, split: Split) -> str:

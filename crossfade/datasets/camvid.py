@@ -55,11 +55,11 @@ _NAME = re.compile(r"(?P<sequence>\w+?)_(?P<f>f?)(?P<number>\d+)$")
 
 
 class CamvidConfig(FolderConfig):
-    """Configuration of CamVid, in the layout "segnet" or "full", see the module; keys from `stills` on are for "full".
+    """Configuration of CamVid in the layout "segnet" or "full"; the keys from `stills` on apply only to "full".
 
     Attributes:
         root: segnet: the folder that contains train.txt, train/, trainannot/, …; full: the one with stills and labels.
-        rate: frames per second that the numbers in file names count.
+        rate: the frame rate, which converts the frame numbers in file names to seconds.
         stills, labels: the folders of the stills and of their labels, in `root`.
         label_form: "colors" of the 32 classes; "ids": 0 … 10, 11 = unlabeled; "void_first": 0 = unlabeled, 1 … 11
             (TMANet).

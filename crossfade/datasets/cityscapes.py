@@ -68,7 +68,7 @@ class CityscapesConfig(FolderConfig):
 
     @property
     def label_files(self) -> LabelFiles:
-        """Return the kind of label files that `labels` selects."""
+        """The kind of label files that `labels` selects."""
         return LABEL_FILES[self.labels]
 
 
@@ -86,7 +86,8 @@ def _split(root: Path, split: Split, config: CityscapesConfig) -> list[Video]:
     missing: list[Path] = []
     for city in list_folders(root / tree / split, f"extract gtFine_trainvaltest.zip there ({tree}/)"):
         labels = any((root / tree / split / city).glob("*.png"))
-        foreign = not labels and not (root / config.images / split / city).is_dir()  # of another program
+        # A folder without labels and without a matching image folder was created by another program, and is skipped.
+        foreign = not labels and not (root / config.images / split / city).is_dir()
         if not foreign and (listed is None or any(stem.startswith(f"{city}_") for stem in listed)):
             videos += _city(root, split, city, config, listed, missing)
     if listed:

@@ -47,8 +47,8 @@ class DatasetSpec(Generic[Config]):
         instructions: how to obtain data that crossfade does not download, shown when their folder is missing or empty;
             {name} stands for the data set's name, {root} for its folder.
         inputs: configuration → (key, path) of everything that `prepare` reads.
-        version: of `prepare`; raise it when the same files or parameters give other frames or labels, so that data sets
-            are made again.
+        version: the version of `prepare`. Increase it when the same files or parameters give different frames or
+            labels, so that data sets are rebuilt.
         check_classes: (configuration, label space of a pair) raises UserError if the user's labels have other classes.
     """
 
@@ -61,7 +61,7 @@ class DatasetSpec(Generic[Config]):
     check_classes: Callable[[Config, LabelSpace], None] = lambda config, space: None
 
     def check_available(self, config: Any, name: str) -> None:
-        """Raise a UserError with the instructions, if any, where the data set's folder is missing or empty."""
+        """Raise a UserError with the download instructions, if any, when the data set's folder is missing or empty."""
         if self.instructions is None:
             return
         root = expanded(config.root).resolve()

@@ -1,7 +1,7 @@
-"""Checks what the ids of labels are said to mean against what a model predicts at their pixels.
+"""Checks a label mapping for plausibility by comparing the labels with a model's predictions.
 
-A model errs, so a single wrong class proves little. It is evidence against a label mapping if an id covers the same
-region as another class of the model, and no other id accounts for that class.
+Models make mistakes, so one wrong class proves little. A mapping is contradicted only if a label id covers the same
+region as a different predicted class, and no other id accounts for that class.
 """
 
 from collections.abc import Sequence
@@ -18,12 +18,11 @@ from crossfade.inference.stream import labels_at
 from crossfade.models.checkpoint_io import Model
 
 FREQUENT, RARE = 0.05, 0.002
-"""Shares of the labeled pixels from which an id has to be confirmed, and below which it is not examined."""
+"""Fractions of the labeled pixels: an id above FREQUENT must be confirmed, and one below RARE is not examined."""
 CONFIRMED, MISSED = 0.25, 0.05
-"""Shares of an id's pixels at which the model predicts its class: from which it is confirmed, and below which the model
-has missed it altogether."""
+"""Recall thresholds: an id is confirmed if the model's recall on it reaches CONFIRMED, and missed below MISSED."""
 SAME_REGION = 0.5
-"""IoU from which an id and a predicted class cover the same region."""
+"""Minimum IoU at which a label id and a predicted class count as covering the same region."""
 CHANCE = 0.2
 """Margin by which an id's share of a predicted class has to exceed its share of all pixels. A model that predicts one
 class nearly everywhere is no evidence."""
@@ -47,7 +46,7 @@ class Agreement:
     """How well a label mapping fits a model's predictions.
 
     Attributes:
-        share: of the labeled pixels at which both have the same class.
+        share: the pixel accuracy of the predictions under this mapping, from 0 to 1.
         unconfirmed: the frequent ids at which the model seldom predicts their class.
         contradictions: a phrase for each id that covers the region of another class.
     """
@@ -58,7 +57,7 @@ class Agreement:
 
 
 def agreement(counts: np.ndarray, model: Model, space: LabelSpace, labels: str, reader: LabelReader) -> Agreement:
-    """Compare `predictions_by_id` with the table of ids `labels`, in the classes of a label space."""
+    """Measure how well the label mapping `labels` agrees with the `counts` of `predictions_by_id`, in a label space."""
     table, classes = space.table(labels), classes_in(space, model)
     seen = np.stack([counts[:, classes == k].sum(1) for k in range(len(space.classes))], 1)
     pixels = counts.sum(1)
@@ -82,7 +81,7 @@ def agreement(counts: np.ndarray, model: Model, space: LabelSpace, labels: str, 
 
 
 def looks(counts: np.ndarray, model: Model, reader: LabelReader) -> str:
-    """Say what a model mostly predicts at each frequent id: "3: sky (94%), 4: vegetation (71%)"."""
+    """Describe the most predicted class for each frequent label id, such as "3: sky (94%), 4: vegetation (71%)"."""
     pixels = counts[:IGNORE].sum(1)
     return ", ".join(
         f"{reader.stored_as(k)}: {model.classes[counts[k].argmax()]} ({counts[k].max() / pixels[k]:.0%})"
@@ -91,7 +90,7 @@ def looks(counts: np.ndarray, model: Model, reader: LabelReader) -> str:
 
 
 def classes_in(space: LabelSpace, model: Model) -> np.ndarray:
-    """Return the class in a label space of each of a model's outputs, or 255."""
+    """Map each of a model's output classes to its class id in a label space, or to 255 if it has none."""
     if model.classes == space.classes:
         return np.arange(len(model.classes))
     if OWN not in space.tables and model.label_space in space.tables:

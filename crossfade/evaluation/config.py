@@ -13,13 +13,12 @@ from crossfade.validation import Section
 
 
 class EvaluationConfig(Section):
-    """How a model is scored; the defaults are crossfade's own way, and publications differ.
+    """The evaluation protocol. The default is whole frames without test-time augmentation; papers differ in this.
 
     Attributes:
-        window: [height, width] of the windows that a network reads one after the other; None: whole frames.
-        stride: rows from one window to the next, and columns; logits are averaged where windows overlap. None: that of
-            windows side by side.
-        averaging: forms of each frame over which probabilities are averaged; see AveragingConfig.
+        window: [height, width] of the crops for sliding-window inference; None evaluates whole frames.
+        stride: [rows, columns] between windows; logits are averaged where they overlap. None means no overlap.
+        averaging: test-time augmentation (scales and flips); see AveragingConfig.
         every_class: whether the mean IoU is over all classes, also those that the label space does not score.
     """
 
@@ -31,13 +30,13 @@ class EvaluationConfig(Section):
     @model_validator(mode="after")
     def _every_pixel_is_read(self) -> Self:
         if self.stride is not None and self.window is None:
-            raise ValueError("stride belongs to windows: set window, too")
+            raise ValueError("stride applies only to sliding-window inference: set window, too")
         if self.stride is not None and self.window is not None and any(map(gt, self.stride, self.window)):
             raise ValueError("stride is larger than window, so that no window would contain some pixels: lower it")
         return self
 
     def stream(self, network: VideoNetwork) -> AnyStream:
-        """Start a stream over one video."""
+        """Start inference on one video, with the configured sliding windows and test-time augmentation."""
 
         def start() -> AnyStream:
             if self.window is None:
@@ -48,7 +47,7 @@ class EvaluationConfig(Section):
 
     @property
     def notes(self) -> list[str]:
-        """What a reader of the results has to know."""
+        """Notes for the report on how this protocol differs from the default."""
         notes = []
         if self.window is not None:
             notes.append(f"Networks read windows of {self.window[0]}x{self.window[1]} pixels, with averaged logits.")
@@ -63,11 +62,11 @@ class EvaluationConfig(Section):
 
 @dataclass(frozen=True)
 class EvaluationDomain(Domain):
-    """A domain that says how models are scored on it."""
+    """A domain together with its evaluation protocol."""
 
     scoring: EvaluationConfig = field(default_factory=EvaluationConfig)
 
 
 def scoring_of(domain: Domain) -> EvaluationConfig:
-    """How models are scored on a domain; one that does not say is read in whole frames."""
+    """Return a domain's evaluation protocol, or the default one if it has none."""
     return domain.scoring if isinstance(domain, EvaluationDomain) else EvaluationConfig()

@@ -1,4 +1,4 @@
-"""Is one model better than another? The difference of two scores, how certain it is, and the answer in words."""
+"""Compares two models: their difference in mIoU, its confidence interval, and the conclusion in words."""
 
 from dataclasses import dataclass
 
@@ -9,7 +9,7 @@ from crossfade.evaluation.result import Evaluation
 
 NO_DIFFERENCE = "no clear difference"
 ENOUGH_VIDEOS = 10
-"""Number of videos from which the jackknife leaves out whole videos, because the frames of one are correlated."""
+"""With at least this many videos, the jackknife leaves out whole videos, because frames within one are correlated."""
 
 
 def in_words(gain: float, margin: float, clear: bool) -> str:
@@ -24,7 +24,7 @@ def in_words(gain: float, margin: float, clear: bool) -> str:
 
 
 def sentence(first: str, words: str, second: str) -> str:
-    """Make a sentence of `in_words` and the names of both models, without a full stop."""
+    """Combine the result of `in_words` with the names of both models into a sentence without a final period."""
     return f"{first} is {'not clearly better or worse' if words == NO_DIFFERENCE else words} than {second}"
 
 
@@ -35,8 +35,8 @@ class Difference:
     Attributes:
         gain: in points; above 0, the first model is better.
         margin: half the width of the 90% confidence interval of `gain`, in points.
-        units: how many "frames" or "videos" this rests on.
-        unit: which of them.
+        units: the number of frames or videos that the jackknife left out in turn.
+        unit: "frames" or "videos".
     """
 
     gain: float
@@ -46,7 +46,7 @@ class Difference:
 
     @property
     def words(self) -> str:
-        """See `in_words`. A difference of half its margin has the right sign in four of five cases."""
+        """The conclusion, see `in_words`. It is clear above half the margin, where 4 of 5 signs are right."""
         return in_words(self.gain, self.margin, abs(self.gain) > self.margin / 2)
 
 
@@ -72,12 +72,12 @@ def difference(first: Evaluation, second: Evaluation) -> Difference:
     effects -= effects.mean()
     alike = max(0.0, float((effects[1:] * effects[:-1]).sum() / max((effects**2).sum(), 1e-12)))
     deviation = np.sqrt((n - 1) / n * (effects**2).sum() * (1 + alike) / (1 - alike))
-    margin = float(student_t.ppf(0.95, n - 1) * deviation)  # nine of ten cases are between 5 and 95 %
+    margin = float(student_t.ppf(0.95, n - 1) * deviation)  # A two-sided 90% interval ends at the 95% quantile.
     return Difference(100 * (first.metrics["miou"] - second.metrics["miou"]), margin, n, unit)
 
 
 def _points(counts: np.ndarray) -> np.ndarray:
-    """Compute mIoU in points from (…, 3, K) counts, see `Evaluation.by_frame`, over the classes that labels show."""
+    """Compute mIoU in percent from the (…, 3, K) counts of `Evaluation.by_frame`, over the classes in the labels."""
     right, labeled, predicted = np.moveaxis(counts.astype(float), -2, 0)
     iou = np.where(labeled > 0, right / np.maximum(labeled + predicted - right, 1), np.nan)
     return np.asarray(100 * np.nanmean(iou, -1))

@@ -1,4 +1,4 @@
-"""Evaluate a network on a video split: every metric, the speed, and pictures to look at."""
+"""Evaluates a network on a video split: all metrics, the speed, and visualizations."""
 
 import math
 import time
@@ -30,19 +30,19 @@ from crossfade.optical_flow.archive import OpticalFlowArchive, check_fits
 from crossfade.optical_flow.field import OpticalFlow
 
 WARM_UP = 3
-"""Frames that the timing leaves out."""
+"""Number of initial frames that are excluded from the timing."""
 EXACT = "exact"
 
 Between = tuple[OpticalFlow | None, OpticalFlow | None]
-"""Optical flow from a frame to the one before it, and from that one to the frame; None where unknown."""
+"""The backward and forward optical flow between a frame and the previous one; each is None if unknown."""
 
 
 @dataclass(frozen=True)
 class Options:
-    """What an evaluation keeps besides the numbers.
+    """Which visualizations an evaluation produces besides the metrics.
 
     Attributes:
-        strips: number of frames that become strips.
+        strips: number of frames that are shown side by side with their label and predictions.
         clip_frames: number of frames of the side-by-side video.
         reference: caption of the reference network.
         rate: frames per second of the side-by-side video.
@@ -65,7 +65,7 @@ def evaluate(
     options: Options | None = None,
     steady: bool = False,
 ) -> Evaluation:
-    """Stream every video of the domain's splits through the network, in order, and measure it.
+    """Run the network over every video of the domain's splits, frame by frame, and compute all metrics.
 
     Accuracy is measured at the labels' own size (logits are upsampled), temporal consistency on the grid of the optical
     flow, speed one frame at a time. Where no frame has a label, accuracy is None throughout, and everything that needs
@@ -74,13 +74,13 @@ def evaluate(
     Args:
         network: left in eval mode on `device`.
         domain: the target of a pair, with its splits set to the evaluation split. An `EvaluationDomain` says which
-            classes are scored and whether networks read windows; otherwise they read whole frames.
+            classes are scored and whether inference uses sliding windows instead of whole frames.
         checkpoint: {"which": …, "rule": …}: which weights these are, and by which rule they were chosen.
         reference: a second network, shown beside the first in strips and video (source-only).
         steady: blend the first network's probabilities along optical flow (`SteadyStream`); its time includes that.
 
     Returns:
-        Numbers and pictures; nothing is written.
+        The metrics and visualizations; nothing is written to disk.
 
     Raises:
         UserError: the network has other classes than the labels, or a frame, a label or optical flow cannot be read.
@@ -124,7 +124,7 @@ def evaluate(
 
 
 def _sample_writer(domain: Domain, options: Options, with_reference: bool) -> SampleWriter:
-    """Choose the frames that become pictures, labeled ones if there are any."""
+    """Create the collector of visualizations, for evenly spaced frames; labeled frames are used if there are any."""
     frames = [frame for video in domain.videos for frame in video.frames]
     labeled = [k for k, frame in enumerate(frames) if frame.label is not None]
     return SampleWriter(
@@ -140,9 +140,9 @@ def _sample_writer(domain: Domain, options: Options, with_reference: bool) -> Sa
 def _samples(
     networks: Sequence[VideoNetwork], domain: Domain, pictures: SampleWriter, device: torch.device | str, steady: bool
 ) -> Iterator[tuple[Sample, float]]:
-    """Stream every video through the networks, of which the second one is only for the pictures.
+    """Run the networks over every video; a second network is needed only for the visualizations.
 
-    Yields what metrics read of each frame, and the seconds that the first network took for it.
+    Yields the metrics' input for each frame, and the first network's inference time in seconds.
     """
     source, position = _optical_flow_source(domain), 0
     for video in domain.videos:
@@ -165,7 +165,7 @@ def _samples(
             classes = len(domain.label_space.classes)
             sample = Sample(classes, prediction, label, logits, motion, video=name, index=k, time=frame.time)
             reference, shown = None, pictures.wants(position)
-            # The other network sees no more than the pictures need.
+            # The reference network runs only on the frames that the visualizations depend on.
             if others and (shown or (others[0].network.past > 0 and position <= pictures.last)):
                 reference = _predict(others[0], frame, domain, device)[1][0].numpy()
             if shown:
@@ -177,14 +177,14 @@ def _samples(
 
 
 def _predict(stream: AnyStream, frame: VideoFrame, domain: Domain, device: torch.device | str) -> tuple[Tensor, Tensor]:
-    """Logits on the network's grid, and (1, H, W) class ids at the size of the label, or else of the domain."""
+    """Predict one frame: return the logits, and (1, H, W) class ids at the size of the label or else of the domain."""
     logits = frame_logits(stream, frame.frame, frame.optical_flow, device)
     size = domain.size if frame.label is None else (frame.label.shape[-2], frame.label.shape[-1])
     return logits, labels_at(logits, size, stream.network.align_corners).cpu()
 
 
 def _as_json(result: Any) -> Any:
-    """A metric's result with fractions rounded and None for nan, which JSON does not have."""
+    """Convert a metric's result for JSON: round floats, and replace NaN and infinity by None."""
     if isinstance(result, Mapping):
         return {name: _as_json(value) for name, value in result.items()}
     if isinstance(result, float):
@@ -193,10 +193,10 @@ def _as_json(result: Any) -> Any:
 
 
 def _optical_flow_source(domain: Domain) -> str | None:
-    """Where the optical flow comes from that temporal consistency is measured with; None without any.
+    """Return the source of the optical flow for measuring temporal consistency, or None if there is no flow.
 
-    It is exact where the data set has that for every video: such a score does not depend on an estimator, and does not
-    favor networks that are trained on the estimator's errors. Otherwise it is the one that networks get.
+    Ground-truth flow ("exact") is used if every video has it, because the score then does not favor networks that were
+    trained on an estimator's errors. Otherwise the result is the name of the domain's estimator.
     """
     if domain.videos and all(video.truth is not None for video in domain.videos):
         return EXACT
@@ -204,7 +204,7 @@ def _optical_flow_source(domain: Domain) -> str | None:
 
 
 def _between_frames(domain: Domain, video: Video, source: str | None) -> Iterator[Between]:
-    """For each frame of a video in order, the optical flow between it and the one before, at the domain's size."""
+    """Yield the backward and forward optical flow between each frame and the previous one, at the domain's size."""
     archive: OpticalFlowArchive | None
     if source == EXACT and video.truth is not None:
         archive = OpticalFlowArchive(domain.manifest.root / video.truth)

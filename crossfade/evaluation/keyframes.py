@@ -1,4 +1,4 @@
-"""Key frames (DAVSS): accuracy by the distance from one."""
+"""Measures accuracy as a function of the distance from the last key frame, as DAVSS does."""
 
 import math
 from collections.abc import Iterator, Mapping, Sequence
@@ -23,17 +23,17 @@ from crossfade.models.temporal.schedule import KeyFrames, Schedule
 from crossfade.models.video_network import VideoNetwork
 
 DISTANCES = tuple(range(10))
-"""For a key frame every 10 frames: 0 is the key frame itself (the published script leaves it out)."""
+"""The distances for a key frame every 10 frames; 0 is the key frame itself, which the published script leaves out."""
 SHEETS = 4
 """Labeled frames that `with_distances` shows at every distance from a key frame."""
 TRUTH = math.inf
 
 Sheet = dict[float, Tensor]
-"""Class ids (1, H, W) of a labeled frame, as it is segmented at each distance from a key frame; `TRUTH` → its label."""
+"""Predictions (1, H, W) for one labeled frame by distance from the key frame; the key `TRUTH` holds its label."""
 
 
 class Curve(dict[int, float]):
-    """{distance from a key frame: mIoU in [0, 1]}, of the pixel counts `matrices` without the classes `leave_out`."""
+    """The mIoU in [0, 1] by distance from a key frame, from confusion matrices without the classes `leave_out`."""
 
     def __init__(self, matrices: Mapping[int, ConfusionMatrix], leave_out: Sequence[int]) -> None:
         super().__init__({distance: matrix.miou("either", leave_out) for distance, matrix in matrices.items()})
@@ -43,7 +43,7 @@ class Curve(dict[int, float]):
 def with_distances(
     result: Evaluation, network: VideoNetwork, domain: Domain, device: torch.device | str = "cpu"
 ) -> Evaluation:
-    """Add accuracy by distance to the evaluation of a network with key frames; that of any other is returned as it is.
+    """Add mIoU by key frame distance to an evaluation; it is returned unchanged if the network has no key frames.
 
     The metrics get `miou_by_distance`, {frames since the key frame: mIoU, or None}, and the pictures `key_frames`: the
     same few labeled frames as the network segments them at each distance. Without labels nothing is added.
@@ -66,7 +66,7 @@ def with_distances(
 
 
 def _panels(sheet: Sheet, colors: np.ndarray) -> dict[str, np.ndarray]:
-    """Caption → picture: the key frame, each frame after it, and the truth."""
+    """Colorize the predictions at each distance and the ground truth, and return them as {caption: image}."""
     captions = {0: "key frame", TRUTH: "truth"}
     painted = {
         captions.get(distance, f"{distance} after"): visualization.colorize(ids[0].numpy().astype(np.uint8), colors)
@@ -82,17 +82,17 @@ def accuracy_by_distance(
     device: torch.device | str = "cpu",
     sheets: Mapping[tuple[str, int], Sheet] | None = None,
 ) -> dict[int, float]:
-    """Score every labeled frame once at each distance d, as the last of a run that begins d frames before it (DAVSS).
+    """Compute the mIoU at each distance d by predicting every labeled frame from a key frame d frames earlier (DAVSS).
 
     The first frame of a fresh stream is a key frame, and its d-th successor is at distance d as long as d is below the
     schedule's interval (a threshold, which could insert a key frame, is disabled meanwhile). For a network without key
-    frames the curve shows how much its memory helps. All runs advance along each video together, so at most
+    frames the curve shows the gain of its temporal module. All runs advance through a video together, so at most
     max(distances) + 1 streams are held, and only those that lead to a label are run.
 
     Args:
         network: in eval mode, on `device`.
-        domain: one side of a pair, with its splits set to those to score.
-        sheets: (name of a video, number of a frame) → what keeps the predictions of that frame.
+        domain: the source or the target of a pair, with its splits set to those to score.
+        sheets: {(video name, frame index): dict that receives the predictions for that frame}.
 
     Returns:
         {distance: mIoU in [0, 1]}; nan where no labeled frame has so many before it.
@@ -119,7 +119,7 @@ def accuracy_by_distance(
 
 @contextmanager
 def scheduled(network: VideoNetwork, schedule: Schedule) -> Iterator[None]:
-    """Replace the network's schedule for a while."""
+    """Replace the network's key frame schedule for the duration of the context."""
     temporal, own = network.temporal, network.temporal.schedule
     temporal.schedule = schedule
     try:
@@ -136,11 +136,11 @@ def _score_video(
     device: torch.device | str,
     sheets: Mapping[tuple[str, int], Sheet],
 ) -> None:
-    """Add the frames of one video; `runs` holds pairs of (index of the first frame, stream)."""
+    """Update the confusion matrix of each distance with one video; `runs` holds (index of the key frame, stream)."""
     labeled = {k for k, frame in enumerate(video.frames) if frame.label is not None}
 
     def leads_to_label(first: int, now: int) -> bool:
-        """Whether a run that begins at `first` has a labeled frame to score at `now` or later."""
+        """Return whether a run that begins at `first` has a labeled frame to score at `now` or later."""
         return any(first + d >= now and first + d in labeled for d in matrices)
 
     runs: list[tuple[int, AnyStream]] = []

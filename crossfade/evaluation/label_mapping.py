@@ -1,4 +1,4 @@
-"""Chooses the classes that models are scored in, and guesses what the ids of labels mean where nothing says so."""
+"""Chooses the label space in which models are evaluated, and guesses the label mapping if the user gives none."""
 
 import json
 from collections.abc import Sequence
@@ -26,7 +26,7 @@ from crossfade.models.checkpoint_io import Model
 from crossfade.models.starting_weights import class_merging
 
 LEAST_ALIKE = 0.3
-"""Smallest share of the pixels on which labels and a model agree if the ids are read as they are meant."""
+"""Minimum pixel accuracy of a model for a label mapping to count as plausible."""
 
 ASK = (
     'say what the ids mean, with --table and a list of classes, such as a JSON file {"0": "road", "1": "car", "2": '
@@ -38,7 +38,8 @@ def shared_spaces(models: Sequence[Model]) -> list[LabelSpace]:
     """List the label spaces in which all models can be scored, beginning with that of the first model."""
     first = models[0]
     spaces = sorted(map(load_label_space, label_space_names()), key=lambda space: space.name != first.label_space)
-    if spaces[0].name != first.label_space:  # classes of its own, which all built-in tables are mapped to by name
+    # The model has custom classes, so all built-in mappings are translated to them by class name.
+    if spaces[0].name != first.label_space:
         own = with_synonyms(first.classes, first.colors.tolist()).label_space(first.label_space)
         tables = {title: own.own_table(published_table(title), title) for space in spaces for title in space.tables}
         spaces.insert(0, replace(own, tables=tables | own.tables | {own.name: own.tables[OWN]}))
@@ -48,7 +49,7 @@ def shared_spaces(models: Sequence[Model]) -> list[LabelSpace]:
 def scored_space(models: Sequence[Model], reader: LabelReader) -> LabelSpace:
     """Choose the first label space that the labels and all models know.
 
-    The user's own list comes first if it joins classes of a model, and otherwise last.
+    The user's class list is tried first if it merges classes of a model, and otherwise last.
 
     Raises:
         UserError: there is none.
@@ -82,7 +83,7 @@ def scored_space(models: Sequence[Model], reader: LabelReader) -> LabelSpace:
 def guess_table(
     models: Sequence[Model], counts: Sequence[np.ndarray], examples: Sequence[Example], reader: LabelReader
 ) -> str:
-    """Find the built-in table under which a model confirms every frequent id of the examples and contradicts none.
+    """Guess the built-in label mapping for which a model's predictions confirm every frequent id and contradict none.
 
     `counts` are the `predictions_by_id` of each model.
 
@@ -106,11 +107,12 @@ def guess_table(
         seen = looks(counts[0], models[0], reader) or "no labeled pixel"
         raise UserError(f"no built-in table fits the labels, at which the model mostly predicts {seen}: {ASK}")
     best = max(shares.values())
-    return next(name for name, share in shares.items() if share >= best - 0.01)  # tables of one meaning differ a little
+    # Equivalent mappings score slightly differently, so the first one near the best is chosen.
+    return next(name for name, share in shares.items() if share >= best - 0.01)
 
 
 def _lists(space: LabelSpace, labels: str, ids: np.ndarray) -> bool:
-    """Tell whether a table of ids lists all of some ids."""
+    """Return whether the label mapping `labels` has an entry for each of `ids`."""
     try:
         space.map(ids, labels, "")
     except UserError:
@@ -119,7 +121,7 @@ def _lists(space: LabelSpace, labels: str, ids: np.ndarray) -> bool:
 
 
 def _knows(model: Model, space: LabelSpace) -> bool:
-    """Tell whether a model can be used for the classes of a label space."""
+    """Return whether a model's classes can be mapped to all classes of a label space."""
     try:
         class_merging(model, space)
     except UserError:

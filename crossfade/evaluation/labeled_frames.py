@@ -1,4 +1,4 @@
-"""The user's labeled frames as a domain to score models on, without a project."""
+"""Turns the user's labeled frames into a domain on which models can be evaluated without a project."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
@@ -31,7 +31,7 @@ from crossfade.optical_flow.config import OpticalFlowConfig
 __all__ = ["LEAST_ALIKE", "MEMORY", "TRIED", "LabeledFrames", "find_labeled_frames"]
 
 MEMORY = 11
-"""Number of frames before a labeled one that a network with a temporal module gets, where the footage has them."""
+"""Maximum number of preceding frames that a network with a temporal module gets as context for a labeled frame."""
 TRIED = 8
 """Number of labeled frames on which the label mapping is compared with a model's predictions."""
 SPLIT = "labeled"
@@ -42,7 +42,7 @@ class LabeledFrames:
     """Labeled frames of videos, or of folders of frames.
 
     Attributes:
-        labels: {index of the frame: its label image} of each of them.
+        labels: {frame index: label image} for each of the `sources`.
         table: what the ids of the label images mean.
         label_space: the classes that models are scored in.
         reader: reads the labels; None if they are label images of ids.
@@ -63,7 +63,7 @@ class LabeledFrames:
         return sheet_rows("frame", self.examples, self.reader, self.label_space)
 
     def domain(self, model: Model, folder: Path, device: str, optical_flow: str | None = None) -> Domain:
-        """Write the frames that a model reads, with their labels, as a data set.
+        """Write the labeled frames, and the preceding frames that a model needs, as a data set; return its domain.
 
         Args:
             model: sets their size, as for `crossfade predict`, and whether frames before the labeled ones are read.
@@ -111,14 +111,14 @@ class LabeledFrames:
 def find_labeled_frames(
     frames: Sequence[str], labels: Path | None, table: str | None, models: Sequence[Model]
 ) -> LabeledFrames:
-    """Find the label of each frame by its name, what its ids mean, and the classes to score in.
+    """Match labels to frames by name, determine the label mapping, and choose the label space for the evaluation.
 
     Args:
         frames: videos, folders of videos or of images, or patterns.
         labels: a folder of label images, or the export of a labeling tool; None: they are below the folder of frames.
         table: what the ids mean, as in `FootageLabels`. None: a list of classes beside the labels says it, or else a
             built-in table that the models' predictions confirm.
-        models: those to be scored.
+        models: the models to be evaluated.
 
     Raises:
         UserError: a file cannot be read, or labels and frames do not fit; the predictions contradict the assumed

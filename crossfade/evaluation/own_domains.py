@@ -18,10 +18,10 @@ Labeled = tuple[Sequence[Example], LabelReader]
 
 
 def check_domains(model: Model, space: LabelSpace, source: Labeled, target: Labeled | None) -> list[str]:
-    """Return a warning if a model sees other classes in the source than the list of classes says.
+    """Check the labels against a model's predictions, and return a warning if these contradict the source's class list.
 
     `target` is given if its labels are assumed to have the source's ids. The model may not know such scenes at all, so
-    the target is judged only if the model confirms the source.
+    the target is checked only if the model agrees with the source labels.
 
     Raises:
         UserError: the predictions contradict that assumption.

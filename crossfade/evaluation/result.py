@@ -1,4 +1,4 @@
-"""The result of an evaluation: numbers, tables and pictures, and the folder they are saved in."""
+"""The result of an evaluation (metrics, tables and visualizations), and how it is saved."""
 
 import csv
 import os
@@ -17,7 +17,7 @@ from crossfade.io.files import atomic_folder, expanded, write_json, write_png
 from crossfade.io.outputs import check_folder
 
 RESULTS = ("confusion.csv", "left_out.json")
-"""A folder with one of these holds an earlier result."""
+"""Files that mark a folder as an earlier result, which may be overwritten."""
 PANEL_HEIGHT, CLIP_HEIGHT = 240, 160
 """Height in pixels of the panels of a strip and of the video; both are for viewing only."""
 
@@ -35,7 +35,7 @@ class Strip:
     panels: dict[str, np.ndarray]
 
     def image(self, columns: int | None = None) -> np.ndarray:
-        """The panels, which have one size, under their captions: side by side, or in rows of `columns`."""
+        """Draw the equally sized panels under their captions, side by side or in rows of `columns`."""
         captions, panels = list(self.panels), list(self.panels.values())
         step = columns or len(panels)
         parts = [slice(k, k + step) for k in range(0, len(panels), step)]
@@ -45,7 +45,7 @@ class Strip:
 @final
 @dataclass
 class SampleWriter:
-    """Collects pictures while an evaluation streams by; its memory is bounded.
+    """Collects visualizations of selected frames during an evaluation, in bounded memory.
 
     Attributes:
         colors: (K, 3) uint8.
@@ -67,7 +67,7 @@ class SampleWriter:
     clip: list[np.ndarray] = field(default_factory=list)
 
     def wants(self, position: int) -> bool:
-        """Whether the frame at this position is shown anywhere."""
+        """Return whether the frame at this position appears in a strip or in the video."""
         return position in self.picks or position < self.clip_frames
 
     @property
@@ -91,8 +91,8 @@ class SampleWriter:
             name: "split/video/frame".
             image: (h, w, 3) uint8 RGB, any size.
             truth: (H, W) class ids, 255 = ignore; None for an unlabeled frame.
-            prediction: the same by the evaluated network.
-            reference: the same by the reference network; None without one.
+            prediction: (H, W) class ids from the evaluated network.
+            reference: (H, W) class ids from the reference network; None without one.
         """
         height, width = prediction.shape
         size = (max(2, round(width * PANEL_HEIGHT / height)), PANEL_HEIGHT)
@@ -116,10 +116,10 @@ class SampleWriter:
 
 @dataclass(frozen=True)
 class Evaluation:
-    """Numbers and pictures of one network on one split.
+    """The metrics and visualizations of one network on one split.
 
     Attributes:
-        metrics: all numbers, as artifacts/metrics/<pair>/<recipe>/seed-<n>.json contains them: the result of every
+        metrics: all values, as artifacts/metrics/<pair>/<recipe>/seed-<n>.json contains them: the result of every
             metric of `crossfade.metrics.METRICS` under its name, with None where nothing was measured;
             frames_per_second {network, with_decoding, with_optical_flow, with_both, device} (see `Speed`); frames (how
             many are labeled); checkpoint {which, rule}. The pipeline adds: network (its name), domain_gap {before,
@@ -131,8 +131,8 @@ class Evaluation:
         clip: (H, W, 3) uint8 RGB frames of the side-by-side video.
         rate: frames per second of that video.
         features: arrays for features.npz, from which the domain gap was measured.
-        by_frame: for each labeled frame its video and (3, K) pixel counts, by class that is scored: those that are
-            right, those that the label shows, and those that are predicted.
+        by_frame: for each labeled frame, its video's name and (3, K) pixel counts for the scored classes: true
+            positives, labeled pixels and predicted pixels.
     """
 
     metrics: dict[str, Any]
@@ -146,7 +146,7 @@ class Evaluation:
     by_frame: Sequence[tuple[str, np.ndarray]] = ()
 
     def per_class(self) -> list[dict[str, Any]]:
-        """One row for each class: name, IoU, and its fractions of the labeled and of the predicted pixels."""
+        """Return one row per class: its name, its IoU, and its fractions of the labeled and of the predicted pixels."""
         total = max(int(self.confusion.sum()), 1)
         return [
             {
@@ -159,7 +159,7 @@ class Evaluation:
         ]
 
     def shown_beside(self, other: "Evaluation") -> "Evaluation":
-        """The same result; its strips also show the prediction of another network on the same frames, as "beside"."""
+        """Return a copy whose strips also show another network's predictions on the same frames, captioned "beside"."""
         pairs = zip(self.strips, other.strips, strict=True)
         strips = [Strip(one.name, one.panels | {"beside": [*more.panels.values()][-1]}) for one, more in pairs]
         return replace(self, strips=strips)
@@ -167,10 +167,10 @@ class Evaluation:
     def save(self, folder: str | os.PathLike[str]) -> None:
         """Write confusion.csv, classes.csv, features.npz, strips/, panels/, key_frames/, side_by_side.mp4, index.json.
 
-        The folder appears whole or not at all, and replaces one that this function wrote.
+        The folder is written atomically, and replaces an earlier result.
 
         Raises:
-            UserError: there is something else, or the folder cannot be written.
+            UserError: the folder contains other files, or cannot be written.
         """
         out = expanded(os.fspath(folder))
         if not any((out / name).is_file() for name in RESULTS):

@@ -1,4 +1,4 @@
-"""Speed on a live video: the network, and besides it the decoding of a frame and the estimation of its optical flow."""
+"""Measures the speed on live video: of the network, of frame decoding, and of optical flow estimation."""
 
 import logging
 import math
@@ -28,7 +28,7 @@ _log = logging.getLogger(__name__)
 
 @dataclass(frozen=True)
 class Speed:
-    """Seconds for one frame, one at a time, with the parts timed separately.
+    """The latency per frame in seconds, at batch size 1, with each part timed separately.
 
     Attributes:
         network: the network alone, with the optical flow given.
@@ -42,7 +42,7 @@ class Speed:
     optical_flow: float | None
 
     def rates(self) -> dict[str, float | None]:
-        """Frames per second: network, with_decoding, with_optical_flow and with_both (the live figure).
+        """Return frames per second for network, with_decoding, with_optical_flow and with_both (as on live video).
 
         Parts are added up, as if nothing ran in parallel. None where the time of the optical flow is unknown.
         """
@@ -57,7 +57,7 @@ class Speed:
 
 
 def seconds_to_decode(domain: Domain) -> float:
-    """Mean seconds to read one frame and resize it to the network's size, over a few frames (labels not included).
+    """Measure the mean time in seconds to read one frame, without its label, and resize it to the network's size.
 
     Frames are never read from shards, which a live video does not have.
     """
@@ -71,7 +71,7 @@ def seconds_to_decode(domain: Domain) -> float:
 
 
 def seconds_of_optical_flow(network: VideoNetwork, domain: Domain) -> float | None:
-    """Mean seconds to estimate the optical flow from one frame to the one before, as for a new video.
+    """Measure the mean time in seconds to estimate the optical flow from one frame to the previous one.
 
     Uses the estimator that made the domain's optical flow, at the network's size, over a few pairs of frames.
 
@@ -102,7 +102,7 @@ def seconds_of_optical_flow(network: VideoNetwork, domain: Domain) -> float | No
 
 
 def _estimator_of(domain: Domain) -> OpticalFlowConfig | None:
-    """The configuration of the estimator that made the domain's optical flow, or None if it was not estimated."""
+    """Return the configuration of the estimator of the domain's optical flow, or None if the flow was not estimated."""
     if domain.optical_flow is None:
         return None
     index: dict[str, Any] = read_json(domain.optical_flow / "index.json")
@@ -112,7 +112,7 @@ def _estimator_of(domain: Domain) -> OpticalFlowConfig | None:
 
 
 def _pairs(domain: Domain) -> list[tuple[Video, int]]:
-    """A few frames, spread evenly, with known optical flow to the frame before."""
+    """Select a few evenly spaced (video, frame index) pairs whose optical flow to the previous frame is stored."""
     known = []
     for video in domain.videos:
         archive = domain.archive(video)

@@ -1,4 +1,4 @@
-"""Give a module that has just been loaded the earlier names, members, calls and results that the tables list."""
+"""Adds the deprecated names, members, signatures and result types of `legacy.names` to a freshly imported module."""
 
 import inspect
 from collections.abc import Callable, Mapping
@@ -16,7 +16,7 @@ _ANY_ARGUMENTS = inspect.signature(lambda *arguments, **named: None)
 
 
 def attach(module: ModuleType) -> None:
-    """Add all that the tables list for a module. None of the earlier code is loaded before it is used."""
+    """Apply all compatibility entries for a module; the code behind them is imported only on first use."""
     if names := _entries(NAMES, module):
         _add_names(module, names)
     for path, kept in _entries(MEMBERS, module).items():
@@ -28,7 +28,7 @@ def attach(module: ModuleType) -> None:
 
 
 def forms(function: Function) -> list[Function]:
-    """The functions whose arguments a function or method accepts: today's, and the earlier one if there is one."""
+    """List the implementations whose signatures a function accepts: the current one and the deprecated one, if any."""
     known = getattr(function, "__dict__", {})
     if "_kept" not in known:
         return [function]
@@ -36,7 +36,7 @@ def forms(function: Function) -> list[Function]:
 
 
 def _entries(table: Mapping[str, Kept], module: ModuleType) -> dict[str, Kept]:
-    """The entries of a table that belong to a module, by what follows the colon."""
+    """Select a module's entries from a table, keyed by the part of their key after the colon."""
     keys = (key.partition(":") for key in table)
     return {
         path: table[f"{home}:{path}"]
@@ -46,7 +46,7 @@ def _entries(table: Mapping[str, Kept], module: ModuleType) -> dict[str, Kept]:
 
 
 def _holder(module: ModuleType, path: str) -> tuple[Any, str]:
-    """The module or class that holds "name" or "Class.member", and the last name."""
+    """Resolve "name" or "Class.member" to the module or class that owns it, and the attribute's name."""
     kind, _, name = path.rpartition(".")
     return (getattr(module, kind) if kind else module), name
 
@@ -60,7 +60,7 @@ def _wrap(module: ModuleType, path: str, wrapper: Callable[[Function], Function]
 
 
 def _add_names(module: ModuleType, names: Mapping[str, Kept]) -> None:
-    """Answer for the names that a module lacks (PEP 562)."""
+    """Give a module a `__getattr__` (PEP 562) that resolves its deprecated names with a warning."""
     own = vars(module).get("__getattr__")
 
     def earlier(name: str) -> Any:
@@ -77,7 +77,7 @@ def _add_names(module: ModuleType, names: Mapping[str, Kept]) -> None:
 
 
 def _member(subject: str, kept: Kept) -> Any:
-    """A method or property that loads its code when it is used."""
+    """Create a deprecated method or property, which warns and imports its implementation when it is used."""
 
     def member(*arguments: Any, **named: Any) -> Any:
         kept.warn(subject)
@@ -89,7 +89,7 @@ def _member(subject: str, kept: Kept) -> Any:
 
 
 def _with_both_calls(subject: str, kept: Kept, today: Function) -> Function:
-    """A function that passes a call on to today's code or to the earlier one, by its arguments."""
+    """Wrap a function so that calls with the deprecated signature go to the old implementation, with a warning."""
     signature = inspect.signature(today)
 
     @wraps(today)
@@ -107,7 +107,7 @@ def _with_both_calls(subject: str, kept: Kept, today: Function) -> Function:
 
 
 def _with_both_results(kept: Kept, today: Function) -> Function:
-    """A function whose result is today's and also has what the earlier one had."""
+    """Wrap a function so that its result supports both the current and the earlier result type."""
 
     @wraps(today)
     def both(*arguments: Any, **named: Any) -> Any:
@@ -117,7 +117,7 @@ def _with_both_results(kept: Kept, today: Function) -> Function:
 
 
 def _bound(signature: inspect.Signature, arguments: tuple[Any, ...], named: dict[str, Any]) -> dict[str, Any] | None:
-    """The arguments of a call by their names; None if they do not fit."""
+    """Bind a call's arguments to a signature, and return them by name, or None if they do not fit."""
     try:
         return signature.bind(*arguments, **named).arguments
     except TypeError:

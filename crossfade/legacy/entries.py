@@ -1,4 +1,4 @@
-"""An entry of the tables of earlier names: where the code is, and what a program does today."""
+"""The type of an entry in the compatibility tables: where a deprecated name's code is, and what to use instead."""
 
 import warnings
 from collections.abc import Callable, Mapping
@@ -7,14 +7,14 @@ from typing import Any, Literal, NamedTuple
 
 
 class Kept(NamedTuple):
-    """What an earlier name stands for.
+    """A deprecated name, with the location of its implementation and advice on its replacement.
 
     Attributes:
         place: "module:name" below `crossfade`, or a module alone; in `legacy.kept`, or wherever the name has moved.
-        today: what a program does today, as the end of a sentence; empty if nothing has taken its place.
-        kind: of a member, how it is used. The function at `place` takes the instance or the class first.
-        when: of a call, whether arguments that today's function would accept are meant as earlier ones. It gets them
-            by today's names, without defaults.
+        today: advice on what to use instead, which ends the warning; empty if there is no replacement.
+        kind: how a class member is bound. The function at `place` takes the instance or the class first.
+        when: a predicate for calls that fit both signatures, true if the deprecated one is meant. It gets the
+            arguments by their current names, without defaults.
     """
 
     place: str
@@ -23,13 +23,13 @@ class Kept(NamedTuple):
     when: Callable[[Mapping[str, Any]], bool] | None = None
 
     def load(self) -> Any:
-        """Import what is at `place`."""
+        """Import and return the module or object that `place` names."""
         module, _, name = self.place.partition(":")
         found = import_module(f"crossfade.{module}")
         return getattr(found, name) if name else found
 
     def warn(self, subject: str) -> None:
-        """Say in one line that `subject` is of an earlier release, at the program's line that called the caller."""
+        """Issue a DeprecationWarning about `subject`, attributed to the line of the user's program that used it."""
         line = f"{subject} is kept for earlier programs"
         if self.today:
             line += f"; {self.today}"

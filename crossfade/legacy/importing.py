@@ -1,4 +1,4 @@
-"""Hooks of the import system: earlier modules are found, and today's modules get what earlier programs look for."""
+"""Import hooks that resolve old module names, and add deprecated names to the current modules."""
 
 import sys
 import warnings
@@ -14,11 +14,11 @@ from crossfade.legacy.modules import MODULES, REMOVED, present_module
 from crossfade.legacy.names import CALLS, MEMBERS, NAMES, RESULTS
 
 _LISTED = "crossfade: earlier names of modules"
-"""An entry of the package's path by which tools that list modules find them."""
+"""A placeholder in the package's `__path__`, through which tools such as `pkgutil` list the old module names."""
 
 
 def accept_earlier_programs(package_path: list[str]) -> None:
-    """Let modules be imported and listed by their earlier names, and have what they had."""
+    """Install the import hooks that keep old module names and deprecated attributes working."""
     sys.meta_path.insert(0, _Changed())
     sys.meta_path.append(_Earlier())
     sys.path_hooks.append(_Earlier)
@@ -26,7 +26,7 @@ def accept_earlier_programs(package_path: list[str]) -> None:
 
 
 class _Earlier(MetaPathFinder, Loader):
-    """Gives the present module for an earlier name."""
+    """An import finder and loader that resolves an old module name to the current module."""
 
     def __init__(self, entry: str = _LISTED) -> None:
         if entry != _LISTED:
@@ -38,7 +38,7 @@ class _Earlier(MetaPathFinder, Loader):
         return spec_from_loader(name, self) if known else None
 
     def create_module(self, spec: ModuleSpec) -> ModuleType:
-        """An empty module; `exec_module` puts the present one in its place."""
+        """Create an empty placeholder, which `exec_module` replaces by the current module."""
         return ModuleType(spec.name)
 
     def exec_module(self, module: ModuleType) -> None:
@@ -51,12 +51,12 @@ class _Earlier(MetaPathFinder, Loader):
         sys.modules[module.__name__] = import_module(present)
 
     def iter_modules(self, prefix: str = "") -> Iterator[tuple[str, bool]]:
-        """All earlier names, for `pkgutil`."""
+        """List all old module names, for `pkgutil`."""
         return ((prefix + name, False) for name in (*MODULES, *REMOVED))
 
 
 class _Changed(MetaPathFinder):
-    """Finds the modules that the tables name as Python does, and has them loaded by `_Attaching`."""
+    """An import finder that wraps the loader of every module with compatibility entries in `_Attaching`."""
 
     def __init__(self) -> None:
         homes = {key.partition(":")[0] for key in (*NAMES, *MEMBERS, *CALLS, *RESULTS)}
@@ -70,7 +70,7 @@ class _Changed(MetaPathFinder):
 
 
 class _Attaching(Loader):
-    """Another loader, after which a module gets what the tables list for it."""
+    """A loader that runs the original loader and then applies the module's compatibility entries."""
 
     def __init__(self, loader: Loader) -> None:
         self._loader = loader
@@ -82,5 +82,5 @@ class _Attaching(Loader):
         attach(module)
 
     def __getattr__(self, name: str) -> Any:
-        """Tracebacks and `importlib.resources` ask a loader for the source and the files."""
+        """Delegate to the original loader, which tracebacks and `importlib.resources` ask for source and files."""
         return getattr(object.__getattribute__(self, "_loader"), name)

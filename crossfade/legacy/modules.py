@@ -1,4 +1,4 @@
-"""The modules that earlier programs import. All names are below `crossfade`."""
+"""The old names of modules that were moved or removed. All names are relative to `crossfade`."""
 
 from crossfade.legacy.entries import Kept
 
@@ -87,9 +87,9 @@ MODULES = {
     "training.pseudo_label_monitor": "training.diagnosis",
     "training.requirements": "training.domains",
 }
-"""Modules that have moved: the earlier name, and the later one, which may be an earlier one in its turn.
+"""Moved modules, as {old name: newer name}; the newer name may have moved again.
 
-Of a module that was split, this names the main part; the names that went elsewhere are in `NAMES`.
+For a module that was split, this names the main part; the names that went elsewhere are in `NAMES`.
 """
 
 _READER = "crossfade.data.video.reader.open_frames reads videos"
@@ -104,11 +104,11 @@ REMOVED = {
     "pipeline.optical_flow.score": Kept("legacy.kept.optical_flow_score"),
     "training.placement": Kept("legacy.kept.placement", "call method.to(device)"),
 }
-"""Modules for which none of today's can stand, and the module that keeps their code."""
+"""Removed modules without a current equivalent, and the module in `legacy.kept` that has their code."""
 
 
 def present_module(name: str) -> str:
-    """The present name of a module, however often it has moved."""
+    """Return the current name of a module, following all of its moves."""
     while name in MODULES:
         name = MODULES[name]
     return REMOVED[name].place if name in REMOVED else name

@@ -12,17 +12,17 @@ from crossfade.legacy.entries import Kept
 
 
 def _given(name: str, test: Callable[[Any], bool]) -> Callable[[Mapping[str, Any]], bool]:
-    """Picks the calls in which today's argument `name` gets a value that passes a test."""
+    """Return a predicate for the calls in which the argument `name` is given and its value passes `test`."""
     return lambda given: name in given and test(given[name])
 
 
 def _is(name: str, *kinds: type) -> Callable[[Mapping[str, Any]], bool]:
-    """Picks the calls in which today's argument `name` gets a value of one of these types."""
+    """Return a predicate for the calls in which the argument `name` has one of these types."""
     return _given(name, lambda value: isinstance(value, kinds))
 
 
 def _is_not(name: str, *kinds: type) -> Callable[[Mapping[str, Any]], bool]:
-    """Picks the calls in which today's argument `name` gets a value of none of these types."""
+    """Return a predicate for the calls in which the argument `name` is given and has none of these types."""
     return _given(name, lambda value: not isinstance(value, kinds))
 
 
@@ -213,13 +213,14 @@ CALLS = {
     ),
     "tracking.send:Sender.__init__": Kept("legacy.kept.sender:sender", "give wait_for_end too"),
 }
-"""Functions and methods that had other arguments, and a function with these.
+"""Functions and methods whose signature has changed, each with an implementation of the old signature.
 
-It gets the calls that today's arguments do not fit, and those that `when` picks. That of a class is its `__init__`.
+That one gets the calls that do not fit the current signature, and those that `when` selects. A class is listed by its
+`__init__`.
 """
 
 RESULTS = {
     "evaluation.keyframes:accuracy_by_distance": Kept("legacy.kept.keyframes:CurveAndMetric"),
     "metrics.pseudo_label_quality:refinement": Kept("legacy.kept.refinement:CountsAndRefinement"),
 }
-"""Functions that returned another type, and a function that makes today's result serve as both."""
+"""Functions whose result type has changed, each with a wrapper that makes the current result serve as both."""

@@ -3,10 +3,10 @@
 from pathlib import Path
 
 WITHOUT_TEACHERS = "dvc.yaml has no stages `teach` and `label`: add them with `crossfade update`"
-"""Why such a project leaves out the recipes that learn from an entry of `teachers`; its other recipes run."""
+"""The reason why such a project skips the recipes that need an entry of `teachers`; its other recipes run."""
 
 
 def lacks_teachers(root: Path) -> bool:
-    """Whether the project in a folder has a graph, and that fits no teachers."""
+    """Return whether the project in `root` has a dvc.yaml without the stage `teach`."""
     graph = root / "dvc.yaml"
     return graph.is_file() and b"stages.teach" not in graph.read_bytes()

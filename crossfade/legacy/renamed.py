@@ -1,7 +1,7 @@
-"""Names in files and on command lines that have changed. An earlier one keeps working, and says the present one.
+"""Renamed keys and options in files and on command lines. An old name keeps working, with a warning.
 
-The tables come first: keys of params.yaml and of models, options of methods, commands. Whatever reads a name that
-may be an earlier one asks a function below them.
+The tables come first: keys of params.yaml and of models, options of methods, and commands. Code that reads such names
+passes them through the functions below.
 """
 
 import json
@@ -28,10 +28,10 @@ KEYS = {
     "optimiser": "optimizer",
     "over_motion": "over_optical_flow",
 }
-"""Keys at any place of params.yaml and model.json."""
+"""Renamed keys, as {old: new}, at any depth of params.yaml and model.json."""
 
 VALUES = {("label_form", "colours"): "colors", ("stage", "motion"): "optical_flow"}
-"""Values of params.yaml, with the present name of their key."""
+"""Renamed values in params.yaml, as {(current key, old value): new value}."""
 
 OPTIONS: tuple[tuple[str, Any, dict[str, Any]], ...] = (
     ("target_statistics", False, {"batch_norm.statistics": "moving"}),
@@ -60,8 +60,10 @@ OPTIONS: tuple[tuple[str, Any, dict[str, Any]], ...] = (
     ("rare_classes.on", False, {"rare_classes": None}),
     ("rare_classes.on", True, {}),
 )
-"""Options of methods: an earlier one, its value, and the present ones that say the same; `...` is any value, the same
-on both sides. Of several that set the same present option, the first counts."""
+"""Replaced options of methods, as (old option, its value, the equivalent current options).
+
+`...` matches any value and passes it on. If several entries set the same current option, the first one wins.
+"""
 
 CONSTANTS = {
     "alignment.margin": 0.2,
@@ -82,22 +84,22 @@ CONSTANTS = {
     "target_classes": 2,
     "templates": "previous",
 }
-"""Earlier options of methods whose value is always this one."""
+"""Removed options of methods, with the only value that is still accepted for each."""
 
 LEFT_OUT = {"seeds": [0], "adaptation": {}}
-"""Sections that experiments may lack which call `optical_flow` by its earlier name."""
+"""Defaults for the sections that an old params.yaml, recognized by its key `motion`, may lack."""
 
 MODEL_PARTS = {"network": "frame"}
-"""Keys of the entry `model` of model.json."""
+"""Renamed keys in the entry `model` of model.json."""
 
 WEIGHTS = {"temporal.motion.": "temporal.optical_flow."}
-"""Beginnings of the names of weights."""
+"""Renamed prefixes of state dict keys."""
 
 COMMAND_OPTIONS = {"--motion": "--optical-flow", "--optical_flow": "--optical-flow"}
-"""Options of the verbs of `crossfade`."""
+"""Renamed command-line options."""
 
 STAGES = {"motion": "optical_flow"}
-"""Stages of dvc.yaml."""
+"""Renamed stages of dvc.yaml."""
 
 SRUN = {"-A": "account", "-c": "cpus-per-task", "-p": "partition", "-q": "qos", "-t": "time"}
 """Short options of srun, which `--launch` may have, and the long ones that `--on slurm:` takes."""
@@ -111,7 +113,7 @@ KINDS = (
     *("none", "fusion", "tmanet", "dtern", "davss"),
     *("supervised", "adabn", "self_training", "stcl", "tps", "advent", "da_vsn", "pixmatch", "mic", "quadmix", "etc"),
 )
-"""Data sets, networks, temporal modules and methods that had earlier names. Those of a user's own may use any name."""
+"""The built-in kinds and methods whose options are translated; those of a user's own classes are left alone."""
 
 Weight = TypeVar("Weight")
 
@@ -119,10 +121,10 @@ _log = logging.getLogger(__name__)
 
 
 def present_params(content: Mapping[str, Any]) -> dict[str, Any]:
-    """The content of a params.yaml with present names; one warning lists the earlier ones.
+    """Translate the content of a params.yaml to the current names, with one warning that lists the old ones.
 
     Raises:
-        UserError: something is there by both names, or an earlier option has a value that cannot be chosen any more.
+        UserError: a key is present under both names, or a removed option has a value that is no longer supported.
     """
     changes: dict[str, str] = {}
     with error_context("params.yaml"):
@@ -136,7 +138,7 @@ def present_params(content: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def present_options(options: Mapping[str, Any]) -> dict[str, Any]:
-    """Options of a method with present names; warnings and errors as of `present_params`."""
+    """Translate a method's options to the current names; warnings and errors are those of `present_params`."""
     changes: dict[str, str] = {}
     result = _present_method(options, "", changes)
     _warn(f"method {options.get('name')}", changes)
@@ -144,7 +146,7 @@ def present_options(options: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def upgraded_description(raw: Mapping[str, Any]) -> dict[str, Any]:
-    """The content of a model.json with present keys."""
+    """Translate the content of a model.json to the current keys."""
     description = {KEYS.get(key, key): value for key, value in raw.items()}
     if isinstance(description.get("model"), Mapping):
         parts = {MODEL_PARTS.get(key, key): value for key, value in description["model"].items()}
@@ -153,7 +155,7 @@ def upgraded_description(raw: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def upgraded_weights(weights: Mapping[str, Weight]) -> dict[str, Weight]:
-    """The weights of a model with present names."""
+    """Translate the keys of a model's state dict to the current names."""
     result = {}
     for name, weight in weights.items():
         for earlier, present in WEIGHTS.items():
@@ -164,7 +166,7 @@ def upgraded_weights(weights: Mapping[str, Weight]) -> dict[str, Weight]:
 
 
 def present_words(words: Sequence[str]) -> list[str]:
-    """The words of a command line with the present names of options, none of which may be there by both names."""
+    """Translate a command line's options to the current names; raises UserError if one is given under both names."""
     end = words.index("--") if "--" in words else len(words)
     given = [word.partition("=") for word in words[:end]]
     changes = {name: COMMAND_OPTIONS[name] for name, _, _ in given if name in COMMAND_OPTIONS}
@@ -177,13 +179,13 @@ def present_words(words: Sequence[str]) -> list[str]:
 
 @cache
 def warn_once(line: str) -> None:
-    """Log a warning, once in a process, and once in a graph that DVC runs: its first stage, `versions`, has it."""
+    """Log a warning once per process; under DVC, only the first stage, `versions`, logs it."""
     if os.environ.get("DVC_STAGE", "versions") == "versions":
         _log.warning(line)
 
 
 def present_target(target: str) -> str:
-    """A type for argparse: a stage such as `motion@street_plain` by its present name; outputs stay as they are."""
+    """Translate a DVC target such as `motion@street_plain` to the current stage name; used as an argparse type."""
     stage, at, entry = target.partition("@")
     if stage in STAGES:
         warn_once(f"the stage {stage} is called {STAGES[stage]}")
@@ -191,7 +193,7 @@ def present_target(target: str) -> str:
 
 
 def present_launch(command: str) -> str:
-    """A type for argparse: what `--on` takes in place of `--launch`, which named the command that starts a stage.
+    """Translate the srun command of the old option `--launch` to a value for `--on`; used as an argparse type.
 
     >>> present_launch("srun --gpus={gpus} -p gpu --time=4:00:00")
     'slurm:partition=gpu,time=4:00:00'
@@ -215,14 +217,14 @@ def present_launch(command: str) -> str:
 
 
 def _warn(subject: str, changes: Mapping[str, str]) -> None:
-    """Say in one line which names have changed."""
+    """Log one warning that lists the old names and their replacements, if there are any."""
     if changes:
         listed = ", ".join(f"{earlier} → {present}" for earlier, present in changes.items())
         warn_once(f"{subject}: earlier names keep working; the present ones: {listed}")
 
 
 def _present(value: Any, place: str, changes: dict[str, str], named: Iterable[str] = ()) -> Any:
-    """Nested mappings and lists with present keys, values, and options of methods.
+    """Translate the keys, values and method options in nested mappings and lists to the current names.
 
     Args:
         place: the dotted path of `value`, for errors.
@@ -256,7 +258,7 @@ def _present(value: Any, place: str, changes: dict[str, str], named: Iterable[st
 
 
 def _present_method(given: Mapping[str, Any], place: str, changes: dict[str, str]) -> dict[str, Any]:
-    """Options of a method with present names, without `OPTIONS` and `CONSTANTS`; arguments as of `_present`."""
+    """Translate a method's options: apply `OPTIONS` and drop `CONSTANTS`. The arguments are those of `_present`."""
     if given.get("name") not in KINDS:
         return dict(given)
     options: dict[str, Any] = _present(given, place, changes)
@@ -285,12 +287,12 @@ def _present_method(given: Mapping[str, Any], place: str, changes: dict[str, str
 
 
 def _holder(options: dict[str, Any], option: str) -> tuple[dict[str, Any], str]:
-    """The mapping that holds an option such as `teacher.decay` if it is there, and the option's key in it."""
+    """Return the mapping that would hold a dotted option such as `teacher.decay`, and the option's key in it."""
     section, _, key = option.rpartition(".")
     holder = options.get(section) if section else options
     return (holder if isinstance(holder, dict) else {}), key
 
 
 def _yaml(value: Any) -> str:
-    """A value as it is written in params.yaml."""
+    """Format a value as it is written in params.yaml."""
     return value if isinstance(value, str) else json.dumps(value, default=str)

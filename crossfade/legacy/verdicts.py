@@ -8,7 +8,7 @@ EARLIER = ("self_training", "second_round")
 
 
 class WithEarlierRecipes(dict[str, Any]):
-    """The verdict on the one adapted model by its recipe. Earlier recipes stand for that model, and are not listed."""
+    """A dict {recipe: verdict} with one entry, which the old recipe names also resolve to."""
 
     def __missing__(self, recipe: str) -> Any:
         if recipe not in EARLIER:
@@ -22,5 +22,5 @@ class WithEarlierRecipes(dict[str, Any]):
         return super().__contains__(recipe) or recipe in EARLIER
 
     def get(self, recipe: str, default: Any = None) -> Any:
-        """See dict, which would not ask `__missing__`."""
+        """Look up a recipe like `dict.get`, but also accept the old names, which that method would miss."""
         return self[recipe] if recipe in self else default  # noqa: SIM401

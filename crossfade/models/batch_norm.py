@@ -1,4 +1,4 @@
-"""Running statistics of batch-norm layers: estimated anew, blended, followed while a network runs, or copied."""
+"""Re-estimates, blends, tracks and copies the running statistics of BatchNorm layers."""
 
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
@@ -17,7 +17,7 @@ Statistics = list[tuple[Tensor, Tensor]]
 
 
 def batch_norms(module: nn.Module) -> list[_BatchNorm]:
-    """The batch-norm layers of a module that keep running statistics."""
+    """List the BatchNorm layers of a module that keep running statistics."""
     return [m for m in module.modules() if isinstance(m, _BatchNorm) and m.track_running_stats]
 
 
@@ -63,13 +63,13 @@ def reestimate_statistics(network: nn.Module, forward: Callable[[Item], object],
 
 
 def statistics_of(module: nn.Module) -> Statistics:
-    """A copy of the running statistics."""
+    """Return a copy of the running mean and variance of every BatchNorm layer."""
     return [(mean.clone(), variance.clone()) for mean, variance in map(_running, batch_norms(module))]
 
 
 @torch.no_grad()
 def set_statistics(module: nn.Module, statistics: Statistics) -> None:
-    """Replace the running statistics by others of the same shapes."""
+    """Replace the running mean and variance of every BatchNorm layer by the given ones."""
     for layer, (mean, variance) in zip(batch_norms(module), statistics, strict=True):
         _set(layer, mean, variance)
 
@@ -107,25 +107,26 @@ def _set(layer: _BatchNorm, mean: Tensor, variance: Tensor) -> None:
 def following_statistics(
     module: nn.Module, momentum: float, anchor: Statistics | None = None, share: float = 0.0
 ) -> Iterator[None]:
-    """While open, every batch-norm layer in eval mode moves its running statistics towards those of its inputs.
+    """Make BatchNorm layers in eval mode update their running statistics from their inputs, within this context.
 
-    The layers keep normalizing with the running statistics, so that a prediction does not depend on the other samples
-    of its batch. A teacher that sees target frames alone thus keeps the statistics of the target.
+    The layers keep normalizing with the running statistics, so a prediction does not depend directly on its batch's
+    statistics. A teacher that gets only target frames thus tracks the statistics of the target domain.
 
-    With an `anchor`, the statistics converge to (1 − share) · inputs + share · anchor; `momentum` is the share of the
-    way that they move at each forward, in (0, 1]. Raises a UserError if a layer sees a single value per channel.
+    With an `anchor`, the statistics converge to (1 − share) · inputs + share · anchor. `momentum`, in (0, 1], is the
+    update rate per forward pass. Raises a UserError if a layer gets a single value per channel.
     """
     layers = batch_norms(module)
     held = dict(zip(layers, anchor, strict=True)) if anchor is not None and share > 0 else {}
-    back = momentum * share / (1 + momentum * share)  # makes the two movements converge to the given shares
+    # This rate makes the updates toward the inputs and toward the anchor converge to the given shares.
+    back = momentum * share / (1 + momentum * share)
 
     def follow(layer: nn.Module, inputs: tuple[Tensor, ...]) -> None:
         assert isinstance(layer, _BatchNorm)
         mean, variance = _running(layer)
         if inputs[0].numel() == inputs[0].shape[1]:
             raise UserError(
-                "this network pools each frame to a single value, of which one clip a step has no statistics: raise "
-                "`batch` in params.yaml to 2 or more"
+                "this network pools each frame to a single value, so BatchNorm has no statistics at batch size 1: "
+                "raise `batch` in params.yaml to 2 or more"
             )
         with torch.no_grad():
             if mean.is_cpu or mean.is_cuda:
@@ -143,7 +144,7 @@ def following_statistics(
 
     following = [layer for layer in layers if not layer.training]
     handles = [layer.register_forward_pre_hook(follow) for layer in following]
-    # after each pass through a layer, not once at the end: some networks use a layer twice (HRDA)
+    # This runs after each pass through a layer, not once at the end, because some networks use a layer twice (HRDA).
     handles += [layer.register_forward_hook(hold) for layer in following if layer in held]
     try:
         yield
@@ -153,7 +154,7 @@ def following_statistics(
 
 
 def train_only(network: nn.Module, parts: Iterable[nn.Module]) -> None:
-    """Put parts of a network in train mode and the rest in eval mode, so that the rest keeps its statistics as well."""
+    """Put `parts` in train mode and the rest of the network in eval mode, which freezes its BatchNorm statistics."""
     network.eval()
     for part in parts:
         part.train()

@@ -21,12 +21,12 @@ def _odd(side: int) -> int:
 
 
 def _list_as_tuple(value: Any) -> Any:
-    """YAML and JSON have lists only; configurations hold tuples, which cannot be changed."""
+    """Convert a list from YAML or JSON to a tuple, because configurations are immutable."""
     return tuple(value) if isinstance(value, list) else value
 
 
 Factor = Annotated[float, Field(gt=0.0, allow_inf_nan=False)]
-"""Multiplies the published number of channels; above 0."""
+"""A width multiplier for the published number of channels; above 0."""
 Dropout = Annotated[float, Field(ge=0.0, lt=1.0)]
 """Probability that a channel is dropped in training, from 0 to below 1."""
 OutputStride = Literal[2, 4, 8, 16, 32]
@@ -46,14 +46,14 @@ class Arguments(BaseModel):
 
 
 class EncoderArguments(Arguments):
-    """Arguments of every frame model with a timm encoder of its own choice.
+    """The arguments shared by all frame models whose encoder can be any timm model.
 
     Attributes:
         encoder: name of the encoder.
         pretrained: start from its ImageNet weights.
         encoder_weights: a file with weights for the encoder, which are used instead; relative to the project's folder.
-        adapter_rank: above 0 the encoder's weights are fixed, and each of its linear layers learns an addition of this
-            rank (LoRA, Hu et al., ICLR 2022); for transformers.
+        adapter_rank: the LoRA rank (Hu et al., ICLR 2022), for transformers. Above 0, the encoder is frozen and each
+            of its linear layers gets a trainable low-rank adapter.
     """
 
     encoder: str
@@ -63,7 +63,7 @@ class EncoderArguments(Arguments):
 
 
 class ComponentConfig(BaseModel):
-    """The name of a registered class (`kind`) and, beside it, that class's arguments. A mere string is a kind.
+    """The name of a registered class (`kind`) and its arguments. A plain string is read as a kind without arguments.
 
     The arguments are checked against the `config_class` of the registered class when the component is built
     (`validated`); the checks of params.yaml do the same before anything runs.

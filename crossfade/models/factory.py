@@ -29,7 +29,7 @@ class VideoNetworkConfig(Section):
     temporal: TemporalModuleConfig = TemporalModuleConfig()
 
     def untrained(self) -> "VideoNetworkConfig":
-        """The same configuration without pretrained weights, for a network whose weights are loaded afterwards."""
+        """Return this configuration without pretrained weights, for a network whose weights are loaded afterwards."""
         return self.model_copy(update={"frame": self.frame.untrained()})
 
 
@@ -52,7 +52,7 @@ def build_video_network(config: VideoNetworkConfig, num_classes: int) -> VideoNe
 
 @final
 class WithoutInitialization(TorchFunctionMode):
-    """In this context, networks are built without drawing their weights, which would take most of the time.
+    """A context that skips random weight initialization, which takes most of the time of building a network.
 
     For networks whose weights are all loaded afterwards, or that have none (`torch.device("meta")`).
     """
@@ -63,7 +63,7 @@ class WithoutInitialization(TorchFunctionMode):
     def __torch_function__(
         self, func: Callable[..., Any], types: Any, args: tuple[Any, ...] = (), kwargs: dict[str, Any] | None = None
     ) -> Any:
-        """Return the tensor undrawn, or call the function."""
+        """Skip a random initializer and return its tensor; call any other function as usual."""
         given = kwargs or {}
         if func in self.DRAWN:
             return given["tensor"]

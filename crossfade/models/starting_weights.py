@@ -1,4 +1,4 @@
-"""Networks with the weights of another model: what a training starts from, and models with other classes."""
+"""Initializes networks from another model's weights, and converts models to other classes."""
 
 from collections.abc import Mapping, Sequence
 
@@ -19,14 +19,14 @@ from crossfade.models.video_network import VideoNetwork
 def network_with_weights(
     config: VideoNetworkConfig, start: Model, label_space: LabelSpace | None = None
 ) -> VideoNetwork:
-    """A recipe's network in training mode with the weights of another model.
+    """Build a recipe's network in train mode, initialized with the weights of the model `start`.
 
-    A temporal module that the recipe adds keeps its initial weights. Modules of one kind are the same module, whatever
-    their schedules.
+    A temporal module that the recipe adds keeps its initial weights. One of the same kind as in `start` gets that
+    model's weights, even if its key frame schedule differs.
 
     Args:
-        config: of the network that the recipe trains.
-        start: the model that it starts from.
+        config: the configuration of the network that the recipe trains.
+        start: the initial checkpoint, usually the source model.
         label_space: the classes that the network predicts, if they are not the model's; `config` then has the
             `class_merging` of both.
 
@@ -51,9 +51,9 @@ def network_with_weights(
 
 
 def with_classes(model: Model, label_space: LabelSpace, partly: bool = False) -> VideoNetwork:
-    """The network of a model, in eval mode, with its output converted to the classes of a label space.
+    """Return a model's network in eval mode, with its output converted to the classes of a label space.
 
-    `partly` and errors as of `class_merging`.
+    See `class_merging` for `partly` and for the errors.
     """
     if model.classes == label_space.classes:
         return model.network
@@ -62,7 +62,7 @@ def with_classes(model: Model, label_space: LabelSpace, partly: bool = False) ->
 
 
 def _check_start(config: VideoNetworkConfig, known: VideoNetworkConfig) -> None:
-    """Raise UserError if a network of `config` cannot start from the weights of a model of `known`."""
+    """Raise a UserError if a network of `config` cannot be initialized from a model with the configuration `known`."""
     if known.frame != config.frame:
         old, new = known.frame.model_dump(), config.frame.model_dump()
         keys = ", ".join(key for key in {**old, **new} if old.get(key) != new.get(key))
@@ -88,9 +88,9 @@ def _check_start(config: VideoNetworkConfig, known: VideoNetworkConfig) -> None:
 
 
 def class_merging(start: Model, label_space: LabelSpace, partly: bool = False) -> ClassMerging | None:
-    """How the classes of a model's frame model are merged into those of a label space; None: they are the same.
+    """Compute how the classes of a model's frame model merge into those of a label space; None if they are the same.
 
-    With `partly`, the model has to know only some of them; the others are its `unknown` ones.
+    With `partly`, the model needs to cover only some of the label space's classes; the others become `unknown`.
 
     Raises:
         UserError: there is no mapping between the two label spaces, or the model knows no part of a class.
@@ -113,7 +113,7 @@ def class_merging(start: Model, label_space: LabelSpace, partly: bool = False) -
 
 
 def _ids_in(label_space: LabelSpace, start: Model) -> Sequence[int]:
-    """The id in a label space of each class of a model: by a table, or by name where one of them is the user's own."""
+    """Map each class of a model to its id in a label space: by a built-in mapping, or by name for custom classes."""
     if OWN in label_space.tables or start.label_space not in label_space_names():
         return [label_space.names.get(plain(name), IGNORE) for name in start.classes]
     if start.label_space not in label_space.tables:
@@ -125,13 +125,12 @@ def _ids_in(label_space: LabelSpace, start: Model) -> Sequence[int]:
 
 
 def converted_weights(start: Model, label_space: LabelSpace) -> dict[str, Tensor]:
-    """The weights of a model for a network that merges its classes into those of another label space.
+    """Convert a model's state dict for a network that merges its classes into those of another label space.
 
-    The frame model stays as it is. In a temporal module, of a tensor with one row per class, the row of a new class is
-    the mean of the rows of the classes that it covers, weighted by how often these occur in the labels that the model
-    was trained on. A layer that reads scores of classes (`ScoreFusion`) gets those of the known classes back from the
-    new ones. A few steps of training make up for what a mean cannot express.
-
+    The frame model's weights are unchanged. In the temporal module, each per-class row of a new class is the mean of
+    the rows of the classes that it merges, weighted by their frequency in the training labels. A layer that takes
+    logits as input (`ScoreFusion`) recovers the old classes from the new ones by the pseudo-inverse. This is an
+    approximation, which a few training steps correct.
     """
     config = start.config
     inner = "frame.inner." if config.merging is None else "frame."
@@ -151,7 +150,7 @@ def converted_weights(start: Model, label_space: LabelSpace) -> dict[str, Tensor
 
 
 def _mixture(start: Model, label_space: LabelSpace) -> Tensor:
-    """(K new, K old) the share of each known class in each new one; rows sum to 1."""
+    """Return the (K new, K old) matrix of each old class's pixel fraction within each new class; rows sum to 1."""
     known: Mapping[str, int] = start.description.get("class_pixels") or {}
     table = _ids_in(label_space, start)
     mixture = torch.zeros(len(label_space.classes), len(start.classes))
@@ -162,7 +161,7 @@ def _mixture(start: Model, label_space: LabelSpace) -> Tensor:
 
 
 def reordered_weights(network: VideoNetwork, config: VideoNetworkConfig, order: Sequence[int]) -> dict[str, Tensor]:
-    """The weights of a network whose classes are put in another order: for each place the present id of its class."""
+    """Return a network's state dict with its classes permuted, so that new class k is the old class `order[k]`."""
     weights, classes = network.state_dict(), torch.tensor(order)
     for name, repeated in _class_dimensions(config, len(order)).items():
         for dimension, times in repeated.items():
@@ -172,7 +171,7 @@ def reordered_weights(network: VideoNetwork, config: VideoNetworkConfig, order: 
 
 
 def _class_dimensions(config: VideoNetworkConfig, classes: int) -> dict[str, dict[int, int]]:
-    """Tensors of a network with K classes that have values for each of them: {dimension: how many K it counts}."""
+    """Find the tensors whose shape depends on the number of classes K, as {name: {dimension: multiple of K}}."""
     config = config.untrained().model_copy(update={"merging": None})
     with torch.device("meta"):
         one, other = (build_video_network(config, count).state_dict() for count in (classes, classes + 1))

@@ -19,7 +19,7 @@ from crossfade.versions import options_of
 
 
 def teach(workspace: Workspace, params: Params, pair_name: str, teacher: str, seed: int, runtime: Runtime) -> Path:
-    """Fit a teacher to a pair, unless that is done, and return its folder; it is a run of its own in MLflow.
+    """Fit a teacher to a domain pair in its own MLflow run, unless it is up to date, and return its folder.
 
     Raises:
         UserError: the pair is not indexed, or the teacher cannot be downloaded or has nothing to learn from.
@@ -45,7 +45,7 @@ def teach(workspace: Workspace, params: Params, pair_name: str, teacher: str, se
 def label(
     workspace: Workspace, params: Params, pair_name: str, teacher: str, network: str, seed: int, runtime: Runtime
 ) -> Path:
-    """Write a teacher's pseudo-labels for the students that start from a pretrained network; returns their folder.
+    """Write a teacher's pseudo-labels for the students of one source model, and return their folder.
 
     Raises:
         UserError: the pair is not indexed, the teacher is not fitted, or the network is not pretrained.

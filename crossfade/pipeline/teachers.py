@@ -1,4 +1,4 @@
-"""The teacher that a recipe names: another model, or label images that were written before the training."""
+"""Loads the teacher that a recipe names: another model, or pseudo-labels that were written before training."""
 
 import hashlib
 import logging
@@ -28,14 +28,14 @@ _log = logging.getLogger(__name__)
 
 @dataclass(frozen=True)
 class Teacher:
-    """A teacher: a network, or a target with the label images that it wrote.
+    """A teacher: either a network, or the target domain with precomputed pseudo-labels.
 
     Attributes:
         sha256: hash of its weights or of its label images.
-        kept: what the network has predicted for earlier trainings; None: nothing is kept, because another training of
-            the teacher would make it useless.
+        kept: the cache of the network's logits, shared between runs; None if nothing is cached, as for a teacher that
+            may be retrained.
         is_another: False for pseudo-labels that the source model wrote in place of an optional teacher.
-        train_labels: how many labeled frames of the target an entry of `teachers` has learned from.
+        train_labels: how many labeled frames of the target an entry of `teachers` was trained on.
     """
 
     sha256: str
@@ -47,9 +47,10 @@ class Teacher:
 
 
 def load_teacher(pair: DomainPair, source: TeacherSource | None, model_folder: Path | None) -> Teacher | None:
-    """Load another model that teaches; None if the student is its own teacher, or an optional one cannot be downloaded.
+    """Load a recipe's teacher; returns None if the student teaches itself or an optional teacher cannot be downloaded.
 
-    Label images teach where there is no `model_folder`. That of the kind "pseudo_labels" is the folder of these.
+    Without a `model_folder`, the label images in `source.folder` are the pseudo-labels. For the kind "pseudo_labels",
+    `model_folder` is the output of the stage `label`.
 
     Raises:
         UserError: there is no such model, its classes do not correspond to those of the pair, or a label image does not
@@ -78,18 +79,19 @@ def load_teacher(pair: DomainPair, source: TeacherSource | None, model_folder: P
         if smaller := SMALLER.get(str(source.folder)):
             _log.warning("trying '%s' in place of '%s', because %s", smaller, source.folder, error)
             return load_teacher(pair, source.model_copy(update={"folder": smaller}), model_path(smaller))
-        _log.warning("the start model labels the target without '%s', because %s", source.folder, error)
+        _log.warning("the source model labels the target without '%s', because %s", source.folder, error)
         return None
     sha256 = str(model.description["weights"]["sha256"])
-    partly = getattr(source, "offline", None) is not None  # the start model then labels the other classes
+    # With offline pseudo-labels, the source model labels the classes that the teacher lacks.
+    partly = getattr(source, "offline", None) is not None
     kept = kept_predictions(model, pair.label_space, partly, pair.workspace.predictions)
-    if source.kind == "recipe":  # another training of it would make kept predictions useless
+    if source.kind == "recipe":  # Retraining that recipe would invalidate cached logits.
         return Teacher(sha256, kept.network)
     return Teacher(sha256, kept.network, kept=kept)
 
 
 def _hash(images: Mapping[str, Path]) -> str:
-    """One hash of label images, which are given by the refs of their frames."""
+    """Compute one SHA-256 over label images, which are given as {frame reference: label file}."""
     hashes = hash_files({image: str(file) for image, file in images.items()}, None)
     every = "".join(f"{image} {known['sha256']}\n" for image, known in sorted(hashes.items()))
     return hashlib.sha256(every.encode()).hexdigest()
@@ -104,15 +106,15 @@ def labeled_offline(
     start: VideoNetwork | None = None,
     kept: KeptPredictions | None = None,
 ) -> Domain:
-    """Label frames of a domain with a network, which reads each of them as the first of a video.
+    """Write pseudo-labels for a domain's frames, predicting each without temporal context; return the labeled domain.
 
     Args:
-        network: with the classes of the domain; it is used in eval mode.
+        network: the teacher, with the classes of the domain; it is used in eval mode.
         domain: its own labels are not read, and the result has the new ones alone.
         folder: gets a label image for each frame; images that it has already are kept.
-        title: of the progress bar; empty: none is drawn.
-        start: the model that training starts from, where `config.start_weight` gives it a say beside `network`.
-        kept: what `network` has predicted for earlier trainings.
+        title: the title of the progress bar; no bar is drawn if it is empty.
+        start: the source model, which is ensembled with `network` by the weight `config.start_weight`.
+        kept: the cache of `network`'s logits from earlier runs.
     """
     places = [(video, k) for video in domain.videos for k in range(len(video.frames))]
     networks = [network] if start is None else [network, start]

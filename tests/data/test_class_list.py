@@ -186,9 +186,10 @@ def test_a_list_of_names_is_enough():
     space = check_params(params(label_spaces={"mine": ["road", "car"]})).pairs["street"].space
     assert (space.classes, space.tables) == (("road", "car"), {"own": {0: 0, 1: 1}})
     assert space.colors.tolist() == [[128, 64, 128], [0, 0, 142]]  # as in Cityscapes
-    with pytest.raises(UserError, match=r"'person' is no class of mine\. It has: road, car\. Add such names to `also`"):
+    message = r"'person' in table\.json is not a class of mine\. It has: road, car\. Add such names to `also`"
+    with pytest.raises(UserError, match=message):
         space.own_table({"0": "Road", "3": "person"}, "table.json")
-    with pytest.raises(UserError, match="'Car' is no class of mine; did you mean 'truck'"):
+    with pytest.raises(UserError, match=r"'Car' in table\.json is not a class of mine; did you mean 'truck'"):
         find_label_space("mine", check_params(params(label_spaces={"mine": ["road", "truck"]})).label_spaces).own_table(
             {"0": "Car"}, "table.json"
         )

@@ -229,7 +229,7 @@ def test_other_tables_of_ids(tmp_path):
     assert sorted(json.loads(manifest.labels).values()) == ["car", "street"]
     raw = parse(experiment_text("street"))
     raw["data_sets"]["street_plain"] = {"kind": "folder", "root": str(root), "table": "labelmap.txt"}
-    with pytest.raises(UserError, match=r"data_sets\.street_plain: .*'street' is no class of camvid11"):
+    with pytest.raises(UserError, match=r"data_sets\.street_plain: 'street' in the class list .* of camvid11"):
         check_params(json.dumps(raw))
 
 

@@ -185,7 +185,7 @@ def test_a_class_that_the_pair_lacks_is_refused_at_once(tmp_path):
     raw = parse(experiment_text("footage"))
     raw["data_sets"]["footage"] |= {"videos": "*.mp4", "labels": {"folder": str(tmp_path), "table": str(path)}}
     with pytest.raises(
-        UserError, match=r"mine\.json: 'pedestrian' is no class of cityscapes19; did you mean 'person'\?"
+        UserError, match=r"'pedestrian' in .*mine\.json is not a class of cityscapes19; did you mean 'person'\?"
     ):
         check_params(json.dumps(raw))
     path.write_text('{"0": "Road", "1": "sidewlk"}')

@@ -155,7 +155,7 @@ def test_options_that_do_not_fit_are_one_sentence(frames, monkeypatch, capsys):
         (["--frames", "photos", "--labels", "photoz"], "no folder"),
         (
             ["--frames", "photos", "--labels", "labels", "--table", "camvid"],
-            "unknown table of ids 'camvid'; did you mean",
+            "unknown label mapping 'camvid'; did you mean",
         ),
     ):
         assert evaluate("first", *words) == 2

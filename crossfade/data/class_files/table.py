@@ -14,7 +14,7 @@ NAMES = (
     "name", "classname", "labelname", "categoryname", "class", "label", "names", "classnames", "classes", "labels",
     "category", "title",
 )  # fmt: skip
-"""Titles of the column of names, the most certain ones first."""
+"""Accepted headers for the column of class names, in order of preference."""
 _ID = re.compile(
     r"(class|label|pixel|train|semantic|mask|gr[ae]y|category)?(id|idx|index|value|number|no|nr|tag)|class|label|gr[ae]y"
 )
@@ -24,7 +24,7 @@ _CHANNELS = (("r", "g", "b"), ("red", "green", "blue"))
 
 
 def whole_number(value: Any) -> int | None:
-    """Read a value such as 7, "7" or "7.0", as spreadsheets write it; None for anything else."""
+    """Parse an integer such as 7, "7" or "7.0", as spreadsheets write it; returns None for anything else."""
     found = re.fullmatch(r"([-+]?\d{1,18})(\.0*)?", str(value).strip())
     return int(found[1]) if found else None
 
@@ -42,13 +42,13 @@ def parse_color(value: Any) -> list[int] | None:
 
 
 def is_title(cell: str) -> bool:
-    """Tell whether a word is a usual title of a column."""
+    """Return whether a cell is a common column header, such as "name", "id" or "color"."""
     key = plain(cell)
     return key in (*NAMES, *_CHANNELS[0], *_CHANNELS[1]) or any(p.fullmatch(key) for p in (_ID, _NO_ID, _COLOR))
 
 
 def from_table(rows: Sequence[Mapping[str, Any]], where: str) -> list[Entry]:
-    """Read one class from each row, {title of a column: value}. Columns of other things are skipped.
+    """Read one class from each row, given as {column header: value}; columns other than name, id and color are skipped.
 
     Raises:
         UserError: no column has the names, or it is not clear which column has the ids.
@@ -84,7 +84,7 @@ def from_table(rows: Sequence[Mapping[str, Any]], where: str) -> list[Entry]:
 
 
 def _id_column(numbers: Mapping[str, Sequence[Any]], where: str) -> Sequence[Any]:
-    """Choose the column of ids among those of whole numbers; there may be none."""
+    """Return the integer column that holds the class ids, or nothing; raises UserError if that is ambiguous."""
     named = [title for title in numbers if _ID.fullmatch(plain(title))]
     named = named or [title for title in numbers if not plain(title)]  # the index that pandas writes
     rival = next((t for t in named if [*map(whole_number, numbers[t])] != [*map(whole_number, numbers[named[0]])]), "")

@@ -19,7 +19,7 @@ _FORMS = "write each line as `road`, `7 road` or `road, 128, 64, 128`"
 
 @dataclass
 class _Line:
-    """A line without a header above it, taken apart.
+    """One parsed line of a class list that has no header.
 
     Attributes:
         runs: each group of neighboring numbers.
@@ -41,7 +41,7 @@ class _Line:
 
 
 def from_text(text: str, where: str) -> list[Entry]:
-    """Read the classes of a text; UserError if a line is not understood, or may mean two things."""
+    """Parse a text file of classes; raises UserError if a line is not understood or is ambiguous."""
     lines = [(number, line) for number, line in enumerate(text.splitlines(), 1) if not _SKIPPED.fullmatch(line)]
     table = _with_header([line for _, line in lines], where)
     if table is not None:
@@ -67,7 +67,7 @@ def from_text(text: str, where: str) -> list[Entry]:
 
 
 def _with_header(lines: Sequence[str], where: str) -> list[dict[str, str]] | None:
-    """Return the rows below a header that has a title for the names; None if there is no such header."""
+    """Parse the lines as a table and return its rows, or None if there is no header with a column of class names."""
     for start, header in enumerate(lines[:6]):  # a caption may stand above it
         delimiter = next((mark for mark in "\t;|, " if mark in header.strip(" ")), None)
         if delimiter is None or "=" in header:
@@ -101,7 +101,7 @@ def _cells(line: str, delimiter: str) -> list[str]:
 
 
 def _take_apart(number: int, text: str, where: str) -> _Line:
-    """Find the name, the numbers, a color in hexadecimal digits, and what follows an equals sign."""
+    """Parse a line into its class name, its numbers, a hex color, and the aliases or ids after an equals sign."""
     line = _Line(number, text)
     rest = re.sub(r"^\s*[-*•]\s+|\s+(#(?![0-9a-f]{6}\b)|//).*", "", text, flags=re.IGNORECASE).strip()
     if found := re.search(r"#[0-9a-f]{6}\b", rest, re.IGNORECASE):
@@ -132,7 +132,7 @@ def _take_apart(number: int, text: str, where: str) -> _Line:
 
 
 def _detach_last_numbers(lines: Sequence[_Line]) -> None:
-    """Take the numbers off names such as "road 2", unless they count things of one kind, as in "lane 1", "lane 2"."""
+    """Split trailing ids off names such as "road 2", unless they belong to the names, as in "lane 1", "lane 2"."""
     ends = [(line, found) for line in lines if (found := re.fullmatch(rf"(.*?)((?:\s+{_NUMBER})+)", line.name))]
     stems, numbers = ({found[k] for _, found in ends} for k in (1, 2))
     are_all = len(ends) == len(lines) and len(stems) > 1 and len(numbers) == len(ends)
@@ -143,7 +143,7 @@ def _detach_last_numbers(lines: Sequence[_Line]) -> None:
 
 
 def _without_titles(lines: list[_Line], where: str) -> list[_Line]:
-    """Remove the lines above the first class; UserError if one of them may be a class, which would shift all ids."""
+    """Remove title lines above the first class; raises UserError if one could be a class, which would shift all ids."""
     first = next((k for k, line in enumerate(lines) if line.runs or line.ids or line.color), 0)
     has_ids = [line for line in lines if line.ids or any(len(run) != 3 for run in line.runs)]
     if len(has_ids) > first:

@@ -1,4 +1,4 @@
-"""Configuration of a folder of one's own."""
+"""Configuration of the data set kind `folder`: the user's own images or videos."""
 
 from collections.abc import Iterator
 from pathlib import Path
@@ -19,14 +19,14 @@ class OwnFolderConfig(FolderConfig):
     """Configuration of a folder of images or videos. Paths are relative to `root`.
 
     Attributes:
-        images: the folder of the images, or a pattern of their paths; without it, names and pixels tell.
+        images: the folder of the images, or a glob pattern; by default they are detected by name and content.
         labels: the folder of the labels, or the export of a labeling tool. Without it, they are looked for below
             `root`; false: there are none.
-        table: what the ids in the labels mean: "own" (those of the pair's `label_space`), a table of ids that
+        table: what the ids in the labels mean: "own" (those of the pair's `label_space`), a label mapping that
             `crossfade labels NAME` shows, or a file that lists classes.
-        splits: {split: a list of images, a pattern of their paths, or a share of them}. Without it, folders such as
-            `train` and `val` count, or the lists train.txt and val.txt; else the last fifth is "val".
-        sequences: whether the images of a folder are the frames of a video; without it, the pictures tell.
+        splits: {split: a list of images, a pattern of their paths, or a fraction of them}. By default, folders such as
+            `train` and `val` are used, or the lists train.txt and val.txt; otherwise the last fifth is "val".
+        sequences: whether the images of a folder are the frames of a video; by default this is detected.
         rate: frames per second of sequences and videos.
         frames: the largest number of images in a split, evenly spread, labeled ones first.
     """
@@ -42,13 +42,13 @@ class OwnFolderConfig(FolderConfig):
 
     @property
     def table_file(self) -> Path | None:
-        """The file that `table` names."""
+        """The path of the class list if `table` is a file, otherwise None."""
         path = expanded(self.root).resolve() / expanded(self.table)
         return path if path.suffix.lower() in LISTS else None
 
 
 def input_paths(config: OwnFolderConfig) -> Iterator[tuple[str, Path]]:
-    """Yield (key, path) of everything that is read."""
+    """Yield (configuration key, path) for every file or folder that the data set reads."""
     yield from usual_paths(config)
     if config.table_file is not None:
         yield "table", config.table_file

@@ -1,4 +1,4 @@
-"""Indexes any folder of images, with or without labels, where it is; a folder of videos is read as footage."""
+"""Indexes a folder of images in place, with or without labels; a folder of videos is read as footage."""
 
 from collections.abc import Sequence
 from dataclasses import replace
@@ -49,7 +49,7 @@ def prepare(config: OwnFolderConfig, folder: Path, workers: int = 1) -> Manifest
 
 
 def find_files(config: OwnFolderConfig) -> Files:
-    """Find the images, in order, and their labels; UserError if there are labels, but none of them fits an image."""
+    """Find the images, in order, and their labels; raises UserError if labels exist but none matches an image."""
     root = existing_folder(config.root)
     place = real_path(root / expanded(config.labels)) if config.labels else root
     if not place.exists():
@@ -75,7 +75,7 @@ def find_files(config: OwnFolderConfig) -> Files:
 
 
 def _matches(config: OwnFolderConfig, root: Path, place: Path, found: Sorted) -> Matches[str]:
-    """Match the images with the labels at the place that the user has named, or else with those among the pictures."""
+    """Match the images with the labels at the user's `labels` path or, by default, with those found below `root`."""
 
     def unused(pictures: Sequence[Picture], reason: str) -> list[str]:
         return left_out([root / p.path for p in pictures], "picture", reason)
@@ -98,7 +98,7 @@ def _matches(config: OwnFolderConfig, root: Path, place: Path, found: Sorted) ->
 
 
 def as_footage(config: OwnFolderConfig) -> FootageConfig:
-    """Configure a folder of videos as footage; the share of "val" also divides its labeled frames."""
+    """Build the footage configuration for a folder of videos; the "val" fraction also splits its labeled frames."""
     root = existing_folder(config.root)
     videos = list_pictures(root, VIDEO_SUFFIXES)
     if not videos:

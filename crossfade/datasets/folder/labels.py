@@ -1,4 +1,4 @@
-"""Prepares the labels of a folder for its manifest, which reads only PNGs of ids: all other forms are converted."""
+"""Converts the labels of a folder to PNGs of class ids, the only form that a manifest can read."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass, field
@@ -22,7 +22,7 @@ CONVERTED = "labels.zip"
 
 @dataclass(frozen=True)
 class Labels:
-    """Labels that are ready to be read: {label: ref of its ids}, the table of these ids, and sentences for the user."""
+    """Converted labels: {label file: reference to its PNG of ids}, their label mapping, and notes for the user."""
 
     refs: dict[Path, str] = field(default_factory=dict)
     table: str = UNLABELED
@@ -52,16 +52,16 @@ def read_labels(labels: Sequence[Label | Path], config: OwnFolderConfig, folder:
 
 
 def id_table(config: OwnFolderConfig) -> IdTable:
-    """Read the table of ids that a configuration names."""
+    """Read the label mapping that `config.table` names."""
     return read_table(str(config.table_file or config.table))
 
 
 def table_of(config: OwnFolderConfig) -> str:
-    """Return that table as label spaces take it: its name or, for a file, its JSON text."""
+    """Return the label mapping in the form that `LabelSpace.table` takes: a built-in name, or JSON text for a file."""
     return config.table if config.table_file is None else id_table(config).labels
 
 
 def check_classes(config: OwnFolderConfig, space: LabelSpace) -> None:
-    """Raise a UserError if a label space lacks a class of the labels' table, provided that the table's file exists."""
+    """Raise a UserError if the label mapping has a class that the label space lacks; a missing file is not checked."""
     if config.labels is not False and (config.table_file is None or config.table_file.is_file()):
         space.table(table_of(config))

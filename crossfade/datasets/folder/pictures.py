@@ -1,4 +1,4 @@
-"""Reads from the paths of pictures which frame they show, whether they are photos or labels, and which belong together.
+"""Infers from file paths which frame an image file shows, whether it is a photo or a label, and which files pair up.
 
 Pictures of the same frame are, for example, "train/images/a.jpg" and "train/masks/a.png", "a.jpg" and "a_mask.png",
 "a.jpg" and "a.png", and "leftImg8bit/val/a_leftImg8bit.png" and "gtFine/val/a_gtFine_labelIds.png".
@@ -24,19 +24,19 @@ _ONLY_WORDS = re.compile(rf"({WORD}[_\-. ]+)*{WORD}", re.IGNORECASE)
 _IS_OTHER = re.compile(OTHER).fullmatch
 _IS_LABEL = re.compile(f"{LABEL}|l").fullmatch
 _NAME = re.compile(rf"((?:{WORD}[_\-. ]+)*)(.*?)((?:[_\-. ]+(?:{WORD}|l))*)", re.IGNORECASE)
-"""The name of a frame between words that say what a picture shows of it."""
+"""Splits a file name into prefix, frame name and suffix; prefix and suffix are words such as "image" or "mask"."""
 
 
 @dataclass(frozen=True)
 class Picture:
-    """A picture below a folder, and what its path, relative to that, says about it.
+    """An image file, and what can be inferred from its path relative to the data set's folder.
 
     Attributes:
         split: the split that a folder above it names, if one does.
         folder: the other folders above it, without words such as "images".
-        name: of the frame that it shows.
+        name: the name of the frame that it shows.
         kind: "image", "label" or "other", such as depth.
-        colored: whether its name says that it shows colors.
+        colored: whether its path contains a word such as "color", as color-coded labels do.
     """
 
     path: str
@@ -48,7 +48,7 @@ class Picture:
 
 
 def describe(path: str) -> Picture:
-    """Read what the path of a picture says about it."""
+    """Infer the split, the frame name and the kind of an image file from its path."""
     above, _, file = unicodedata.normalize("NFC", path).rpartition("/")  # macOS stores é as two characters
     split, folder, words = _place(above)
     before, name, behind = _parts(PurePosixPath(file).stem)
@@ -58,14 +58,14 @@ def describe(path: str) -> Picture:
 
 
 def is_named_by_chance(path: str) -> bool:
-    """Tell whether only a word inside a folder's longer name, as in "traffic_flow", says that a picture is no photo."""
+    """Return whether a file counts as a non-photo only because of a word in a folder name, as in "traffic_flow"."""
     *folders, file = path.split("/")
     return describe("/".join([*filter(_ONLY_WORDS.fullmatch, folders), file])).kind == "image"
 
 
 @cache
 def _place(above: str) -> tuple[str | None, str, str]:
-    """Take the path of a folder apart: the split, the other folders, and the words for kinds of pictures."""
+    """Split a folder path into the split's name, the remaining folders, and words such as "images" or "masks"."""
     split, folders, words = None, [], ""
     for part in PurePosixPath(above).parts:
         if found := _SPLIT.fullmatch(part):
@@ -93,9 +93,9 @@ def list_pictures(root: Path, suffixes: Iterable[str]) -> list[str]:
 
 
 def sort_out(paths: Sequence[str], chosen: str | None) -> tuple[list[Picture], list[Picture]]:
-    """Return the images and the labels among pictures, by their paths relative to the data set's folder.
+    """Separate images from labels by their paths, which are relative to the data set's folder.
 
-    `chosen` is the folder of the images, or a pattern of their paths; without it, their names tell.
+    `chosen` is the folder of the images, or a glob pattern for them; without it, file and folder names decide.
     """
     pictures = [describe(path) for path in paths]
     if chosen is not None:
@@ -103,7 +103,8 @@ def sort_out(paths: Sequence[str], chosen: str | None) -> tuple[list[Picture], l
         taken = {*images}
         return images, [p for p in pictures if p.kind == "label" and p not in taken]
     images = [p for p in pictures if p.kind == "image"]
-    if not images and not any(p.path.lower().endswith(".png") for p in pictures):  # no labels: "segment-7/a.jpg"
+    # Labels are PNGs, so a path such as "segment-7/a.jpg" only sounds like one.
+    if not images and not any(p.path.lower().endswith(".png") for p in pictures):
         return [p for p in pictures if p.kind == "label"], []
     same: dict[tuple[str | None, str, str], list[Picture]] = defaultdict(list)
     for picture in images:
@@ -118,13 +119,14 @@ def sort_out(paths: Sequence[str], chosen: str | None) -> tuple[list[Picture], l
 def match(images: Sequence[Picture], labels: Sequence[Picture]) -> dict[str, str]:
     """Return {path of an image: path of its label}, by split, folder and name, or by as many of these as both have.
 
-    Of several labels in one folder, that of ids is preferred to that of colors.
+    If a folder has several labels for one image, the one with ids is preferred to the color-coded one.
 
     Raises:
         UserError: no image has a label, one has several in different folders, or a label fits several images.
     """
     folders = [{part for p in side for part in p.folder.split("/")} for side in (images, labels)]
-    shared = folders[0] & folders[1] - {""}  # not "left" and "truth" in "drive/left/0.png" and "drive/truth/0.png"
+    # Only folder names on both sides count: not "left" and "truth" in "drive/left/0.png" and "drive/truth/0.png".
+    shared = folders[0] & folders[1] - {""}
     keys: tuple[Callable[[Picture], object], ...] = (
         lambda p: (p.split, p.folder, p.name),
         lambda p: (p.folder, p.name),

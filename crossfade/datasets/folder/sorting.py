@@ -1,4 +1,4 @@
-"""Sorts the pictures below a folder into frames, labels and others, by their names and then by their pixels."""
+"""Classifies the image files below a folder as frames, labels or other files, first by name and then by content."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
@@ -12,12 +12,12 @@ from crossfade.datasets.folder.pictures import Picture, describe, is_named_by_ch
 
 @dataclass(frozen=True)
 class Sorted:
-    """The pictures below a folder, each in the order of `list_pictures`.
+    """The image files below a folder, grouped by kind; each group is in the order of `list_pictures`.
 
     Attributes:
         images: the frames.
-        labels: the pictures that are called labels.
-        masks: the pictures that are not called labels, but look like them.
+        labels: the files whose paths mark them as labels.
+        masks: the files that look like labels, although their paths do not say so.
         others: the rest, such as depth maps.
         are_flat: whether all frames look like labels, as flat renderings do too.
     """
@@ -30,10 +30,11 @@ class Sorted:
 
 
 def sort_pictures(root: Path, chosen: str | None = None, without: Path | None = None) -> Sorted:
-    """Sort the pictures below `root`, except for those below `without`.
+    """Classify the image files below `root`, except for those below `without`.
 
-    Names decide first, and pixels correct them: a picture of a few flat colors is no frame where there are photos, and
-    a photo is no label unless it shares its name with a frame. `chosen`, a folder or a pattern, names the frames.
+    Names decide first, and the content corrects them: an image of a few flat colors is not a frame if there are also
+    photos, and a photo is not a label unless it shares its name with a frame. `chosen`, a folder or a glob pattern,
+    selects the frames explicitly.
     """
     paths = list_pictures(root, IMAGE_SUFFIXES)
     if without is not None and without.is_relative_to(root):
@@ -63,10 +64,10 @@ def sort_pictures(root: Path, chosen: str | None = None, without: Path | None = 
 
 
 def label_pictures(place: Path, frames: Sequence[Path] = ()) -> list[Picture]:
-    """List the pictures at a place that the user has named for labels, without the `frames` and other photos.
+    """List the image files in the user's label folder, leaving out the `frames` and other photos.
 
-    Where all look like photos or are JPEGs, all are listed, so that the reader says what is wrong with them. Those
-    that a labeling tool has exported with its annotations are not.
+    If all files look like photos or are JPEGs, all are listed, so that `LabelReader` can report what is wrong with
+    them. Photos that a labeling tool has exported with its annotations are never listed.
     """
     folders = {folder: folder.resolve() for folder in {frame.parent for frame in frames}}
     taken, real = {folders[frame.parent] / frame.name for frame in frames}, place.resolve()

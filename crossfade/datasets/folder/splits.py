@@ -21,23 +21,23 @@ from crossfade.datasets.labeled.matching import Label
 from crossfade.errors import UserError
 
 SHARES: Mapping[str, float] = {"train": 0.8, "val": 0.2}
-"""The splits of a folder that has none."""
+"""The default split fractions, for a folder that defines no splits."""
 LISTS = ("", "ImageSets/Segmentation/")
 """Folders in which train.txt and val.txt are looked for."""
 CLIP = 12
-"""Frames of a clip, of which some are chosen if a sequence has more than `frames`."""
+"""Length of the clips that sequences are cut into when `frames` limits the size of a split."""
 COMPARED = 20
-"""Pairs of neighboring images that tell whether a folder is a video."""
+"""Number of neighboring image pairs that are compared to detect whether a folder is a video."""
 ALIKE = 0.5
-"""Change from one image to the next, relative to that between distant ones, below which a folder is a video."""
+"""A folder is a video if neighboring images differ by less than this fraction of what distant ones do."""
 
 NEARBY = 0.1
-"""Share of the images by which the end of a split may move to the end of a sequence."""
+"""Largest fraction of the images by which a split boundary may move to coincide with the end of a sequence."""
 
 
 @dataclass(frozen=True)
 class Files:
-    """What a folder holds.
+    """The images and labels that were found in a folder.
 
     Attributes:
         root: the folder.
@@ -57,7 +57,7 @@ class Files:
 def find_videos(config: OwnFolderConfig, files: Files) -> list[tuple[str, Sequence[Picture]]]:
     """Return (split, images) of every video; a single image is a video of one frame.
 
-    UserError if a list names a missing image, or a split has no image.
+    Raises a UserError if a list names a missing image, or a split has no image.
     """
     sequences = _is_video(files) if config.sequences is None else config.sequences
     found: list[tuple[str, Sequence[Picture]]] = []
@@ -76,7 +76,7 @@ def find_videos(config: OwnFolderConfig, files: Files) -> list[tuple[str, Sequen
 
 
 def _splits(config: OwnFolderConfig, files: Files) -> dict[str, Sequence[Picture]]:
-    """Return {split: its images}."""
+    """Assign the images to splits by `config.splits`, by folder names, by list files, or else by `SHARES`."""
     found: dict[str, Sequence[Picture]] = {}
     named = {picture.split for picture in files.images if picture.split}
     if not config.splits and "train" in named and len(named) > 1:
@@ -98,9 +98,9 @@ def _splits(config: OwnFolderConfig, files: Files) -> dict[str, Sequence[Picture
 
 
 def _divided(images: Sequence[Picture], shares: Sequence[float], files: Files) -> list[Sequence[Picture]]:
-    """Divide the images into consecutive parts, by shares of the labeled ones, so that each part has some.
+    """Divide the images into consecutive parts, each of which gets its fraction of the labeled images.
 
-    A part ends with a sequence if one ends nearby, so that parts do not share a street.
+    A boundary moves to the end of a sequence if one is nearby, so that two splits do not show the same scene.
     """
     labeled = [k for k, image in enumerate(images) if image.path in files.labels]
     labeled = labeled if len(labeled) >= len(shares) else [*range(len(images))]
@@ -129,7 +129,8 @@ def _listed(files: Files, value: str) -> Sequence[Picture]:
     for number, line in read_lines(files.root / value, "correct `splits`"):
         named = describe(listed_paths(line)[0])
         parts = [*PurePosixPath(named.folder).parts, named.name]
-        forms = (named.path, *("/".join(parts[k:]) for k in range(len(parts))))  # the first may be of another machine
+        # Leading folders are dropped one by one, because the list may have been written on another machine.
+        forms = (named.path, *("/".join(parts[k:]) for k in range(len(parts))))
         picture = next((known[form] for form in forms if form in known), None)
         if picture is None:
             raise UserError(
@@ -141,7 +142,7 @@ def _listed(files: Files, value: str) -> Sequence[Picture]:
 
 
 def _is_video(files: Files) -> bool:
-    """Tell whether neighboring images are much more alike than distant ones."""
+    """Return whether the images are video frames, that is, neighboring ones are much more alike than distant ones."""
     pairs = spread_evenly([(a, b) for a, b in pairwise(files.images) if _sequence(a) == _sequence(b)], COMPARED)
     if len(pairs) < 3:
         return False
@@ -157,5 +158,5 @@ def _is_video(files: Files) -> bool:
 
 
 def _sequence(picture: Picture) -> str:
-    """Return the folder of an image, and its name without the number of the frame."""
+    """Return the sequence that an image belongs to: its folder and its name without the trailing frame number."""
     return re.sub(r"\d+$", "", f"{picture.path.rpartition('/')[0]}/{picture.name}")

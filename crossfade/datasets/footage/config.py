@@ -14,7 +14,7 @@ class FootageLabels(BaseModel):
 
     Attributes:
         folder: contains the label images, as large as the frames; or the export of a labeling tool (docs/own-data.md).
-        table: what the ids mean: a table of ids that a label space knows (`crossfade labels NAME` lists them:
+        table: what the ids mean: a built-in label mapping (`crossfade labels NAME` lists them:
             "cityscapes_ids", "camvid11", …), "own" for the ids of the pair's `label_spaces` entry, or a file that lists
             classes, in any of the forms of crossfade/data/class_list.py.
         for_oracle: share of the labeled clips, the first ones, that go to split "train" instead of "val"; only the
@@ -40,16 +40,16 @@ class FootageConfig(BaseModel):
             few otherwise.
         clips: the largest number of clips that are kept, evenly spaced over all clips that were found.
         height: larger frames are reduced to this height, pixels.
-        cut: a new shot begins where the image changes this many times as much as around it. A false cut costs one clip;
+        cut: a cut is detected where the frame difference is this many times its local median. A false cut loses a clip;
             a missed cut leads to optical flow between unrelated images.
         still: parts in which nothing moves are left out (a parked car, frames that were stored twice): those whose
             image changes by less than this on average, in gray levels of 255 from frame to frame, and no spot of it by
             five times as much. 0 keeps them.
         validation: share of the clips that form the split "val", the last ones; they are never trained on.
-        validation_of_each: these are the last clips of each video, in proportion to its clips, and not the last of all.
+        validation_of_each: whether "val" takes the last clips of each video, proportionally, not the last overall.
         labels: label images for some frames. Clips around these are kept in addition, for evaluation, and no other clip
             overlaps them.
-        train_labels: label images for other frames, which a recipe with `train_labels` learns from. Clips around these
+        train_labels: label images for other frames, on which a recipe with `train_labels` trains. Clips around these
             are in split "train"; `for_oracle` has no effect here.
     """
 
@@ -82,7 +82,7 @@ class FootageConfig(BaseModel):
 
 
 def input_paths(config: FootageConfig) -> Iterator[tuple[str, Path]]:
-    """(key, path) of everything that a configuration refers to; patterns are not resolved."""
+    """Yield (configuration key, path) for every input of the footage; glob patterns are not expanded."""
     yield from (("videos", expanded(pattern)) for pattern in config.patterns)
     for key, labels in (("labels", config.labels), ("train_labels", config.train_labels)):
         if labels is not None:

@@ -16,7 +16,7 @@ from crossfade.io.files import expanded
 
 
 def find_videos(patterns: Sequence[str]) -> list[Path]:
-    """The videos and folders of frames that patterns match, in order, each once; UserError if one matches nothing."""
+    """List the videos and frame folders that the patterns match, each once; raises UserError if one matches nothing."""
     found: dict[Path, Path] = {}
     for path in (path for pattern in patterns for path in _matches(pattern)):
         found.setdefault(real_path(path), path)
@@ -24,10 +24,10 @@ def find_videos(patterns: Sequence[str]) -> list[Path]:
 
 
 def open_videos(patterns: Sequence[str], most: int | None = None) -> tuple[dict[Path, FrameSource], list[str]]:
-    """Open what patterns match, at most `most`; a video that cannot be read does not keep the others from being read.
+    """Open up to `most` of the videos that the patterns match, skipping those that cannot be read.
 
-    Returns {path: its frames, of a damaged video those that are left}, and sentences on the videos that are left out.
-    UserError if a pattern matches nothing, a video that is named itself is damaged, or no video can be read.
+    Returns {path: frame source} and a note for each skipped video; a damaged video yields its readable frames. Raises a
+    UserError if a pattern matches nothing, an explicitly named video is damaged, or no video can be read.
     """
     named = {real_path(expanded(pattern)) for pattern in patterns}
     found: dict[Path, FrameSource] = {}
@@ -47,7 +47,7 @@ def open_videos(patterns: Sequence[str], most: int | None = None) -> tuple[dict[
 
 
 def listing(raw: Mapping[str, Any]) -> str:
-    """The number of videos of a valid section, and a digest of the names, sizes and times of change of all files."""
+    """Return a fingerprint of the footage: the number of videos, and a hash of file names, sizes and change times."""
     config = FootageConfig.model_validate(raw)
     paths = find_videos(config.patterns)
     labels = [path for key, path in input_paths(config) if key != "videos"]
@@ -58,7 +58,7 @@ def listing(raw: Mapping[str, Any]) -> str:
 
 
 def left_out(patterns: Sequence[str]) -> dict[str, list[Path]]:
-    """{description: paths} of everything in the named folders that is not read."""
+    """List the entries of the given folders that are not read, as {kind of entry: paths}."""
     found: dict[str, list[Path]] = defaultdict(list)
     for folder in (path for path in map(expanded, patterns) if path.is_dir()):
         videos = files_with_suffix(folder, VIDEO_SUFFIXES)
@@ -70,7 +70,7 @@ def left_out(patterns: Sequence[str]) -> dict[str, list[Path]]:
 
 
 def _matches(pattern: str) -> list[Path]:
-    """The videos that one pattern matches, in order; a folder without videos is a folder of frames."""
+    """List the videos that one pattern matches, in order; a folder without videos counts as a folder of frames."""
     path = expanded(pattern)
     if path.is_dir():
         videos = files_with_suffix(path, VIDEO_SUFFIXES)

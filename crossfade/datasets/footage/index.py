@@ -1,6 +1,6 @@
 """The user's own footage: videos or folders of frames, mostly without labels, from which clips for training are kept.
 
-Every video is read once, small and gray, to find its cuts and the parts in which nothing moves; the rest is divided
+A first pass over grayscale thumbnails finds the cuts and the static parts of every video; the rest is divided
 into clips. Some of the clips, evenly spaced over all of them, are then read once more and kept, as a zip file of JPEGs
 each. Memory does not grow with the length of the footage.
 """
@@ -47,13 +47,13 @@ SELECTION = "selection.json"
 
 @dataclass(frozen=True)
 class Labeled:
-    """A kept clip around labeled frames, and the position, in the footage, of the video that is its `source`."""
+    """A stored clip around labeled frames; `source` is the index of the video that it was taken from."""
 
     source: int
     video: Video
 
     def overlaps(self, stretch: Stretch, surveys: Sequence[Survey]) -> bool:
-        """Whether a stretch overlaps the clip in time."""
+        """Return whether a candidate clip overlaps this clip in time."""
         if stretch.video != self.source:
             return False
         times = surveys[stretch.video].times[stretch.first : stretch.first + stretch.count]
@@ -63,13 +63,14 @@ class Labeled:
 def prepare(config: FootageConfig, folder: Path, workers: int = 1) -> Manifest:
     """Select the clips and write them below `folder`; `folder`/manifest.parquet is written last.
 
-    UserError if there is no footage, a file cannot be read, or there are too few clips in which something moves.
+    Raises a UserError if there is no footage, a file cannot be read, or too few clips contain motion.
     """
     footage, sentences = open_videos(config.patterns)
     sources = [*footage.values()]
     unread = left_out(config.patterns).items()
     sentences += [f"left out {len(members)} {kind}, first {members[0]}" for kind, members in unread]
-    seconds = sum((s.count or 0) / (s.rate or config.rate) for s in sources) or None  # as far as files state it
+    # The duration is known only for files that state their frame count.
+    seconds = sum((s.count or 0) / (s.rate or config.rate) for s in sources) or None
     with ProgressBar(f"surveying {folder.name}", seconds, "percent") as bar:
         surveys = [survey_video(source, config.rate, bar.advance) for source in sources]
     sentences += [note for source in sources for note in source.notes]
@@ -111,7 +112,7 @@ def prepare(config: FootageConfig, folder: Path, workers: int = 1) -> Manifest:
 
 
 def _splits(groups: Sequence[int], held_out: int) -> list[str]:
-    """The split of each clip, given its group: the last ones of the groups are "val", in proportion to their sizes."""
+    """Assign `held_out` clips to "val": the last ones of each group, in proportion to its size; others to "train"."""
     wanted, splits = Counter(spread_evenly(groups, held_out)), []
     for group in reversed(groups):
         splits.append("val" if wanted[group] > 0 else "train")
@@ -120,13 +121,13 @@ def _splits(groups: Sequence[int], held_out: int) -> list[str]:
 
 
 def _unlabeled(config: FootageConfig, surveys: Sequence[Survey], labeled: Sequence[Labeled]) -> list[Stretch]:
-    """All clips that could be kept, without those that overlap a clip around labeled frames."""
+    """List all candidate clips that do not overlap a clip around labeled frames."""
     found = [stretch for v, survey in enumerate(surveys) for stretch in find_stretches(v, survey, config)]
     return [stretch for stretch in found if not any(clip.overlaps(stretch, surveys) for clip in labeled)]
 
 
 def _too_little(config: FootageConfig, surveys: Sequence[Survey], labeled: Sequence[Labeled], least: int) -> UserError:
-    """Why footage has fewer than `least` clips: it is too short, or nothing moves. Not every reader has `still`."""
+    """Build the error for footage with fewer than `least` clips, which is either static or too short."""
     first, *others = config.patterns
     footage = first + (f" and {len(others)} more" if others else "")
     if len(_unlabeled(config.model_copy(update={"still": 0.0}), surveys, labeled)) >= least:
@@ -144,7 +145,7 @@ def _too_little(config: FootageConfig, surveys: Sequence[Survey], labeled: Seque
 def _write_stretches(
     source: FrameSource, survey: Survey, wanted: Sequence[tuple[Stretch, str]], config: FootageConfig, folder: Path
 ) -> Iterator[Video]:
-    """Read one video once more and write the wanted stretches, which are in order, each to its split."""
+    """Decode a video a second time and write each selected clip to its split; `wanted` must be in temporal order."""
     pending = iter(wanted)
     current = next(pending, None)
     images: list[np.ndarray] = []
@@ -164,9 +165,9 @@ def _write_stretches(
 def _keep_labeled(
     folder: Path, config: FootageConfig, table: IdTable, footage: Mapping[Path, FrameSource], surveys: Sequence[Survey]
 ) -> tuple[list[Labeled], str]:
-    """Write the clips around labeled frames, and return them with the table of their ids.
+    """Write the clips around labeled frames, and return them with their label mapping.
 
-    The first clips are for the oracle, if `for_oracle` asks for any.
+    The first `for_oracle` fraction of the evaluation clips goes to the split "train", for the supervised oracle.
     """
     given = filter(None, (config.labels, config.train_labels))
     matches = {labels: match_footage(labels, [*footage], [*footage.values()]) for labels in given}
@@ -204,7 +205,7 @@ def _plan_labeled(
     surveys: Sequence[Survey],
     scored: Sequence[LabeledClip] = (),
 ) -> list[LabeledClip]:
-    """The clips around the frames of one folder of labels; no frame of theirs is in one of the clips `scored`."""
+    """Plan the clips around the frames of one label folder, without overlapping the evaluation clips `scored`."""
     plans: list[LabeledClip] = []
     alone: list[Path] = []
     sources = [*footage.values()]

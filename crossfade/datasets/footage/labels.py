@@ -38,17 +38,17 @@ __all__ = [
 ]  # fmt: skip
 
 Place = tuple[int, int]
-"""The position of a video in the footage, and the index of a frame in it."""
+"""A frame of the footage, as (index of the video, index of the frame in it)."""
 
 LONGEST = 5
-"""Largest length of a clip around labeled frames, in lengths of other clips; such a clip is held in memory."""
+"""Maximum length of a clip around labeled frames, as a multiple of the usual length; such a clip is held in memory."""
 
 FEWEST = 3
-"""Smallest number of frames of a clip: enough for two spans of optical flow."""
+"""Minimum number of frames per clip, which allows optical flow over distances of one and two frames."""
 
 
 _NUMBER = re.compile(r"(?:(?:frame|image|img|label|mask)s?[_\-. ]?)?(\d+)", re.IGNORECASE)
-"""A name that says the frame, but not the video."""
+"""Matches a file name that has a frame number but no video name, such as "frame_000012"."""
 
 
 @dataclass(frozen=True)
@@ -66,7 +66,7 @@ class LabeledClip:
 
 
 def check_classes(config: FootageConfig, space: LabelSpace) -> None:
-    """Raise a UserError if a label space lacks a class of a table that the user wrote, as far as the file is there."""
+    """Raise a UserError if the user's class list has a class that the label space lacks; missing files are skipped."""
     for labels in (config.labels, config.train_labels):
         path = None if labels is None else expanded(labels.table)
         if path is not None and path.suffix.lower() in LISTS and path.is_file():
@@ -98,7 +98,7 @@ def match_footage(labels: FootageLabels, paths: Sequence[Path], sources: Sequenc
 
 
 def by_video(matches: Matches[Place], count: int) -> list[dict[int, Path]]:
-    """Return {index of the frame: its label} for each of so many videos."""
+    """Group matched labels by video: return {frame index: label path} for each of the `count` videos."""
     found: list[dict[int, Path]] = [{} for _ in range(count)]
     for (v, k), label in matches.labels.items():
         found[v][k] = label.path
@@ -113,7 +113,7 @@ def find_labels(labels: FootageLabels, paths: Sequence[Path], sources: Sequence[
 def _assign(
     place: Path, photos: Mapping[Place, Path], videos: Mapping[int, Path], pictures: Sequence[Picture]
 ) -> dict[Place, str]:
-    """Return {frame: path of its label}. The frames of folders are matched as in a data set of images."""
+    """Match label files to the frames of videos and of frame folders by name, and return {frame: label path}."""
     found: dict[Place, str] = {}
     names, unknown = _video_names(videos), []
     for picture in sorted(pictures, key=lambda picture: picture.colored) if videos else ():
@@ -147,13 +147,13 @@ def _assign(
 
 
 def _joined_names(folder: Path, name: str) -> list[str]:
-    """Return a name with ever more of the folders above it, as `crossfade pick` joins them: "0", "day_0", "a_day_0"."""
+    """Return a name prefixed with more and more parent folders, as `crossfade pick` does: "0", "day_0", "a_day_0"."""
     parts = [*folder.absolute().parts[1:], name]
     return [_composed("_".join(parts[k:])) for k in reversed(range(len(parts)))]
 
 
 def _flat_names(photos: Mapping[Place, Path]) -> dict[str, Place]:
-    """Return {name: frame} for the joined names that mean one frame alone."""
+    """Return {folder-prefixed name: frame} for those names of `_joined_names` that identify exactly one frame."""
     names: dict[str, list[Place]] = defaultdict(list)
     for frame, file in photos.items():
         for name in _joined_names(file.parent, file.stem)[1:]:
@@ -162,17 +162,17 @@ def _flat_names(photos: Mapping[Place, Path]) -> dict[str, Place]:
 
 
 def _video_names(videos: Mapping[int, Path]) -> dict[str, list[int]]:
-    """Return {name: the videos that it may mean}: "drive", "monday_drive", and these as tools simplify them."""
+    """Map every name for a video, such as "drive" or "monday_drive", and its simplified form to the matching videos."""
     names: dict[str, list[int]] = defaultdict(list)
     for v, path in videos.items():
         for name in _joined_names(path.parent, path.stem):
             names[name].append(v)
-            names[f"/{plain(name)}"].append(v)  # no file's name has a slash
+            names[f"/{plain(name)}"].append(v)  # The slash keeps simplified names apart, as no file name contains one.
     return names
 
 
 def _video_frames(picture: Picture, names: Mapping[str, Sequence[int]], videos: Sequence[int]) -> list[Place]:
-    """Return the frames of videos that the path of a label may mean."""
+    """List the (video, frame) pairs that the path of a label file could refer to."""
     *folders, stem = PurePosixPath(_composed(picture.path)).with_suffix("").parts
     if (found := re.fullmatch(r"(.*\d)(\D+)", stem)) and is_label_ending(found[2]):
         stem = found[1]
@@ -190,14 +190,15 @@ def _video_frames(picture: Picture, names: Mapping[str, Sequence[int]], videos: 
 
 
 def _composed(name: str) -> str:
-    """Return a name in the usual one of Unicode's forms; macOS stores é as two characters, which look the same."""
+    """Normalize a name to Unicode NFC, because macOS stores é as two characters."""
     return unicodedata.normalize("NFC", name)
 
 
 def check_apart(labels: Mapping[int, Path], scored: Sequence[LabeledClip]) -> None:
-    """Raise a UserError if a frame whose label is trained on belongs to a clip around labels that are scored.
+    """Raise a UserError if a training label falls inside an evaluation clip, which would leak it into the score.
 
-    Both are of one video: `labels` is {index: PNG} of its `train_labels`, and `scored` the clips around its `labels`.
+    Both arguments refer to one video: `labels` is {frame index: PNG} of its `train_labels`, and `scored` holds the
+    clips around its evaluation `labels`.
     """
     for k, file in labels.items():
         for clip in scored:
@@ -255,10 +256,10 @@ def plan_clips(
 def read_clips(
     source: FrameSource, plans: Sequence[LabeledClip], rate: float, transform: Callable[[np.ndarray], np.ndarray]
 ) -> Iterator[tuple[LabeledClip, list[int], list[float], list[np.ndarray]]]:
-    """Read the clips of one video in one pass; yield each with its frames: (plan, indices, seconds, frames).
+    """Read the planned clips of one video in one pass, and yield (plan, frame indices, timestamps, frames) for each.
 
-    Each frame, (H, W, 3) uint8 RGB, is transformed before it is held in memory. `rate`, in frames per second, counts
-    where the file states no times. UserError if the video does not have a labeled frame.
+    Each frame, (H, W, 3) uint8 RGB, is transformed before it is held in memory. `rate`, in frames per second, is used
+    if the file has no timestamps. Raises a UserError if a label refers to a frame that the video does not have.
     """
     waiting = sorted(plans, key=lambda plan: plan.indices[-1])
     held: dict[int, tuple[float, np.ndarray]] = {}
@@ -275,7 +276,7 @@ def read_clips(
 def _complete(
     plan: LabeledClip, held: Mapping[int, tuple[float, np.ndarray]]
 ) -> tuple[LabeledClip, list[int], list[float], list[np.ndarray]]:
-    """Return a plan with its frames, of which only unlabeled ones may be missing."""
+    """Collect the decoded frames of a planned clip; raises UserError if a labeled frame is missing."""
     absent = [k for k in plan.labels if k not in held]
     if absent:
         raise UserError(f"{plan.labels[absent[0]]} labels frame {absent[0]}, which its video does not have: rename it")
@@ -286,7 +287,7 @@ def _complete(
 def read_labels(plan: LabeledClip, table: LabelReader | IdTable, size: tuple[int, int]) -> dict[int, np.ndarray]:
     """Read the labels of a clip whose frames have `size` (H, W): {index: (H, W) uint8 ids of `table.labels`}.
 
-    `table` is the reader of all labels or, for label images of ids, their table. Errors as in `LabelReader.read`.
+    `table` is the reader of all labels or, for labels that store ids, their mapping. Raises as `LabelReader.read` does.
     """
     reader = table if isinstance(table, LabelReader) else LabelReader([*map(Label, plan.labels.values())], table)
     if reader is not table and reader.is_named:  # their ids would differ from clip to clip

@@ -16,13 +16,12 @@ SMALLEST_CUT = 15.0
 """Smallest mean change of a thumbnail, in gray levels, that counts as a cut."""
 
 SMALL_THINGS = 5.0
-"""How many times as much as the whole picture a spot of it has to change before something moves there: noise and
-compression change every spot a little."""
+"""Divisor of the largest local change before it counts as motion; noise and compression change every pixel a little."""
 
 
 @dataclass(frozen=True)
 class Survey:
-    """How much the frames of one video change.
+    """The frame differences of one video, from which cuts and static parts are detected.
 
     Attributes:
         indices: (n,) positions of the sampled frames in the video, counted from 0; `times`: (n,) their seconds.
@@ -40,7 +39,7 @@ class Survey:
 
 @dataclass(frozen=True)
 class Stretch:
-    """A clip to be read: `count` sampled frames of one video, given by its position in the footage, from `first` on."""
+    """A candidate clip: `count` consecutive sampled frames, starting at `first`, of the video with index `video`."""
 
     video: int
     first: int
@@ -48,7 +47,7 @@ class Stretch:
 
 
 def survey_video(source: FrameSource, rate: float, progress: Callable[[float], None] = lambda _: None) -> Survey:
-    """Measure when each frame, sampled `rate` times a second, was taken and how much it differs from the one before.
+    """Sample a video at `rate` frames per second, and record each frame's time and difference from the previous one.
 
     `progress` is called with the seconds of video that were read since the last call.
     """
@@ -74,7 +73,7 @@ def survey_video(source: FrameSource, rate: float, progress: Callable[[float], N
 
 
 def find_stretches(video: int, survey: Survey, config: FootageConfig) -> list[Stretch]:
-    """Divide a video into clips of `clip_frames` frames, each within one shot and with something that moves."""
+    """Divide a video into clips of `clip_frames` frames that contain motion and no cut."""
     moving = _median(survey.motion, round(config.rate) | 1) >= config.still  # one repeated frame does not end a clip
     cut = shot_starts(survey, config)
     found: list[Stretch] = []
@@ -89,7 +88,7 @@ def find_stretches(video: int, survey: Survey, config: FootageConfig) -> list[St
 
 
 def shot_starts(survey: Survey, config: FootageConfig) -> np.ndarray:
-    """(n,) bool: whether a new shot begins at each frame, by a sudden change or a gap in time of over two frames."""
+    """Return an (n,) bool mask of the frames that begin a shot: after a sudden change, or a gap of over two frames."""
     around = _median(survey.change, 2 * round(config.rate) | 1)
     sudden = survey.change > np.maximum(SMALLEST_CUT, config.cut * around)
     steps = np.diff(survey.times, prepend=survey.times[:1])
@@ -99,7 +98,7 @@ def shot_starts(survey: Survey, config: FootageConfig) -> np.ndarray:
 
 
 def _median(values: np.ndarray, width: int) -> np.ndarray:
-    """(n,) running median over `width` (odd) values."""
+    """Compute the running median of (n,) values over an odd `width`, repeating the values at both ends."""
     half = width // 2
     padded = np.pad(values, half, mode="edge")
     windows = np.lib.stride_tricks.sliding_window_view(padded, 2 * half + 1)

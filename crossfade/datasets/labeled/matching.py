@@ -14,7 +14,7 @@ from crossfade.datasets.labeled.table import IdTable
 from crossfade.errors import UserError
 
 Key = TypeVar("Key")
-"""What names a frame."""
+"""The type that identifies a frame, such as a path or (video, frame index)."""
 
 
 @dataclass(frozen=True)
@@ -49,7 +49,7 @@ def match_at(
     table: IdTable | None = None,
     required: bool = True,
 ) -> Matches[Key]:
-    """Match frames with the label images at a place or, if these do not fit, with an export there.
+    """Match frames with the label images at a path or, if these do not match, with a labeling tool's export there.
 
     Args:
         place: a folder, or the file of an export.
@@ -83,7 +83,7 @@ def match_at(
 
 
 def counted(count: int, noun: str) -> str:
-    """Write "1 label" or "3 labels"."""
+    """Format a count with its noun, such as "1 label" or "3 labels"."""
     return f"{count} {noun}{'s' * (count != 1)}"
 
 
@@ -93,18 +93,18 @@ def short(path: Path) -> Path:
 
 
 def left_out(files: Sequence[Path], noun: str, reason: str) -> list[str]:
-    """Write the sentence about files that are not read; none if there are no such files."""
+    """Return a list with one note that says why files were skipped, or an empty list if `files` is empty."""
     return [f"left out {counted(len(files), noun)}, first {short(files[0])}: {reason}"] if files else []
 
 
 def places(files: Collection[Path]) -> str:
-    """Name the folders that hold some files: all of up to three folders, else their number and the first."""
+    """Describe where files are: the names of up to three folders, or else the number of folders and the first one."""
     folders = [str(short(folder)) for folder in dict.fromkeys(file.parent for file in files)]
     return ", ".join(folders) if len(folders) <= 3 else f"{len(folders)} folders such as {folders[0]}"
 
 
 def label_count(labels: Collection[Label]) -> str:
-    """Say how many labels there are, and where."""
+    """Describe how many labels there are and where, such as "12 labels in masks"."""
     if not labels:
         return "no labels"
     annotation = next(iter(labels)).annotation
@@ -113,7 +113,7 @@ def label_count(labels: Collection[Label]) -> str:
 
 
 def range_notes(photo: Path) -> list[str]:
-    """Say how a frame of more than 8 bits, and the others in its folder, are converted."""
+    """Return a note on how frames of more than 8 bits are converted, or an empty list for an 8-bit frame."""
     values = image_range(photo)
     return [] if values is None else [f"the frames in {short(photo.parent)} have more than 8 bits: {values}"]
 

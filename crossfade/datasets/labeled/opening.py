@@ -81,7 +81,7 @@ def open_footage(patterns: Sequence[str], labels: FootageLabels | None) -> Opene
 
 
 def _of_images(files: Files) -> Opened:
-    """Make a source of the images of one size in each folder that has labeled ones."""
+    """Group the images by folder and size, and open each group that has a label as a frame source."""
     labels = {files.root / image: label for image, label in files.labels.items()}
     folders = {photo.parent for photo in labels}
     groups: dict[tuple[Path, tuple[int, int]], list[Path]] = defaultdict(list)

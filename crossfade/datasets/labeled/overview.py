@@ -1,4 +1,4 @@
-"""Tells the user what was understood about frames and labels: in a few lines, and on a sheet of examples."""
+"""Shows the user how frames and labels were interpreted, as a short summary and as a preview image."""
 
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
@@ -18,15 +18,15 @@ from crossfade.datasets.labeled.reader import LabelReader
 from crossfade.errors import UserError
 
 SAMPLE = 24
-"""Number of labels that are read before the work."""
+"""Number of labels that are read and checked up front."""
 HEIGHT = 720
-"""Height to which larger examples are reduced."""
+"""Height in pixels to which larger examples are downscaled."""
 LISTED = 32
-"""Largest number of ids that a line lists."""
+"""Maximum number of ids in the printed label mapping."""
 SHEET = "labels_preview.png"
-"""The usual name of the sheet."""
+"""The default file name of the preview image."""
 SHOWN, SHOWN_HEIGHT = 4, 240
-"""Number of frames in a row of the sheet, and their height."""
+"""Number of frames in a row of the preview image, and their height in pixels."""
 
 
 @dataclass(frozen=True)
@@ -49,14 +49,14 @@ class Example:
 
     @classmethod
     def of(cls, name: str, image: np.ndarray, path: Path | None = None, ids: np.ndarray | None = None) -> "Example":
-        """Keep a frame and its ids, reduced if they are large. Without ids, all pixels are ignored."""
+        """Create an example, downscaled to at most `HEIGHT` rows. Without `ids`, all pixels are ignored."""
         ids = np.full(image.shape[:2], IGNORE, np.uint8) if ids is None else ids
         height, counts = min(HEIGHT, len(image)), np.bincount(ids.ravel(), minlength=256)
         return cls(name, path, visualization.fit(image, height), visualization.fit(ids, height, nearest=True), counts)
 
 
 def read_examples(labels: Sequence[Label], reader: LabelReader, count: int = SAMPLE) -> list[Example]:
-    """Read some evenly spaced labels with their frames; UserError if one of them cannot be used."""
+    """Read `count` evenly spaced labels with their frames; raises UserError if one of them cannot be used."""
     examples = []
     for label, image in _with_frames(spread_evenly(labels, count)):
         name = label.photo.name if label.photo else label.path.stem
@@ -77,13 +77,13 @@ def _with_frames(labels: Sequence[Label]) -> Iterator[tuple[Label, np.ndarray]]:
 
 
 def classes_of(example: Example, reader: LabelReader, space: LabelSpace) -> np.ndarray:
-    """Map an example's label to the classes of a label space; UserError if it has an id that means none of them."""
+    """Map an example's label to the class ids of a label space; raises UserError for an id without a mapping."""
     space.map(np.flatnonzero(example.counts).astype(np.uint8), reader.labels, str(example.path))
     return np.asarray(space.table(reader.labels)[example.ids])
 
 
 def is_black_and_white(examples: Sequence[Example], reader: LabelReader, space: LabelSpace | None = None) -> bool:
-    """Tell whether labels are binary masks; with a `space`, also that it has two classes and ignores white."""
+    """Return whether the labels are black-and-white masks; a given `space` must have two classes and ignore white."""
     present = np.flatnonzero(np.sum([example.counts for example in examples], 0)).tolist()
     is_binary = {*map(reader.stored_as, present)} in ({"0", "255"}, {"#000000", "#ffffff"})
     if space is None or not is_binary:
@@ -92,7 +92,7 @@ def is_black_and_white(examples: Sequence[Example], reader: LabelReader, space: 
 
 
 def mapping_lines(examples: Sequence[Example], reader: LabelReader, space: LabelSpace) -> list[str]:
-    """Say which id, color or name in the examples is which class, and what share of the pixels it has.
+    """Describe which class each id, color or name in the examples maps to, and its fraction of the pixels.
 
     Raises:
         UserError: an id means no class, or the palette of the labels contradicts the colors of the classes.
@@ -118,16 +118,16 @@ def mapping_lines(examples: Sequence[Example], reader: LabelReader, space: Label
 
 
 def white_is_ignored(space: LabelSpace) -> str:
-    """Say how binary masks are read as the two classes of a label space."""
+    """Return the warning that white pixels of binary masks are ignored, with advice on how to make them a class."""
     lines = f"`0 {space.classes[0]}` and `255 {space.classes[1]}`"
     return f"the labels are black and white, and white is ignored: if it is a class, list the classes as {lines}"
 
 
 def _check_palette(reader: LabelReader, space: LabelSpace) -> None:
-    """Compare the palette of the labels with the colors of the user's own classes."""
+    """Raise a UserError if the palette of the labels contradicts the colors in the user's class list."""
     colors, listed, own = reader.table.palette.colors, reader.table.listed, None
     if listed is not None and any(entry.color for entry in listed.classes):
-        with suppress(UserError):  # a list of one class is no label space, and leaves no room for confusion
+        with suppress(UserError):  # A list of one class is not a valid label space, and has no colors to confuse.
             own = listed.label_space(OWN)
     elif reader.table.labels == OWN:
         own = space
@@ -136,7 +136,7 @@ def _check_palette(reader: LabelReader, space: LabelSpace) -> None:
 
 
 def sheet_rows(title: str, examples: Sequence[Example], reader: LabelReader | None, space: LabelSpace) -> np.ndarray:
-    """Draw a few examples: a row of frames and, unless `reader` is None, the same with labels, and a legend."""
+    """Draw the preview: a row of frames and, unless `reader` is None, a row with label overlays and a legend."""
     shown = spread_evenly(examples, SHOWN)
     images = [visualization.fit(example.image, SHOWN_HEIGHT) for example in shown]
     rows = [visualization.strip(images, [f"{title}: {example.name}" for example in shown])]

@@ -19,10 +19,12 @@ from crossfade.datasets.labeled.turning import follow_stored_pixels
 from crossfade.errors import UserError
 
 COMPARED = 20
-"""Number of label images from which the form of all is determined."""
+"""Number of label images that are sampled to detect how all labels are encoded."""
 DARK = 64
-"""Values below this are ids in a picture that also has white, which is then "ignored". In a mask of black and white,
-with or without a middle gray, they are colors."""
+"""Gray values below this are class ids if the label also contains white, which then means "ignored".
+
+In a black-and-white mask, with or without a middle gray, the values are colors instead.
+"""
 
 _LOSSLESS = ("PNG", "BMP", "TIFF")
 _ONE_CHANNEL = ("1", "L", "P", "I", "I;16", "I;16B")
@@ -49,21 +51,22 @@ class LabelReader:
             raise UserError("some labels are images and others are annotations: export all of them in one format")
         self.exports = [*{id(export): export for export, _ in annotations}.values()]
         used = [region.name for _, image in annotations for region in image.regions]
-        used += ["background"] if used else []  # the rest, which is ignored unless the label space has such a class
+        # Pixels outside all regions are background, which is ignored unless the label space has such a class.
+        used += ["background"] if used else []
         self._ids = {name: k for k, name in enumerate({plain(name): name for name in dict.fromkeys(used)}.values())}
 
     @property
     def is_named(self) -> bool:
-        """Whether the labels hold colors or class names, so that their ids are the reader's own."""
+        """Whether the labels store colors or class names rather than ids, so that this reader assigns the ids."""
         return bool(self.exports) or self._channel is None
 
     @property
     def labels(self) -> str:
-        """The table of the ids that `read` returns, as label spaces take it."""
+        """The label mapping of the ids that `read` returns, in the form that `LabelSpace.table` takes."""
         return self.labels_by(self.table)
 
     def labels_by(self, table: IdTable) -> str:
-        """Return what `labels` would be with another table."""
+        """Return the label mapping that the property `labels` would give if `table` replaced the current one."""
         if not self.is_named:
             return table.labels
         colors = {f"#{color.hex()}": name for color, name in table.colors.items()}
@@ -74,7 +77,7 @@ class LabelReader:
         return [*self._ids][k] if self.is_named and k < len(self._ids) else str(k)
 
     def read(self, path: Path, size: tuple[int, int]) -> np.ndarray:
-        """Read the label of a frame of `size` (H, W), turned like that frame: (H, W) uint8 ids of the table `labels`.
+        """Read a label as (H, W) uint8 ids of the mapping `labels`, rotated to match its frame of `size` (H, W).
 
         Raises:
             UserError: the label is damaged, has another size than its frame, or has an id that the table lacks.
@@ -88,7 +91,7 @@ class LabelReader:
         return ids
 
     def is_plain(self, path: Path, size: tuple[int, int]) -> bool:
-        """Tell whether a label is a PNG of ids that needs no conversion; UserError if its size is not its frame's."""
+        """Return whether a label is a PNG of ids that needs no conversion; raises UserError if its size is wrong."""
         label = self._labels[path]
         if self.is_named:
             return False
@@ -99,7 +102,7 @@ class LabelReader:
         return True
 
     def sentences(self) -> list[str]:
-        """Say how the labels are stored, unless they are plain ids, and whether they are turned."""
+        """Return notes on how the labels are encoded, unless as plain ids, and whether they were rotated."""
         said = []
         if self._channel is None:
             said.append("the labels store a color for each class")
@@ -120,7 +123,7 @@ class LabelReader:
 
     @cached_property
     def _colors(self) -> np.ndarray | None:
-        """The colors in some label images, (N, 3); None if these have one channel."""
+        """The distinct colors in a sample of the label images, (N, 3); None if these have only one channel."""
         files = [] if self.exports else spread_evenly([*self._labels], COMPARED)
         colored = [_distinct(_pixels(file))[0] for file in files if _header(file)[1] not in _ONE_CHANNEL]
         return np.concatenate(colored) if colored else None
@@ -135,14 +138,14 @@ class LabelReader:
         if seen.any() and all(color.tobytes() in listed for color in seen if color.any()):
             return None
         used = np.flatnonzero(seen.any(0))
-        if len(used) == 1 and used[0] > 0:  # the red channel of a simulator, saved in the order of OpenCV
+        if len(used) == 1 and used[0] > 0:  # A simulator's red channel lands here if it was saved in BGR order.
             return int(used[0]) if seen.max() < DARK else None
         values = np.unique(seen[:, 0])
         is_one_value = len(used) <= 1 or bool((seen == seen[:, :1]).all())
         return 0 if is_one_value and (values[-1] < 255 or (len(values) > 2 and values[1] < DARK)) else None
 
     def _decoded(self, label: Label, size: tuple[int, int]) -> np.ndarray:
-        """Read a label's ids as they are stored, before any turn."""
+        """Read a label's ids as they are stored, before any rotation."""
         if label.annotation is not None:
             export, image = label.annotation
             names = [entry.name for entry in export.class_list(background=True).classes]
@@ -170,7 +173,7 @@ class LabelReader:
         return np.asarray(np.array(ids, np.uint8)[places])
 
     def _turn(self, label: Label, shape: tuple[int, int], size: tuple[int, int]) -> int:
-        """Return the orientation by which a label of `shape` has to be turned for its frame of `size`."""
+        """Return the EXIF orientation to apply to a label of `shape` so that it matches its frame of `size`."""
         orientation = UPRIGHT if label.photo is None else image_orientation(label.photo)
         if orientation == UPRIGHT:
             return UPRIGHT
@@ -179,7 +182,7 @@ class LabelReader:
         return orientation if self._follow_stored_pixels else UPRIGHT
 
     def _shapes(self, label: Label) -> tuple[tuple[int, int], tuple[int, int]]:
-        """Return the (H, W) of a label as stored, and of its photo upright."""
+        """Return the (H, W) of a label as stored, and the (H, W) of its photo after EXIF rotation."""
         assert label.photo is not None
         size = image_size(label.photo)
         return _header(label.path)[2] if label.annotation is None else label.annotation[1].size or size, size
@@ -191,7 +194,7 @@ class LabelReader:
 
     @cached_property
     def _ambiguous(self) -> list[Label]:
-        """The labels whose size fits their photo both upright and as stored."""
+        """The labels of rotated photos whose size does not reveal whether they must be rotated, too."""
         shapes = {label: self._shapes(label) for label in self._of_turned_photos}
         return [
             label
@@ -216,7 +219,7 @@ def _check_size(path: Path, shape: tuple[int, int], size: tuple[int, int]) -> No
 
 
 def _header(path: Path) -> tuple[str, str, tuple[int, int]]:
-    """Return the format, Pillow's mode and the (H, W) of a label image; UserError if the format changes pixels."""
+    """Return the format, Pillow mode and (H, W) of a label image; raises UserError for a lossy format."""
     try:
         with Image.open(path) as image:
             format_, mode, shape = str(image.format), image.mode, (image.height, image.width)
@@ -246,7 +249,7 @@ def _small(ids: np.ndarray, path: Path) -> np.ndarray:
 
 
 def _pixels(path: Path) -> np.ndarray:
-    """Read a label image as (H, W, 3) uint8. Of deeper channels, the first has the ids, as in SYNTHIA."""
+    """Read a label image as (H, W, 3) uint8; with more than 8 bits, the first channel holds the ids, as in SYNTHIA."""
     pixels = np.atleast_3d(read_stored(path))
     if pixels.shape[2] == 4 and np.ptp(pixels[..., 3]) and not np.ptp(pixels[..., :3], axis=(0, 1)).any():
         raise UserError(f"label image {path} has its mask in the alpha channel alone: save that channel as gray values")

@@ -19,10 +19,10 @@ class IdTable:
     """The meaning of the ids in the user's label images.
 
     Attributes:
-        labels: the table as label spaces take it: the name of a built-in one, or the JSON text of the user's own.
+        labels: the label mapping for `LabelSpace.table`: the name of a built-in one, or the JSON text of the user's.
         ids: {id in a label image: id in that table}.
         where: the table's origin, for messages.
-        palette: the colors that the label images read so far show the ids in, if they have a palette.
+        palette: the palette of the label images that were read so far, if they have one.
         listed: the list of classes, if the table is a file.
     """
 
@@ -34,14 +34,14 @@ class IdTable:
 
     @property
     def colors(self) -> dict[bytes, str]:
-        """{red, green and blue: name of the class}, as far as the table states colors."""
+        """The class names by RGB color (three bytes), for the classes whose color is known."""
         if self.labels in label_space_names():
             space = load_label_space(self.labels)
             return {color.tobytes(): name for color, name in zip(space.colors, space.classes, strict=True)}
         return {bytes(entry.color): entry.name for entry in (self.listed.classes if self.listed else ()) if entry.color}
 
     def renamed(self, name: str) -> str | None:
-        """Return the class that the user's list counts a name or a color as; None if the list ignores it."""
+        """Return the class to which the user's class list maps a name or a color, or None if the list ignores it."""
         if self.listed is None:
             return name
         names: dict[str, str | None] = {plain(str(other)): None for other in self.listed.ignored}
@@ -51,7 +51,7 @@ class IdTable:
     def translate(self, label: np.ndarray, file: Path) -> np.ndarray:
         """Replace the ids of a label image, (H, W) uint8, by those of the table `labels`; 255 remains ignored.
 
-        UserError, with the file's name, if it has an id that is not in `ids`, or another palette than earlier ones.
+        Raises a UserError if the image has an id that is not in `ids`, or a different palette than earlier ones.
         """
         self.palette.check(file.parent, file.name, label)
         lookup = np.full(256, IGNORE, np.uint8)
@@ -65,7 +65,7 @@ class IdTable:
 
 
 def read_table(table: str) -> IdTable:
-    """Read a list of classes, or look up a built-in table or "own"; UserError if it is unknown or cannot be read."""
+    """Load a label mapping: a class list file, a built-in name or "own"; raises UserError if that fails."""
     path = expanded(table)
     if path.suffix.lower() in LISTS:
         return _of_list(read_classes(path), str(path))
@@ -75,7 +75,7 @@ def read_table(table: str) -> IdTable:
 
 
 def binary_table(black: str, white: str) -> IdTable:
-    """Make the table of masks in black and white, given the names of their two classes."""
+    """Create the label mapping for black-and-white masks, given the names of their two classes."""
     classes = [{"name": name, "id": value, "color": [value] * 3} for name, value in ((black, 0), (white, 255))]
     return _of_list(ClassList.model_validate(classes), f"the rule that black is {black} and white is {white}")
 

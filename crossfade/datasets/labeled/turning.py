@@ -1,4 +1,4 @@
-"""Finds out whether labels show photos upright or as their pixels are stored, because labeling tools differ in that."""
+"""Detects whether labels were drawn before or after a photo's EXIF rotation, because labeling tools differ in that."""
 
 from collections.abc import Iterable
 
@@ -8,13 +8,13 @@ import numpy as np
 from crossfade.data.orientation import upright
 
 SIDE = 256
-"""Pixels of the longer side at which labels and photos are compared."""
+"""Length in pixels of the longer side at which labels and photos are compared."""
 CLEAR = 1.15
-"""Factor by which the borders of the labels have to follow the photos' edges better in one way than in the other."""
+"""Factor by which one orientation must align label boundaries with image edges better than the other to be chosen."""
 
 
 def follow_stored_pixels(pairs: Iterable[tuple[np.ndarray, np.ndarray, int]]) -> bool | None:
-    """Tell by the photos' edges whether labels have to be turned like their photos; None if the edges do not tell.
+    """Decide from image edges whether labels need their photos' EXIF rotation; returns None if the evidence is unclear.
 
     Each pair is an upright photo, (H, W, 3), its label as stored, (H, W), and the photo's EXIF orientation.
     """
@@ -30,7 +30,7 @@ def follow_stored_pixels(pairs: Iterable[tuple[np.ndarray, np.ndarray, int]]) ->
 
 
 def _strength(edges: np.ndarray, label: np.ndarray) -> float:
-    """Return the mean strength of the edges on the borders between classes, relative to that in the whole photo."""
+    """Return the mean edge strength on the label's class boundaries, relative to the mean over the whole photo."""
     borders = _spread(cv2.resize(label, edges.shape[::-1], interpolation=cv2.INTER_NEAREST_EXACT)) > 0
     return float(edges[borders].mean() / edges.mean()) if borders.any() and edges.any() else 0.0
 

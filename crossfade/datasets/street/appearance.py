@@ -16,7 +16,7 @@ WIDE = 5.0
 
 @dataclass(frozen=True)
 class Variety:
-    """How much the instances of one town differ from each other. Chances and shares are in [0, 1].
+    """How much the objects of one town differ from each other. Probabilities and fractions are in [0, 1].
 
     Attributes:
         spread: standard deviation of the logarithm of an instance's lightness.
@@ -122,7 +122,7 @@ class Town:
 
 @dataclass(frozen=True)
 class Light:
-    """Sun, sky and air. Colors are linear.
+    """The lighting of a video: sun, sky and haze. Colors are linear RGB.
 
     Attributes:
         sun: (3,) unit vector towards the sun, in world coordinates.
@@ -159,7 +159,7 @@ class Light:
 
 @dataclass(frozen=True)
 class Sensor:
-    """The camera. Strengths of 0 switch an effect off.
+    """The parameters of the simulated camera. A strength of 0 switches an effect off.
 
     Attributes:
         field_of_view: horizontal, degrees.
@@ -206,7 +206,7 @@ class Sensor:
 
 @dataclass(frozen=True)
 class Look:
-    """Town, light and sensor of one video."""
+    """The appearance of one video: its town, its lighting and its camera."""
 
     town: Town
     light: Light

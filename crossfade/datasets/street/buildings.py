@@ -1,4 +1,4 @@
-"""Buildings, walls and fences. Local frame: the front runs along +x from the origin and looks along −y."""
+"""Meshes of buildings, walls, fences and street furniture. A front runs along +x from the origin and faces −y."""
 
 from dataclasses import replace
 
@@ -12,7 +12,7 @@ from crossfade.datasets.street.geometry import Mesh, box, disc, merge, quads, tu
 def _gable(
     width: float, depth: float, eaves: float, rise: float, color: ArrayLike, wall: ArrayLike, seed: int
 ) -> list[Mesh]:
-    """A pitched roof with its ridge along x and the two gables under it."""
+    """Build a pitched roof with its ridge along x and the two gables under it."""
     over, ridge = 0.3, depth / 2
     front = [
         [-over, -over, eaves - 0.1],
@@ -41,7 +41,7 @@ def house(
     pitched: bool,
     detail: bool,
 ) -> Mesh:
-    """A building: windowed walls, a pitched or flat roof, chimneys, balconies; with `detail` a cornice and awnings."""
+    """Build a house with windows and a pitched or flat roof; `detail` adds a cornice, awnings and balconies."""
     seed = int(rng.integers(1 << 20))
     wall = np.asarray(color)
     parts = [box((0, 0, 0), (width, depth, height), c.FACADE, wall, c.BUILDING, seed)]
@@ -72,14 +72,14 @@ def house(
 
 
 def wall(length: float, height: float, color: ArrayLike, material: int, seed: int) -> Mesh:
-    """A free-standing wall with a coping."""
+    """Build a free-standing wall with a coping."""
     body = box((0, -0.15, 0), (length, 0.15, height), material, color, c.WALL, seed)
     paler = np.asarray(color) * 0.8 + 0.1
     return merge([body, box((-0.03, -0.21, height), (length + 0.03, 0.21, height + 0.1), c.PLASTER, paler, c.WALL)])
 
 
 def fence(length: float, height: float, color: ArrayLike, style: int) -> Mesh:
-    """A fence: style 0 pickets, 1 railings, 2 boards (nearly closed), with posts."""
+    """Build a fence: style 0 pickets, 1 railings, 2 boards (nearly closed), with posts."""
     corners = [[0, 0, 0.03], [length, 0, 0.03], [length, 0, height], [0, 0, height]]
     texture = [[0, 0, style], [length, 0, style], [length, height, style], [0, height, style]]
     parts, darker = [quads(corners, c.RAILING, color, c.FENCE, np.array(texture))], np.asarray(color) * 0.85
@@ -89,7 +89,7 @@ def fence(length: float, height: float, color: ArrayLike, style: int) -> Mesh:
 
 
 def guard_rail(length: float, color: ArrayLike) -> Mesh:
-    """A pedestrian guard rail or crash barrier of two thick rails."""
+    """Build a pedestrian guard rail or crash barrier of two thick rails."""
     parts = [box((0, -0.05, z), (length, 0.05, z + 0.14), c.METAL, color, c.FENCE) for z in (0.45, 0.85)]
     for x in np.arange(0.1, length, 1.8):
         parts.append(box((x - 0.06, -0.06, 0), (x + 0.06, 0.06, 1.0), c.METAL, np.asarray(color) * 0.9, c.FENCE))
@@ -101,7 +101,7 @@ BACK = (0.3, 0.3, 0.3)
 
 
 def _faced(plate: Mesh, center: ArrayLike) -> Mesh:
-    """Texture coordinates (x, y, z) from the middle of a sign's plate."""
+    """Give a sign's plate texture coordinates that are relative to its `center`."""
     return replace(plate, texture=(plate.corners - np.asarray(center)).astype(np.float32))
 
 
@@ -110,7 +110,7 @@ def _pole(start: ArrayLike, end: ArrayLike, radii: tuple[float, float], color: A
 
 
 def street_lamp(rng: np.random.Generator, color: ArrayLike, thin: float = 1.0) -> Mesh:
-    """A lamp on a mast with an arm over the road; `thin` is a factor on its thickness."""
+    """Build a lamp on a mast with an arm over the road; `thin` is a factor on its thickness."""
     height, arm = rng.uniform(5.5, 8), rng.uniform(1.2, 2.4)
     return merge(
         [
@@ -123,7 +123,7 @@ def street_lamp(rng: np.random.Generator, color: ArrayLike, thin: float = 1.0) -
 
 
 def mast(rng: np.random.Generator, color: ArrayLike, thin: float = 1.0) -> Mesh:
-    """A plain mast with a cross bar, for telephone or tram lines; `thin` is a factor on its thickness."""
+    """Build a plain mast with a cross bar, for telephone or tram lines; `thin` is a factor on its thickness."""
     height = rng.uniform(6, 8.5)
     return merge(
         [
@@ -134,12 +134,12 @@ def mast(rng: np.random.Generator, color: ArrayLike, thin: float = 1.0) -> Mesh:
 
 
 def bollard(color: ArrayLike) -> Mesh:
-    """A bollard."""
+    """Build a bollard."""
     return tube((0, 0, 0), (0, 0, 1.0), (0.1, 0.09), c.METAL, color, c.POLE, sides=6, caps=True)
 
 
 def road_sign(rng: np.random.Generator, color: ArrayLike) -> Mesh:
-    """One or two signs on a post: discs, triangles, rectangles, diamonds; gray from behind."""
+    """Build one or two signs on a post: discs, triangles, rectangles, diamonds; gray from behind."""
     height, kind = rng.uniform(2.3, 2.9), int(rng.integers(4))
     size = rng.uniform(0.42, 0.58)
     parts = [_pole((0, 0, 0), (0, 0, height + size), (0.055, 0.055), color)]
@@ -160,7 +160,7 @@ def road_sign(rng: np.random.Generator, color: ArrayLike) -> Mesh:
 
 
 def board(rng: np.random.Generator, color: ArrayLike) -> Mesh:
-    """A board with writing on short legs: an advertisement, a timetable, a parish notice."""
+    """Build a board with text on short legs, such as an advertisement or a timetable."""
     width, low, tall = rng.uniform(0.5, 1.4), rng.uniform(0.1, 1.2), rng.uniform(0.6, 2.2)
     front = _written((-0.08, -width / 2, low), (0.0, width / 2, low + tall), rng)
     back = box((0.0, -width / 2, low), (0.06, width / 2, low + tall), c.PLASTER, rng.uniform(0.02, 0.6, 3), c.SIGN)
@@ -169,7 +169,7 @@ def board(rng: np.random.Generator, color: ArrayLike) -> Mesh:
 
 
 def shop_sign(rng: np.random.Generator, x: float) -> Mesh:
-    """A sign that projects from a wall (see `buildings`) at `x` along it, readable from both sides of the street."""
+    """Build a shop sign that projects from a house front at position `x`, with the same content on both faces."""
     out, low, tall = rng.uniform(0.45, 1.1), rng.uniform(2.4, 4.0), rng.uniform(0.4, 1.3)
     near, far = (x - 0.05, -out - 0.1, low), (x + 0.05, -0.1, low + tall)
     if rng.random() < 0.5:
@@ -182,13 +182,13 @@ def shop_sign(rng: np.random.Generator, x: float) -> Mesh:
 
 
 def _written(low: ArrayLike, high: ArrayLike, rng: np.random.Generator) -> Mesh:
-    """A plate across x between two corners, written on where it looks along −x."""
+    """Build a sign plate between two corners, with text on the face that points along −x."""
     plate = box(low, high, c.SIGN_FACE, BACK, c.SIGN, 8 * int(rng.integers(64)) + 5)
     return _faced(plate, (np.asarray(low) + np.asarray(high)) / 2)
 
 
 def direction_sign(rng: np.random.Generator, color: ArrayLike) -> Mesh:
-    """A large board on two posts."""
+    """Build a large board on two posts."""
     width, height, low = rng.uniform(1.6, 2.6), rng.uniform(0.9, 1.4), rng.uniform(2.0, 2.4)
     seed = 8 * int(rng.integers(64)) + 5
     board = box((-0.12, -width / 2, low), (-0.06, width / 2, low + height), c.SIGN_FACE, BACK, c.SIGN, seed)
@@ -198,7 +198,7 @@ def direction_sign(rng: np.random.Generator, color: ArrayLike) -> Mesh:
 
 
 def _head(y: float, z: float, phase: int, color: ArrayLike, size: float) -> list[Mesh]:
-    """The housing and lamps of a traffic light; `phase` is the lamp that is lit: 0 green, 1 amber, 2 red."""
+    """Build the housing and lamps of a traffic light; `phase` is the lit lamp: 0 green, 1 amber, 2 red."""
     half, tall = 0.2 * size, 0.52 * size
     parts = [box((-0.16, y - half, z - tall), (0.12, y + half, z + tall), c.PLASTER, color, c.LIGHT)]
     lens = disc((0, 0, 0), 0.13 * size, 0.04, c.LENS, (0.5, 0.5, 0.5), c.LIGHT, 8, "x")
@@ -208,7 +208,7 @@ def _head(y: float, z: float, phase: int, color: ArrayLike, size: float) -> list
 
 
 def traffic_light(rng: np.random.Generator, color: ArrayLike, housing: ArrayLike, phase: int, overhead: bool) -> Mesh:
-    """A traffic light on a post, and if `overhead` a second one over the road."""
+    """Build a traffic light on a post, and if `overhead` a second one over the road."""
     size = rng.uniform(1.25, 1.6)
     parts = [_pole((0, 0, 0), (0, 0, 3.0), (0.09, 0.08), color, 6), *_head(-0.3, 2.7, phase, housing, size)]
     if overhead:

@@ -7,7 +7,7 @@ PERSON, RIDER, CAR, TRUCK, BUS, TRAIN, MOTORCYCLE, BICYCLE = range(11, 19)
     PLASTER, FACADE, ROOF, BRICK, LANE, ASPHALT, ZEBRA, PAVING, CURB, GRASS, LEAF, BARK, RAILING, METAL, PAINT, CABIN,
     GLASS, LAMP, TIRE, SIGN_FACE, LENS, CLOTH, SKIN, COACH, BODY, WINDOWS,
 ) = range(26)  # fmt: skip
-"""Materials; `materials.py` has the texture of each."""
+"""The ids of the materials; `materials.py` has the texture of each."""
 
 CUTOUT = (LEAF, RAILING)
-"""Materials with holes, seen from both sides."""
+"""Alpha-tested materials: they have holes, and are visible from both sides."""

@@ -24,7 +24,7 @@ from crossfade.progress import ProgressBar
 from crossfade.versions import RENDERER
 
 LABELS = "cityscapes19"
-"""The table of the ids in rendered labels."""
+"""The label mapping of rendered labels."""
 PNG_LEVEL = 3
 """The zlib compression level of the images."""
 THREADS = ("OMP_NUM_THREADS", "OPENBLAS_NUM_THREADS", "MKL_NUM_THREADS")
@@ -125,7 +125,7 @@ def _video(config: StreetConfig, split: str, number: int, frames: int) -> Video:
 
 
 def _origin(config: StreetConfig, split: str, number: int, frames: int) -> dict[str, Any]:
-    """Everything that determines the content of a video's archives."""
+    """Collect all parameters that determine a video's content; its archives store them to detect stale files."""
     town = {"town": list(config.town_seed)} if config.town_seed else {}
     return town | {
         "renderer": RENDERER,
@@ -139,12 +139,12 @@ def _origin(config: StreetConfig, split: str, number: int, frames: int) -> dict[
 
 
 def video_seed(seed: int, split: str, number: int) -> tuple[int, ...]:
-    """The seed of one video: no two splits or numbers share a scene."""
+    """Derive the seed of one video from the data set's seed, so that no two videos of any splits share a scene."""
     return (seed, *split.encode(), 1 << 16, number)
 
 
 def _whole(config: StreetConfig, folder: Path, split: str, number: int, frames: int) -> bool:
-    """Whether both archives of a video exist, are complete, and were made with these parameters."""
+    """Return whether both archives of a video exist, are complete, and were made with these parameters."""
     pictures, truth = _paths(folder, split, number)
     if not (pictures.exists() and truth.exists()):
         return False

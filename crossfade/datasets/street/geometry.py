@@ -40,38 +40,38 @@ class Mesh:
         return len(self.corners)
 
     def reshaped(self, corners: Array) -> "Mesh":
-        """A copy with other corners (N, 3, 3); many times faster than `dataclasses.replace`."""
+        """Return a copy with other corners (N, 3, 3); many times faster than `dataclasses.replace`."""
         return Mesh(corners, self.texture, self.color, self.material, self.label, self.seed)
 
     def moved(self, offset: ArrayLike, rotation: Array | None = None) -> "Mesh":
-        """A copy rotated by a (3, 3) matrix, then shifted; texture coordinates do not change."""
+        """Return a copy rotated by a (3, 3) matrix, then shifted; texture coordinates do not change."""
         corners = self.corners.reshape(-1, 3)
         corners = corners if rotation is None else corners @ rotation.T
         moved = (corners + np.asarray(offset, np.float32)).astype(np.float32, copy=False)
         return self.reshaped(moved.reshape(-1, 3, 3))
 
     def scaled(self, factor: ArrayLike) -> "Mesh":
-        """A copy scaled by a positive factor, or by one for each axis."""
+        """Return a copy scaled by a positive factor, or by one for each axis."""
         return self.reshaped(self.corners * np.asarray(factor, np.float32))
 
     def seeded(self, seed: int) -> "Mesh":
-        """A copy with one seed for all triangles."""
+        """Return a copy with one seed for all triangles."""
         return replace(self, seed=np.full(len(self), seed, np.int32))
 
 
 def merge(meshes: Sequence[Mesh]) -> Mesh:
-    """All triangles of all meshes, in order."""
+    """Concatenate meshes into one, keeping the order of their triangles."""
     return Mesh(**{name: np.concatenate([vars(mesh)[name] for mesh in meshes]) for name in vars(meshes[0])})
 
 
 def rotation_z(angle: float) -> Array:
-    """(3, 3) rotation about z, radians, x towards y."""
+    """Return the (3, 3) matrix of a rotation about z by `angle` radians, from x toward y."""
     c, s = np.cos(angle), np.sin(angle)
     return np.array([[c, -s, 0], [s, c, 0], [0, 0, 1]], np.float32)
 
 
 def rotations_y(angles: ArrayLike) -> Array:
-    """(n, 3, 3) rotations about y by n angles, radians; positive swings what hangs down (−z) backwards (−x)."""
+    """Return (n, 3, 3) rotations about y by n angles in radians; a positive angle swings −z (down) toward −x (back)."""
     c, s = np.cos(angles), np.sin(angles)
     rotations = np.zeros((len(c), 3, 3), np.float32)
     rotations[:, 0, 0], rotations[:, 0, 2] = c, s
@@ -89,12 +89,11 @@ def quads(
     facing: ArrayLike | None = None,
     seed: int = 0,
 ) -> Mesh:
-    """Build a mesh of quadrilaterals; see `Mesh` for what is not described here.
-    Args:
-        corners: (Q, 4, 3) or (4, 3), in order around.
-        color: (3,) or (Q, 3).
-        texture: like `corners`; the corners themselves where not given.
-        facing: (3,) or (Q, 3): the direction that the outside of each faces; None: the order of its corners decides.
+    """Build a mesh of quadrilaterals; see `Mesh` for the material, the label and the seed.
+
+    `corners` are (Q, 4, 3) or (4, 3), in order around each quadrilateral, and `color` is (3,) or (Q, 3). `texture` has
+    the shape of `corners`, which are also its default. `facing`, (3,) or (Q, 3), is the outward direction of each;
+    without it, the order of the corners decides.
     """
     points = np.asarray(corners, np.float32).reshape(-1, 4, 3)
     coordinates = points if texture is None else np.asarray(texture, np.float32).reshape(-1, 4, 3)
@@ -118,7 +117,7 @@ def quads(
 
 
 def loft(sections: ArrayLike, material: int, color: ArrayLike, label: int, caps: bool = True, seed: int = 0) -> Mesh:
-    """The solid through a row of cross sections, each of which must be star-shaped around its middle.
+    """Build a solid by connecting a series of cross sections, each of which must be star-shaped around its center.
 
     Sections are (S, K, 3): S polygons of K corners; (S, T, K, 3) for T solids at once. `caps` close both ends.
     """
@@ -139,7 +138,7 @@ def loft(sections: ArrayLike, material: int, color: ArrayLike, label: int, caps:
 
 
 def _box_template() -> tuple[Indices, Indices]:
-    """Which of the 13 numbers of a box (see `box`) are the corners and texture coordinates of its 12 triangles."""
+    """Return the indices into the 13 values of `box` that give its 12 triangles' corners and texture coordinates."""
     base = [(0, 0), (1, 0), (1, 1), (0, 1)]
     sides = [[(*base[k], 0), (*base[(k + 1) % 4], 0), (*base[(k + 1) % 4], 1), (*base[k], 1)] for k in range(4)]
     ends = [[(*corner, 0) for corner in reversed(base)], [(*corner, 1) for corner in base]]
@@ -157,7 +156,7 @@ BOX_CORNERS, BOX_TEXTURE = _box_template()
 
 
 def box(low: ArrayLike, high: ArrayLike, material: int, color: ArrayLike, label: int, seed: int = 0) -> Mesh:
-    """An upright box between two corners; texture coordinates run along and up each face."""
+    """Build an upright box between two corners; texture coordinates run along and up each face."""
     (x0, y0, z0), (x1, y1, z1) = np.asarray(low, float).tolist(), np.asarray(high, float).tolist()
     around = (0, x1 - x0, x1 - x0 + y1 - y0, 2 * (x1 - x0) + y1 - y0, 2 * (x1 - x0 + y1 - y0))
     numbers = np.array((x0, y0, z0, x1, y1, z1, *around, z1 - z0, 9), np.float32)
@@ -181,7 +180,7 @@ def tube(
     sides: int = 6,
     caps: bool = False,
 ) -> Mesh:
-    """A (tapering) tube between two points; or T tubes at once, between points (T, 3) and with radii (T,)."""
+    """Build a (tapering) tube between two points; or T tubes at once, between points (T, 3) and with radii (T,)."""
     a, b = np.asarray(start, float), np.asarray(end, float)
     p, q, r = ((b - a) / np.sqrt(np.vecdot(b - a, b - a))[..., None]).T
     side = np.where((np.abs(q) < 0.9)[..., None], np.stack([-r, 0 * r, p], -1), np.stack([0 * r, r, -q], -1))
@@ -197,7 +196,7 @@ def tube(
 def ball(
     center: ArrayLike, radii: ArrayLike, material: int, color: ArrayLike, label: int, rings: int = 4, sides: int = 6
 ) -> Mesh:
-    """An ellipsoid of few faces: `rings` rings of `sides` corners."""
+    """Build a low-polygon ellipsoid from `rings` rings of `sides` corners each."""
     polar = np.linspace(0.12, np.pi - 0.12, rings)
     angle = np.arange(sides) * 2 * np.pi / sides
     radius, height = np.sin(polar)[:, None], np.cos(polar)[:, None]
@@ -217,7 +216,7 @@ def disc(
     seed: int = 0,
     turn: float = 0.5,
 ) -> Mesh:
-    """A flat cylinder about the x or y axis, turned by a share of a side; texture coordinates from its center."""
+    """Build a flat cylinder about the x or y axis; `turn` rotates it by that fraction of one of its `sides`."""
     angle = (np.arange(sides) + turn) * 2 * np.pi / sides
     rings = np.zeros((2, sides, 3))
     across, along = (0, 1) if axis == "y" else (1, 0)
@@ -228,48 +227,48 @@ def disc(
 
 
 PAINTED = (-1.0, 0.0, 0.0)
-"""Placeholder for the color that each copy of a model gets."""
+"""A placeholder color in cached meshes, which `painted` replaces in each copy."""
 MODELS = 16
-"""Number of models of each kind."""
+"""Number of cached mesh variants of each kind of object."""
 
 Maker = Callable[[np.random.Generator, ArrayLike], Mesh]
 
 
 def painted(model: Mesh, color: ArrayLike) -> Mesh:
-    """A copy of a model in which the parts of the color `PAINTED` have the given color (3,)."""
+    """Return a copy of a mesh in which the placeholder color `PAINTED` is replaced by `color` (3,)."""
     return replace(model, color=np.where(model.color[:, :1] < 0, np.asarray(color, np.float32), model.color))
 
 
 @cache
 def model(make: Maker, number: int) -> Mesh:
-    """The model number `number` of what `make` builds; the same in every process."""
+    """Build and cache variant `number` of the mesh that `make` builds; it is the same in every process."""
     return make(np.random.default_rng([*make.__qualname__.encode(), number]), PAINTED)
 
 
 REACH = 0.9
 """Distance from a vehicle's outline up to which it shades the ground, meters."""
 HORIZON = 45.0
-"""Vehicles farther from the camera are left out, meters."""
+"""Distance from the camera, in meters, beyond which vehicles do not darken the ground."""
 
 
 def extent(mesh: Mesh) -> tuple[float, float]:
-    """Half the length and half the width of a mesh around its origin, meters."""
+    """Return half the length and half the width of a mesh around its origin, meters."""
     length, width = np.abs(mesh.corners[..., :2]).max((0, 1)).tolist()
     return length, width
 
 
 def outline(place: Floats, heading: float, size: tuple[float, float]) -> Array:
-    """(6,) a rectangle on the ground: its center (x, y), cosine and sine of its heading, half length, half width."""
+    """Return a ground footprint as (6,): center x and y, cosine and sine of the heading, half length, half width."""
     return np.array((place[0], place[1], np.cos(heading), np.sin(heading), *size), np.float32)
 
 
 def nearby(outlines: Array, place: Floats) -> Array:
-    """The outlines (V, 6) that are within `HORIZON` of a place (3,)."""
+    """Select the vehicle footprints (V, 6) that are within `HORIZON` of a position (3,)."""
     return outlines[np.hypot(outlines[:, 0] - place[0], outlines[:, 1] - place[1]) < HORIZON]
 
 
 def covered(points: Floats, outlines: Array) -> Array:
-    """How much of the sky vehicles hide from ground points (n, 2): (n,) in [0, 1], 1 under a vehicle."""
+    """Compute the ambient occlusion of ground points (n, 2) by vehicles: (n,) in [0, 1], where 1 is under a vehicle."""
     total = np.zeros(len(points), np.float32)
     x, y = points[:, 0].astype(np.float32), points[:, 1].astype(np.float32)
     for middle_x, middle_y, cos, sin, length, width in outlines:

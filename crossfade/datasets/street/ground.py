@@ -1,4 +1,8 @@
-"""The ground: road, curbs, sidewalks, verges and side streets, laid out in (s, d) and bent along the route."""
+"""The ground: road, curbs, sidewalks, verges and side streets.
+
+It is laid out in road coordinates (s, d) and bent along the route: s is the distance along the road, and d the offset
+to the left of its center line, both in meters.
+"""
 
 from dataclasses import dataclass
 
@@ -14,7 +18,7 @@ STEP = 0.5
 
 @dataclass(frozen=True)
 class Route:
-    """A smooth curve, sampled every half meter: (N,) meters along it, world coordinates, and heading in radians."""
+    """The road's center line, sampled every half meter: (N,) distances, world coordinates and headings in radians."""
 
     s: Doubles
     x: Doubles
@@ -23,11 +27,11 @@ class Route:
     heading: Doubles
 
     def direction(self, s: ArrayLike) -> Doubles:
-        """Heading at s."""
+        """Return the road's heading, in radians, at the distance `s` along it."""
         return np.interp(np.asarray(s, float), self.s, self.heading)
 
     def place(self, s: ArrayLike, d: ArrayLike, z: ArrayLike = 0.0) -> Doubles:
-        """World coordinates (..., 3) of (s, d) and a height above the road."""
+        """Convert road coordinates (s, d) and a height `z` above the road to world coordinates (..., 3)."""
         s, left = np.asarray(s, float), np.asarray(d, float)
         heading = self.direction(s)
         x = np.interp(s, self.s, self.x) - left * np.sin(heading)
@@ -38,7 +42,7 @@ class Route:
         return place
 
     def put(self, mesh: Mesh, s: float, d: float, turn: float = 0.0, z: float = 0.0) -> Mesh:
-        """A mesh moved to (s, d), turned from the road's direction by `turn` radians."""
+        """Return a mesh moved to (s, d) and rotated by `turn` radians relative to the road's direction."""
         return mesh.moved(self.place(s, d, z), rotation_z(float(self.direction(s)) + turn))
 
     def bend(self, mesh_sd: Floats) -> Doubles:
@@ -47,7 +51,7 @@ class Route:
 
 
 def make_route(rng: np.random.Generator, start: float, end: float, winding: float) -> Route:
-    """A road of straights and bends with gentle slopes; `winding` is the sharpest curvature, 1/m."""
+    """Generate a random road of straights, bends and gentle slopes; `winding` is the maximum curvature in 1/m."""
     s = np.arange(start, end, STEP)
     curvature = np.zeros_like(s)
     at = rng.uniform(start, start + 40)
@@ -70,7 +74,7 @@ PIECE = 3.0
 
 
 def _cells(grid: Doubles) -> Doubles:
-    """(Q, 4, 3) the quadrilaterals between the points of a grid (S, D, 3)."""
+    """Return the quadrilaterals (Q, 4, 3) between the points of a grid (S, D, 3)."""
     return np.stack([grid[:-1, :-1], grid[1:, :-1], grid[1:, 1:], grid[:-1, 1:]], 2).reshape(-1, 4, 3)
 
 
@@ -85,7 +89,7 @@ def strip(
     pieces: int = 1,
     seed: int = 0,
 ) -> Mesh:
-    """A ribbon of ground between two distances from the center line, facing up (or, if upright, the road).
+    """Build a strip of ground between two offsets from the center line; it faces up or, if vertical, the road.
 
     Texture coordinates are (s, d, 0), so markings and slabs follow the bend.
     """
@@ -105,7 +109,7 @@ def strip(
 
 
 def cross_curb(route: Route, s: float, across: tuple[float, float], color: Color, ahead: bool) -> Mesh:
-    """The curb of a side street, across the main road's direction; it faces +s if `ahead`, else −s."""
+    """Build the curb of a side street, across the main road's direction; it faces +s if `ahead`, else −s."""
     (start, end), top = across, CURB_HEIGHT
     corners = route.place(np.full(4, s), (start, end, end, start), (0, 0, top, top))
     texture = [[start, 0, 0], [end, 0, 0], [end, top, 0], [start, top, 0]]
@@ -115,7 +119,7 @@ def cross_curb(route: Route, s: float, across: tuple[float, float], color: Color
 
 
 def carriageway(route: Route, along: tuple[float, float], half: float, zebras: list[float], town: Town) -> Mesh:
-    """The main road with its markings; zebra crossings start at the given distances and are 3 m long."""
+    """Build the main road with its markings; zebra crossings start at the given distances and are 3 m long."""
     cuts = [along[0]]
     parts = []
     for start in sorted(zebras):
@@ -138,7 +142,7 @@ def roadside(
     town: Town,
     paved: bool = True,
 ) -> Mesh:
-    """One side of the road: curb, a verge of grass (if `verge` is above 0), sidewalk, and the ground behind it.
+    """Build one side of the road: curb, a verge of grass (if `verge` is above 0), sidewalk, and the ground behind it.
 
     If it is not `paved`, there is grass instead of a sidewalk. A country road has a hard shoulder instead of a curb.
     """
@@ -164,7 +168,7 @@ def roadside(
 
 
 def side_street(route: Route, along: tuple[float, float], side: int, half: float, walk: float, town: Town) -> Mesh:
-    """A street leading away, with a sidewalk on both of its sides."""
+    """Build a street leading away, with a sidewalk on both of its sides."""
     (s0, s1), edge, far = along, side * half, side * 60
     k, outer = CURB_HEIGHT, side * (half + walk)
     parts = [strip(route, (s0 + walk, s1 - walk), (edge, far), (0, 0), c.ASPHALT, town.asphalt, c.ROAD, 6)]
@@ -177,7 +181,7 @@ def side_street(route: Route, along: tuple[float, float], side: int, half: float
 
 
 def hills(rng: np.random.Generator, color: ArrayLike) -> Mesh:
-    """A ring of wooded hills around everything, 1.2 km away, up to 6 degrees high, more or less blue."""
+    """Build a ring of wooded hills around everything, 1.2 km away, up to 6 degrees high, more or less blue."""
     count, distance = 72, 1200.0
     angle = np.linspace(0, 2 * np.pi, count + 1)
     waves = sum(np.sin(k * angle + rng.uniform(0, 6)) * rng.uniform(0, 1.5 / k) for k in range(2, 14))
@@ -191,7 +195,7 @@ def hills(rng: np.random.Generator, color: ArrayLike) -> Mesh:
 
 
 def horizon(route: Route, town: Town) -> Mesh:
-    """A wide plain under everything, up to the horizon."""
+    """Build a wide plain under everything, up to the horizon."""
     size, z = 1500.0, -2.5
     corners = [[-size, -size, z], [size, -size, z], [size, size, z], [-size, size, z]]
     return quads([corners], c.GRASS, town.grass, c.TERRAIN, facing=(0, 0, 1))

@@ -53,7 +53,7 @@ def _scaled(color: Color, factor: float) -> Color:
 
 
 def varied_look(rng: np.random.Generator) -> Look:
-    """Town, light and sensor of one video."""
+    """Draw a look with a random town, weather, lighting and camera (domain randomization)."""
     draw = Draw(rng)
     weather = str(rng.choice(list(WEATHER), p=list(WEATHER.values())))
     town = _town(draw)
@@ -127,7 +127,7 @@ def _town(draw: Draw) -> Town:
 
 
 def _rural(town: Town, draw: Draw) -> Town:
-    """The same vehicles and plants along a country road or a highway."""
+    """Turn a town into a country road or a highway with the same vehicles and plants."""
     assert town.variety
     return replace(
         town,
@@ -149,7 +149,7 @@ def _rural(town: Town, draw: Draw) -> Town:
 
 
 def _wall(draw: Draw, white: float = 0.1) -> Color:
-    """Brick, stone, plaster or concrete: mostly warm grays, from soot to white paint, which has the share `white`."""
+    """Draw a wall color: mostly warm grays of brick, stone or plaster, and white paint with probability `white`."""
     kind, rng = draw.rng.random(), draw.rng
     if rng.random() < white:  # as bright as the sky in the sun
         return draw.gray(0.7, 0.95, 0.03)
@@ -161,7 +161,7 @@ def _wall(draw: Draw, white: float = 0.1) -> Color:
 
 
 def _paint(draw: Draw) -> Color:
-    """Paint of vehicles: mostly black, gray, silver or white, as on real roads."""
+    """Draw a vehicle color: mostly black, gray, silver or white, as on real roads."""
     kind, rng = draw.rng.random(), draw.rng
     if kind < 0.45:
         return draw.gray(0.012, 0.07, 0.12)
@@ -173,7 +173,7 @@ def _paint(draw: Draw) -> Color:
 
 
 def _leaf(draw: Draw) -> Color:
-    """Leaves and grass, from the dark green of ivy to dry grass."""
+    """Draw a color for leaves or grass, from dark green to dry brown."""
     shade, dry = draw.ratio(0.03, 0.2), draw.uniform(0.0, 1.0)
     green, brown = np.array((0.6, 1.2, 0.35)), np.array((1.15, 1.0, 0.5))
     return _color(shade * (green * (1 - dry) + brown * dry))
@@ -336,7 +336,7 @@ def _towards(azimuth: float, elevation: float) -> Doubles:
 
 
 def _plain_town(rng: np.random.Generator) -> Town:
-    """The plain town with random colors of the ground, so that a network does not recognize it by its color alone."""
+    """Draw the plain town with random ground colors, so that a network cannot recognize the ground by color alone."""
     pavings = ((0.42, 0.36, 0.3), (0.5, 0.3, 0.22), (0.3, 0.3, 0.3), (0.17, 0.17, 0.175))
     red, green, blue = PLAIN_TOWN.asphalt
     worn = rng.uniform(0.7, 1.6)
@@ -423,7 +423,7 @@ def _camera_look(rng: np.random.Generator) -> Look:
 
 
 def _night_look(rng: np.random.Generator) -> Look:
-    """So little light that a single frame shows large shapes only; several frames together show more."""
+    """Draw a night look, so dark and noisy that one frame shows only large shapes and several frames show more."""
     sensor = replace(_camera_sensor(rng, "dusk"), noise=rng.uniform(*NIGHT_NOISE), target=0.12, dirt=0.0)
     return Look(CAMERA_TOWN, _camera_light(rng, "dusk"), sensor, "night")
 

@@ -1,4 +1,7 @@
-"""The texture of each material, before it is lit, and the holes of materials that have some."""
+"""Procedural textures of all materials, and the holes of foliage and fences.
+
+Each texture function changes the color, gloss and glow of a `Surface` in place, before lighting.
+"""
 
 from collections.abc import Callable
 
@@ -13,7 +16,7 @@ from crossfade.datasets.street.texture import BLOTCH, GRAIN, Surface, character,
 
 
 def asphalt(p: Surface) -> None:
-    """Asphalt with cracks, patches and grain."""
+    """Texture the surface as asphalt with cracks, patches and grain."""
     p.tint(p.blotches(0.13, 0.7) * p.blotches(0.08, 0.17) * p.grain(0.13))
     cracks = noise(BLOTCH, p.u * 0.5 + 3, p.v * 0.9, p.footprint * 0.5)
     fade = np.clip(1.5 - p.footprint / 0.1, 0, 1)
@@ -32,13 +35,13 @@ def _worn(p: Surface, cover: Floats) -> None:
 
 
 def _painted_stretches(p: Surface) -> Floats:
-    """1 on stretches of 40 m that have road markings, 0 on the others."""
+    """Return 1 for points on the randomly chosen 40 m stretches that have lane markings, and 0 elsewhere."""
     stretch = np.floor(p.u / 40).astype(np.int32)
     return (hashed(stretch, stretch, int(p.lane * 1e4)) < 0.75).astype(np.float32)
 
 
 def _strokes(p: Surface) -> Floats:
-    """Coverage of arrows, letters, zigzags and boxes: strokes at angles that differ from cell to cell."""
+    """Return the paint coverage, in [0, 1], of random road symbols: single strokes, double strokes and arrows."""
     long, wide, salt = 5.0, 1.7, int(p.lane * 1e4)
     row, column = np.floor(p.u / long).astype(np.int32), np.floor(p.v / wide).astype(np.int32)
     x, y = p.u - (row + 0.5) * long, p.v - (column + 0.5) * wide
@@ -53,7 +56,7 @@ def _strokes(p: Surface) -> Floats:
 
 
 def lane(p: Surface) -> None:
-    """The carriageway: tracks of wheels, dashed middle, parking bays, edge lines."""
+    """Texture the main road: asphalt with wheel tracks, a dashed center line, parking bays and edge lines."""
     asphalt(p)
     d = np.abs(p.v)
     track = np.exp(-(((np.abs(d - p.lane / 2) - 0.75) / 0.3) ** 2))
@@ -73,13 +76,13 @@ def lane(p: Surface) -> None:
 
 
 def zebra(p: Surface) -> None:
-    """The stripes of a crossing."""
+    """Texture the surface as asphalt with the stripes of a crosswalk."""
     asphalt(p)
     _worn(p, (np.mod(p.v, 1.1) < 0.55).astype(np.float32))
 
 
 def paving(p: Surface) -> None:
-    """A sidewalk: slabs, or asphalt."""
+    """Texture a sidewalk with slabs, or with asphalt if the town has none."""
     if p.slabs is None:
         asphalt(p)
         return
@@ -88,37 +91,37 @@ def paving(p: Surface) -> None:
 
 
 def curb(p: Surface) -> None:
-    """Curb stones of one meter."""
+    """Texture the surface as curb stones that are one meter long."""
     p.tint((1 - 0.35 * p.contrast * p.line(p.u - np.rint(p.u), 0.03)) * p.grain(0.08) * p.blotches(0.08))
 
 
 def grass(p: Surface) -> None:
-    """Grass, dry in places."""
+    """Texture the surface as grass with dry patches."""
     p.tint(p.grain(0.22) * p.blotches(0.22) * p.blotches(0.15, 0.2))
     dry = np.clip(noise(BLOTCH, p.u * 0.3, p.v * 0.3, p.footprint * 0.3) * 0.35 * p.contrast, 0, 0.6)[:, None]
     p.color[:] = p.color * (1 - dry) + dry * np.array((0.3, 0.24, 0.13), np.float32)
 
 
 def plaster(p: Surface) -> None:
-    """Plaster, stained."""
+    """Texture the surface as stained plaster."""
     p.tint(p.grain(0.06) * p.blotches(0.1))
 
 
 def brick(p: Surface) -> None:
-    """Courses of bricks."""
+    """Texture the surface as rows of bricks."""
     p.joints(p.u, p.v, (0.44, 0.16), 0.025, 0.3)
     p.tint(p.blotches(0.14) * p.grain(0.08))
 
 
 def roof(p: Surface) -> None:
-    """Rows of tiles."""
+    """Texture the surface as rows of roof tiles."""
     p.joints(p.u, p.v, (0.3, 0.35), 0.05, 0.3)
     p.tint(p.blotches(0.15))
     p.gloss += 0.03
 
 
 def _dress(p: Surface, shop: Mask, glass: Mask, fascia: Mask) -> None:
-    """Goods and posters behind the panes of shops, posts between them, letters above; pipes and ledges on walls."""
+    """Add details to a facade: goods, posts and lettering on shop fronts, and pipes and ledges on walls."""
     look = character(p.seed + 517)
     below = np.flatnonzero(shop & ~fascia)
     for size, share in ((np.float32(0.8), 0.75), (np.float32(0.3), 0.45)):
@@ -144,7 +147,7 @@ def _dress(p: Surface, shop: Mask, glass: Mask, fascia: Mask) -> None:
 
 
 def _windowed(seed: NDArray[np.int32], column: Floats, floor: Floats) -> Mask:
-    """Which cells of facades have a window: none on some houses, nearly all on others."""
+    """Return which cells of a facade have a window; some houses have none, and others have one in every cell."""
     share = 1.4 * character(seed + 91)[:, 0] - np.float32(0.2)
     return hashed(column.astype(np.int32), floor.astype(np.int32), seed + 92) < np.minimum(3 * share, 1)
 
@@ -154,7 +157,7 @@ def _cell(position: Floats, size: float | np.floating) -> NDArray[np.int32]:
 
 
 def facade(p: Surface) -> None:
-    """Walls with windows. The seed determines spacing, frames, shops on the ground floor, and brick or plaster."""
+    """Texture a facade with windows; the seed decides their spacing and frames, shop fronts, and brick or plaster."""
     look = character(p.seed)
     u, v, wall = p.u, p.v, p.upright
     bricked = (look[:, 0] < 0.45) & wall
@@ -194,40 +197,40 @@ def facade(p: Surface) -> None:
 
 
 def paint(p: Surface) -> None:
-    """Sheet metal."""
+    """Texture the surface as glossy painted metal."""
     p.tint(p.blotches(0.05) * p.grain(0.02))
     p.gloss += 0.32
 
 
 def cabin(p: Surface) -> None:
-    """Side windows between pillars; v runs from the belt (0) to the roof (1)."""
+    """Texture a car's side windows and pillars; v runs from the belt line (0) to the roof (1)."""
     pillar = (p.v < 0.06) | (p.v > 0.93) | (np.abs(p.u + 0.25) < 0.06)
     p.color[~pillar] = 0.03
     p.gloss += np.where(pillar, 0.3, 0.6).astype(np.float32)
 
 
 def glass(p: Surface) -> None:
-    """Dark glass."""
+    """Texture the surface as dark, glossy glass."""
     p.tint(p.blotches(0.1))
     p.gloss += 0.6
 
 
 def lamp(p: Surface) -> None:
-    """A lamp that glows a little."""
+    """Texture the surface as a lamp that glows slightly."""
     p.tint(p.grain(0.08))
     p.gloss += 0.3
     p.glow += 0.12
 
 
 def tire(p: Surface) -> None:
-    """A tire around a hub of bare metal."""
+    """Texture a wheel as a tire around a bare metal hub."""
     hub = np.hypot(p.u, p.w) < 0.2
     p.color[hub & p.upright] = np.array((0.33, 0.33, 0.34), np.float32)
     p.tint(p.grain(0.15))
 
 
 def coach(p: Surface) -> None:
-    """A bus: a band of windows, a stripe, a darker skirt."""
+    """Texture a bus body with a band of windows, glass doors and a darker skirt."""
     window = (p.v > 1.0) & (p.v < 2.05) & (np.mod(p.u, 1.5) > 0.1) & p.upright
     door = (np.mod(p.u, 6.2) < 1.2) & (p.v > 0.15) & (p.v < 2.15) & (np.abs(np.mod(p.u, 0.6) - 0.3) > 0.03) & p.upright
     glass = window | door
@@ -238,7 +241,7 @@ def coach(p: Surface) -> None:
 
 
 def body(p: Surface) -> None:
-    """Sheet metal: dark sills, joints of doors; w is the height above the road, u the place along the car."""
+    """Texture a car body with dark sills and door seams; u runs along the car, and w is the height above the road."""
     p.tint(p.blotches(0.06) * p.grain(0.02))
     flank = p.upright & (np.abs(p.v) > 0.5)
     p.tint(np.where(p.w < 0.26, np.float32(0.3), np.float32(1)))
@@ -248,7 +251,7 @@ def body(p: Surface) -> None:
 
 
 def windows(p: Surface) -> None:
-    """The band of windows around a cabin: u along each side and v upwards in [0, 1]; w: 0 a flank, 1 an end, 2 none."""
+    """Texture a cabin's windows; u and v run along and up a side in [0, 1]; w is 0 (flank), 1 (end) or 2 (pillar)."""
     inside = (p.v > 0.1) & (p.v < 0.95) & (p.u > 0.05) & (p.u < 0.95) & (p.w < 1.5)
     style = character(p.seed)
     first, second = 0.42 + 0.14 * style[:, 0], 0.8 * (style[:, 1] < 0.6)
@@ -279,7 +282,7 @@ def _metal(p: Surface) -> None:
 
 
 def _sign(p: Surface) -> None:
-    """Faces by kind (seed modulo 8): 0 disc with a red rim, 1 triangle, 2 diamond, 3 octagon, 4 and 5 boards."""
+    """Paint a traffic sign; its seed modulo 8 selects a disc (0), triangle (1), diamond (2), octagon (3) or board."""
     kind, style = p.seed & 7, character(p.seed >> 3)
     front = p.u < 0
     y, z = p.v, p.w
@@ -335,7 +338,7 @@ TEXTURES: dict[int, Callable[[Surface], None]] = {
 
 
 def solid(material: NDArray[np.int32], texture: Floats) -> Mask:
-    """(n,) whether surfaces of `CUTOUT` materials (n,) are solid at texture coordinates (n, 3); False: a hole."""
+    """Alpha-test foliage and fences: return (n,) bool, False where the texture coordinates (n, 3) fall in a hole."""
     u, v, w = texture.T
     leaf = material == c.LEAF
     density = np.floor(w / 10) / 10

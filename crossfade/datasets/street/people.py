@@ -31,7 +31,7 @@ class Limbs:
 
 
 SKIN_SLOT, SHIRT_SLOT, TROUSERS_SLOT, HAIR_SLOT, SHOE_SLOT, BAG_SLOT = range(6)
-"""The colors of a figure. Bodies are built once, with the number of the slot in place of the color."""
+"""The color slots of a figure. Bodies are cached with the slot's number in place of the color."""
 
 WIDENED = (0, 1, 3, 5, 7)
 """Parts that clothes widen: trunk, thighs, upper arms."""
@@ -42,7 +42,7 @@ def _slot(number: int) -> tuple[float, float, float]:
 
 
 def _trunk(label: int, skirt: bool, helmet: bool, bag: bool) -> Mesh:
-    """Torso, neck, head, hair or helmet, and if `bag` a backpack."""
+    """Build the torso, neck and head, with hair or a helmet, and a backpack if `bag` is set."""
 
     def section(z: float, depth: float, half: float) -> list[list[float]]:
         corner = 0.6 * half
@@ -65,7 +65,7 @@ def _trunk(label: int, skirt: bool, helmet: bool, bag: bool) -> Mesh:
 
 @cache
 def _body(label: int, skirt: bool, helmet: bool, bag: bool) -> tuple[Mesh, tuple[int, ...]]:
-    """A figure, colored by slot, and the number of triangles of each part."""
+    """Build a body with slot numbers in place of colors, and return it with the triangle count of each part."""
     trousers, shirt = _slot(TROUSERS_SLOT), _slot(SHIRT_SLOT)
     thigh = tube((0, 0, 0.03), (0, 0, -THIGH), (0.1, 0.072), c.CLOTH, trousers, label, sides=6)
     shin = tube((0, 0, 0.02), (0, 0, -SHIN + 0.06), (0.072, 0.055), c.CLOTH, trousers, label, sides=6)
@@ -81,10 +81,10 @@ def _body(label: int, skirt: bool, helmet: bool, bag: bool) -> tuple[Mesh, tuple
 def figure(
     rng: np.random.Generator, label: int = c.PERSON, muted: float = 0.0, helmet: bool = False, dark: bool = False
 ) -> Limbs:
-    """A person, clothed at random: `PERSON`, or `RIDER` on a bicycle or motorcycle.
+    """Build a person with random clothes, labeled `PERSON`, or `RIDER` for one on a bicycle or motorcycle.
 
-    Clothes are as gray as `muted` says, from 0 (their random colors) to 1 (gray). If they are `dark`, they are mostly
-    dark and may be wide or long, and some figures are children.
+    `muted` desaturates the clothes, from 0 (their random colors) to 1 (gray). With `dark`, clothes are mostly dark and
+    may be wide or long, and some figures are children.
     """
     shirt, trousers = rng.uniform(0.04, 0.85, 3), rng.uniform(0.03, 0.4, 3)
     shirt = shirt * (1 - muted) + muted * 0.6 * shirt.mean()
@@ -112,7 +112,7 @@ def figure(
 def _pose(
     limbs: Limbs, angles: list[tuple[tuple[float, float], tuple[float, float]]], hip: Array, lean: float
 ) -> tuple[Array, Array]:
-    """Rotations (P, 3, 3) and offsets (P, 3) of the parts.
+    """Compute the rotations (P, 3, 3) and offsets (P, 3) of the body parts from the joint angles.
 
     `angles` are absolute, positive backwards: for each side ((thigh, shin), (upper arm, forearm)).
     """
@@ -127,7 +127,7 @@ def _pose(
 
 
 def walking(limbs: Limbs, phase: float, stride: float = 1.0) -> tuple[Array, Array]:
-    """The pose at a phase of the gait (radians); `stride` 0 stands still."""
+    """Return the walking pose at a `phase` of the gait cycle, in radians; with `stride` 0 the figure stands still."""
     angles = []
     for turn in (phase, phase + np.pi):
         swing = -0.5 * stride * np.sin(turn)
@@ -139,7 +139,7 @@ def walking(limbs: Limbs, phase: float, stride: float = 1.0) -> tuple[Array, Arr
 
 
 def _reach(hip: Array, foot: Array) -> tuple[float, float]:
-    """Thigh and shin angles that put the ankle at `foot` with the knee in front."""
+    """Solve the leg's inverse kinematics: return the thigh and shin angles that put the ankle at `foot`, knee first."""
     x, z = float(foot[0] - hip[0]), float(foot[2] - hip[2])
     distance = min(float(np.hypot(x, z)), THIGH + SHIN - 1e-3)
     straight = np.arctan2(-x, -z)
@@ -148,7 +148,7 @@ def _reach(hip: Array, foot: Array) -> tuple[float, float]:
 
 
 def pedaling(limbs: Limbs, phase: float) -> tuple[Array, Array]:
-    """The pose on a bicycle (`vehicles.bicycle`) at a phase of the crank."""
+    """Return the pose on a bicycle (`vehicles.bicycle`) at a phase of the crank."""
     hip = np.array((-0.2, 0, 1.02), np.float32)
     angles = []
     for turn in (phase, phase + np.pi):
@@ -158,7 +158,7 @@ def pedaling(limbs: Limbs, phase: float) -> tuple[Array, Array]:
 
 
 def seated(limbs: Limbs) -> tuple[Array, Array]:
-    """The pose on a motorcycle."""
+    """Return the pose on a motorcycle."""
     hip = np.array((-0.3, 0, 0.92), np.float32)
     angles = [((-1.1, 0.35), (-0.9, -1.2)) for _ in (-1, 1)]
     return _pose(limbs, angles, hip, 0.3)

@@ -18,7 +18,7 @@ from crossfade.datasets.street.vehicles import liveried_bus, round_car
 
 @dataclass
 class Plan:
-    """A town under construction. Positions are (s, d), see `Route` in `ground`.
+    """A town under construction. Positions are in road coordinates (s, d); see the module `ground`.
 
     Attributes:
         reach: no tall vehicle is parked beside the camera's lane before this s.
@@ -66,7 +66,7 @@ class Plan:
         return float(self.rng.uniform(*getattr(variety, name))) if variety else 1.0
 
     def build(self, make: Maker, color: ArrayLike) -> Mesh:
-        """Build a mesh of a color (3,); if the town has variety, copy one of a few models instead."""
+        """Build a mesh in a color (3,); a town with `variety` reuses one of a few cached meshes instead."""
         if not self.town.variety:
             return make(self.rng, color)
         return painted(model(make, int(self.rng.integers(MODELS))), color)
@@ -76,7 +76,7 @@ class Plan:
         self.objects.append(self.route.put(mesh, s, d, turn, z))
 
     def add_vehicle(self, mesh: Mesh, s: float, d: float, turn: float, z: float = 0.0) -> None:
-        """Put a vehicle at (s, d)."""
+        """Put a vehicle at (s, d), and record its footprint for the shade beneath it."""
         self.add(mesh, s, d, turn, z)
         heading = float(self.route.direction(s)) + turn
         self.outlines.append(outline(self.route.place(s, d), heading, extent(mesh)))
@@ -105,7 +105,7 @@ class Plan:
         self.add(mesh, s, side * (self.half + inset), 0.0 if along else np.pi, ground.CURB_HEIGHT)
 
     def free(self, s: float, side: int, margin: float) -> bool:
-        """Whether (s, side) is clear of junctions and crossings by `margin`."""
+        """Return whether position `s` on one `side` is `margin` meters clear of junctions and crosswalks."""
         junction = any(a - margin < s < b + margin and side in sides for a, b, sides in self.junctions)
         return not junction and not any(a - margin < s < a + 3 + margin for a in self.zebras)
 
@@ -115,7 +115,7 @@ LENGTHS = {"car": 4.8, "van": 5.4, "truck": 8.4, "bus": 12.0}
 
 
 def tree(plan: Plan) -> Mesh:
-    """A tree of one of the town's kinds."""
+    """Build a tree of a kind that is drawn from the town's kinds."""
     rng, town = plan.rng, plan.town
     kind, leaf = plan.choose(town.trees), plan.color(town.leaves)
     if town.variety:
@@ -133,13 +133,13 @@ def _new_tree(rng: np.random.Generator, kind: str, leaf: np.ndarray, trunk: np.n
 
 @cache
 def _tree_model(kind: str, number: int) -> Mesh:
-    """The tree number `number` of a kind, its leaves and bark of albedo 0.5."""
+    """Build and cache variant `number` of a kind of tree, with leaves and bark of albedo 0.5."""
     half = np.full(3, 0.5)
     return _new_tree(np.random.default_rng([*kind.encode(), number]), kind, half, half, number % 4 > 0)
 
 
 def _repeated_tree(plan: Plan, variety: Variety, kind: str, leaf: np.ndarray) -> Mesh:
-    """One of a few trees, stretched and colored anew; building each tree takes a third of a scene's time."""
+    """Rescale and recolor a cached tree, because building every tree would take a third of a scene's time."""
     rng = plan.rng
     model = _tree_model(kind, int(rng.integers(MODELS)))
     trunk = np.array(plan.town.trunk)
@@ -153,7 +153,7 @@ def _repeated_tree(plan: Plan, variety: Variety, kind: str, leaf: np.ndarray) ->
 
 
 def vehicle_of(plan: Plan, kind: str) -> Mesh:
-    """A vehicle of a kind ("car", "van", "bus" or "truck")."""
+    """Build a vehicle of a kind ("car", "van", "bus" or "truck")."""
     town = plan.town
     color = plan.color(town.cars, 0.3)
     if kind == "truck" or kind == "bus":
@@ -167,6 +167,6 @@ def vehicle_of(plan: Plan, kind: str) -> Mesh:
 
 
 def vehicle(plan: Plan, options: dict[str, float]) -> tuple[str, Mesh]:
-    """A vehicle of a random kind: its kind and its mesh."""
+    """Draw a kind of vehicle by the weights in `options`, and return the kind and its mesh."""
     kind = plan.choose(options)
     return kind, vehicle_of(plan, kind)

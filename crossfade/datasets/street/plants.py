@@ -1,4 +1,4 @@
-"""Plants: broad trees, columns, conifers, bare trees, hedges and bushes, made of leafy cards around branches."""
+"""Meshes of trees, hedges and bushes, made of branches and of leaf cards: flat quadrilaterals with holes."""
 
 import numpy as np
 from numpy.typing import ArrayLike
@@ -13,7 +13,7 @@ TWIGS = 0.1
 def _cards(
     rng: np.random.Generator, centers: Floats, size: Floats, color: ArrayLike, heart: Floats, density: float
 ) -> Mesh:
-    """Square leafy cards turned at random; texture z encodes the height in the crown (0 … 1) and `density`."""
+    """Build randomly oriented leaf cards; texture z encodes the height in the crown (0 … 1) and `density`."""
     count = len(centers)
     a = rng.normal(size=(count, 3))
     a /= np.linalg.norm(a, axis=1, keepdims=True)
@@ -33,7 +33,7 @@ def _cards(
 def _branches(
     rng: np.random.Generator, fork: float, reach: ArrayLike, trunk: ArrayLike, width: float, count: int
 ) -> Mesh:
-    """Branches from the fork up and outwards, each with a few twigs."""
+    """Build `count` branches that lead up and outward from the trunk's fork, each with two twigs."""
     starts, ends = [], []
     spread, rise = np.asarray(reach, float)
     for k in range(count):
@@ -54,7 +54,7 @@ def _branches(
 def broad_tree(
     rng: np.random.Generator, leaf: ArrayLike, trunk: ArrayLike, bare: bool = False, twigs: bool = False
 ) -> Mesh:
-    """A street tree, 5 to 9 m: an irregular crown of several lobes, or in winter its branches and a haze of twigs.
+    """Build a street tree of 5 to 9 m with an irregular crown or, if `bare`, with branches and a haze of twigs.
 
     With `twigs`, the haze of a `bare` tree consists of many fine lines instead of a few clumps.
     """
@@ -77,7 +77,7 @@ def broad_tree(
 
 
 def column_tree(rng: np.random.Generator, leaf: ArrayLike, trunk: ArrayLike) -> Mesh:
-    """A slim tree: poplar or cypress."""
+    """Build a slim tree: poplar or cypress."""
     height, radius = rng.uniform(5, 9), rng.uniform(0.55, 0.95)
     level = rng.uniform(0, 1, 30)
     angle = rng.uniform(0, 2 * np.pi, 30)
@@ -88,7 +88,7 @@ def column_tree(rng: np.random.Generator, leaf: ArrayLike, trunk: ArrayLike) -> 
 
 
 def conifer(rng: np.random.Generator, leaf: ArrayLike, trunk: ArrayLike) -> Mesh:
-    """A conifer: skirts of branches, narrower towards the top."""
+    """Build a conifer: skirts of branches, narrower towards the top."""
     height, radius = rng.uniform(5, 10), rng.uniform(1.1, 1.8)
     parts = [tube((0, 0, 0), (0, 0, height * 0.9), (0.14, 0.03), c.BARK, trunk, c.VEGETATION, sides=5)]
     for level in np.linspace(0.1, 0.85, 6):
@@ -106,7 +106,7 @@ def conifer(rng: np.random.Generator, leaf: ArrayLike, trunk: ArrayLike) -> Mesh
 
 
 def hedge(rng: np.random.Generator, length: float, height: float, leaf: ArrayLike) -> Mesh:
-    """A clipped hedge along +x, 0.8 m deep."""
+    """Build a clipped hedge along +x, 0.8 m deep."""
     steps = max(2, int(length / 1.5) + 1)
     x = np.linspace(0, length, steps)
     bulge = rng.uniform(0.85, 1.1, (steps, 1))
@@ -124,6 +124,6 @@ def hedge(rng: np.random.Generator, length: float, height: float, leaf: ArrayLik
 
 
 def bush(rng: np.random.Generator, leaf: ArrayLike) -> Mesh:
-    """A bush of about a meter."""
+    """Build a bush of about a meter."""
     centers = rng.normal(size=(9, 3)) * (0.35, 0.35, 0.2) + (0, 0, 0.45)
     return _cards(rng, centers, rng.uniform(0.3, 0.5, 9), leaf, np.array((0, 0, 0.3)), 0.9)

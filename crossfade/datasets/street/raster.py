@@ -16,12 +16,12 @@ NEAR = 0.15
 """Nothing nearer to the camera than this is visible, meters."""
 
 Holes = Callable[[Indices, Doubles], Mask]
-"""(face (n,), barycentric coordinates (n, 3)) → whether the surface is there (it has no hole there)."""
+"""An alpha test: (faces (n,), barycentric coordinates (n, 3)) → (n,) bool, False where the surface has a hole."""
 
 
 @dataclass(frozen=True)
 class Triangles:
-    """Triangles as affine functions of the pixel.
+    """Projected triangles, whose edge functions and depth are affine functions of the pixel coordinates.
 
     Attributes:
         face: (T,) index of each in the mesh.
@@ -36,11 +36,11 @@ class Triangles:
     rows: Doubles
 
     def subset(self, some: Mask) -> "Triangles":
-        """The triangles that are marked in `some` (T,)."""
+        """Return the triangles that are marked in `some` (T,)."""
         return Triangles(self.face[some], self.edges[:, :, some], self.depth[:, some], self.rows[:, some])
 
     def shifted(self, offset: float) -> "Triangles":
-        """The triangles on a grid of samples whose origin is shifted right and down by `offset` pixels."""
+        """Return the triangles on a grid of samples whose origin is shifted right and down by `offset` pixels."""
         if offset == 0:
             return self
         edges, depth = self.edges.copy(), self.depth.copy()
@@ -50,12 +50,12 @@ class Triangles:
 
 
 def _extent(a: Doubles) -> tuple[Doubles, Doubles]:
-    """Smallest and largest of three rows."""
+    """Return the elementwise minimum and maximum of the three rows of `a`."""
     return np.minimum(np.minimum(a[0], a[1]), a[2]), np.maximum(np.maximum(a[0], a[1]), a[2])
 
 
 def perspective(corners: Doubles, face: Indices, open_faces: Mask, focal: float, size: tuple[int, int]) -> Triangles:
-    """Triangles in a pinhole view of `size` (H, W); those that hold no multiple of half a pixel are left out.
+    """Project triangles into a pinhole view of `size` (H, W), culling back faces and those that cover no sample.
 
     `corners` are (T, 3, 3) in the camera frame; (T,) `open_faces` are seen from both sides; `focal` is in pixels.
     """
@@ -85,7 +85,7 @@ def perspective(corners: Doubles, face: Indices, open_faces: Mask, focal: float,
 
 
 def parallel(corners: Doubles, face: Indices, size: tuple[int, int]) -> Triangles:
-    """Triangles seen along a direction; (T, 3, 3) corners as (column, row, distance), columns and rows in pixels."""
+    """Project triangles orthographically; `corners` (T, 3, 3) are (column, row, distance), the first two in pixels."""
     x, y, distance = (np.ascontiguousarray(corners[:, :, k].T) for k in range(3))
     left, right = _extent(x)
     top, bottom = _extent(y)
@@ -102,7 +102,7 @@ def parallel(corners: Doubles, face: Indices, size: tuple[int, int]) -> Triangle
 
 
 def spans(triangles: Triangles, size: tuple[int, int]) -> tuple[Indices, Indices, Indices, Indices]:
-    """The rows of all triangles: index of the triangle, row, first column, number of columns (> 0)."""
+    """Compute all nonempty scan-line spans, as arrays of triangle index, row, first column and length."""
     height, width = size
     begin = np.maximum(np.ceil(triangles.rows[0]), 0).astype(np.int64)
     end = np.minimum(np.floor(triangles.rows[1]), height - 1).astype(np.int64)
@@ -130,10 +130,10 @@ def rasterize(
     holes: Holes | None = None,
     background: Doubles | None = None,
 ) -> tuple[Indices, Doubles]:
-    """The triangle that each pixel of a view of `size` (H, W) sees, −1 for none, and its depth order, both (H·W,).
+    """Rasterize with a z-buffer: return each pixel's nearest triangle (−1 for none) and its depth key, both (H·W,).
 
-    The triangles that `cutout` (T,) marks have `holes`. `background` (H·W,) is the depth order of surfaces that were
-    drawn before, and is kept, or else −∞, where no triangle is in front.
+    A larger depth key is nearer. The triangles that `cutout` (T,) marks are alpha-tested by `holes`. `background`
+    (H·W,) holds the depth keys of surfaces that were drawn before; without it, the z-buffer starts at −∞.
     """
     height, width = size
     front = np.full(height * width, -np.inf) if background is None else background.copy()
@@ -162,14 +162,14 @@ def rasterize(
 
 
 def barycentric(triangles: Triangles, index: Indices, x: Indices, y: Indices) -> Doubles:
-    """(n, 3) barycentric coordinates of the pixels (x, y) on the triangles `index`."""
+    """Compute the barycentric coordinates (n, 3) of the pixels (x, y) on the triangles `index`."""
     e = triangles.edges.take(index, axis=2)
     weights = e[:, 0] * x + e[:, 1] * y + e[:, 2]
     return (weights / (weights[0] + weights[1] + weights[2])).T
 
 
 def at_corners(values: Array, face: Indices) -> Array:
-    """What the corners of the triangles `face` (n,) have, of `values` (N, 3, C): (C, 3, n).
+    """Gather the per-corner attributes `values` (N, 3, C) of the triangles `face` (n,), as (C, 3, n).
 
     The long axis comes last, so that numpy's loops run along it, several times faster than along C.
     """
@@ -177,6 +177,6 @@ def at_corners(values: Array, face: Indices) -> Array:
 
 
 def blend(corners: Array, weights: Floats) -> Floats:
-    """(C, n) what points have at barycentric coordinates (n, 3) between the corners (C, 3, n) of their triangles."""
+    """Interpolate per-corner attributes (C, 3, n) at barycentric coordinates (n, 3), giving (C, n)."""
     first, second, third = weights.T
     return corners[:, 0] * first + corners[:, 1] * second + corners[:, 2] * third

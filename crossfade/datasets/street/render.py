@@ -1,4 +1,4 @@
-"""Videos: `render_video` yields frame after frame with labels, depth and exact optical flow."""
+"""Renders videos frame by frame, with labels, depth and exact optical flow."""
 
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
@@ -16,10 +16,10 @@ from crossfade.datasets.street.shading import ShadowMap, shade, shadow_map
 from crossfade.datasets.street.view import Camera, View, camera_at, exact_optical_flow, image_motion, look, project
 
 SMOOTH = 0.12
-"""The look "varied" takes no second sample between pixels whose brightness differs by less than this share."""
+"""The look "varied" skips the anti-aliasing sample between pixels whose brightness differs by less than this."""
 
 BLUR_RATE = 12.0
-"""The shutter is open for a share of the time between two frames, or of 1 / 12 second if that is shorter."""
+"""Minimum frame rate assumed for motion blur, so that slow videos are not blurred more than at 12 frames a second."""
 
 Flow = tuple[Array, Mask]
 
@@ -46,19 +46,19 @@ class RenderedFrame:
 
 
 def _around(values: Array) -> tuple[Array, ...]:
-    """Four arrays (H + 1, W + 1, ...): the values of the four pixels around each pixel corner."""
+    """Return four arrays (H + 1, W + 1, ...) with the values of the four pixels around each pixel corner."""
     padded = np.asarray(cv2.copyMakeBorder(values, 1, 1, 1, 1, cv2.BORDER_REPLICATE), np.float32)
     return padded[:-1, :-1], padded[1:, :-1], padded[:-1, 1:], padded[1:, 1:]
 
 
 def _mean_around(light: Array) -> Array:
-    """(H + 1, W + 1, 3) the mean light of the pixels around each corner."""
+    """Average the light of the four pixels around each pixel corner, giving (H + 1, W + 1, 3)."""
     a, b, c, d = _around(light)
     return np.float32(0.25) * (a + b + c + d)
 
 
 def _contrast_around(light: Array) -> Array:
-    """(H + 1, W + 1) relative difference of the brightest and the darkest pixel around each corner."""
+    """Compute the relative brightness range of the four pixels around each pixel corner, (H + 1, W + 1)."""
     a, b, c, d = _around(light[..., 0] + light[..., 1] + light[..., 2])
     brightest = np.maximum(np.maximum(a, b), np.maximum(c, d))
     darkest = np.minimum(np.minimum(a, b), np.minimum(c, d))
@@ -68,7 +68,7 @@ def _contrast_around(light: Array) -> Array:
 def _picture(
     scene: Scene, view: View, flow: Array | None, shadows: ShadowMap | None, outlines: Array | None, index: int
 ) -> NDArray[np.uint8]:
-    """The developed frame, smoothed by a second set of samples at the pixels' corners (quincunx)."""
+    """Shade a view, anti-alias it with extra samples at the pixel corners (quincunx), and apply the camera model."""
     if shadows is not None:
         shadows = shadows.with_mesh(view.corners[scene.static :])
     center = shade(scene, view, shadows, outlines)

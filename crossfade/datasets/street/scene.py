@@ -19,14 +19,14 @@ from crossfade.datasets.street.town import make_plan
 BEHIND, AHEAD = 25.0, 120.0
 """Extent of the town behind the first and ahead of the last position of the camera, meters."""
 SHORT_BEHIND = 8.0
-"""The same behind the first position for the look "varied", whose short videos show less of a town."""
+"""The value of `BEHIND` for the look "varied", whose short videos show less of a town."""
 
 Pose = Callable[[float], tuple[Array, Array]]
 
 
 @dataclass(frozen=True)
 class Path:
-    """Steady movement in (s, d): along at `speed`, across at `drift` (m/s)."""
+    """Motion at constant velocity in road coordinates (s, d): `speed` along the road and `drift` across it, in m/s."""
 
     s: float
     d: float
@@ -36,7 +36,7 @@ class Path:
     height: float = 0.0
 
     def frame(self, route: Route, time: float) -> tuple[Array, Array]:
-        """Rotation (3, 3) and place (3,) at a time, seconds."""
+        """Return the rotation (3, 3) and the world position (3,) at `time` seconds."""
         s, d = self.s + self.speed * time, self.d + self.drift * time
         return rotation_z(float(route.direction(s)) + self.turn), route.place(s, d, self.height).astype(np.float32)
 
@@ -59,14 +59,14 @@ class Actor:
     size: tuple[float, float] | None = None
 
     def frames(self, route: Route, time: float) -> tuple[Array, Array]:
-        """Rotations (P, 3, 3) and places (P, 3) of its parts in the world at a time, seconds."""
+        """Return the rotations (P, 3, 3) and world positions (P, 3) of the actor's parts at `time` seconds."""
         turn, place = self.path.frame(route, time)
         rotations, offsets = self.pose(time)
         return turn @ rotations, offsets @ turn.T + place
 
 
 def still(_: float) -> tuple[Array, Array]:
-    """The pose of a single part that only follows its path."""
+    """Return the identity pose, for a rigid actor that only follows its path."""
     return np.eye(3, dtype=np.float32)[None], np.zeros((1, 3), np.float32)
 
 
@@ -96,7 +96,7 @@ class Scene:
     seed: int
 
     def corners(self, time: float) -> Array:
-        """(N, 3, 3) all triangles' corners in the world at a time, seconds."""
+        """Compute the world coordinates (N, 3, 3) of all triangles' corners at `time` seconds."""
         frames = [actor.frames(self.route, time) for actor in self.actors]
         rotations, places = (np.concatenate(parts) for parts in zip(*frames, strict=True))
         corners = self.mesh.corners.copy()
@@ -108,16 +108,16 @@ class Scene:
 
     @cached_property
     def instance(self) -> NDArray[np.int32]:
-        """(N,) the number of the object that each triangle belongs to, from 1 on."""
+        """The instance id of each triangle, (N,), counted from 1."""
         return np.repeat(np.arange(1, len(self.starts), dtype=np.int32), np.diff(self.starts))
 
     @cached_property
     def cutout(self) -> Mask:
-        """(N,) which triangles have holes."""
+        """The mask (N,) of the triangles whose material has holes."""
         return np.isin(self.mesh.material, c.CUTOUT)
 
     def outlines(self, time: float) -> Array:
-        """(V, 6) the outlines of all vehicles at a time, seconds; see `contact.outline`."""
+        """Return the ground footprints (V, 6) of all vehicles at `time` seconds; see `geometry.outline`."""
         found = list(self.plan.outlines)
         for actor in self.actors:
             if actor.size:
@@ -129,7 +129,7 @@ class Scene:
 
 
 def make_scene(seed: tuple[int, ...], look: Look, duration: float) -> Scene:
-    """A scene that the camera's car can drive through for `duration` seconds; the same seed gives the same scene."""
+    """Generate a town with traffic that is long enough for a drive of `duration` seconds; the seed determines it."""
     rng = np.random.default_rng([*seed, 1])
     speed = rng.uniform(5, 9)
     end = speed * duration + AHEAD
@@ -148,14 +148,14 @@ def make_scene(seed: tuple[int, ...], look: Look, duration: float) -> Scene:
 
 
 def _camera_place(plan: Plan) -> float:
-    """Distance of the camera from the middle of the road, as a share of the width of its direction."""
+    """Draw the camera's offset from the center line, as a fraction of the width of its half of the road."""
     if plan.lane > WIDE:
         return float(plan.rng.choice([0.25, 0.72]))
     return float(plan.rng.uniform(*plan.town.variety.lane_place)) if plan.town.variety else 0.44
 
 
 def _headway(plan: Plan, speed: float, duration: float, least: float) -> tuple[float, float]:
-    """Distance ahead (meters) and speed (m/s) of a vehicle in front that never comes nearer than `least`."""
+    """Draw the distance (m) and speed (m/s) of a vehicle ahead, such that it never comes nearer than `least`."""
     other = speed * plan.rng.uniform(0.6, 1.1)
     gap = least + plan.rng.uniform(0, 22) + max(0.0, (speed - other) * duration)
     return gap, other
@@ -166,7 +166,7 @@ def _driving(mesh: Mesh, path: Path) -> Actor:
 
 
 def _place_in_lane(plan: Plan, middle: float = 0.5) -> float:
-    """Where a vehicle drives, as a share of the width of its direction; one of two lanes on a wide road."""
+    """Choose a vehicle's offset from the center line, as a fraction of its half of the road (one or two lanes)."""
     return middle if plan.lane <= WIDE else float(plan.rng.choice([0.25, 0.74]))
 
 
@@ -190,7 +190,7 @@ def _traffic(plan: Plan, speed: float, duration: float) -> list[Actor]:
 
 
 def _crossing(plan: Plan, speed: float, duration: float) -> list[Actor]:
-    """Vehicles in side streets, seen from the flank: waiting, or crossing well ahead of the camera."""
+    """Create the vehicles in side streets, which wait, drive away, or cross well ahead of the camera."""
     rng, actors = plan.rng, []
     for start, stop, sides in plan.junctions:
         for side in sides:
@@ -237,7 +237,7 @@ def _cyclists_in_a_lane(plan: Plan) -> int:
 
 
 def _cyclists(plan: Plan, speed: float, duration: float) -> list[Actor]:
-    """Cyclists and motorcyclists at the edge of both lanes and in the side streets."""
+    """Create cyclists and motorcyclists at the edge of both lanes and in the side streets."""
     rng, side, actors = plan.rng, plan.town.traffic_side, []
     for _ in range(_cyclists_in_a_lane(plan)):
         gap, pace = _headway(plan, speed, duration, 5.0)
@@ -262,7 +262,7 @@ def _walker(plan: Plan, path: Path) -> Actor:
 
 
 def _walkers(plan: Plan, speed: float, duration: float) -> list[Actor]:
-    """People on the sidewalks, at the crossings and in the side streets."""
+    """Create people on the sidewalks, at the crossings and in the side streets."""
     rng, actors = plan.rng, []
     for side in (-1, 1):
         at = rng.uniform(2, 9)

@@ -13,7 +13,7 @@ from crossfade.datasets.street.texture import BLOTCH, noise
 Image = Floats
 
 TAPS = 5
-"""Moments of the exposure whose pictures a motion blur averages."""
+"""Number of samples along the optical flow that motion blur averages."""
 
 QUANTIZATION_LUMA = np.array(
     [
@@ -28,10 +28,10 @@ QUANTIZATION_LUMA = np.array(
     ],
     np.float32,
 )
-"""ITU-T T.81, table K.1 (quality 50), in units of 1/255."""
+"""JPEG's luminance quantization table (ITU-T T.81, table K.1, quality 50), in units of 1/255."""
 QUANTIZATION_CHROMA = np.full((8, 8), 99, np.float32)
 QUANTIZATION_CHROMA[:4, :4] = [[17, 18, 24, 47], [18, 21, 26, 66], [24, 26, 56, 99], [47, 66, 99, 99]]
-"""ITU-T T.81, table K.2."""
+"""JPEG's chrominance quantization table (ITU-T T.81, table K.2)."""
 
 _K = np.arange(8)
 COSINES = (
@@ -41,7 +41,7 @@ COSINES = (
 
 
 def blur(image: Image, sigma: float) -> Image:
-    """A Gaussian of `sigma` pixels (below 1) over the first two axes, as three taps."""
+    """Blur the first two axes with a three-tap Gaussian of `sigma` pixels, which should be below 1."""
     if sigma <= 0:
         return image
     side = float(np.exp(-0.5 / sigma**2))
@@ -53,7 +53,7 @@ def blur(image: Image, sigma: float) -> Image:
 
 
 def smear(image: Image, flow: Array, shutter: float, taps: int = TAPS) -> Image:
-    """Motion blur: the mean over the optical flow during the exposure; `flow` (2, H, W) to the next frame, pixels."""
+    """Apply motion blur by averaging along `flow` (2, H, W), in pixels to the next frame, while the shutter is open."""
     if shutter <= 0:
         return image
     height, width = image.shape[:2]
@@ -68,14 +68,14 @@ def smear(image: Image, flow: Array, shutter: float, taps: int = TAPS) -> Image:
 
 
 def _blocks(plane: Image) -> Image:
-    """(H, W) → (H/8, W/8, 8, 8), the last rows and columns repeated to fill."""
+    """Cut an (H, W) plane into (H/8, W/8, 8, 8) blocks, padding it by repeating the last row and column."""
     height, width = plane.shape
     plane = np.pad(plane, ((0, -height % 8), (0, -width % 8)), mode="edge")
     return plane.reshape(plane.shape[0] // 8, 8, plane.shape[1] // 8, 8).swapaxes(1, 2)
 
 
 def _coded(plane: Image, table: Image) -> Image:
-    """A plane of 0 … 255 after rounding its blocks' cosine coefficients to multiples of the table."""
+    """Quantize the 8x8 DCT coefficients of a plane (0 … 255) by `table`, as JPEG does, and return the decoded plane."""
     coefficients = COSINES @ _blocks(plane - 128) @ COSINES.T
     coarse = COSINES.T @ (np.rint(coefficients / table) * table) @ COSINES
     rows, columns = coarse.shape[:2]
@@ -102,7 +102,7 @@ def block_code(image: Image, step: float) -> Image:
 
 @lru_cache(maxsize=1)
 def _dirt(size: tuple[int, int], amount: float, seed: int) -> Image:
-    """(H, W, 1) opacity of the dust and drops on the glass, in [0, 1]; the same in every frame of a video."""
+    """Generate the opacity (H, W, 1) of dust and drops on the windshield; it is the same in every frame of a video."""
     rng = np.random.default_rng(seed)
     height, width = size
     y, x = np.mgrid[:height, :width].astype(np.float32) * np.float32(256 / width)
@@ -114,7 +114,7 @@ def _dirt(size: tuple[int, int], amount: float, seed: int) -> Image:
 
 
 def develop(light: Image, sensor: Sensor, flow: Array | None, seed: int, index: int) -> NDArray[np.uint8]:
-    """The frame (H, W, 3) uint8 that the sensor makes of linear light (H, W, 3), at position `index` of the video.
+    """Simulate the camera: convert linear light (H, W, 3) to the uint8 frame number `index` of a video.
 
     `flow` (2, H, W) leads to the next frame, in pixels; without it, there is no motion blur.
     """

@@ -25,7 +25,7 @@ SHADOW_LIMIT = 900
 
 @dataclass(frozen=True)
 class ShadowMap:
-    """How far from the sun the first surface is, seen along its light, for a grid of `size` (H, W).
+    """A shadow map: the depth of the nearest surface as seen from the sun, on a grid of `size` (H, W).
 
     Attributes:
         axes: (3, 3) rows: right, down, away from the sun.
@@ -39,20 +39,20 @@ class ShadowMap:
     size: tuple[int, int]
 
     def texels(self, points: Floats) -> Doubles:
-        """Points (n, 3) as columns, rows, and distances in meters: (3, n)."""
+        """Project world points (n, 3) into the map, as (3, n): column, row, and depth along the light in meters."""
         seen = self.axes @ points.T
         seen[:2] = (seen[:2] - self.corner[:, None]) / SHADOW_TEXEL
         return seen
 
     def with_mesh(self, corners: Floats) -> "ShadowMap":
-        """The map with more triangles (N, 3, 3) in it."""
+        """Return a copy of the map with further shadow-casting triangles (N, 3, 3)."""
         seen = self.texels(corners.reshape(-1, 3).astype(np.float64)).T.reshape(-1, 3, 3)
         triangles = parallel(seen, np.arange(len(corners)), self.size)
         _, distance = rasterize(triangles, self.size, background=self.distance)
         return ShadowMap(self.axes, self.corner, distance, self.size)
 
     def lit(self, points: Floats, facing: Floats) -> Array:
-        """Share of sunlight, (n,), that reaches points (n, 3); `facing` (n,) is the cosine between normal and sun."""
+        """Return the unshadowed fraction (n,) of points (n, 3); `facing` (n,) is the cosine between normal and sun."""
         x, y, distance = self.texels(points)
         bias = 0.12 + 0.25 * np.sqrt(np.maximum(1 - facing**2, 0))
         share = np.zeros(len(points), np.float32)
@@ -64,7 +64,7 @@ class ShadowMap:
 
 
 def shadow_map(scene: Scene, duration: float) -> ShadowMap:
-    """The shadows of everything that does not move, along the road that a video of `duration` seconds shows."""
+    """Render the shadow map of all static objects along the road that a video of `duration` seconds shows."""
     away = -scene.look.light.sun
     right = np.cross((0, 0, 1.0), away)
     right /= np.linalg.norm(right)
@@ -80,13 +80,13 @@ def shadow_map(scene: Scene, duration: float) -> ShadowMap:
 
 
 def instance_number(scene: Scene, face: Indices, salt: int = 0) -> Array:
-    """A random number in [0, 1) for the instance of each triangle (n,), the same wherever the instance is visible."""
+    """Return a pseudo-random number in [0, 1) for each triangle (n,), equal for all triangles of one object."""
     which = scene.instance[face]
     return hashed(which, which, (scene.seed & 0xFFFF) + salt)
 
 
 def stains(texture: Array, footprint: Array, number: Array, amount: float) -> Array:
-    """Factors (n,) on the albedo: stains of all sizes with a spectrum of about 1/f, as on weathered surfaces.
+    """Compute albedo factors (n,) that add stains of all sizes (about 1/f noise), as on weathered surfaces.
 
     Texture coordinates are (n, 3), and the `footprint` of a pixel (n,), in meters. The `number` from `instance_number`
     (n,) determines the position and the strength of the pattern, and `amount` is about the standard deviation of the
@@ -103,12 +103,12 @@ def stains(texture: Array, footprint: Array, number: Array, amount: float) -> Ar
 
 
 def _column(color: ArrayLike) -> Array:
-    """A color as (3, 1), which broadcasts with (3, n)."""
+    """Reshape a color to (3, 1), which broadcasts with (3, n)."""
     return np.asarray(color, np.float32)[:, None]
 
 
 def sky_light(scene: Scene, directions: Array) -> Array:
-    """(3, n) the sky's light along unit world directions (3, n)."""
+    """Compute the linear color (3, n) of the sky, with clouds and sun, along unit world directions (3, n)."""
     light = scene.look.light
     rise = np.clip(directions[2], 0, 1)
     high = (1 - (1 - rise) ** 3).astype(np.float32)
@@ -134,7 +134,7 @@ def sky_light(scene: Scene, directions: Array) -> Array:
 def _textured(
     scene: Scene, face: Indices, weights: Doubles, upright: Mask, footprint: Array
 ) -> tuple[Array, Array, Array]:
-    """Color (3, n), gloss (n,) and glow (n,) of points on the triangles `face`, which are in order of material."""
+    """Compute the albedo (3, n), gloss (n,) and glow (n,) of points on the triangles `face`, sorted by material."""
     mesh, light = scene.mesh, scene.look.light
     contrast: float | Array = light.texture
     number = instance_number(scene, face)
@@ -177,7 +177,7 @@ def _soak(wet: float, ground: Mask, place: Floats, color: Array, gloss: Array) -
 def _ambient(
     scene: Scene, camera: Camera, place: Floats, upwards: Array, distance: Array, outlines: Array | None
 ) -> Array:
-    """(3, n) the light of the sky at points (3, n): most from above, little on the ground under vehicles."""
+    """Compute the ambient light (3, n) at points (3, n): most on upward faces, little on the ground under vehicles."""
     light, variety = scene.look.light, scene.look.town.variety
     from_above = np.maximum((1 - light.overhead) + light.overhead * upwards, 0.05)
     ambient = _column(light.ambient) * from_above
@@ -212,7 +212,7 @@ def _mirror(
 
 
 def _normals(corners: Array, ray: Array) -> Array:
-    """(3, n) unit normals of triangles with `corners` (3, 3, n), on the side that the rays (3, n) come from."""
+    """Compute the unit normals (3, n) of triangles with `corners` (3, 3, n), facing against the rays (3, n)."""
     (ax, ay, az), (bx, by, bz) = corners[:, 1] - corners[:, 0], corners[:, 2] - corners[:, 0]
     normal = np.stack([ay * bz - az * by, az * bx - ax * bz, ax * by - ay * bx])
     normal /= np.maximum(np.sqrt((normal * normal).sum(0)), 1e-12)
@@ -222,7 +222,7 @@ def _normals(corners: Array, ray: Array) -> Array:
 def shade(
     scene: Scene, view: View, shadows: ShadowMap | None, outlines: Array | None = None, pixels: Indices | None = None
 ) -> Array:
-    """Linear light that reaches the camera: (H, W, 3), or (n, 3) for some `pixels` (n,) of the view.
+    """Compute the linear light that reaches the camera: (H, W, 3), or (n, 3) for the given `pixels` (n,) only.
 
     `shadows` is None if the sun casts none, and `outlines` (V, 6) are those of the vehicles that shade the ground.
     """

@@ -1,4 +1,4 @@
-"""Noise for textures: tiles that are made once, each with coarser copies, and read with one look-up."""
+"""Noise for procedural textures: precomputed tiles with mipmaps, each read with one look-up."""
 
 from dataclasses import dataclass
 from functools import cache
@@ -13,7 +13,7 @@ TEXEL = 0.02
 """Size of a texel, meters; a tile repeats after 10 m."""
 LEVELS = 9
 GRAIN, BLOTCH, CLUMP = range(3)
-"""Fine grain; large soft blotches; clumps of the size of a few leaves."""
+"""The kinds of noise: fine grain, large soft blotches, and clumps of the size of a few leaves."""
 OFFSETS = np.array([sum((SIZE >> k) ** 2 for k in range(level)) for level in range(LEVELS)], np.int32)
 OCTAVES = {
     GRAIN: ((1, 1.0), (2, 0.8), (4, 0.7), (8, 0.5)),
@@ -23,7 +23,7 @@ OCTAVES = {
 
 
 def _smooth(values: Array, factor: int) -> Array:
-    """Periodic linear interpolation of a grid, `factor` times finer."""
+    """Upsample a periodic grid by `factor` with bilinear interpolation."""
     for _ in range(2):  # along the rows, then along the columns
         following = np.roll(values, -1, 0)
         steps = [values + (following - values) * (k / factor) for k in range(factor)]
@@ -33,7 +33,7 @@ def _smooth(values: Array, factor: int) -> Array:
 
 @cache
 def tiles() -> Array:
-    """(3, …) the three tiles, mean 0 and standard deviation 1, all levels one after another."""
+    """Generate the three standardized noise tiles, as (3, …), each flattened with all its mipmap levels."""
     rng = np.random.default_rng(20240229)
     kinds = []
     for octaves in OCTAVES.values():
@@ -51,7 +51,7 @@ def tiles() -> Array:
 
 
 def noise(kind: int, u: Floats, v: Floats, footprint: Floats | float = TEXEL) -> Array:
-    """Noise at the texture coordinates (u, v), smoothed over a pixel's footprint (all in meters)."""
+    """Sample noise at the texture coordinates (u, v), from the mipmap level of a pixel's footprint (all in meters)."""
     level = np.minimum(np.log2(np.maximum(footprint, TEXEL) * (1 / TEXEL)).astype(np.int32), LEVELS - 1)
     size = SIZE >> level
     column = (np.floor(u * (1 / TEXEL)).astype(np.int32) >> level) & (size - 1)
@@ -60,7 +60,7 @@ def noise(kind: int, u: Floats, v: Floats, footprint: Floats | float = TEXEL) ->
 
 
 def clumps(u: Floats, v: Floats) -> Array:
-    """Clumps, never smoothed: a hole in the foliage stays where it is."""
+    """Sample the clump noise without mipmapping, so that holes in foliage do not change with distance."""
     column = np.floor(u * (1 / TEXEL)).astype(np.int32) & (SIZE - 1)
     row = np.floor(v * (1 / TEXEL)).astype(np.int32) & (SIZE - 1)
     return tiles()[CLUMP][row * SIZE + column]
@@ -72,12 +72,12 @@ def _characters() -> Array:
 
 
 def character(seed: NDArray[np.int32]) -> Array:
-    """(n, 8) uniform random numbers that tell the instances `seed` (n,) apart."""
+    """Look up eight fixed uniform random numbers, (n, 8), for each instance `seed` (n,), to vary its appearance."""
     return _characters().take(seed & 1023, axis=0)
 
 
 def hashed(a: NDArray[np.integer], b: NDArray[np.integer], c: NDArray[np.integer] | int) -> Array:
-    """A number in [0, 1) for every triple of whole numbers."""
+    """Hash triples of integers to pseudo-random numbers in [0, 1)."""
     h = a.astype(np.uint32) * np.uint32(0x8DA6B343) ^ b.astype(np.uint32) * np.uint32(0xD8163841)
     h ^= np.asarray(c).astype(np.uint32) * np.uint32(0xCB1AB31F)
     h ^= h >> np.uint32(15)
@@ -122,13 +122,13 @@ class Surface:
     rich: bool = False
 
     def grain(self, amount: float, scale: float = 1.0) -> Floats:
-        """Fine noise around 1."""
+        """Return color factors (n,) around 1 with fine noise of strength `amount`."""
         u = (self.u + 0.6 * self.w + 0.37 * (self.seed & 255)) * np.float32(scale)
         v = (self.v + 0.8 * self.w) * np.float32(scale)
         return 1 + amount * self.contrast * noise(GRAIN, u, v, self.footprint * np.float32(scale))
 
     def blotches(self, amount: float, scale: float = 1.0) -> Floats:
-        """Large soft noise around 1."""
+        """Return color factors (n,) around 1 with large, soft noise of strength `amount`."""
         u = (self.u + 0.6 * self.w + 0.73 * (self.seed & 255)) * np.float32(scale)
         v = (self.v + 0.8 * self.w) * np.float32(scale)
         return 1 + amount * self.contrast * noise(BLOTCH, u, v, self.footprint * np.float32(scale))
@@ -142,13 +142,13 @@ class Surface:
         self.color[where] = color
 
     def line(self, position: Floats, width: float) -> Floats:
-        """Coverage in [0, 1] of a line of `width` at position 0, smoothed over the footprint."""
+        """Return the anti-aliased coverage, in [0, 1], of points at the distance `position` from a line of `width`."""
         soft = np.maximum(self.footprint, 0.01)
         cover = np.clip((width / 2 - np.abs(position)) / soft + 0.5, 0, 1)
         return cover * np.minimum(1, width / soft)
 
     def joints(self, u: Floats, v: Floats, size: tuple[float, float], width: float, amount: float) -> None:
-        """Dark joints of slabs or bricks; each row is shifted by half a length against the previous one."""
+        """Draw the dark joints of slabs or bricks; each row is offset by half a length from the previous one."""
         row = np.floor(v / size[1])
         across = (u + row * (0.5 * size[0])) / size[0]
         du, dv = (across - np.rint(across)) * size[0], (v / size[1] - np.rint(v / size[1])) * size[1]

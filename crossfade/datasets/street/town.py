@@ -11,7 +11,7 @@ from crossfade.datasets.street.plan import LENGTHS, Plan, tree, vehicle_of
 
 
 def furnish(plan: Plan, side: int) -> None:
-    """Lamps, masts, signs, traffic lights, bollards and street trees along one side."""
+    """Place lamps, masts, signs, traffic lights, bollards and trees along one side of the road."""
     rng, town = plan.rng, plan.town
     metal = plan.color(town.metal)
     masts = rng.random() < 0.4
@@ -39,7 +39,7 @@ def furnish(plan: Plan, side: int) -> None:
 
 
 def _signals(plan: Plan, side: int, metal: np.ndarray) -> None:
-    """Traffic lights and bollards at the junctions and crossings; all lights on one side show the same color."""
+    """Place traffic lights and bollards at the junctions and crossings; all lights on one side show the same color."""
     rng, town = plan.rng, plan.town
     phase = int(rng.integers(3))
     bollard = buildings.bollard(metal)
@@ -65,7 +65,7 @@ def _signals(plan: Plan, side: int, metal: np.ndarray) -> None:
 
 
 def _boards(plan: Plan, chance: float, side: int, metal: np.ndarray) -> None:
-    """Rows of bollards and boards on the sidewalk."""
+    """Place rows of bollards and boards on the sidewalk."""
     rng, at = plan.rng, plan.start
     while at < plan.end - 8:
         if rng.random() < 0.3 * chance:
@@ -82,7 +82,7 @@ def _boards(plan: Plan, chance: float, side: int, metal: np.ndarray) -> None:
 
 
 def _rails(plan: Plan, side: int) -> None:
-    """Rails and fences along the curb, in stretches clear of junctions."""
+    """Place rails and fences along the curb, in stretches clear of junctions."""
     rng, at = plan.rng, plan.start
     color, style = plan.color(plan.town.fences), int(rng.integers(4))
     while at < plan.end - 16:
@@ -101,7 +101,7 @@ def _rails(plan: Plan, side: int) -> None:
 
 
 def park(plan: Plan, side: int) -> None:
-    """Vehicles parked along the curb, bicycles and motorcycles on the sidewalk."""
+    """Place vehicles parked along the curb, bicycles and motorcycles on the sidewalk."""
     rng = plan.rng
     at = plan.start if plan.parking else plan.end
     while at < plan.end - 12:
@@ -128,7 +128,7 @@ def park(plan: Plan, side: int) -> None:
 
 
 def line_side(plan: Plan, side: int) -> None:
-    """Blocks and side streets along one side."""
+    """Place blocks and side streets along one side."""
     openings = [(a, b) for a, b, sides in plan.junctions if side in sides]
     at = plan.start
     for a, b in [*openings, (plan.end, plan.end)]:
@@ -178,7 +178,7 @@ def _houses(plan: Plan, s0: float, s1: float, side: int, edge: float) -> None:
 
 
 def _boundary(plan: Plan, s0: float, s1: float, side: int, d: float, kinds: dict[str, float]) -> None:
-    """A wall, fence or hedge along the back of the sidewalk."""
+    """Place a wall, fence or hedge along the back of the sidewalk."""
     town, rng = plan.town, plan.rng
     kind = plan.choose(kinds)
     if kind == "wall":
@@ -194,7 +194,7 @@ def _boundary(plan: Plan, s0: float, s1: float, side: int, d: float, kinds: dict
 
 
 def _garden(plan: Plan, s0: float, s1: float, side: int, edge: float) -> None:
-    """Front gardens behind a wall or fence, houses set back."""
+    """Place front gardens behind a wall or fence, houses set back."""
     rng = plan.rng
     _boundary(plan, s0 + 0.3, s1 - 0.3, side, edge + 0.25, {"wall": 0.52, "fence": 0.36, "hedge": 0.12})
     _row_of_houses(plan, s0 + 1, s1 - 1, side, edge + rng.uniform(4, 7), detail=False)
@@ -207,7 +207,7 @@ def _garden(plan: Plan, s0: float, s1: float, side: int, edge: float) -> None:
 
 
 def _park_land(plan: Plan, s0: float, s1: float, side: int, edge: float) -> None:
-    """Grass and trees, open or behind a fence."""
+    """Fill a block with a park: grass and trees, open or behind a fence."""
     rng = plan.rng
     if rng.random() < 0.75:
         _boundary(plan, s0 + 0.3, s1 - 0.3, side, edge + 0.25, {"wall": 0.4, "fence": 0.45, "hedge": 0.15})
@@ -220,7 +220,7 @@ def _park_land(plan: Plan, s0: float, s1: float, side: int, edge: float) -> None
 
 
 def _field(plan: Plan, s0: float, s1: float, side: int, edge: float) -> None:
-    """Open land with single trees, or a wood; sometimes a barrier, fence or hedge before it."""
+    """Fill a block with open land and single trees, or with a wood, sometimes behind a wall, fence or hedge."""
     rng = plan.rng
     if rng.random() < 0.4:
         _boundary(plan, s0, s1, side, edge + rng.uniform(0.25, 3.0), {"wall": 0.35, "fence": 0.45, "hedge": 0.2})
@@ -236,7 +236,7 @@ def _field(plan: Plan, s0: float, s1: float, side: int, edge: float) -> None:
 
 
 def _yard(plan: Plan, s0: float, s1: float, side: int, edge: float) -> None:
-    """A parking lot: vehicles side by side, seen from the side, with a wall or houses behind them."""
+    """Fill a block with a parking lot: vehicles side by side, with a wall or houses behind them."""
     rng = plan.rng
     for s in np.arange(s0 + 2, s1 - 2, 3.0):
         if rng.random() < 0.65:
@@ -251,14 +251,14 @@ def _yard(plan: Plan, s0: float, s1: float, side: int, edge: float) -> None:
 
 
 def _plain_house(plan: Plan, width: float, depth: float, height: float) -> Mesh:
-    """A building of random colors and roof, without details."""
+    """Build a building of random colors and roof, without details."""
     colors = plan.color(plan.town.walls), plan.color(plan.town.roofs)
     pitched = plan.rng.random() < plan.town.pitched
     return buildings.house(plan.rng, width, depth, height, *colors, pitched, False)
 
 
 def _side_street(plan: Plan, s0: float, s1: float, side: int) -> None:
-    """A street leading away: houses line it, and one closes its far end."""
+    """Build a side street that is lined with houses, one of which closes its far end."""
     rng, town = plan.rng, plan.town
     plan.objects.append(ground.side_street(plan.route, (s0, s1), side, plan.half, plan.walk, town))
     at = plan.half + plan.walk + 13
@@ -317,7 +317,7 @@ def make_plan(rng: np.random.Generator, route: Route, town: Town, start: float, 
 
 
 def _woods_and_hills(plan: Plan) -> None:
-    """Trees around the end of a country road, and hills behind them."""
+    """Place trees around the end of a country road, and hills behind them."""
     rng = plan.rng
     plan.objects.append(ground.hills(rng, plan.color(plan.town.leaves)))
     for s in np.arange(plan.end, plan.end + BEYOND, 5.0):
@@ -326,7 +326,7 @@ def _woods_and_hills(plan: Plan) -> None:
 
 
 def _close_view(plan: Plan) -> None:
-    """A row of houses that closes the view at the end of the road."""
+    """Place a row of houses that closes the view at the end of the road."""
     rng, at = plan.rng, -45.0
     while at < 45:
         width = rng.uniform(10, 20)

@@ -1,4 +1,4 @@
-"""Rendered towns as a labeled source for any classes that have the names of a street's."""
+"""Provides rendered towns as a labeled source domain for any label space that has street classes."""
 
 from dataclasses import replace
 from pathlib import Path
@@ -14,7 +14,7 @@ SIZE = (384, 512)
 
 
 def street_classes(space: LabelSpace) -> list[tuple[int, ...]]:
-    """For each class of a label space, the ids of the renderer's classes that it consists of; none if it has none."""
+    """List, for each class of a label space, the ids of the renderer's classes that map to it; there may be none."""
     table = _table(space)
     parts = [tuple(old for old, new in enumerate(table) if new == k) for k in range(len(space.classes))]
     named = any(ids and not REST.fullmatch(plain(name)) for name, ids in zip(space.classes, parts, strict=True))
@@ -22,14 +22,14 @@ def street_classes(space: LabelSpace) -> list[tuple[int, ...]]:
 
 
 def rendered_towns(count: int, space: LabelSpace, folder: Path, workers: int = 1) -> Domain:
-    """One frame each of so many towns, rendered into a folder unless they are there; unknown classes are ignored."""
+    """Render one frame of each of `count` random towns into `folder`, unless cached, and return them as a domain."""
     splits = {"train": SplitConfig(videos=count, frames=1)}
     manifest = prepare(StreetConfig(look="varied", size=SIZE, rate=0.7, splits=splits, spans=()), folder, workers)
     return Domain(manifest, None, with_street_table(space), SIZE, ("train",))
 
 
 def street_synonyms(space: LabelSpace) -> dict[str, str]:
-    """{class of the renderer: the class of a label space that means the same under another usual name}."""
+    """Map renderer classes to the classes of a label space that mean the same but have a different name."""
     known = with_synonyms(space.classes, space.colors.tolist()).label_space(OWN)
     names, parts = load_label_space(LABELS).classes, street_classes(known)
     found = {names[old]: name for name, ids in zip(space.classes, parts, strict=True) for old in ids}
@@ -37,12 +37,12 @@ def street_synonyms(space: LabelSpace) -> dict[str, str]:
 
 
 def with_street_table(space: LabelSpace) -> LabelSpace:
-    """The same classes, with a table for the ids in rendered labels."""
+    """Return the label space with an added label mapping for rendered labels."""
     return replace(space, tables=space.tables | {LABELS: dict(enumerate(_table(space)))})
 
 
 def _table(space: LabelSpace) -> list[int]:
-    """The id in a label space of each of the renderer's classes, by the space's table or by name; 255: it has none."""
+    """Map each renderer class to its id in a label space, by the space's mapping or by name; 255 if it has none."""
     names = load_label_space(LABELS).classes
     if LABELS in space.tables:
         return [space.tables[LABELS].get(k, IGNORE) for k in range(len(names))]

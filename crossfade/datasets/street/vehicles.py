@@ -22,14 +22,14 @@ PLATE = (0.85, 0.85, 0.8)
 
 
 def panel(x: float, y: tuple[float, ...], z: tuple[float, float], material: int, color: ArrayLike, label: int) -> Mesh:
-    """A rectangle across the vehicle at `x`, facing away from its middle."""
+    """Build a rectangle across the vehicle at position `x`, facing away from its middle."""
     (y0, y1), (z0, z1) = y, z
     corners = [[x, y0, z0], [x, y1, z0], [x, y1, z1], [x, y0, z1]]
     return quads(corners, material, color, label, facing=(np.sign(x), 0, 0))
 
 
 def wheels(axles: ArrayLike, track: float, radius: float, width: float, label: int) -> list[Mesh]:
-    """A pair of wheels on each axle."""
+    """Build a pair of wheels on each axle."""
     wheel = disc((0, 0, 0), radius, width, c.TIRE, RUBBER, label)
     return [wheel.moved((x, side * track, radius)) for x in np.atleast_1d(axles) for side in (-1, 1)]
 
@@ -37,7 +37,7 @@ def wheels(axles: ArrayLike, track: float, radius: float, width: float, label: i
 def lamps(
     nose: float, tail: float, half: float, height: float, tail_height: float, size: float, label: int
 ) -> list[Mesh]:
-    """Head lamps and grille in front, tail lamps behind, and a license plate at each end."""
+    """Build head lamps and grille in front, tail lamps behind, and a license plate at each end."""
     parts = []
     for side in (-1, 1):
         outer, inner = side * half, side * (half - 0.36)
@@ -56,7 +56,7 @@ def lamps(
 
 
 def _body_section(x: float, low: float, belt: float, top: float, half: float) -> list[list[float]]:
-    """A cross section: sills drawn in, widest at the belt, shoulders drawn in."""
+    """Return the six corners of a body's cross section at `x`, which is widest at the belt line."""
     return [
         [x, -half * 0.93, low],
         [x, half * 0.93, low],
@@ -70,7 +70,7 @@ def _body_section(x: float, low: float, belt: float, top: float, half: float) ->
 def _cabin(
     x: tuple[float, float, float, float], z: tuple[float, float], half: float, color: ArrayLike, label: int
 ) -> list[Mesh]:
-    """A cabin with windows; `x`: rear foot, rear roof edge, front roof edge, front foot; `z`: foot and roof."""
+    """Build a cabin with windows; `x` is (rear foot, rear roof edge, front roof edge, front foot), `z` (foot, roof)."""
     (rear, rear_top, front_top, front), (z0, z1), top = x, z, half * 0.8
     low_left, low_right = [rear, half, z0], [rear, -half, z0]
     roof = [[rear_top, -top, z1], [front_top, -top, z1], [front_top, top, z1], [rear_top, top, z1]]
@@ -88,7 +88,7 @@ def _cabin(
 
 
 def car(rng: np.random.Generator, color: ArrayLike) -> Mesh:
-    """A hatchback, sedan, station wagon or SUV, 3.7 to 4.8 m long."""
+    """Build a hatchback, sedan, station wagon or SUV, 3.7 to 4.8 m long."""
     shape = rng.choice(["hatch", "sedan", "wagon", "tall"])
     half_length = {"hatch": 1.9, "sedan": 2.3, "wagon": 2.3, "tall": 2.25}[shape] * rng.uniform(0.95, 1.05)
     half, raised = rng.uniform(0.84, 0.93), 0.12 if shape == "tall" else 0.0
@@ -119,7 +119,7 @@ def car(rng: np.random.Generator, color: ArrayLike) -> Mesh:
 
 
 def van(rng: np.random.Generator, color: ArrayLike) -> Mesh:
-    """A delivery van (a car to Cityscapes)."""
+    """Build a delivery van, which is labeled as a car, as in Cityscapes."""
     n, half, roof = rng.uniform(2.3, 2.7), 0.97, rng.uniform(1.9, 2.3)
     sections = [
         _body_section(-n, 0.35, 1.0, roof, half),
@@ -141,7 +141,7 @@ def van(rng: np.random.Generator, color: ArrayLike) -> Mesh:
 
 
 def bus(rng: np.random.Generator, color: ArrayLike) -> Mesh:
-    """A city bus, 10 to 12 m; rows of windows, doors, a destination sign in front."""
+    """Build a city bus, 10 to 12 m; rows of windows, doors, a destination sign in front."""
     n, half, roof = rng.uniform(5.0, 6.0), 1.25, rng.uniform(2.95, 3.2)
     body = box((-n, -half, 0.35), (n, half, roof), c.COACH, color, c.BUS)
     parts = [body, *wheels([-n * 0.6, n * 0.62], half - 0.12, 0.48, 0.3, c.BUS)]
@@ -153,7 +153,7 @@ def bus(rng: np.random.Generator, color: ArrayLike) -> Mesh:
 
 
 def truck(rng: np.random.Generator, color: ArrayLike) -> Mesh:
-    """A truck: cab, gap, box body or flat bed with a load."""
+    """Build a truck: cab, gap, box body or flat bed with a load."""
     n, half = rng.uniform(3.2, 4.2), 1.2
     cab = [
         _body_section(n - 1.7, 0.5, 1.3, 2.6, half),
@@ -179,7 +179,7 @@ def truck(rng: np.random.Generator, color: ArrayLike) -> Mesh:
 
 
 def _ring(x: float, radius: float, width: float, label: int) -> Mesh:
-    """A spoked wheel: its tire and two crossed bars."""
+    """Build a spoked wheel: its tire and two crossed bars."""
     angle = np.linspace(0, 2 * np.pi, 15)
     around = np.stack([np.cos(angle), np.zeros_like(angle), np.sin(angle)], -1)
     outer, inner = around * radius, around * (radius - 0.05)
@@ -194,7 +194,7 @@ def _ring(x: float, radius: float, width: float, label: int) -> Mesh:
 
 
 def bicycle(color: ArrayLike) -> Mesh:
-    """A bicycle: spoked wheels, diamond frame, handlebar, saddle."""
+    """Build a bicycle: spoked wheels, diamond frame, handlebar, saddle."""
     return painted(_bicycle(), color)
 
 
@@ -211,7 +211,7 @@ def _bicycle() -> Mesh:
 
 
 def motorcycle(color: ArrayLike) -> Mesh:
-    """A motorcycle: thick wheels, tank, seat, engine, lamps at both ends."""
+    """Build a motorcycle: thick wheels, tank, seat, engine, lamps at both ends."""
     return painted(_motorcycle(), color)
 
 
@@ -239,7 +239,7 @@ MODELS = 10
 
 @dataclass(frozen=True)
 class Shape:
-    """Proportions of a kind of car, of which `length` is one half, in meters; `rear`, `slope`, `hood` are shares of it.
+    """The proportions of a kind of car. `length` is half its length in meters; `rear`, `slope`, `hood` are fractions.
 
     Attributes:
         roof: height of the roof, meters; `clearance`: height of the sills.
@@ -268,7 +268,7 @@ SHAPES = {
 
 
 def round_car(rng: np.random.Generator, color: ArrayLike) -> Mesh:
-    """A car of a random shape, its length, width and height varied a little."""
+    """Build a car of a random shape, its length, width and height varied a little."""
     frequency = [shape.frequency for shape in SHAPES.values()]
     name = str(rng.choice(list(SHAPES), p=frequency))
     body = _body(name, int(rng.integers(MODELS)))
@@ -277,7 +277,7 @@ def round_car(rng: np.random.Generator, color: ArrayLike) -> Mesh:
 
 @cache
 def _body(name: str, number: int) -> Mesh:
-    """The body number `number` of a shape, in the color `PAINTED`."""
+    """Build and cache variant `number` of a car shape, in the placeholder color `PAINTED`."""
     shape = SHAPES[name]
     rng = np.random.default_rng([*name.encode(), number])
     n, half = shape.length, rng.uniform(0.8, 0.9)
@@ -307,7 +307,7 @@ def _body(name: str, number: int) -> Mesh:
 
 
 def _lower_body(n: float, half: float, z: tuple[float, float], ends: tuple[float, float], hood: float) -> Mesh:
-    """Everything below the windows, through nine cross sections of ten corners."""
+    """Build a car's body below the windows from nine cross sections of ten corners each."""
     (low, belt), (tail, nose) = z, ends
     x = n * np.array((-1.0, -0.955, -0.84, -0.45, 0.0, 0.42, 0.8, 0.945, 1.0))
     x[5] = hood
@@ -323,7 +323,7 @@ def _lower_body(n: float, half: float, z: tuple[float, float], ends: tuple[float
 
 
 def _round_ring(x: tuple[float, float], half: float, z: float, cut: float) -> Doubles:
-    """(8, 3) a rectangle in plan with its corners cut, from the rear right corner around."""
+    """Return the corners (8, 3) of a horizontal rectangle with beveled corners, starting at the rear right."""
     rear, front = x
     plan = [
         *((rear, -half + cut), (rear + cut, -half), (front - cut, -half), (front, -half + cut)),
@@ -333,7 +333,7 @@ def _round_ring(x: tuple[float, float], half: float, z: float, cut: float) -> Do
 
 
 def _round_cabin(x: tuple[float, float, float, float], z: tuple[float, float], half: float, seed: int) -> list[Mesh]:
-    """The cabin: a band of windows between pillars, and the roof; `x` are rear foot and edge, front edge and foot."""
+    """Build a rounded cabin with windows, pillars and roof; `x` and `z` are as in `_cabin`."""
     rear, rear_top, front_top, front = x
     foot, roof = z
     band = [
@@ -353,7 +353,7 @@ def _round_cabin(x: tuple[float, float, float, float], z: tuple[float, float], h
 
 
 def liveried_bus(rng: np.random.Generator, color: ArrayLike) -> Mesh:
-    """A city bus, 9 to 12 m long, or a double-decker, standing at the origin and looking along +x."""
+    """Build a city bus, 9 to 12 m long, or a double-decker, standing at the origin and looking along +x."""
     decks = 2 if rng.random() < 0.3 else 1
     n, half = rng.uniform(4.5, 6.0), 1.25
     roof = rng.uniform(4.1, 4.4) if decks == 2 else rng.uniform(2.9, 3.2)
@@ -379,7 +379,7 @@ def liveried_bus(rng: np.random.Generator, color: ArrayLike) -> Mesh:
 
 
 def _tone(rng: np.random.Generator) -> np.ndarray:
-    """A second color of a livery: often cream or white, else a strong one."""
+    """Draw a second color for a bus livery: cream or white half of the time, otherwise a saturated one."""
     if rng.random() < 0.5:
         return rng.uniform(0.4, 0.85) * np.array((1.0, 0.97, 0.85))
     return np.clip(np.exp(rng.uniform(np.log(0.03), np.log(0.5))) * np.exp(rng.normal(0, 0.8, 3)), 0.01, 0.9)
@@ -390,7 +390,7 @@ def _rectangle(a0: float, a1: float, b0: float, b1: float) -> tuple[tuple[float,
 
 
 def _windows(rng: np.random.Generator, n: float, half: float, z: tuple[float, float]) -> list[Mesh]:
-    """A row of panes along both flanks, with a door of glass on one of them."""
+    """Build a row of panes along both flanks, with a door of glass on one of them."""
     panes = int(rng.integers(5, 9))
     edges = np.linspace(-n + 0.25, n - 0.25, panes + 1)
     corners, facing = [], []
@@ -405,7 +405,7 @@ def _windows(rng: np.random.Generator, n: float, half: float, z: tuple[float, fl
 
 
 def _front_and_rear(rng: np.random.Generator, n: float, roof: float, belt: float) -> list[Mesh]:
-    """Windshield and destination in front; behind, a rear window, writing and the grille of the engine."""
+    """Build a bus's windshield and destination sign, and its rear window, lettering and engine grille."""
     parts = [panel(n + 0.02, (-1.12, 1.12), (belt - 0.1, belt + 1.1), c.GLASS, DARK, c.BUS)]
     parts.append(panel(n + 0.02, (-0.8, 0.8), (belt + 1.2, belt + 1.5), c.LAMP, (0.95, 0.65, 0.1), c.BUS))
     low = rng.uniform(1.5, 1.9)
@@ -422,7 +422,7 @@ def _front_and_rear(rng: np.random.Generator, n: float, roof: float, belt: float
 
 
 def _writing(rng: np.random.Generator, corners: list[list[float]], facing: ArrayLike) -> Mesh:
-    """A rectangle with lines of writing."""
+    """Build a rectangle with lines of writing."""
     points = np.array(corners)
     along = points[:, :2].sum(1)
     texture = np.stack([np.full(4, -1.0), along, points[:, 2]], 1)

@@ -32,12 +32,12 @@ class Camera:
     size: tuple[int, int]
 
     def project(self, points: Floats) -> tuple[Doubles, Doubles]:
-        """Pixel coordinates (2, n) and depth (n,) of world points (n, 3); behind the camera: depth ≤ 0."""
+        """Project world points (n, 3) to pixel coordinates (2, n) and depth (n,); depth ≤ 0 is behind the camera."""
         seen = (points - self.place) @ self.rotation
         return self._pixels(seen), seen[:, 2]
 
     def project_directions(self, directions: Floats) -> Doubles:
-        """Pixel coordinates (2, n) of what is infinitely far away."""
+        """Project world directions (n, 3), that is, points at infinity, to pixel coordinates (2, n)."""
         return self._pixels(directions @ self.rotation)
 
     def _pixels(self, seen: Doubles) -> Doubles:
@@ -48,7 +48,7 @@ class Camera:
 
 
 def camera_at(scene: Scene, time: float, size: tuple[int, int]) -> Camera:
-    """The camera at a time, seconds: it rides along its lane, and nods and sways as its sensor's `shake` says."""
+    """Return the camera at `time` seconds; it follows its lane, and pitches and sways by its sensor's `shake`."""
     sensor, s = scene.look.sensor, scene.speed * time
     phase, shake = scene.seed % 628 / 100, sensor.shake
     sway = 0.12 * np.sin(0.5 * time + phase)
@@ -69,7 +69,7 @@ def camera_at(scene: Scene, time: float, size: tuple[int, int]) -> Camera:
 
 @dataclass(frozen=True)
 class View:
-    """What the pixels of a camera see, in rows.
+    """A rasterized view: the triangle and the depth at each pixel, flattened row by row.
 
     Attributes:
         size: (H, W) of the grid of samples; `offset`: its shift right and down, in pixels, from the camera's pixels.
@@ -95,7 +95,7 @@ class View:
         return self.camera.focal
 
     def rays(self, pixels: Indices) -> Array:
-        """(3, n) world directions through some samples, 1 along the camera's axis."""
+        """Return the world directions (3, n) of the rays through some pixels, scaled to depth 1."""
         y, x = np.divmod(pixels, self.size[1])
         height, width = self.camera.size
         right = (x + self.offset - (width - 1) / 2) / self.focal
@@ -103,7 +103,7 @@ class View:
         return (self.camera.rotation @ np.stack([right, down, np.ones_like(right)])).astype(np.float32)
 
     def weights(self, pixels: Indices) -> Doubles:
-        """(n, 3) barycentric coordinates of what some pixels see, on its triangle."""
+        """Return the barycentric coordinates (n, 3) of some pixels on the triangles that they see."""
         y, x = np.divmod(pixels, self.size[1])
         return barycentric(self.triangles, self.seen[pixels], x, y)
 
@@ -126,14 +126,14 @@ class View:
         return blend(at_corners(self.corners, face), weights), moving, weights[moving]
 
     def points(self, corners: Array) -> Floats:
-        """(3, n) where the points that the pixels `hit` see are when the scene's triangles are at `corners`."""
+        """Return the world positions (3, n) of the visible points after the triangles have moved to `corners`."""
         here, moving, weights = self._points
         there = here.copy()
         there[:, moving] = blend(at_corners(corners, self.face[self.hit[moving]]), weights)
         return there
 
     def labels(self, scene: Scene) -> NDArray[np.uint8]:
-        """(H, W) Cityscapes ids."""
+        """Return the semantic label of the view, as (H, W) Cityscapes train ids."""
         labels = np.append(scene.mesh.label, np.uint8(SKY))[self.face]
         if scene.look.town.variety:
             self._close_gaps(scene, labels)
@@ -149,7 +149,7 @@ class View:
 
 
 def _in_sight(scene: Scene, points: Array, camera: Camera) -> Indices:
-    """Indices of the triangles, with the corners `points` (3, 3, N), of all objects whose box the camera may see."""
+    """Cull objects by their bounding spheres, and return the indices of the triangles that may be in view."""
     low = np.minimum.reduceat(points.min(1), scene.starts[:-1], axis=1).T
     high = np.maximum.reduceat(points.max(1), scene.starts[:-1], axis=1).T
     seen = ((low + high) / 2 - camera.place) @ camera.rotation
@@ -164,7 +164,7 @@ def _in_sight(scene: Scene, points: Array, camera: Camera) -> Indices:
 
 
 def project(scene: Scene, camera: Camera, corners: Array) -> Triangles:
-    """The scene's triangles at `corners` that the camera may see."""
+    """Project the scene's triangles, at the positions `corners`, into the camera, without those out of sight."""
     points = np.ascontiguousarray(corners.T)
     index = _in_sight(scene, points, camera)
     moved = points.take(index, axis=2).reshape(3, -1) - camera.place[:, None]
@@ -173,7 +173,7 @@ def project(scene: Scene, camera: Camera, corners: Array) -> Triangles:
 
 
 def look(scene: Scene, camera: Camera, corners: Array, triangles: Triangles, offset: float = 0.0) -> View:
-    """What the camera sees of `triangles`; with an offset of −0.5, at the corners of its pixels (a grid one larger)."""
+    """Rasterize projected triangles into a `View`; an `offset` of −0.5 samples the pixel corners, (H + 1, W + 1)."""
     size = camera.size if offset == 0 else (camera.size[0] + 1, camera.size[1] + 1)
     triangles = triangles.shifted(offset)
 
@@ -189,11 +189,11 @@ def look(scene: Scene, camera: Camera, corners: Array, triangles: Triangles, off
 
 
 TOLERANCE = (0.004, 0.02)
-"""A point counts as visible if its depth and that of the visible surface differ by at most a share plus some meters."""
+"""The depth tolerance of the occlusion test: (relative, absolute in meters)."""
 
 
 def _places(view: View, camera: Camera, corners: Array) -> tuple[Doubles, Doubles]:
-    """Pixel coordinates (2, H·W) and depth (H·W,), in another camera, of the points that a view's pixels see.
+    """Reproject the points that a view sees into another camera: pixel coordinates (2, H·W) and depth (H·W,).
 
     A point keeps its barycentric coordinates on its triangle, which has moved to `corners`; the sky is infinitely far
     away.
@@ -206,7 +206,7 @@ def _places(view: View, camera: Camera, corners: Array) -> tuple[Doubles, Double
 
 
 def _shift(place: Doubles, size: tuple[int, int]) -> Array:
-    """(2, H, W) from each pixel to its `place` (2, H·W)."""
+    """Convert the target coordinates `place` (2, H·W) of all pixels to optical flow (2, H, W)."""
     height, width = size
     x, y = place.reshape(2, height, width)
     flow = np.stack([x - np.arange(width), y - np.arange(height)[:, None]])
@@ -214,16 +214,15 @@ def _shift(place: Doubles, size: tuple[int, int]) -> Array:
 
 
 def image_motion(view: View, camera: Camera, corners: Array) -> Array:
-    """The optical flow (2, H, W), in pixels, from a view to another moment, regardless of occlusion."""
+    """Compute the optical flow (2, H, W), in pixels, from a view to another moment, ignoring occlusion."""
     return _shift(_places(view, camera, corners)[0], view.size)
 
 
 def exact_optical_flow(first: View, second: View) -> tuple[Array, Mask]:
-    """The optical flow from one view to another of the same scene: (2, H, W) pixels, and where it is valid, (H, W).
+    """Compute the exact optical flow (2, H, W) in pixels between two views of a scene, and its validity mask (H, W).
 
-    It is valid where a point falls inside the second picture and the surface seen there (its plane, evaluated at the
-    exact place) has the point's own depth: nothing is in front of it, and the nearest pixel does not fall beyond its
-    outline.
+    Flow is valid where a point lands inside the second frame and is not occluded there: the plane of the surface that
+    the nearest pixel sees, evaluated at the exact position, must have the point's own depth.
     """
     height, width = first.size
     place, depth = _places(first, second.camera, second.corners)

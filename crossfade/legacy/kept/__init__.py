@@ -1,1 +1,1 @@
-"""The code of earlier releases that today's crossfade does not need; `crossfade.legacy.names` says who gets it."""
+"""Code that only programs written for earlier releases need; `crossfade.legacy.names` maps their names to it."""

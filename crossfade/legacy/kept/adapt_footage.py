@@ -14,7 +14,7 @@ from crossfade.models.checkpoint_io import is_whole, load_model
 __all__ = ["HIGHEST_RATE", "RECIPES", "WORK", "Adapted", "adapt_footage"]
 
 RECIPES = EARLIER
-"""The recipes that `Adapted.verdicts` answers for."""
+"""The recipe names that `Adapted.verdicts` still accepts as keys."""
 
 
 def adapted(
@@ -27,11 +27,11 @@ def adapted(
     verdicts: Mapping[str, Verdict],
     shares: Mapping[str, tuple[float, float]],
 ) -> None:
-    """A result without `loaded`: that is the model of the folder, or None if there is none, which was allowed."""
+    """Initialize `Adapted` without the argument `loaded`, which is read from the model folder or else is None."""
     loaded: Any = load_model(Path(model)) if is_whole(Path(model)) else None
     Adapted.__init__(self, model, page, video, recipe, deployed, verdicts, shares, loaded)
 
 
 def __getattr__(name: str) -> Any:
-    """All else is that of today's module, for which this name has stood."""
+    """Look up any other name in `crossfade.adaptation.adapt`, which has replaced this module."""
     return getattr(adapt, name)

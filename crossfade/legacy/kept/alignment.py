@@ -1,4 +1,4 @@
-"""The alignment of categories as in release 0.1.0, where STCL chose what it reads, and each call named the network."""
+"""STCL's category alignment with its interface of release 0.1.0, in which each call was given the network."""
 
 import copy
 
@@ -15,22 +15,22 @@ Seen = tuple[VideoOutput, Clip]
 
 
 def category_alignment(self: CategoryAlignment, config: AlignmentConfig, num_classes: int) -> None:
-    """An alignment without a network, which `terms` gets."""
+    """Initialize a `CategoryAlignment` without a network, which is passed to `terms` instead."""
     self.config, self.num_classes, self.spans, self.memory = config, num_classes, (), {}
 
 
 def terms(self: CategoryAlignment, network: VideoNetwork, source: View, target: View) -> dict[str, Tensor]:
-    """The weighted alignment terms of a step."""
-    aligner = copy.copy(self)  # it has the same memory of centroids
+    """Compute the weighted alignment losses of one training step with the given network."""
+    aligner = copy.copy(self)  # The copy shares the memory of class centroids.
     aligner.network = network
     return aligner.terms(source, target)
 
 
 def pair(self: STCL, output: VideoOutput, shown: Clip) -> Pair:
-    """A frame with the one before it, for the alignment; the frame alone for a per-frame network."""
+    """Pair a frame with the previous one for the alignment; a per-frame network gets the frame alone."""
     return self.aligner.pair(output, shown)
 
 
 def target_view(self: STCL, output: VideoOutput, shown: Clip, batch: LabeledBatch) -> View:
-    """The target for the alignment, over the temporal spans."""
+    """Collect the target domain's input to the alignment, over all temporal spans."""
     return self.aligner.target(output, shown, batch.target, batch.labels)

@@ -18,14 +18,14 @@ def options(
     clip_frames: int = 24,
     rate: float = 8.0,
 ) -> None:
-    """`Options` with the caption of the reference in the second place."""
+    """Initialize `Options` from the old argument order, in which `reference` came second."""
     Options.__init__(self, recipe, strips=strips, clip_frames=clip_frames, reference=reference, rate=rate)
 
 
 def self_distillation(
     student: Sequence[Tensor], teacher: Sequence[Tensor], weights: Sequence[float] = (1.0, 0.4, 0.4), pool: int = 2
 ) -> Tensor:
-    """`self_distillation` with the weights in the third place."""
+    """Call `self_distillation` with the old argument order, in which `weights` came third."""
     return distillation.self_distillation(student, teacher, pool=pool, weights=weights)
 
 
@@ -40,5 +40,5 @@ def system(
     prefixes: tuple[str, ...] = (),
     prepare: Callable[[State], State] = lambda state: state,
 ) -> None:
-    """`System` with `prepare` right after `prefixes`."""
+    """Initialize `System` from the old argument order, in which `prepare` followed `prefixes`."""
     System.__init__(self, title, sign, classifier, model, rename, published, prefixes, prepare=prepare)

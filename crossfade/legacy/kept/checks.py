@@ -1,4 +1,4 @@
-"""Checks of params.yaml and of the doctor that release 0.1.0 offered by themselves."""
+"""Checks of params.yaml and parts of `crossfade doctor` that were public functions in release 0.1.0."""
 
 from collections.abc import Mapping
 from pathlib import Path
@@ -33,7 +33,7 @@ def build_recipe(params: Params, name: str, classes: tuple[str, ...], domains: M
 
 
 def write_sheet(report: Report, path: Path) -> bool:
-    """Write the sheet as PNG; returns whether there was one."""
+    """Write the report's preview image as a PNG, and return whether it has one."""
     sheet = report.sheet()
     if sheet is None:
         return False

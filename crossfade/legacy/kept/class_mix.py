@@ -41,12 +41,12 @@ def class_mix(
 
 
 def unmixed(target: Clip, pseudo: Tensor, weight: Tensor) -> Mixed:
-    """Target clips as they are, in the form of mixed ones; arguments as in `class_mix`."""
+    """Wrap target clips and their pseudo-labels as `Mixed` without pasting anything; see `class_mix` for arguments."""
     return compose(_whole(target, pseudo, weight), [])
 
 
 def _whole(target: Clip, pseudo: Tensor, weight: Tensor) -> Layer:
-    """Target clips as a layer. Its older frames have the newest one's labels, which no loss reads."""
+    """Turn target clips into a layer; older frames repeat the newest frame's labels, which no loss uses there."""
     labels, weight = (each[:, None].expand(-1, target.length, -1, -1) for each in (pseudo, weight))
     return Layer(target.frames, labels, torch.ones_like(labels, dtype=torch.bool), target.optical_flow, weight)
 
@@ -60,7 +60,7 @@ def mixed_terms(
     aux_weight: float,
     factor: float,
 ) -> tuple[dict[str, Tensor], tuple[Tensor, Tensor]]:
-    """Cross-entropy of mixed frames under strong color changes.
+    """Compute the cross-entropy losses on mixed frames under strong color augmentation.
 
     Args:
         network: The student, in train mode.

@@ -1,4 +1,4 @@
-"""The times of a video's frames, whatever its time stamps are like."""
+"""Derives increasing frame times from a video's time stamps, even if these are missing or irregular."""
 
 from typing import final
 
@@ -6,7 +6,7 @@ USUAL_RATE = 25.0
 """Frames per second of a file that states neither its rate nor the times of its frames."""
 
 JOINT = 1.0
-"""Seconds by which time stamps go back where another recording begins; those of reordered frames differ by less."""
+"""A backward jump of more seconds than this marks the start of another recording, and not reordered frames."""
 
 REORDERED = 8
 """The largest number of frames between a frame and the neighbor whose time stamp it has."""
@@ -29,7 +29,7 @@ class Clock:
         self._reordered = False  # whether time stamps were seen to belong to neighbors
 
     def seconds(self, stamp: float) -> float:
-        """The time of the next frame, given its time stamp in seconds."""
+        """Return the time of the next frame, given its time stamp in seconds."""
         if self._last is None:
             self._offset, self._last = -stamp, 0.0
             return 0.0

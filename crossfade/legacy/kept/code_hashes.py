@@ -19,7 +19,7 @@ _WITHOUT_EFFECT = ("report", "pretrained", "cli")
 
 @cache  # what is edited later is not what runs here
 def code_hash() -> str:
-    """A hash of the sources of this package that can change a trained model or a metric, 12 hexadecimal digits."""
+    """Hash the package's source files that can affect a trained model or a metric, as 12 hexadecimal digits."""
     digest = hashlib.sha256()
     for path in sorted(_PACKAGE.rglob("*.py")):
         name = path.relative_to(_PACKAGE)
@@ -29,7 +29,7 @@ def code_hash() -> str:
 
 
 def renderer_version(section: Mapping[str, Any]) -> str:
-    """Names and hashes of the code that renders a data set, given by its section of params.yaml; "" if it has files."""
+    """List the names and hashes of the source files that render a data set; "" for one that is read from disk."""
     if location_keys(data_set_fields(section)):
         return ""
     folder = Path(inspect.getfile(DATASETS[section["kind"]].prepare)).parent

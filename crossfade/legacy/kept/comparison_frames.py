@@ -1,4 +1,4 @@
-"""Reading and moving the frames of a verdict as in release 0.1.0; today, `comparison_frames` does both."""
+"""The methods of `ComparisonFrames` from release 0.1.0, which the function `comparison_frames` has replaced."""
 
 import torch
 
@@ -29,11 +29,11 @@ def of(cls: type[ComparisonFrames], source: Domain, target: Domain, count: int =
 
 
 def to(self: ComparisonFrames, device: torch.device | str) -> ComparisonFrames:
-    """The same frames on another device."""
+    """Return a copy with all tensors on another device."""
     reference = None if self.reference is None else self.reference.to(device)
     return type(self)(self.target.to(device), self.source.to(device), self.labels.to(device), reference)
 
 
 def seen_by(self: ComparisonFrames, network: VideoNetwork, height: int = 480) -> ComparisonFrames:
-    """`seen_by` with the height in the second place."""
+    """Call `seen_by` with the old argument order, in which `height` came second."""
     return self.seen_by(network, height=height)

@@ -4,7 +4,7 @@ RENAMED = {"motion": "optical_flow"}
 """Former names of sections."""
 
 LONG = 500
-"""Frames from which on ONNX Runtime saves more time than it takes to write the network's graphs, 10 to 40 s."""
+"""Number of frames above which ONNX Runtime saves more time than the export of the network takes (10 to 40 s)."""
 
 MOVED_OPTIONS = {
     "student_statistics": "batch_norm.student",
@@ -28,4 +28,4 @@ MOVED_OPTIONS = {
 """Options that have a new name, as `key` or `section.key`, and that name."""
 
 PAUSES = (1.0, 60.0)
-"""Seconds before the first repetition of what failed, and the most; they double each time."""
+"""The first and the longest pause between retries, in seconds; the pause doubles each time."""

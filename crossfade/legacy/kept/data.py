@@ -1,4 +1,4 @@
-"""Reading data as in release 0.1.0: tables of ids, batches, video files, and the names of optical flow files."""
+"""Reading data as in release 0.1.0: label mappings, batches, video files, and the names of optical flow files."""
 
 import os
 import re
@@ -18,7 +18,7 @@ from crossfade.optical_flow.config import OpticalFlowConfig
 
 
 def class_ids(table: Mapping[str, str | None], classes: Sequence[str], where: str) -> dict[int, int]:
-    """Read a table of ids.
+    """Convert a label mapping from class names to class ids.
 
     Args:
         table: {"<id>": class name, or null = ignored}.
@@ -79,5 +79,5 @@ def name_for_opencv(path: Path) -> Iterator[str]:
 
 
 def names_both_frames(config: OpticalFlowConfig, ref: str) -> bool:
-    """Whether a file's name contains the frame that its optical flow leads to, not only its own frame."""
+    """Return whether the name of an optical flow file contains its second frame as well as its first."""
     return all(re.search(r"\{s[:}]", template) for template in templates(config, FrameName.parse(ref).family))

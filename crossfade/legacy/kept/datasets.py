@@ -7,14 +7,14 @@ from crossfade.datasets.street.texture import Floats, Surface, hashed
 
 
 def survey(self: Survey, indices: np.ndarray, times: np.ndarray, change: np.ndarray) -> None:
-    """A survey in which the mean change of the frames says whether something moves."""
+    """Initialize a `Survey` without `motion`, for which the mean frame difference `change` is used."""
     Survey.__init__(self, indices, times, change, motion=change)
 
 
 def joints(
     self: Surface, u: Floats, v: Floats, size: tuple[float, float], width: float, amount: float, bond: float = 0.0
 ) -> None:
-    """Dark joints of slabs or bricks; each row is shifted by `bond` of a length against the previous one."""
+    """Draw dark joints of slabs or bricks; each row is shifted by `bond` of a length against the previous one."""
     row = np.floor(v / size[1])
     across = (u + row * (bond * size[0])) / size[0]
     du, dv = (across - np.rint(across)) * size[0], (v / size[1] - np.rint(v / size[1])) * size[1]

@@ -34,7 +34,7 @@ class Decoder:
         self.stuck = False
 
     def grab(self) -> bool:
-        """Go to the next frame; False at the end."""
+        """Advance to the next frame, and return False at the end of the video."""
         if not self._capture.grab():
             return False
         self._grabbed += 1
@@ -47,7 +47,7 @@ class Decoder:
         return float(self._capture.get(cv2.CAP_PROP_POS_MSEC)) / 1000
 
     def frame(self) -> np.ndarray | None:
-        """The current frame, (H, W, 3) uint8 BGR; None if it is damaged."""
+        """Return the current frame, (H, W, 3) uint8 BGR; None if it is damaged."""
         good, frame = self._capture.retrieve()
         if not good:
             return None
@@ -60,7 +60,7 @@ class Decoder:
         return frame
 
     def never_moved(self) -> bool:
-        """Whether, most likely, no frame was converted: all pictures of an interlaced video are equal."""
+        """Return whether OpenCV probably converted no frame: the video is interlaced, and all frames are equal."""
         return not self._moved and self._repeated >= CHECKED_FRAMES and self._is_interlaced()
 
     def _is_interlaced(self) -> bool:

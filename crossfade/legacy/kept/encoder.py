@@ -13,12 +13,12 @@ def encoder(
     weights: str | None = None,
     adapter_rank: int = 0,
 ) -> None:
-    """The encoder with this name; the arguments are those of `EncoderArguments`."""
+    """Initialize an `Encoder` from separate arguments, which are those of `EncoderArguments`."""
     file = None if weights is None else str(weights)
     config = EncoderArguments(encoder=name, pretrained=pretrained, encoder_weights=file, adapter_rank=adapter_rank)
     Encoder.__init__(self, config, output_stride, before_last)
 
 
 def of(cls: type[Encoder], config: EncoderArguments, output_stride: int, before_last: bool = False) -> Encoder:
-    """The encoder that a frame model's configuration describes."""
+    """Build the encoder that a frame model's configuration describes."""
     return cls(config, output_stride, before_last)

@@ -1,7 +1,7 @@
-"""The linear estimator of the gain in mIoU that both releases offered.
+"""The linear estimator of the gain in mIoU, for label-free model selection, that both releases offered.
 
-Their fitted weights did not hold for real drives. The two files therefore state the rule of today's `decide`, with a
-margin that means "not checked"; an estimator of the user's own works as it did.
+Its fitted weights did not generalize to real drives. The two JSON files therefore encode the rule of the current
+`decide`, with a margin that means "not checked". A user's own estimator works as before.
 """
 
 import math
@@ -17,15 +17,15 @@ from crossfade.validation import Section, validated
 FILE = Path(__file__).with_name("verdict.json")
 WITH_REFERENCE = FILE.with_name("verdict_with_reference.json")
 WEIGHTY = 0.1
-"""A score that moves the estimate by fewer points is not given as a reason."""
+"""A score that contributes fewer mIoU points than this to the estimate is not given as a reason."""
 ALIKE = 0.01
-"""Two models that differ in a smaller share of the pixels hardly differ."""
+"""Two models count as nearly identical if they disagree on less than this fraction of the pixels."""
 REASONS = {
     "change": ("it sees parts of the video differently, which mostly pays", "it sees the video as the start model"),
     "mirrored": ("it sees mirrored frames the same way", "it sees mirrored frames differently"),
     "source": ("it segments labeled frames in the colors of the video well", "it makes more errors on labeled frames"),
 }
-"""What is said of each score when it speaks for and against the adapted model."""
+"""For each score, the reason that is reported when it favors the adapted model, and when it does not."""
 REFERENCE = {
     "reference": ("a larger model sees the video more as it does", "a larger model sees the video less as it does")
 }
@@ -51,7 +51,7 @@ class Estimator(Section):
 
 
 def counted(evidence: Mapping[str, float]) -> dict[str, float]:
-    """Return the scores that count; consistency under mirroring counts only against a model."""
+    """Select the scores that enter the estimate; flip consistency can count only against a model."""
     if "reference" in evidence:
         return {"reference": evidence["reference"]}
     return {name: min(evidence[name], 0.0) if name == "mirrored" else evidence[name] for name in REASONS}
@@ -59,7 +59,7 @@ def counted(evidence: Mapping[str, float]) -> dict[str, float]:
 
 @cache
 def estimator(with_reference: bool = False) -> Estimator:
-    """Read the estimator for comparisons with or without a third model."""
+    """Load the estimator for comparisons with or without a reference model."""
     file = WITH_REFERENCE if with_reference else FILE
     return validated(Estimator, read_json(file), file.name)
 

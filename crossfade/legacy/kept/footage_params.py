@@ -33,15 +33,15 @@ OTHER_OPTIMIZER = {"lr": 6e-4, "head_multiplier": 1.0}
 
 
 def footage_params(videos: Sequence[str], model: str | None, steps: int | None = None) -> Params:
-    """The experiment with the user's videos, in the aspect ratio of the first one.
+    """Build the parameters of the experiment `footage` for the user's videos, in the aspect ratio of the first one.
 
     Args:
         videos: files, patterns or folders.
-        model: the start model, see `model_folder`; None: that of the experiment.
-        steps: of the training, with more labeled frames where there are more; None: as many as the experiment has.
+        model: the source model, see `model_folder`; None: that of the experiment.
+        steps: the number of training steps; more steps also get more pseudo-labeled frames. None keeps the default.
 
     Raises:
-        UserError: a video cannot be read, there is no such model, or it knows nothing of streets.
+        UserError: a video cannot be read, there is no such model, or it has no street classes.
     """
     raw: dict[str, Any] = parse(experiment_text(EXPERIMENT))
     usual = model is None or model == raw["networks"][NETWORK]["start"]
@@ -54,19 +54,21 @@ def footage_params(videos: Sequence[str], model: str | None, steps: int | None =
     pair, source = raw["pairs"][PAIR], raw["data_sets"][raw["pairs"][PAIR]["source"]]
     for section, key in ((pair, "size"), (source, "size"), (raw["adaptation"], "crop")):
         section[key] = list(fitted_size((height, width), tuple(section[key])))
-    frames = 2 if network is not None and network.past > 0 else 1  # a network with a memory reads no single images
-    source["splits"] = {"train": {"videos": COMPARED, "frames": frames}}  # for the verdict; no recipe reads the source
+    # A network with a temporal module needs at least two frames.
+    frames = 2 if network is not None and network.past > 0 else 1
+    # The source is needed only for label-free model selection; no recipe trains on it.
+    source["splits"] = {"train": {"videos": COMPARED, "frames": frames}}
     if network is None or not network.uses_optical_flow:
         raw["optical_flow"][DATA_SET] = {"estimator": "none"}
     raw["data_sets"][DATA_SET]["validation"] = 0.01  # a single clip
-    pair["adapt_on"] = ["train", "val"]  # that one too, because nothing is scored here
+    pair["adapt_on"] = ["train", "val"]  # The validation clip is adapted on too, because nothing is evaluated here.
     section = raw["data_sets"][DATA_SET] | {"videos": list(videos)}
     paths = {DATA_SET: {"videos": list(videos), "found": listing(section)}}
     return check_params(yaml.safe_dump(raw, sort_keys=False), paths)
 
 
 def _start_from(raw: dict[str, Any], folder: Path) -> VideoNetwork:
-    """Let the experiment start from another model, with its classes and its size, and return the model's network."""
+    """Edit the experiment to use another source model, with its classes and input size, and return its network."""
     if folder in (model_path(name).absolute() for name in (THIRD_MODEL, *SMALLER)):
         raise UserError(
             f"{folder.name} labels the videos that others learn from, so it cannot be adapted: use it as it is"
@@ -96,7 +98,7 @@ def _start_from(raw: dict[str, Any], folder: Path) -> VideoNetwork:
 
 
 def _name_classes(raw: dict[str, Any], model: Model) -> None:
-    """Set the label space of the pair to the classes of a model, by their names where no label space has them."""
+    """Set the pair's label space to a model's classes, as a user-defined one if no built-in label space fits."""
     pair = raw["pairs"][PAIR]
     if model.label_space in label_space_names() and load_label_space(model.label_space).knows(LABELS):
         pair["label_space"] = model.label_space

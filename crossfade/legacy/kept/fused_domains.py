@@ -1,4 +1,4 @@
-"""The fused domains of STCL as in release 0.1.0, whose patches did not know the options of the mixing."""
+"""STCL's mixed domains with their interface of release 0.1.0: S~ has a source clip as its base, T~ a target clip."""
 
 from dataclasses import replace
 from typing import Literal, final
@@ -23,23 +23,23 @@ from crossfade.models.video_network import VideoNetwork, VideoOutput
 
 
 def patches(self: Patches, source: Layer, still: list[Layer], target: Layer, target_classes: Tensor) -> None:
-    """Patches with the usual options; `onto` and `shared` get the directions as an argument."""
+    """Initialize `Patches` with the default mixing options; `onto` and `shared` take the directions as an argument."""
     Patches.__init__(self, MixingConfig(), source, still, target, target_classes)
 
 
 def onto(self: Patches, domain: Literal["S", "T"], directions: tuple[Direction, ...]) -> list[Layer]:
-    """The layers of a fused domain, bottom to top."""
+    """List the patch layers that are pasted onto one mixed domain, from bottom to top."""
     return replace(self, config=MixingConfig(directions=directions)).of(domain)
 
 
 def shared(self: Patches, directions: tuple[Direction, ...]) -> list[Layer]:
-    """The layers that both fused domains have, bottom to top."""
+    """List the patch layers that are pasted onto both mixed domains, from bottom to top."""
     others = {id(layer) for layer in onto(self, "T", directions)}
     return [layer for layer in onto(self, "S", directions) if id(layer) in others]
 
 
 def blend_edits(config: BlendConfig, features: dict[int, Tensor], union: Tensor) -> Edits:
-    """The edit of T~'s encoder that blends S~'s features in, with gradients to both.
+    """Build the encoder edit for feature mixing, which blends the features of S~ into T~ with gradients to both.
 
     The published code blends on a grid of a quarter of the frame and resizes back; this one uses the stage's own grid.
 
@@ -60,7 +60,7 @@ def blend_edits(config: BlendConfig, features: dict[int, Tensor], union: Tensor)
 
 @final
 class FusedDomains:
-    """S~ and T~, with the patches of one step."""
+    """The mixed source domain S~ and the mixed target domain T~ of one training step."""
 
     def __init__(
         self,
@@ -118,20 +118,20 @@ class FusedDomains:
         return output, loss
 
     def _logits(self, output: VideoOutput, last: int, mixed: Mixed) -> Tensor:
-        """The fused logits, under the still patches' rule."""
+        """Return the temporally fused logits; with `tail_mask: sum`, fuse them again under the still patches' mask."""
         if self.mixing.tail_mask != "sum" or not self.patches.still or -1 not in output.past:
             return output.logits
         optical_flow = mixed.optical_flow[last, last - 1]
         return fuse(self.network, output.now, output.past[-1], optical_flow, self.patches.still_sum())
 
     def _edits(self, source_output: VideoOutput | None) -> Edits | None:
-        """The blend of S~'s features into T~'s (with gradients to both)."""
+        """Return the encoder edit that blends the features of S~ into T~, or None if feature mixing is off."""
         if source_output is None or self.blend is None:
             return None
         return blend_edits(self.blend, source_output.now.features, self._union(self.blend))
 
     def _union(self, blend: BlendConfig) -> Tensor:
-        """(B, 1, H, W) float, the union of the newest frame's patches that both fused domains have."""
+        """Return the union, (B, 1, H, W) float, of the newest frame's patches that both mixed domains have."""
         patches, m = self.patches, self.mixing
         union = torch.zeros_like(patches.source.mask[:, -1])
         for layer in shared(patches, m.directions):

@@ -1,4 +1,4 @@
-"""Steps of inference that release 0.1.0 offered by themselves."""
+"""Steps of inference that were public functions in release 0.1.0."""
 
 import torch
 from torch import Tensor
@@ -11,7 +11,7 @@ from crossfade.optical_flow.field import OpticalFlow
 
 
 def initial_state(slot: Slot, plan: Plan) -> Tensors:
-    """The state at the start of a video: zeros (places, B, …), in the order of the names."""
+    """Create the temporal state for the start of a video: zeros of shape (places, B, …), sorted by name."""
     return tuple(torch.zeros(plan.places, *slot[name].shape, dtype=slot[name].dtype) for name in sorted(slot))
 
 

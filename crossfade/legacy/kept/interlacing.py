@@ -1,4 +1,4 @@
-"""What the headers of an encoded video say about interlaced frames, each of which shows two moments."""
+"""Detects from the headers of an encoded video whether its frames may be interlaced."""
 
 import re
 
@@ -11,7 +11,7 @@ _CHROMA_PROFILES = (44, 83, 86, 100, 110, 118, 122, 128, 134, 135, 138, 139, 244
 
 
 def may_be_interlaced(packet: bytes) -> bool | None:
-    """Whether frames from this one on may be interlaced.
+    """Return whether frames from this one on may be interlaced.
 
     Args:
         packet: an encoded frame, with start codes.
@@ -30,7 +30,7 @@ def may_be_interlaced(packet: bytes) -> bool | None:
 
 
 def _allows_fields(parameters: bytes) -> bool:
-    """Whether frame_mbs_only_flag is 0 in a sequence parameter set of H.264 (section 7.3.2.1.1)."""
+    """Return whether frame_mbs_only_flag is 0 in a sequence parameter set of H.264 (section 7.3.2.1.1)."""
     bits = _Bits(parameters.replace(b"\0\0\3", b"\0\0"))
     profile = bits.number(8)
     bits.number(16)
@@ -73,19 +73,19 @@ def _skip_scaling_list(bits: "_Bits", size: int) -> None:
 
 
 class _Bits:
-    """Reads numbers and Exp-Golomb codes (ITU-T H.264, section 9.1); behind the end there are ones."""
+    """Reads integers and Exp-Golomb codes (ITU-T H.264, section 9.1) from bytes; bits past the end read as 1."""
 
     def __init__(self, content: bytes) -> None:
         self._bits = "".join(f"{byte:08b}" for byte in content[:512])
         self._position = 0
 
     def number(self, length: int) -> int:
-        """An unsigned number of so many bits."""
+        """Read an unsigned integer of `length` bits."""
         self._position += length
         return int(self._bits[self._position - length : self._position].ljust(length, "1"), 2)
 
     def code(self) -> int:
-        """An unsigned Exp-Golomb code."""
+        """Read an unsigned Exp-Golomb code."""
         zeros = 0
         while self.number(1) == 0:
             zeros += 1

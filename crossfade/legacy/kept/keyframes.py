@@ -1,4 +1,4 @@
-"""Accuracy by the interval of key frames, and the metric of the distance from one, as in release 0.1.0."""
+"""Accuracy by key frame interval and by distance from the key frame, with the interface of release 0.1.0."""
 
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
@@ -37,7 +37,7 @@ class IntervalPoint:
 
 
 def key_frame_schedule(network: VideoNetwork) -> KeyFrames:
-    """The network's schedule of key frames.
+    """Return the network's key frame schedule.
 
     Raises:
         UserError: the network has no key frames.
@@ -98,7 +98,7 @@ class PropagationDistance:
         present: Presence = "either",
         leave_out: Sequence[int] = (),
     ) -> None:
-        """Start without any frame.
+        """Create an empty confusion matrix for each distance.
 
         Args:
             num_classes: K.
@@ -130,12 +130,12 @@ class PropagationDistance:
         self._matrices[distance].update(prediction, label)
 
     def compute(self) -> dict[int, float]:
-        """The curve {distance: mIoU in [0, 1]}; nan where no frame had that distance."""
+        """Compute {distance: mIoU in [0, 1]}; the value is NaN for a distance without frames."""
         return {distance: matrix.miou(self.present, self.leave_out) for distance, matrix in self._matrices.items()}
 
 
 class CurveAndMetric(dict[int, float], PropagationDistance):
-    """The result of `accuracy_by_distance`: today's mapping, and the metric that it was."""
+    """The result of `accuracy_by_distance`, usable both as a dict and as the metric object of release 0.1.0."""
 
     def __init__(self, curve: Curve) -> None:
         dict.__init__(self, curve)

@@ -23,7 +23,7 @@ from crossfade.models.video_network import VideoNetwork
 def feature_distance(
     config: FeatureDistanceConfig | None, network: VideoNetwork, class_names: Sequence[str]
 ) -> FeatureDistance | None:
-    """The feature distance of a method, or None if it is off; raises as `FeatureDistance` does."""
+    """Build the `FeatureDistance` loss on the network's device, or return None if `config` is None."""
     if config is None:
         return None
     return FeatureDistance(config, network, class_names).to(next(network.parameters()).device)
@@ -38,7 +38,7 @@ def masked_terms(
     colors: PhotometricConfig,
     aux_weight: float,
 ) -> dict[str, Tensor]:
-    """Cross-entropy of masked frames against pseudo labels, as the terms `masked` and `masked_aux`.
+    """Compute MIC's cross-entropy of masked frames against pseudo-labels, as the terms `masked` and `masked_aux`.
 
     Args:
         network: The student in train mode.
@@ -57,7 +57,7 @@ def masked_terms(
 
 
 def source_weights(source: Clips, config: RareClassConfig | None) -> np.ndarray | None:
-    """The probabilities (N,) of the source's clips for `Method.sampling_weights`, or None if the sampling is off."""
+    """Compute the rare class sampling probabilities (N,) of the source clips, or return None if `config` is None."""
     if config is None:
         return None
     height, width = source.domain.size

@@ -14,7 +14,7 @@ NEEDED_BOXES = (b"moov", b"moof", b"mdat")
 """Types of the boxes without which frames are missing. Cameras append data of other kinds, often not as boxes."""
 
 LARGER = 4
-"""How many times as large as the first video track another one is if the first is only a preview."""
+"""The first video track counts as a preview if another one has more than this many times its pixels."""
 
 
 @dataclass(frozen=True)
@@ -81,7 +81,7 @@ def read_track(path: Path) -> Track | None:
 
 
 def _video_tracks(index: bytes) -> list[Track]:
-    """The video tracks in the content of `moov`."""
+    """Parse the video tracks from the content of the `moov` box."""
     scale, found = 0, []
     for kind, content in _boxes(index):
         if kind == b"mvhd":  # section 8.2.2
@@ -98,25 +98,25 @@ def _video_tracks(index: bytes) -> list[Track]:
 
 
 def _time_scale(header: bytes) -> int:
-    """Units in a second, by a header of a movie or of a medium (sections 8.2.2 and 8.4.2)."""
+    """Read the time units per second from a movie or media header (sections 8.2.2 and 8.4.2)."""
     return int(struct.unpack_from(">I", header.ljust(24, b"\0"), 20 if header[:1] == b"\1" else 12)[0])
 
 
 def _shown_duration(edits: bytes) -> int:
-    """The sum of an edit list (section 8.6.6) without the time before the first frame; 0 if there is no list."""
+    """Sum the durations of an edit list (section 8.6.6) without its empty edits; the result is 0 without a list."""
     entry = ">Qqi" if edits[:1] == b"\1" else ">Iii"
     whole = len(edits[8:]) // struct.calcsize(entry) * struct.calcsize(entry)
     return sum(duration for duration, start, _ in struct.iter_unpack(entry, edits[8 : 8 + whole]) if start >= 0)
 
 
 def _mirrored(header: bytes) -> int | None:
-    """`Track.mirrored`, by the matrix of a track header (section 8.3.2)."""
+    """Derive `Track.mirrored` from the matrix of a track header (section 8.3.2)."""
     a, b, _, c, d = struct.unpack_from(">5i", header.ljust(72, b"\0"), 52 if header[:1] == b"\1" else 40)
     return int(b != 0) if a * d < b * c else None
 
 
 def _boxes(content: bytes) -> Iterator[tuple[bytes, bytes]]:
-    """(type, content) of successive boxes."""
+    """Yield (type, content) for each of the successive boxes in `content`."""
     position = 0
     while position + 8 <= len(content):
         size, kind = struct.unpack_from(">I4s", content, position)

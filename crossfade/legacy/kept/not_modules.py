@@ -1,4 +1,4 @@
-"""Calls of parts of methods that were no modules of torch in release 0.1.0, and were built on their device."""
+"""The old interface of method components that were not `nn.Module`s in release 0.1.0, and took a device."""
 
 from collections.abc import Mapping
 from typing import Any
@@ -18,18 +18,18 @@ def discriminators(
     device: torch.device,
     clip_norm: float = 0.0,
 ) -> None:
-    """Discriminators on a device."""
+    """Initialize `Discriminators` and move them to `device`."""
     Discriminators.__init__(self, channels, width, lr, clip_norm)
     self.to(device)
 
 
 def networks(self: Discriminators) -> nn.ModuleDict:
-    """The discriminators by name."""
+    """Return the discriminators by name."""
     return self
 
 
 def update(self: Discriminators) -> None:
-    """One step of the optimizer."""
+    """Take one step of the discriminators' optimizer."""
     self.step()
 
 
@@ -41,7 +41,7 @@ def load_discriminators(self: Discriminators, state: dict[str, Any]) -> None:
 
 
 def weighting(self: ConfidenceWeighting, config: WeightingConfig, num_classes: int, device: torch.device) -> None:
-    """A weighting whose thresholds are on a device."""
+    """Initialize `ConfidenceWeighting` and move its thresholds to `device`."""
     ConfidenceWeighting.__init__(self, config, num_classes)
     self.to(device)
 

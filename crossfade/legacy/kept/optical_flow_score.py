@@ -49,7 +49,7 @@ def score_against_truth(manifest: Manifest, folder: Path) -> dict[str, float]:
 
 
 def _score_video(root: Path, video: Video, folder: Path) -> list[NDArray[np.float64]]:
-    """Sums for each pair: pixels, visible, marked valid, both, error, error where marked valid, outliers."""
+    """Sum, for each frame pair: pixels, visible, marked valid, both, error, error where marked valid, and outliers."""
     if video.truth is None:
         return []
     rows = []
@@ -69,11 +69,11 @@ def _score_video(root: Path, video: Video, folder: Path) -> list[NDArray[np.floa
 
 
 def distance(flow: NDArray[np.float32], truth: NDArray[np.float32]) -> NDArray[np.float32]:
-    """End-point error of estimated optical flow at every pixel: (2, H, W) → (H, W), all in pixels."""
+    """Compute the end-point error (H, W) of estimated optical flow (2, H, W), in pixels."""
     return np.asarray(np.hypot(*(flow - truth)), np.float32)
 
 
 def outlying(flow: NDArray[np.float32], truth: NDArray[np.float32]) -> NDArray[np.bool_]:
-    """Which pixels are outliers, (2, H, W) → (H, W)."""
+    """Return the mask (H, W) of the pixels whose estimated optical flow (2, H, W) is an outlier."""
     error = distance(flow, truth)
     return (error > OUTLIER_PIXELS) & (error > OUTLIER_SHARE * np.hypot(*truth))

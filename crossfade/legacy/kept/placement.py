@@ -43,7 +43,7 @@ class _Mover:
                 object.__setattr__(owner, name, moved)  # some owners are frozen dataclasses
 
     def moved(self, value: Any) -> Any:
-        """The value on the device: modules and objects are changed in place, tensors and containers are replaced."""
+        """Return a value on the device; modules and objects change in place, tensors and containers are copied."""
         if isinstance(value, nn.Module):
             former = list(value.parameters())
             value.to(self.device)

@@ -11,7 +11,7 @@ from crossfade.pipeline.teachers import Teacher, load_teacher
 
 
 def model_of_recipe(params: Params, recipe: Recipe, start: Model) -> VideoNetworkConfig:
-    """The configuration of the video network that a recipe trains.
+    """Return the configuration of the video network that a recipe trains.
 
     Args:
         params: params.yaml; only `networks` is read.
@@ -25,7 +25,7 @@ def model_of_recipe(params: Params, recipe: Recipe, start: Model) -> VideoNetwor
 
 
 def teacher_folder(pair: DomainPair, recipe: Recipe, seed: int) -> Path | None:
-    """The model folder of a recipe's teacher; None if the student is its own teacher, or label images teach it."""
+    """Return the model folder of a recipe's teacher, or None if the student teaches itself or label images do."""
     source = recipe.method.other_teacher
     if source is None or source.kind == "labels":
         return None
@@ -35,5 +35,5 @@ def teacher_folder(pair: DomainPair, recipe: Recipe, seed: int) -> Path | None:
 
 
 def other_teacher(pair: DomainPair, recipe: Recipe, seed: int) -> Teacher | None:
-    """Load the teacher of a recipe; result and errors as of `load_teacher`."""
+    """Load the teacher of a recipe; the result and the errors are those of `load_teacher`."""
     return load_teacher(pair, recipe.method.other_teacher, teacher_folder(pair, recipe, seed))

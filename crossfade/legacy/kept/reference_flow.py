@@ -32,7 +32,7 @@ class ReferenceFlow:
             self.source = str(read_json(domain.optical_flow / "index.json")["estimator"])
 
     def between_frames(self, video: Video) -> Iterator[Between]:
-        """For each frame of a video in order, the optical flow between it and the frame before, at the domain's size.
+        """Yield the backward and forward optical flow between each frame and the previous one, at the domain's size.
 
         Raises:
             UserError: an archive is damaged or belongs to another video.

@@ -1,4 +1,4 @@
-"""The counts of a refinement of pseudo labels as the object that they were in release 0.1.0."""
+"""The pixel counts of a pseudo-label refinement, as the object that release 0.1.0 returned."""
 
 import math
 from collections.abc import Mapping
@@ -40,7 +40,7 @@ def _share(part: int, whole: int) -> float:
 
 
 class CountsAndRefinement(dict[str, int], Refinement):
-    """The result of `refinement`: today's mapping, and the object that it was."""
+    """The result of `refinement`, usable both as a dict of counts and as the `Refinement` of release 0.1.0."""
 
     def __init__(self, counts: Mapping[str, int]) -> None:
         dict.__init__(self, counts)

@@ -12,14 +12,14 @@ from crossfade.report.tables import Cell, Column, Row, Table
 
 @dataclass(frozen=True)
 class Adaptation:
-    """What the page shows.
+    """The content of the HTML page that `crossfade adapt` writes.
 
     Attributes:
         title: heading.
         result: which model the folder contains, in a sentence.
-        verdicts: recipe → how its model compares with the start model.
+        verdicts: recipe → how its model compares with the source model.
         video: the mp4 of the first video before and after.
-        differences: frames on which the start model and the adapted one differ most.
+        differences: frames on which the source model and the adapted one differ most.
         colors: {class name: (r, g, b)}.
         shares: class name → its share of the first video's pixels before and after, in [0, 1].
         footage: sentences on what was read and left out.
@@ -36,7 +36,7 @@ class Adaptation:
 
 
 def adaptation_page(adaptation: Adaptation) -> str:
-    """The whole page as HTML, with everything inside."""
+    """Render the page as one self-contained HTML document."""
     a = adaptation
     shown = page.BeforeAfter(a.video, a.differences, a.shares, a.colors)
     rows = [Row([*map(Cell, (name, v.words, v.points, "; ".join(v.reasons)))]) for name, v in a.verdicts.items()]
@@ -46,5 +46,5 @@ def adaptation_page(adaptation: Adaptation) -> str:
 
 
 def header(self: Table) -> list[str]:
-    """The headings of its columns."""
+    """Return the headings of the table's columns."""
     return [column.heading for column in self.columns]

@@ -1,4 +1,4 @@
-"""A run as in release 0.1.0, which was given its sides when it was made, and its method and folder when it trained."""
+"""The interface of `Run` in release 0.1.0, which took its domains when created, and its method and folder later."""
 
 import copy
 from pathlib import Path
@@ -15,7 +15,7 @@ from crossfade.training.trainer import Trainer
 
 
 class _Given(Run):
-    """A run whose sides and folder may be given, where today's derives them."""
+    """A `Run` whose domains (`sides`) and folder can be set explicitly instead of being derived."""
 
     @property
     def sides(self) -> tuple[str, ...]:
@@ -46,7 +46,7 @@ def run(
     pretrained: dict[str, Any] | None = None,
     initial_weights: str = UNKNOWN,
 ) -> None:
-    """The identity of a training."""
+    """Initialize a `Run` from the arguments of release 0.1.0, which include neither the method nor the trainer."""
     later: Any = None  # `train` gets the method and the trainer
     Run.__init__(
         self, stage=stage, pair=pair, name=name, network=network, seed=seed, model=model, method=later, training=later,
@@ -57,7 +57,7 @@ def run(
 
 
 def is_done(self: Run, folder: Path) -> bool:
-    """Whether a folder holds the result of the same training."""
+    """Return whether `folder` already holds the result of this training."""
     return _give(copy.copy(self), given_folder=folder).is_done()
 
 

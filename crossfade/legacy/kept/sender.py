@@ -1,4 +1,4 @@
-"""A sender as in release 0.1.0, which read the end of a run from its spool."""
+"""The MLflow `Sender` of release 0.1.0, which detected the end of a run from its spool file."""
 
 import math
 import os
@@ -9,7 +9,7 @@ from crossfade.tracking.spool import Spool
 
 
 def is_closed(self: Spool) -> bool:
-    """Whether no entry will follow: the last one is the end of the run, or the file is gone."""
+    """Return whether the spool is finished: its last entry ends the run, or its file is gone."""
     if not self.path.exists():
         return True
     with self.path.open("rb") as file:
@@ -18,7 +18,7 @@ def is_closed(self: Spool) -> bool:
 
 
 def sender(self: Sender, uri: str, spool: Spool) -> None:
-    """A sender whose run has ended when its spool is closed."""
+    """Initialize a `Sender` that treats its run as ended once the spool is closed."""
 
     def wait_for_end(seconds: float) -> bool:
         limit = time.monotonic() + seconds
@@ -30,7 +30,7 @@ def sender(self: Sender, uri: str, spool: Spool) -> None:
 
 
 def end_in_time(self: Sender, patience: float) -> None:
-    """End this process with the one that records the run, or if the server has not answered when that waits.
+    """Exit this process when the recording process ends, or when the server has not answered in time after the run.
 
     Args:
         patience: seconds that a closed run waits for the server, besides those for importing MLflow.

@@ -1,8 +1,8 @@
-"""A small head on a plain vision transformer that stays as it was published.
+"""A small segmentation head on a frozen plain vision transformer (ViT).
 
-The features of DINOv2 (Oquab et al., TMLR 2024) tell apart what a street consists of, in rendered frames as in real
-ones. A head that is trained on rendered frames alone therefore keeps much of its accuracy on real ones, as long as
-nothing changes the transformer. As in that paper, it reads the outputs of four evenly spaced blocks side by side.
+The features of DINOv2 (Oquab et al., TMLR 2024) separate the classes of street scenes in synthetic and real frames
+alike. A head trained only on synthetic frames therefore keeps much of its accuracy on real ones, as long as the
+backbone is frozen. As in that paper, the head takes the concatenated outputs of four evenly spaced blocks.
 """
 
 from typing import final
@@ -18,7 +18,7 @@ from crossfade.models.frame.encoders import create_body, encoder_groups
 from crossfade.models.frame.plain_vit import block_outputs, evenly_spaced_blocks, patch_stride
 
 BLOCKS = 4
-"""Number of blocks whose outputs the head reads."""
+"""Number of transformer blocks whose outputs are concatenated for the head."""
 
 
 class FrozenViTConfig(Arguments):
@@ -41,7 +41,7 @@ class FrozenViTConfig(Arguments):
 
 @final
 class FrozenViT(FrameModel):
-    """A plain transformer without gradients, and a head with logits at half the stride of its patches."""
+    """A frozen plain ViT with a trainable head that predicts logits at twice the resolution of the patch grid."""
 
     config_class = FrozenViTConfig
 
@@ -68,11 +68,11 @@ class FrozenViT(FrameModel):
 
     @property
     def channels(self) -> dict[int, int]:
-        """See FrameModel."""
+        """The number of feature channels by stride; there is one feature map, at the patch stride."""
         return {self.stride: self.normalize.num_features}
 
     def encode(self, image: Tensor, edits: Edits | None = None) -> dict[int, Tensor]:
-        """See FrameModel."""
+        """Compute the frozen backbone's concatenated block outputs, as {patch stride: features}, and apply `edits`."""
         check_edits(edits, self.channels)
         with torch.no_grad():
             maps = block_outputs(self.encoder, (image - self.mean) / self.std, self.blocks)
@@ -80,13 +80,13 @@ class FrozenViT(FrameModel):
         return {self.stride: edits[self.stride](features) if edits else features}
 
     def decode(self, features: dict[int, Tensor]) -> FrameOutput:
-        """See FrameModel."""
+        """Apply the head to the backbone's features, and return the logits with the features and the last embedding."""
         given = F.dropout2d(self.normalize(features[self.stride]), self.dropout, self.training)
         embedding = self.enlarge(self.project(given))
         return FrameOutput(self.classifier(embedding), features, embedding)
 
     def add_classes(self, count: int) -> None:
-        """Give the classifier so many further outputs, with random weights."""
+        """Add `count` randomly initialized classes to the classifier, keeping the weights of the existing ones."""
         known, self.num_classes = self.classifier, self.num_classes + count
         self.classifier = nn.Conv2d(known.in_channels, self.num_classes, 1)
         with torch.no_grad():
@@ -94,5 +94,5 @@ class FrozenViT(FrameModel):
                 new[: len(old)] = old
 
     def parameter_groups(self) -> dict[str, list[nn.Parameter]]:
-        """See FrameModel."""
+        """Group the parameters for the optimizer, with the encoder's separate from the head's."""
         return encoder_groups(self, list(self.encoder.parameters()))
