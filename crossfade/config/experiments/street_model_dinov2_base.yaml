@@ -20,12 +20,12 @@ data_sets:
     spans: []          # no optical flow: the frames are too far apart
 
 optical_flow:
-  street_base_towns: {estimator: none}   # its recipes read single frames
+  street_base_towns: {estimator: none}   # the recipes use single frames
 
 networks:
   dinov2: {kind: frozen_vit, encoder: vit_base_patch14_dinov2, pretrained: true, dropout: 0.25}
 
-pretraining:           # supervised on the augmented source; its result is the row source_only
+pretraining:           # trains the source model on the augmented source; the report lists it as source_only
   method:
     name: supervised
     domain: source
@@ -50,4 +50,4 @@ recipes:
     network: dinov2
     method: {name: supervised, domain: source}
 
-continued: []          # recipes that start from the model of another recipe; same form, and `name` and `start`
+continued: []          # recipes that start from another recipe's model; they also have the keys `name` and `start`

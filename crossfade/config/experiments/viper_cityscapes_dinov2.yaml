@@ -1,7 +1,7 @@
 # VIPER to Cityscapes-Seq by STCL, with a teacher on DINOv2-large; it needs a GPU.
 # crossfade use viper_cityscapes_dinov2 viper=PATH cityscapes=PATH
 #
-# The recipe of `crossfade adapt` with a temporal module. These numbers have not been tried on the real data sets.
+# The recipe of `crossfade adapt` with a temporal module. These hyperparameters have not been tried on the real data sets.
 
 seeds: [0]
 
@@ -12,7 +12,7 @@ data_sets:
   viper: {kind: viper}   # train/img/, train/cls/
   cityscapes: {kind: cityscapes}   # leftImg8bit_sequence/, gtFine/
 
-optical_flow:                # how the optical flow of each data set is found
+optical_flow:                # the optical flow estimator for each data set
   viper: {estimator: dis, preset: medium, spans: [1]}
   cityscapes: {estimator: dis, preset: medium, spans: [1, 2]}
 
@@ -24,7 +24,7 @@ networks:
     output_stride: 16
     channels: 96
 
-teachers:              # they label the target before a recipe is trained
+teachers:              # teachers write pseudo-labels for the target before a recipe is trained
   dinov2:
     kind: foundation   # a frozen encoder, and a head that is trained on the source and adapts to the target
     encoder: dinov2-large
@@ -32,19 +32,19 @@ teachers:              # they label the target before a recipe is trained
     source_frames: 1000
     towns: 0           # no other data than the pair's source, as in the published settings
     street_head: false
-    frames: 1000       # of the target, chosen for their variety
+    frames: 1000       # number of target frames to pseudo-label, chosen for diversity
     head: {source_steps: 3000, target_steps: 400}
     refine: {edges: 5, start_weight: 0.25, surfaces_only: true}
-    propagate: 2       # frames before and after these, along optical flow
+    propagate: 2       # warp each pseudo-label to this many frames before and after, by optical flow
 
-pretraining:           # supervised on the augmented source; its result is the row source_only
+pretraining:           # trains the source model on the augmented source; the report lists it as source_only
   method: {name: supervised, domain: source}
   training:
     steps: 10000
     batch: 8
     optimizer: {name: adamw, lr: 1.0e-3, head_multiplier: 4.0, weight_decay: 0.01, warmup: 20}
 
-adaptation:            # the training that every recipe below uses unless it overrides it
+adaptation:            # default training settings, which each recipe below may override
   steps: 10000
   batch: 4
   optimizer: {name: adamw, lr: 6.0e-4, head_multiplier: 4.0, weight_decay: 0.01, warmup: 20}
@@ -68,9 +68,9 @@ recipes:
       dice_weight: 1.0
       class_balance: 0.25
       feature_blend: {level: "off"}
-      guards: {start_share: 0.1}   # a long training moves too far from the source model for a larger share
+      guards: {start_share: 0.1}   # the source model's weight in the final interpolation; small, because a long training moves far from it
   oracle:
     network: lite0
     method: {name: supervised, domain: target}
 
-continued: []          # recipes that start from the model of another recipe; same form, and `name` and `start`
+continued: []          # recipes that start from another recipe's model; they also have the keys `name` and `start`
