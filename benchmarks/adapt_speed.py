@@ -1,7 +1,7 @@
 """How fast `crossfade adapt` is: its teacher against float32, the command against an earlier version, and long videos.
 
     python -m benchmarks.adapt_speed teacher --camvid PATH
-    python -m benchmarks.adapt_speed command VIDEO … --against CHECKOUT [--times 5]
+    python -m benchmarks.adapt_speed command VIDEO … --against CHECKOUT [--times 5] [--keep FOLDER]
     python -m benchmarks.adapt_speed growth VIDEO
 
 `command` also prints a profile of each run: the time at which each line of its output appeared. `growth` repeats the
@@ -10,6 +10,7 @@ video with FFmpeg.
 
 import argparse
 import os
+import shutil
 import subprocess
 import sys
 import time
@@ -17,6 +18,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from statistics import median
 from tempfile import TemporaryDirectory
+from typing import NamedTuple
 
 import torch
 
@@ -33,12 +35,21 @@ REPEATS = (10, 100)
 """How often `growth` repeats the video. The shorter one already has as many clips as are ever kept."""
 
 
+class Usage(NamedTuple):
+    """The seconds of a run, the mean number of cores that it kept busy, and the MiB of its largest process."""
+
+    seconds: float
+    cores: float
+    peak: float
+
+
 def main(words: Sequence[str] | None = None) -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("what", choices=("teacher", "command", "growth"))
     parser.add_argument("videos", nargs="*", type=Path)
     parser.add_argument("--camvid", type=Path, help="CamVid in SegNet's layout; without it, mIoU is not measured")
     parser.add_argument("--against", type=Path, help="a checkout of another version")
+    parser.add_argument("--keep", type=Path, help="a folder that gets the result of this version")
     parser.add_argument("--times", type=int, default=5)
     options = parser.parse_args(words)
     videos = [video.absolute() for video in options.videos]
@@ -47,7 +58,7 @@ def main(words: Sequence[str] | None = None) -> int:
     elif not videos:
         parser.error(f"{options.what} needs a video")
     elif options.what == "command":
-        _command(videos, options.against, options.times)
+        _command(videos, options.against, options.times, options.keep)
     else:
         _growth(videos[0])
     return 0
@@ -77,20 +88,21 @@ def _teacher(camvid: Path | None, times: int) -> None:
     print_table(["precision", "seconds per frame", "times as fast", "mIoU"], rows)
 
 
-def _command(videos: Sequence[Path], against: Path | None, times: int) -> None:
+def _command(videos: Sequence[Path], against: Path | None, times: int, keep: Path | None) -> None:
     """Run the command with its defaults in this checkout and in another one, in turns."""
     checkouts = {"this version": PROJECT} | ({} if against is None else {"the other": against.absolute()})
-    turns = [[_adapt(videos, checkout) for checkout in checkouts.values()] for _ in range(times)]
+    turns = [[_adapt(videos, each, keep=keep if each == PROJECT else None) for each in checkouts.values()] for _ in range(times)]
     rows = [
         [
             name,
-            _spread([turn[k][0] for turn in turns], 0),
-            _spread([turn[-1][0] / turn[k][0] for turn in turns]),
-            f"{max(turn[k][1] for turn in turns):.0f}",
+            _spread([turn[k].seconds for turn in turns], 0),
+            _spread([turn[-1].seconds / turn[k].seconds for turn in turns]),
+            _spread([turn[k].cores for turn in turns]),
+            f"{max(turn[k].peak for turn in turns):.0f}",
         ]
         for k, name in enumerate(checkouts)
     ]
-    print_table(["version", "seconds", "times as fast", "peak memory, MiB"], rows)
+    print_table(["version", "seconds", "times as fast", "busy cores", "peak memory, MiB"], rows)
 
 
 def _growth(video: Path) -> None:
@@ -101,13 +113,13 @@ def _growth(video: Path) -> None:
             longer = Path(folder) / f"longer{video.suffix}"
             loop = ["-stream_loop", str(repeats - 1), "-i", str(video), "-an", "-c", "copy"]
             subprocess.run(["ffmpeg", "-loglevel", "error", *loop, str(longer)], check=True)
-            seconds, peak = _adapt([longer], PROJECT, ["--steps", "20"])
+            seconds, _, peak = _adapt([longer], PROJECT, ["--steps", "20"])
         rows.append([f"{repeats} times", f"{seconds:.0f}", f"{peak:.0f}"])
     print_table(["video", "seconds", "peak memory, MiB"], rows)
 
 
-def _adapt(videos: Sequence[Path], checkout: Path, options: Sequence[str] = ()) -> tuple[float, float]:
-    """Run `crossfade adapt` of a checkout in an empty folder; return its seconds and its largest process's MiB."""
+def _adapt(videos: Sequence[Path], checkout: Path, options: Sequence[str] = (), keep: Path | None = None) -> Usage:
+    """Run `crossfade adapt` of a checkout in an empty folder, and measure it."""
     command = [
         sys.executable,
         "-u",
@@ -130,7 +142,10 @@ def _adapt(videos: Sequence[Path], checkout: Path, options: Sequence[str] = ()) 
         _, status, usage = os.wait4(process.pid, 0)
         if status != 0:
             raise SystemExit(f"benchmark: crossfade adapt of {checkout} failed, see above")
-        return time.perf_counter() - began, usage.ru_maxrss / 1024
+        seconds = time.perf_counter() - began
+        if keep is not None:
+            shutil.copytree(Path(folder) / "adapted", keep, dirs_exist_ok=True)
+        return Usage(seconds, (usage.ru_utime + usage.ru_stime) / seconds, usage.ru_maxrss / 1024)
 
 
 def _spread(values: Sequence[float], digits: int = 2) -> str:

@@ -45,6 +45,7 @@ NEEDS = {
     "prefect": "a server: tests/flows/test_deployment.py",
     "python -m benchmarks": "minutes: tests/test_benchmarks.py",
     "python examples/render_stand_ins.py": "half a minute: tests/docs/test_programs.py",
+    "python examples/render_drive.py": "half a minute: tests/docs/test_programs.py",
     "python -m stages.show": "results of all recipes",
     "ray": "a cluster: tests/cluster/test_ray.py",
     "sbatch": "Slurm: tests/cluster/test_slurm.py",

@@ -17,6 +17,7 @@ from safetensors.numpy import load_file
 from crossfade.adaptation import verdict
 from crossfade.cli.main import main
 from crossfade.config.schema import check_params, read_params
+from crossfade.data.video.reader import open_frames
 
 EXPECTED = {"use-a-model": r"0\.\d+$", "verdict": r"Verdict\(answer='no clear difference'"}
 """The beginning of what the Python of each page prints last."""
@@ -82,6 +83,12 @@ def test_the_stand_ins_start_a_project(tmp_path, monkeypatch):
     script.main()
     assert main(["init", "mine", "--source", "sim", "--target", "footage"]) == 0
     assert read_params(Path("mine/params.yaml")).pairs["own"].space.classes == tuple(script.CLASSES)
+
+
+def test_the_rendered_drive_is_a_video(tmp_path, monkeypatch):
+    monkeypatch.syspath_prepend(EXAMPLES)
+    importlib.import_module("render_drive").main(str(tmp_path / "drive.mp4"), "2")
+    assert [frame.shape for _, _, frame in open_frames(tmp_path / "drive.mp4").sampled(12)] == [(384, 512, 3)] * 2
 
 
 @pytest.mark.parametrize(
