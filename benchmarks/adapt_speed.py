@@ -91,7 +91,10 @@ def _teacher(camvid: Path | None, times: int) -> None:
 def _command(videos: Sequence[Path], against: Path | None, times: int, keep: Path | None) -> None:
     """Run the command with its defaults in this checkout and in another one, in turns."""
     checkouts = {"this version": PROJECT} | ({} if against is None else {"the other": against.absolute()})
-    turns = [[_adapt(videos, each, keep=keep if each == PROJECT else None) for each in checkouts.values()] for _ in range(times)]
+    turns = [
+        [_adapt(videos, each, keep=keep if each == PROJECT else None) for each in checkouts.values()]
+        for _ in range(times)
+    ]
     rows = [
         [
             name,

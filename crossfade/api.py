@@ -376,13 +376,15 @@ def adapt(
 ) -> AdaptedModel[AnyModel]:
     """Adapt a model to unlabeled videos, and estimate whether that made it better.
 
+    `classes`, `size`, `mean`, `std`, `processor`, `bgr`, `output` and `activation` describe a module, as in
+    `load_model`.
+
     Args:
         model: what `load_model` returns, or any segmentation module. It is not changed.
         videos: a file, folder or pattern, or several.
         out: the folder for the adapted model, in the format that the model came in, and for a page about it. Called
             again with the same arguments, an interrupted adaptation resumes.
         minutes: limit of the time of the training steps.
-        classes, size, mean, std, processor, bgr, output, activation: describe a module, as in `load_model`.
         seed: determines everything random.
         device: a torch device; None: a GPU if there is one.
         force: keep the adapted weights even if they are not clearly better.

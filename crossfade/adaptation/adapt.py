@@ -18,13 +18,14 @@ from crossfade.adaptation.config import RECIPE, USUAL, AdaptConfig
 from crossfade.adaptation.forecast import Forecast
 from crossfade.adaptation.own_labels import check_labels
 from crossfade.adaptation.page import taught_by, write_before_after, write_first_look
-from crossfade.adaptation.points import labeled_points
+from crossfade.adaptation.points import labeled_points, learned
 from crossfade.adaptation.result import PAGE, write_result
 from crossfade.adaptation.steps import Work, fit_student, label, select_frames, steps_within, teach
 from crossfade.adaptation.verdict import Verdict
 from crossfade.adaptation.write import described, write_models
 from crossfade.data.answers import ANSWERS, mark_taught, read_answers
 from crossfade.data.dataset import fitted_size
+from crossfade.data.video.addresses import is_address
 from crossfade.datasets.footage.files import open_videos
 from crossfade.datasets.footage.index import SELECTION
 from crossfade.datasets.labeled.overview import SHEET
@@ -124,15 +125,13 @@ def adapt_footage(
         UserError: a video cannot be read, `out` holds something else, there is too little footage, or nothing can
             teach the model's classes.
     """
-    if isinstance(model, str) and expanded(model).resolve() == out.resolve():
-        raise UserError("--model and --out are the same folder: choose a new --out, so that the source model is kept")
-    _check_out(out)
+    _check_out(out, model)
     if isinstance(model, Model):
         given = model
     else:
         given = load_named_model(model or USUAL, **{"classes": classes, **(model_options or {})})
         print(understood(given, model or USUAL), flush=True)
-    patterns = [str(expanded(video).absolute()) for video in videos]
+    patterns = [video if is_address(str(video)) else str(expanded(video).absolute()) for video in videos]
     opened, _ = open_videos(patterns)
     paths, shape = [*opened], next(iter(opened.values())).size
 
@@ -143,10 +142,10 @@ def adapt_footage(
     answers = read_answers(out / ANSWERS)
     runtime = replace(runtime, track="MLFLOW_TRACKING_URI" in os.environ)  # else a database would appear beside `out`
     work = Work(out / WORK, seed, runtime, workers)
-    work.folder.mkdir(parents=True, exist_ok=True)
     start = replace(given, network=copy.deepcopy(given.network))  # the caller's stays on its device
     start = with_distinct_classes(start)
     check_labels(config, start, out / SHEET)
+    work.folder.mkdir(parents=True, exist_ok=True)
     write_first_look(paths[:4], start, out / "first_look.png", runtime.device)
     forecast = Forecast.of(config, start, [*opened.values()], math.inf if steps else minutes, work)
 
@@ -156,7 +155,6 @@ def adapt_footage(
     forecast.announce("teach")
     points = labeled_points(answers, paths, frames.target, config.teacher)
     fitted = teach(frames, config, work, [*points.values()])
-    mark_taught(out / ANSWERS, points)
 
     forecast.announce("label")
     pseudo_labels = label(fitted, start, frames, config, work)
@@ -177,12 +175,20 @@ def adapt_footage(
     title = paths[0].name + (f" and {len(paths) - 1} more" if len(paths) > 1 else "")
     footage = read_json(frames.target.manifest.root / SELECTION)["sentences"]
     taught = taught_by(pseudo_labels.summary, config)
+    mark_taught(out / ANSWERS, learned(points, pseudo_labels.summary))
     report = write_result(out, findings, predictions, shown, title, footage, taught, force)
     deployed, verdicts = report.kept == "adapted", WithEarlierRecipes({RECIPE: report.verdict})
     return Adapted(out, out / PAGE, shown.video, RECIPE, deployed, verdicts, shown.shares, loaded[report.kept])
 
 
-def _check_out(out: Path) -> None:
-    """Raise a UserError if the result's folder holds something else than an earlier result."""
+def _check_out(out: Path, model: str | Model | None) -> None:
+    """Raise a UserError if the result's folder holds the source model, or something else than an earlier result."""
+    if isinstance(model, str):
+        folder = expanded(model).resolve()
+        if folder == out.resolve() or (folder.exists() and folder.is_relative_to(out.resolve())):
+            raise UserError(
+                "--model and --out are the same folder, or --out contains the model: choose a new --out, so that the "
+                "source model is kept"
+            )
     if out.exists() and not (out / WORK).is_dir() and (not out.is_dir() or any(out.iterdir())):
         raise UserError(f"{out} exists and is not the result of an earlier `crossfade adapt`: choose a new --out")

@@ -132,7 +132,8 @@ class AdaptConfig:
         frames = 2 if start.network.past else 1  # a network with a temporal module reads no single images
         source = updated(self.source, splits={"train": updated(self.source.splits["train"], frames=frames)})
         if start.description.get("weights") == read_description(model_path(USUAL))["weights"]:
-            return replace(self, source=source, past=start.network.past)
+            resized = "size" in start.description.get("origins", {})  # by --size, which then holds for the student too
+            return replace(self, size=start.size if resized else self.size, source=source, past=start.network.past)
         optimizer = OTHER_OPTIMIZER | {"frozen_stride": frozen_stride(frame)}
         if any(isinstance(layer, nn.LayerNorm) for layer in frame.modules()):
             optimizer["encoder_multiplier"] = 0.1  # usual for transformers

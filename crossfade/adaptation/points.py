@@ -1,8 +1,9 @@
 """Find the frames that the answers of `crossfade review` refer to, so that the teacher can learn from them."""
 
 import logging
-from collections.abc import Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
+from typing import Any
 
 from crossfade.data.answers import Answer
 from crossfade.data.dataset import Domain
@@ -42,6 +43,13 @@ def labeled_points(
         _log.warning("the teacher learns from %d answers of crossfade review", len(points))
     if unused:
         _log.warning(
-            "%d answers are not used: their frames are in no kept clip, or the model lacks their class", unused
+            "%d answers are not used: their `seconds` match no kept frame, or the model lacks their class", unused
         )
     return points
+
+
+def learned(answers: Iterable[Answer], summary: Mapping[str, Any]) -> list[Answer]:
+    """Select the answers that the teacher could learn from; `summary` is that of its pseudo-labels."""
+    if summary["teacher"] is None:  # it could not be downloaded
+        return []
+    return [answer for answer in answers if answer.label not in summary["unknown"]]

@@ -198,8 +198,12 @@ class LabelSpace:
 
 
 def plain(name: str) -> str:
-    """Normalize a class name by dropping case, spaces and punctuation, in which tools differ."""
-    return re.sub(r"[\W_]+", "", unicodedata.normalize("NFKC", name)).casefold()
+    """Normalize a class name by dropping case, spaces and punctuation, in which tools differ.
+
+    Signs that carry meaning stay, so that "CD4+" and "CD4-", or "<5 mm" and ">5 mm", remain two classes.
+    """
+    signs = r"(?<=\w)\+|(?<=\w)-$|[<>](?=\s*\d)"
+    return re.sub(rf"({signs})|[\W_]", r"\1", unicodedata.normalize("NFKC", name).strip()).casefold()
 
 
 def class_ids(table: Mapping[str, str | None], names: Mapping[str, int], where: str) -> dict[int, int]:

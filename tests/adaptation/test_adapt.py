@@ -1,11 +1,13 @@
 """`crossfade adapt` in its smallest form: results, reuse of finished work, budgets, and the user's own data."""
 
 import json
+import re
 import runpy
 import shutil
 import sys
 from dataclasses import replace
 from pathlib import Path
+from unittest.mock import Mock
 
 import cv2
 import numpy as np
@@ -21,6 +23,7 @@ from crossfade.adaptation.report import Findings
 from crossfade.adaptation.verdict import Verdict
 from crossfade.cli.main import main
 from crossfade.config.schema import check_params
+from crossfade.data.answers import ANSWERS, Answer, read_answers, write_answers
 from crossfade.data.label_space import load_label_space
 from crossfade.data.video.reader import open_frames
 from crossfade.data.video.writer import VideoWriter
@@ -31,6 +34,7 @@ from crossfade.models.frame import FrameModelConfig
 from crossfade.models.weight_files import module_hash
 from crossfade.pipeline.train import train_recipe
 from crossfade.pipeline.workspace import Workspace
+from crossfade.review.predictions import PREDICTIONS, Predictions
 from crossfade.teachers.foundation import FoundationTeacher
 from crossfade.training.config import Runtime
 
@@ -220,6 +224,44 @@ def test_a_source_of_ones_own_teaches_classes_that_no_street_has(out):
     about["mean"] = [0.1] * 3  # the same weights with other colors are another model
     again = cf.adapt(module, "drive.mp4", out="melt", source="sim", steps=2, force=True, device="cpu", **about)
     assert not torch.equal(again.model.weight, adapted.model.weight)
+
+
+def test_answers_teach_without_new_features_and_are_marked_when_the_model_is_written(out, monkeypatch, caplog):
+    moment = Predictions.load(out / PREDICTIONS).moments[0]
+    point = {"video": moment.video, "frame": 0, "seconds": moment.seconds, "x": 0.5, "y": 0.5}
+    write_answers(out / ANSWERS, [Answer(**point, label=label) for label in ("sky", None, "no such class")])
+    features, weights = set(out.glob(".work/cache/features/*")), module_hash(load_model(out / ".work/teacher").network)
+    with monkeypatch.context() as patch:
+        patch.setattr(adapt, "fit_student", Mock(side_effect=UserError("interrupted")))
+        assert main(ADAPT) != 0
+    assert not any(answer.taught for answer in read_answers(out / ANSWERS))
+    assert repeated(out) == {"student"}
+    assert [answer.taught for answer in read_answers(out / ANSWERS)] == [True, False, False]
+    assert module_hash(load_model(out / ".work/teacher").network) != weights
+    assert set(out.glob(".work/cache/features/*")) == features
+    assert "1 answers are not used" in caplog.text
+
+
+def test_every_step_is_announced_with_less_time_left(out, caplog):
+    repeated(out)
+    found = re.findall(r"step (\d) of 5: .* \(about (\d+):(\d\d) left", caplog.text)
+    assert [step for step, *_ in found] == list("12345")
+    left = [60 * int(minutes) + int(seconds) for _, minutes, seconds in found]
+    assert left == sorted(left, reverse=True)
+    assert left[0] > left[-1] > 0
+
+
+def test_a_given_size_holds_for_the_bundled_model_too():
+    recipe, model = AdaptConfig.of_recipe(["drive.mp4"]), cf.load_model("street-lite0")
+    assert recipe.for_model(model).size == (480, 640)
+    assert recipe.for_model(cf.load_model("street-lite0", size=(240, 320))).size == (240, 320)
+
+
+def test_a_stream_is_refused_without_its_password(out, capsys):
+    assert main(["adapt", "rtsp://ann:secret@127.0.0.1/live?token=secret", "--out", "other"]) != 0
+    error = capsys.readouterr().err
+    assert "is a stream" in error
+    assert "secret" not in error
 
 
 def test_another_teacher_and_no_source(out):

@@ -327,3 +327,17 @@ CLASSES = {"classes.txt": "road\ncar"}
 def test_what_cannot_be_drawn_is_refused_with_the_reason(files, message, tmp_path):
     with pytest.raises(UserError, match=message):
         named(read_annotations(written(tmp_path, files)))
+
+
+@pytest.mark.parametrize("listed", ["# mine\nroad\nsky\ncar\n", "2 car\n0 road\n1 sky\n"])
+def test_yolo_classes_are_read_like_every_other_list(listed, tmp_path):
+    files = {"classes.txt": listed, "labels/a.txt": "1 0.1 0.1 0.9 0.1 0.9 0.9\n"}
+    (image,) = read_annotations(written(tmp_path, files)).images
+    assert [region.name for region in image.regions] == ["sky"]
+
+
+def test_tracks_of_a_task_of_pictures_are_refused(tmp_path):
+    track = '<track label="car"><polygon frame="0" points="1,1;9,1;9,9"/></track>'
+    text = f"<annotations><version>1.1</version><meta><task><mode>annotation</mode></task></meta>{track}</annotations>"
+    with pytest.raises(UserError, match="CVAT for images"):
+        read_annotations(written(tmp_path, {"annotations.xml": text}))

@@ -246,3 +246,9 @@ def test_ids_that_a_text_ignores(tmp_path):
     space = read_classes(tmp_path / "classes.txt").label_space("mine")
     assert space.classes == ("road", "car")
     assert space.tables == {"own": {0: 0, 1: 1, 11: 255}}
+
+
+def test_names_that_differ_in_a_sign_are_two_classes(tmp_path):
+    names = ["Ki67+", "Ki67-", "<5 mm", ">5 mm"]
+    (tmp_path / "classes.json").write_text(json.dumps(names))
+    assert list(read_classes(tmp_path / "classes.json").label_space("own").classes) == names

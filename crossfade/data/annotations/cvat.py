@@ -97,6 +97,11 @@ def _read_tracks(root: Element, file: str, found: Collector) -> None:
                 frames[int(shape.attrib["frame"])].append((track.attrib["label"], shape))
     if frames and len(root.findall("meta//tasks/task")) > 1:
         raise UserError(f"{found.tree.where(file)} has the tracks of several videos: export each task on its own")
+    if frames and root.findtext("meta//mode") == "annotation":  # its frame numbers are positions in the task
+        raise UserError(
+            f"{found.tree.where(file)} is a task of pictures in the format for video, which does not name them: export "
+            'it as "CVAT for images 1.1"'
+        )
     size = stated_size(*(root.findtext(f"meta//original_size/{side}") for side in ("height", "width")))
     video = (root.findtext("meta//source") or "").rpartition(".")[0] or "frame"
     for frame, shapes in sorted(frames.items()):

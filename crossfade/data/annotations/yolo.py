@@ -12,6 +12,7 @@ from crossfade.data.annotations.export import SMALLER_ON_TOP, Annotations, Colle
 from crossfade.data.annotations.label_studio import original_names
 from crossfade.data.annotations.shapes import polygon
 from crossfade.data.annotations.tree import Tree, understanding
+from crossfade.data.class_files.text import from_text
 from crossfade.errors import UserError
 from crossfade.io.text import read_text
 
@@ -96,10 +97,10 @@ def _beside(tree: Tree) -> Iterator[tuple[str, str, str]]:
                 yield path.name, str(path), read_text(path)
 
 
-def _class_names(beside: Iterable[tuple[str, str, str]]) -> dict[int, str] | None:
+def _class_names(beside: Iterable[tuple[str, str, str]]) -> dict[int, str | None] | None:
     for file, where, text in beside:
         if file in _LISTS:
-            return {k: line.strip() for k, line in enumerate(text.splitlines()) if line.strip()}
+            return {entry.get("id", k): entry["name"] or None for k, entry in enumerate(from_text(text, where))}
         with understanding(where, "YAML"):
             content = yaml.load(text, yaml.BaseLoader) if "names" in text else None  # a class "no" stays text
             if isinstance(content, dict) and (names := content.get("names")):

@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import Any
 
 from crossfade.data.folders import files_with_suffix, is_hidden, real_path
+from crossfade.data.video.addresses import is_address, shown
 from crossfade.data.video.folder import IMAGE_SUFFIXES, frame_files
 from crossfade.data.video.reader import VIDEO_SUFFIXES, FrameSource, open_frames
 from crossfade.datasets.footage.config import FootageConfig, input_paths
@@ -72,6 +73,8 @@ def left_out(patterns: Sequence[str]) -> dict[str, list[Path]]:
 def _matches(pattern: str) -> list[Path]:
     """List the videos that one pattern matches, in order; a folder without videos counts as a folder of frames."""
     path = expanded(pattern)
+    if not path.exists() and is_address(address := re.sub(":/+", "://", pattern, count=1)):  # a Path drops a slash
+        raise UserError(f"{shown(address)} is a stream, and a file is needed here: record it first")
     if path.is_dir():
         videos = files_with_suffix(path, VIDEO_SUFFIXES)
         if not videos and not files_with_suffix(path, IMAGE_SUFFIXES):
