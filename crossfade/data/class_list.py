@@ -152,7 +152,7 @@ def read_classes(path: Path) -> ClassList:
 def find_label_space(name: str, own: Mapping[str, ClassList], root: Path = Path()) -> LabelSpace:
     """Find the label space `name` in `own` (`label_spaces` of params.yaml), in a file, or among the built-in ones.
 
-    The path of a file is relative to the project's folder, `root`. UserError if there is no such label space.
+    The path of a file is relative to the project's folder, `root`. An unknown name raises a UserError.
     """
     if name in own:
         return own[name].label_space(name)

@@ -84,8 +84,8 @@ def estimate_data_set(
     archives are kept if they were made from the same frames with the same parameters, so that an interrupted call
     continues where it stopped. The number of processes, `workers`, changes no result; only one uses a GPU as `device`.
 
-    UserError if a frame cannot be read or differs in size from its video, exact optical flow is configured but the data
-    set has none, optical flow is too large to be stored, or the estimator's weights are missing.
+    Raises a UserError if a frame cannot be read or differs in size from its video, exact optical flow is configured but
+    the data set has none, optical flow is too large to be stored, or the estimator's weights are missing.
     """
     bare = replace(manifest, videos=(), files=None)  # a worker needs neither
     longest = max((len(video.frames) for video in manifest.videos), default=0)

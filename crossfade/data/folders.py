@@ -96,7 +96,7 @@ def list_folders(folder: Path, hint: str) -> list[str]:
 def read_lines(path: Path, hint: str, key: Callable[[str], str] = str) -> list[tuple[int, str]]:
     """Read (number, text) of each line of a list file, see `listed_lines`; numbers count from 1, as in an editor.
 
-    UserError, ending in `hint`, if the file is missing or empty, and also if two lines have the same `key`.
+    Raises a UserError if two lines have the same `key`, or one that ends in `hint` if the file is missing or empty.
     """
     if not path.is_file():
         raise UserError(f"there is no list {path}: {hint}")
@@ -115,8 +115,8 @@ def match_labels(images: Iterable[str], labels: Iterable[str]) -> dict[str, str]
     """Return {image: its label image}, matched by the file names without folders and suffixes.
 
     A label's name may have an ending that says "label", as in "a_L.png" and "a_train_id.png". A file with any other
-    ending, such as "a_drivable_id.png", shows something else and matches no image. UserError if an image has several
-    labels, none of which has exactly its name.
+    ending, such as "a_drivable_id.png", shows something else and matches no image. Raises a UserError if an image has
+    several labels, none of which has exactly its name.
     """
     known = {PurePosixPath(image).stem: image for image in images}
     found: dict[str, list[str]] = {}

@@ -105,7 +105,7 @@ def read_stored(path: Path) -> np.ndarray:
 def read_label(root: Path, ref: str, form: LabelForm = "ids") -> np.ndarray:
     """Decode a label image to the data set's raw ids, (H, W) uint8. It must be a PNG, as other formats may alter ids.
 
-    UserError if it is missing, damaged, or not of the `form`:
+    Raises a UserError if it is missing, damaged, or not of the `form`:
 
     - "ids": one gray channel, or a palette of grays
     - "palette": an indexed image, of which the index is the id and the color is ignored (VIPER gives two classes one

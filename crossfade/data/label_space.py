@@ -209,8 +209,8 @@ def plain(name: str) -> str:
 def class_ids(table: Mapping[str, str | None], names: Mapping[str, int], where: str) -> dict[int, int]:
     """Convert a table {"<id>": class name, or null = ignored} to {id: class id, or 255 = ignored}.
 
-    `names` are {plain name: class id} of a label space. UserError if an id is no number from 0 to 255 or occurs twice,
-    or a class is unknown; `where` names the table there.
+    `names` are {plain name: class id} of a label space. Raises a UserError if an id is not a number from 0 to 255 or
+    occurs twice, or if a class is unknown; `where` names the table in the message.
     """
     ids: dict[int, int] = {}
     for key, name in table.items():

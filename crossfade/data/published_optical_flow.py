@@ -202,8 +202,8 @@ def _check_direction(files: Sequence[tuple[Published, int, int]]) -> None:
 def read_published(path: Path, kind: str, size: tuple[int, int], cut: int) -> OpticalFlow:
     """Read a file of this kind and resize its optical flow to frames of `size` (H, W): a batch of one, in pixels.
 
-    `cut` rows were cut off at the bottom of the frames, and are cut off here if the file has them. UserError if it is
-    damaged, has the wrong format, or differs in shape from the frames.
+    `cut` rows were cut off at the bottom of the frames, and are cut off here if the file has them. Raises a UserError
+    if it is damaged, has the wrong format, or differs in shape from the frames.
     """
     flow, valid = READERS[kind](path)
     height, width = valid.shape

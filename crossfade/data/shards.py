@@ -28,7 +28,7 @@ def shards_folder(shards: Path, content: str, size: tuple[int, int]) -> Path:
 def write_shards(domain: Domain, folder: Path, workers: int = 1) -> Iterator[tuple[Video, bool]]:
     """Write a domain's missing shards in parallel, and yield each video with whether its shard is new.
 
-    Shards that exist are kept. UserError if a frame cannot be read, or the disk has no room for frames of this size.
+    Existing shards are kept. Raises a UserError if a frame cannot be read, or the disk has too little free space.
     """
     height, width = domain.size
     missing = [video for video in domain.videos if not (folder / shard_of(video)).is_file()]

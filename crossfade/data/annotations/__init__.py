@@ -32,7 +32,8 @@ def read_annotations(path: Path, names: Mapping[int, str | None] | None = None) 
     tree = Tree(path)
     found = _read(tree, names)
     if found is None and path.is_dir() and not any(name.lower().endswith(".png") for name in tree.names):
-        found = _read(Tree(path, archives=True), names)  # beside PNGs, an archive is their outdated original
+        # If there are PNGs, an archive beside them is only their outdated original.
+        found = _read(Tree(path, archives=True), names)
     if found is None:
         cvat.refuse_uncorrected(tree)
     return found

@@ -80,7 +80,7 @@ def to_xml(labels: Iterable[tuple[str, NDArray[np.uint8]]], colors: Mapping[str,
 
 
 def to_labels(colors: Mapping[str, str]) -> list[dict[str, object]]:
-    """Describe the classes of `to_xml` as the tab "Raw" of CVAT's label editor takes them."""
+    """Describe the classes of `to_xml` as JSON for the tab "Raw" of CVAT's label editor."""
     return [{"name": name, "color": color, "type": "any", "attributes": []} for name, color in colors.items()]
 
 

@@ -1,4 +1,4 @@
-"""An export of any labeling tool: its classes, its images with their regions, and the label images that they make."""
+"""A tool-independent form of exported annotations: classes, images with regions, and their label images."""
 
 import re
 from collections import Counter
@@ -22,7 +22,7 @@ BACKGROUND = "background"
 LARGEST = 1 << 28
 """Largest number of pixels of an image."""
 SMALLER_ON_TOP = "the smaller one counts"
-"""The rule for overlaps in formats that store no order: an object then stays visible on the surface around it."""
+"""The rule for overlaps in formats that store no order; it keeps an object visible on the larger region around it."""
 
 _ROBOFLOW = re.compile(r"_(?:jpe?g|png|bmp|webp)\.rf\.[0-9a-zA-Z]{20,32}(?=\.\w+$|$)", re.IGNORECASE)
 
@@ -107,8 +107,8 @@ class Annotations:
     def draw(self, image: AnnotatedImage, size: Size | None = None, background: bool = False) -> NDArray[np.uint8]:
         """Draw a label image, (H, W) uint8, with the ids of `class_list` and 255 for ignored pixels.
 
-        `size` is the (H, W) of the picture. UserError if the export states another size, if neither is known, or if a
-        region is damaged.
+        `size` is the (H, W) of the picture. Raises a UserError if the export states another size, if neither is known,
+        or if a region is damaged.
         """
         size = _agreed_size(image, size)
         ids = {plain(name): k for k, name in enumerate(self._names(background))}
@@ -135,7 +135,7 @@ class Annotations:
         return files
 
     def sentences(self, background: bool = False) -> list[str]:
-        """Say what was read, what was assumed, and what was left out."""
+        """Return notes for the user on what was read, what was assumed, and what was left out."""
         used = {plain(region.name) for image in self.images for region in image.regions}
         names = ", ".join(name for name in self.classes if plain(name) in used)
         count = f"{len(self.images)} annotated image{'s' * (len(self.images) != 1)}"
@@ -158,7 +158,7 @@ class Collector:
     """Gathers what the reader of a format finds, and checks what all formats have in common."""
 
     def __init__(self, tree: Tree, format_: str, overlaps: str | None, search: bool = True) -> None:
-        """Begin an export. Without `search`, the format prescribes where a picture is, and no other one is taken."""
+        """Start an empty export. Without `search`, an image is looked up only where the format prescribes."""
         self.tree, self.format, self.overlaps, self.search = tree, format_, overlaps, search
         self.left_out: Counter[str] = Counter()
         self._classes: dict[str, str] = {}
@@ -174,7 +174,7 @@ class Collector:
     def add_image(
         self, name: str, size: Size | None, regions: Sequence[Region], file: str, original: str | None = None
     ) -> None:
-        """Add the regions that `file` has for the picture `name`, which was called `original` before the tool had it.
+        """Add the regions that `file` has for the image `name`; `original` is its name before the tool renamed it.
 
         An image without regions is left out, because tools also list the images that nobody has worked on.
         """
@@ -196,7 +196,7 @@ class Collector:
         self._images[key] = AnnotatedImage(known, size, tuple(regions), self.tree.where(file), picture)
 
     def result(self) -> Annotations:
-        """Return the export; UserError if nothing in it can be drawn, or if it has too many classes."""
+        """Return the collected `Annotations`; raises UserError if they have no regions, or too many classes."""
         path = self.tree.path
         if not self._images:
             raise UserError(
@@ -247,7 +247,7 @@ def _without_roboflow(images: list[AnnotatedImage]) -> tuple[AnnotatedImage, ...
 
 
 def _relative(name: str) -> str:
-    """Turn a path from any system into one that stays below the folder that it is appended to."""
+    """Turn a POSIX or Windows path into a safe relative one, without a drive or ".."."""
     return "/".join(part for part in re.split(r"[/\\]", name) if part.strip(".") and not part.endswith(":"))
 
 

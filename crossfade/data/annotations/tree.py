@@ -56,7 +56,7 @@ class Tree:
         return bool(self._members)
 
     def where(self, name: str) -> str:
-        """Name a file for a message."""
+        """Describe a file's location for an error message, including its archive if it has one."""
         if name not in self._members:
             return str(self.root / name)
         archive, member = self._members[name]
@@ -112,7 +112,7 @@ class Tree:
 
     @cached_property
     def _pictures(self) -> dict[str, dict[str, str]]:
-        """{stem: {folder: picture}}."""
+        """An index of all images, as {stem: {folder: path}}."""
         found: dict[str, dict[str, str]] = {}
         for name in self.names:
             if name.lower().endswith(PICTURES) and not {"SegmentationClass", "SegmentationObject"} & {*name.split("/")}:

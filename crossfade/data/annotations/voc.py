@@ -63,7 +63,7 @@ def _read_labelmap(tree: Tree, file: str) -> Mapping[str, Color | None]:
 
 
 def _usual_color(index: int) -> Color:
-    """Compute VOC's color of a class: the bits of its index are dealt out to the channels, highest bit first."""
+    """Compute Pascal VOC's standard color for a class index, whose bits are spread over the three channels."""
     red, green, blue = (sum((index >> 3 * k + channel & 1) << 7 - k for k in range(3)) for channel in range(3))
     return red, green, blue
 

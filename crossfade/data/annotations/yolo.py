@@ -21,7 +21,7 @@ _LISTS = ("classes.txt", "obj.names")
 
 
 def read(tree: Tree, names: Mapping[int, str | None] | None) -> Annotations | None:
-    """Read all YOLO labels of an export; None if there are none. `names` counts if the export lists no classes."""
+    """Read all YOLO labels of an export, or return None if there are none; `names` is used if it lists no classes."""
     recognized = tree.matching(".txt", _FIRST_LINE)
     if not recognized:
         return None

@@ -27,8 +27,8 @@ def class_mix(
     Args:
         source: Labeled clips.
         target: Clips of as many frames of the same size.
-        pseudo: (B, H, W) int64 pseudo labels of the target's newest frame; older frames contribute pixels alone.
-        weight: (B, H, W) weights of the pseudo labels.
+        pseudo: (B, H, W) int64 pseudo-labels of the target's newest frame; older frames contribute pixels alone.
+        weight: (B, H, W) weights of the pseudo-labels.
         classes: How many source classes are pasted; "half" of those in the frame.
         num_classes: K.
         true_weight: Weights of pixels with true labels (see `Method.true_weight`).

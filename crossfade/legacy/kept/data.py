@@ -55,7 +55,7 @@ def batches(
     weights: np.ndarray | None = None,
     pinned: bool = False,
 ) -> Iterator[Clip]:
-    """Endlessly yield batches in the order of the `StepSampler` with these arguments."""
+    """Yield batches endlessly, in the order of the `StepSampler` with these arguments."""
     order = sampler.StepSampler(len(dataset), batch, seed, first_step, rank, world, stream, weights)
     return sampler.batches(dataset, order, workers, pinned)
 

@@ -77,7 +77,7 @@ class FusedDomains:
             mixing: Which patches are pasted onto which domain.
             blend: How S~'s features are blended into T~'s; None: not at all.
             patches: The patches.
-            pseudo: Pseudo labels of the step's own target clips.
+            pseudo: Pseudo-labels of the step's own target clips.
         """
         self.network, self.mixing, self.blend = network, mixing, blend
         self.patches, self.pseudo = patches, pseudo

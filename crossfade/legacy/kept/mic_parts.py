@@ -43,7 +43,7 @@ def masked_terms(
     Args:
         network: The student in train mode.
         target: Target frames in their own colors.
-        labels: (B, H, W) int64 pseudo labels of the newest frame.
+        labels: (B, H, W) int64 pseudo-labels of the newest frame.
         weight: (B, H, W) weights of the labels.
         config: Options; None: no terms.
         colors: Strong color changes before blocks are hidden.

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 
 @dataclass(frozen=True)
 class Refinement:
-    """Pixel counts of a refinement of pseudo labels, over the pixels whose truth is known; counts of batches add up.
+    """Pixel counts of a pseudo-label refinement, over the pixels whose truth is known; counts of batches add up.
 
     Attributes:
         pixels: pixels whose truth is known.
