@@ -19,52 +19,52 @@ optical_flow:
 networks:
   lite0: $network
 
-teachers:              # they label the target before a recipe is trained
+teachers:              # teachers write pseudo-labels for the target before a recipe is trained
   dinov2:
     kind: foundation   # a frozen encoder, and a head that is trained on the source and adapts to the target
     encoder: dinov2-base   # for real: dinov2-large
-    optional: true     # where it cannot be downloaded, dinov2-small labels, or the source model alone
+    optional: true     # if it cannot be downloaded, fall back to dinov2-small, then to the source model
     source_frames: 12  # for real: 400
     towns: 12          # rendered ones, if classes have the names of a street's; for real: 400
-    frames: 32         # of the target, chosen for their variety; for real: 300
+    frames: 32         # number of target frames to pseudo-label, chosen for diversity; for real: 300
     refine: {edges: 5, spatial_prior: 0.0}
 
-pretraining:           # supervised on the augmented source; its result is the row source_only
+pretraining:           # trains the source model on the augmented source; the report lists it as source_only
   method: {name: supervised, domain: source$method}
   training:
     steps: $steps   # for real: 3000
     batch: 8
-    crop: $crop   # a random window of every frame; evaluation sees whole frames
+    crop: $crop   # the size of the random training crops; evaluation uses whole frames
     optimizer: {name: adamw, lr: $lr, head_multiplier: 4.0, frozen_stride: 4, weight_decay: 0.01, warmup: 20}
 
-adaptation:            # the training that every recipe below uses unless it overrides it
+adaptation:            # default training settings, which each recipe below may override
   steps: 150           # for real: 1000
   batch: 4
   crop: $crop
   optimizer: {name: adamw, lr: 6.0e-4, head_multiplier: 4.0, frozen_stride: 4, weight_decay: 0.01, warmup: 20}
 
 recipes:
-  source_only:         # has seen no frame of the target
+  source_only:         # the source model, without adaptation
     network: lite0
     method: {name: supervised, domain: source}
     training: {steps: 0}
-  dinov2_stcl:         # STCL on the teacher's pseudo-labels; the source that is mixed in prevents forgetting
+  dinov2_stcl:         # STCL on the teacher's pseudo-labels; mixing in source patches prevents forgetting
     network: lite0
-    steady: true       # on video, neighboring frames are blended along optical flow
+    steady: true       # at inference, blend each prediction with the previous one, warped by optical flow
     method:
       name: stcl
       teacher: {kind: pseudo_labels, name: dinov2, class_balance: 0.25, deploy: student}
       labels: {weighting: none}
-      self_training: 1.0   # every step learns from the pure target,
-      alternate: true      # and from the two mixed domains in turns,
-      source_weight: 0.0   # but not from the pure source
+      self_training: 1.0   # every step trains on unmixed target frames,
+      alternate: true      # and on one of the two mixed domains in turn,
+      source_weight: 0.0   # but there is no loss on unmixed source frames
       dice_weight: 1.0
       class_balance: 0.25
       mixing: {long_tail: 0}
       feature_blend: {level: "off"}
       alignment: {spans: [1]}
       color_transfer_probability: 0.0
-      augment: by_domain   # strong color changes of the source, mild ones of the target
+      augment: by_domain   # strong color augmentation for the source, mild for the target
       source_geometric: {scale: [1.0, 1.0]}
       source_photometric: {brightness: 0.6, contrast: 0.5, saturation: 0.6, gamma: 0.6, noise: 0.02}
       mix_photometric: {brightness: 0.2, contrast: 0.2, saturation: 0.2, hue: 0.02, gamma: 0.1, grayscale: 0.0, blur: 0.0, noise: 0.0}
@@ -75,7 +75,7 @@ recipes:
       batch: 2
       balanced_crop: true
       optimizer: {lr: $student_lr, head_multiplier: 3.0, clip_norm: 1.0}
-  adabn_half:          # batch-norm statistics halfway between source and target
+  adabn_half:          # AdaBN that blends source and target BatchNorm statistics equally
     network: lite0
     method: {name: adabn, batch_norm: {statistics: blend}}
   self_training:       # learns from its own labels of the target
