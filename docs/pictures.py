@@ -1,8 +1,9 @@
 """Make the pictures of the manual in docs/images. They show only rendered data and crossfade's own pages.
 
 python docs/pictures.py                   the diagrams of the pipeline and of STCL's mixing
-python docs/pictures.py project FOLDER    frames, predictions and the report of docs/simulator-to-table.md
-python docs/pictures.py mlflow URL        MLflow's pages for the same project, while `mlflow ui` serves it
+python docs/pictures.py project FOLDER    frames and predictions of the project in docs/simulator-to-table.md
+python docs/pictures.py report FOLDER     the report of the same project
+python docs/pictures.py mlflow URL        MLflow's list of the runs of the same project, while `mlflow ui` serves it
 python docs/pictures.py prefect URL       Prefect's page of the latest flow run, for docs/thirty-runs.md
 """
 
@@ -12,6 +13,7 @@ import json
 import re
 import shutil
 import sys
+import urllib.parse
 import urllib.request
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
@@ -167,7 +169,7 @@ def draw_diagrams() -> None:
 
 
 def draw_project(folder: str) -> None:
-    """Draw both domains, the predictions before and after adaptation, and the report of a finished project."""
+    """Draw both domains of a finished project, and its predictions before and after adaptation."""
     import crossfade as cf
     from crossfade.visualization import colorize
 
@@ -189,17 +191,23 @@ def draw_project(folder: str) -> None:
         row |= {name: colorize(next(iter(cf.predict(model, [frame]))).labels, colors) for name, model in models.items()}
         rows.append(row | {"ground truth": colorize(pair.evaluation.label_of(video, 0), colors)})
     save_grid(rows, "before-after.jpg")
+
+
+def shoot_report(folder: str) -> None:
+    """Take a screenshot of the top of a finished project's report."""
     with browser_page(1200, 900) as page:
-        page.goto((workspace.report("own") / "index.html").resolve().as_uri())
+        page.goto(Path(folder, "artifacts/reports/own/index.html").resolve().as_uri())
         save_screenshot(page, "report.png")
 
 
 def shoot_mlflow(url: str) -> None:
-    """Take screenshots of the runs of the experiment `own`, and of their comparison."""
+    """Take a screenshot of the runs of the experiment `own`."""
     found = _request(f"{url}/api/2.0/mlflow/experiments/get-by-name?experiment_name=own")
     experiment = found["experiment"]["experiment_id"]
     with browser_page(1400, 620) as page:
-        page.goto(f"{url}/#/experiments/{experiment}/runs?viewStateShareKey=miou")
+        columns = ",".join(f"metrics.`eval/{name}`" for name in ("miou", "temporal_consistency", "entropy"))
+        view = {"orderByKey": "metrics.`eval/miou`", "orderByAsc": "false", "selectedColumns": columns}
+        page.goto(f"{url}/#/experiments/{experiment}/runs?{urllib.parse.urlencode(view)}")
         page.get_by_text("dinov2_stcl seed-0").first.wait_for()
         save_screenshot(page, "mlflow-runs.png")
 
@@ -245,7 +253,7 @@ def save_screenshot(page: "Page", name: str) -> None:
 
 
 if __name__ == "__main__":
-    commands = {"project": draw_project, "mlflow": shoot_mlflow, "prefect": shoot_prefect}
+    commands = {"project": draw_project, "report": shoot_report, "mlflow": shoot_mlflow, "prefect": shoot_prefect}
     match sys.argv[1:]:
         case []:
             draw_diagrams()
