@@ -69,7 +69,7 @@ def _default_device() -> str:
 def _why_no_cuda() -> str:
     """Return torch's reason for finding no CUDA device, which `torch.cuda.is_available` does not tell."""
     try:
-        torch.cuda.init()  # type: ignore[no-untyped-call]
+        torch.cuda.init()
     except (RuntimeError, AssertionError) as error:
         return _reason(error)
     return "it counts no CUDA devices"

@@ -36,7 +36,7 @@ class FramePatches:
         The uncertainty of a pixel is one minus the margin between its two most probable classes.
         """
         best, second = probabilities.float().cpu().topk(2, dim=0).values
-        uncertainty = F.adaptive_avg_pool2d((1 - best + second)[None], features.shape[1:]).flatten()
+        uncertainty = F.adaptive_avg_pool2d((1 - best + second)[None], (features.shape[1], features.shape[2])).flatten()
         return cls(F.normalize(features.float().flatten(1).T, dim=1).half(), uncertainty.clamp(min=_TINY))
 
 

@@ -80,7 +80,7 @@ class InputSize(tuple[int, int]):
         size.resizing, size.frame = resizing, frame
         return size
 
-    def __getnewargs__(self) -> tuple[Resizing, tuple[int, int] | None]:  # type: ignore[override]
+    def __getnewargs__(self) -> tuple[Resizing, tuple[int, int] | None]:
         return self.resizing, self.frame
 
 

@@ -77,7 +77,7 @@ def _series(files: Iterable[Path]) -> list[list[Path]]:
     folders: dict[tuple[Path, str], list[Path]] = defaultdict(list)
     for file in files:
         folders[file.parent, file.suffix.lower()].append(file)
-    found = []
+    found: list[list[Path]] = []
     for members in folders.values():
         for number in (r"\d{4,}|\d+(?=\D*$)", r"\d+", r".+"):  # short numbers may name a camera or a kind of view
             groups: dict[str, list[Path]] = defaultdict(list)

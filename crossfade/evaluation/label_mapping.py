@@ -90,7 +90,8 @@ def guess_table(
     Raises:
         UserError: there is no such table.
     """
-    spaces, shares = shared_spaces(models), {}
+    spaces = shared_spaces(models)
+    shares: dict[str, float] = {}
     present = np.flatnonzero(np.sum([example.counts for example in examples], 0)).astype(np.uint8)
     first = [OWN] if models[0].label_space not in label_space_names() else [models[0].label_space]
     built_in = sorted({name for title in label_space_names() for name in load_label_space(title).tables})
@@ -104,8 +105,8 @@ def guess_table(
             if found.share >= LEAST_ALIKE and not found.unconfirmed and not found.contradictions:
                 shares[name] = max(found.share, shares.get(name, 0.0))
     if not shares:
-        seen = looks(counts[0], models[0], reader) or "no labeled pixel"
-        raise UserError(f"no built-in table fits the labels, at which the model mostly predicts {seen}: {ASK}")
+        predicted = looks(counts[0], models[0], reader) or "no labeled pixel"
+        raise UserError(f"no built-in table fits the labels, at which the model mostly predicts {predicted}: {ASK}")
     best = max(shares.values())
     # Equivalent mappings score slightly differently, so the first one near the best is chosen.
     return next(name for name, share in shares.items() if share >= best - 0.01)

@@ -49,7 +49,7 @@ class ReducedEncoder:
         self.precision, self.model = precision, model if precision == Precision() else copy.deepcopy(model)
         for parent in list(self.model.encoder.modules()):
             if precision.bf16 and hasattr(parent, "fused_attn"):
-                parent.fused_attn = False  # type: ignore[assignment]  # the CPU's fused kernel is slow in bfloat16
+                parent.fused_attn = False  # the CPU's fused kernel is slow in bfloat16
             for name, layer in parent.named_children():
                 if precision.int8 and type(layer) is nn.Linear:
                     setattr(parent, name, Int8Linear(layer))

@@ -125,7 +125,8 @@ def _shape(kind: str, values: Mapping[str, str]) -> Shape | None:
     if kind == "polygon":
         return polygon([float(number) for number in values["points"].replace(";", ",").split(",")])
     if kind == "ellipse":
-        return ellipse(*(float(values[key]) for key in ("cx", "cy", "rx", "ry")), float(values.get("rotation", 0)))
+        x, y, radius_x, radius_y = (float(values[key]) for key in ("cx", "cy", "rx", "ry"))
+        return ellipse(x, y, radius_x, radius_y, float(values.get("rotation", 0)))
     if kind != "mask":
         return None
     top, left, height, width = (int(values[key]) for key in ("top", "left", "height", "width"))

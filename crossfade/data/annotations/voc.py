@@ -36,7 +36,7 @@ def read_masks(tree: Tree) -> Annotations | None:
         ids_of = lru_cache(maxsize=1)(partial(_read_ids, tree, classes))  # an image's regions are drawn in a row
         for file in files:
             ids = ids_of(file)
-            present = [k for k in np.flatnonzero(np.bincount(ids.ravel())) if plain(names[k]) != BACKGROUND]
+            present = [k for k in np.flatnonzero(np.bincount(ids.ravel())).tolist() if plain(names[k]) != BACKGROUND]
             regions = [Region(names[k], partial(_pixels_of, ids_of, file, k)) for k in present]
             found.add_image(file.removeprefix(folder), (ids.shape[0], ids.shape[1]), regions, file)
     return found.result() if any_mask else None
@@ -80,8 +80,8 @@ def _read_ids(tree: Tree, classes: Mapping[str, Color | None], file: str) -> NDA
         if (unknown := ids[(ids >= len(classes)) & (ids != IGNORE)]).size:
             raise UserError(f"{tree.where(file)} has the id {unknown[0]}, which labelmap.txt lacks: add its class")
         return ids
-    image, colors = image.convert("RGB"), list(classes.values())
-    packed = np.asarray(image.convert("RGBX")).view("<u4")[..., 0] & 0xFFFFFF
+    colors = list(classes.values())
+    packed = np.asarray(image.convert("RGB").convert("RGBX")).view("<u4")[..., 0] & 0xFFFFFF
     ids = np.full(packed.shape, IGNORE, np.uint8)
     for value in np.unique(packed).tolist():
         color = tuple(value.to_bytes(3, "little"))

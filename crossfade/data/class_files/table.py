@@ -63,9 +63,8 @@ def from_table(rows: Sequence[Mapping[str, Any]], where: str) -> list[Entry]:
     entries: list[Entry] = [{"name": (value or "").strip()} for value in columns[name]]
 
     channels = next((keys for keys in _CHANNELS if {*keys} <= {*numeric}), ())
-    colors = [*zip(*(map(whole_number, columns[key]) for key in channels), strict=True)] or next(
-        (columns[key] for key in columns if _COLOR.fullmatch(key) and key not in numeric), ()
-    )
+    texts = next((columns[key] for key in columns if _COLOR.fullmatch(key) and key not in numeric), [])
+    colors = [*zip(*(map(whole_number, columns[key]) for key in channels), strict=True)] if channels else texts
     for entry, value in zip(entries, colors, strict=False):
         entry["color"] = parse_color(value) or parse_color(f"#{value}")
         if entry["color"] is None and value not in (None, "", (None,) * 3):

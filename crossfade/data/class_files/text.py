@@ -62,7 +62,8 @@ def from_text(text: str, where: str) -> list[Entry]:
         if has_ids and not (line.ids or line.also or line in ignoring):
             raise line.error(where, "has no id, but other lines have one", "add its id, or put # in front of it")
         entry: Entry = {"name": line.name, "color": line.color, "also": line.also}
-        entries += [entry | {"id": k} for k in line.ids or [None]] if has_ids or line in ignoring else [entry]
+        ids: Sequence[int | None] = line.ids if line.ids else (None,)
+        entries += [entry | {"id": k} for k in ids] if has_ids or line in ignoring else [entry]
     return entries
 
 

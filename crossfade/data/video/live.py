@@ -13,7 +13,7 @@ import time
 from collections.abc import Iterator
 from dataclasses import dataclass
 from itertools import chain
-from typing import Any, Self, final
+from typing import Any, Self, cast, final
 
 import av
 import numpy as np
@@ -215,7 +215,7 @@ class LiveVideo:
             self._first_received = self._last_received = opened
             self._describe(container, first, float(stream.guessed_rate or stream.average_rate or 0))
         offset, clock = self._seconds + opened - self._last_received, Clock(self.rate)
-        untimed = container.format.name == "mpjpeg" or container.format.flags & Flags.no_timestamps.value
+        untimed = container.format.name == "mpjpeg" or container.format.flags & cast(int, Flags.no_timestamps.value)
         segmented = container.format.name == "hls"
         for frame in chain([first], frames):
             seconds = time.monotonic() - opened if untimed and self.drops else clock.seconds(frame.time)

@@ -60,7 +60,7 @@ def open_labeled(frames: Sequence[str], labels: Path | None, table: str) -> Open
             reasons = "".join(f" ({note})" for note in files.notes[1:])
             raise UserError(f"there are no labels in {root}{reasons}: name their folder or export by --labels")
         footage = as_footage(config)
-        frames, labels = footage.patterns, footage.labels and footage.labels.folder
+        frames, labels = footage.patterns, None if footage.labels is None else footage.labels.folder
     if labels is None:
         raise UserError(f"there are no labels in {frames[0]}: name their folder or export by --labels")
     return open_footage(frames, FootageLabels(folder=labels, table=table))
