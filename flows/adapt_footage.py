@@ -1,9 +1,9 @@
 """Adapt the built-in source to your own footage: ``python -m flows.adapt_footage --video 'drives/*.mp4'``.
 
-Activates the experiment `footage` (or keeps a params.yaml that has the pair `street_footage`), runs its part of the
-graph (selection of clips, optical flow, the teacher and its pseudo-labels, every recipe, label-free scores, comparison
-with before/after videos) and registers the chosen recipe's model in MLflow as `street_footage@candidate`.
-If it is interrupted, the same command resumes it; afterwards `dvc repro compare@street_footage` finds nothing to do.
+The flow activates the experiment `footage`, unless params.yaml has the pair `street_footage` already. It runs its
+stages (clip selection, optical flow, the teacher and its pseudo-labels, every recipe, label-free scores, the report)
+and registers the chosen recipe's model in MLflow as `street_footage@candidate`.
+The same command resumes an interrupted flow. Afterwards, `dvc repro compare@street_footage` has nothing left to do.
 """
 
 import argparse
@@ -65,10 +65,11 @@ def main() -> None:
     model = f"artifacts/models/{PAIR}/{options.recipe}/seed-{options.seed}"
     print(f"model     {model}   (MLflow: {registered}, alias '{ALIAS}')")
     print(f"predict   crossfade predict VIDEO --model {model} --out overlay.mp4")
+    print(f"check     crossfade review {model} VIDEO --beside street-lite0")
 
 
 def _params() -> dict[str, Any]:
-    """The content of params.yaml, unchecked; empty without one, and for one that `crossfade use` will refuse."""
+    """Read params.yaml without checking it; a missing or invalid file, which `crossfade use` reports, gives {}."""
     file = Path("params.yaml")
     try:
         content = yaml.safe_load(file.read_text(encoding="utf-8")) if file.is_file() else None

@@ -17,10 +17,10 @@ ALIAS = "candidate"
 """Alias of the newest version. `crossfade promote` gives the alias `champion` to a version that is better."""
 
 CALLED = "crossfade.run"
-"""The tag of a run with what a training called it; `crossfade.tracking.entries` sets it."""
+"""The tag that holds a run's local name, which it has before MLflow gives it an id (`crossfade.tracking.entries`)."""
 
 LOADER = "crossfade.api"
-"""The module with which MLflow loads a model; it is named here, and not imported."""
+"""The module with which MLflow loads a model; tasks must not import it."""
 
 
 @task(cache_policy=NO_CACHE)
@@ -64,7 +64,7 @@ def register(pair: str, recipe: str, seed: int) -> str:
 
 
 def _find(client: Any, name: str) -> str | None:
-    """The id of the run that has it in run.json, or that was called so before MLflow gave it one; None: it is gone."""
+    """Return the id of the run whose id or local name is `name`; None if the run is gone."""
     experiments = [experiment.experiment_id for experiment in client.search_experiments()]
     for condition in (f"attributes.run_id = '{name}'", f"tags.`{CALLED}` = '{name}'"):
         for run in client.search_runs(experiments, condition, max_results=1):

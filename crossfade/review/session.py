@@ -79,7 +79,8 @@ class Review:
             return None
         strata = np.array([self._stratum(answer) for answer in answers])
         gains, margins = self._estimator.follow(strata, np.array([self._ids[answer.label] for answer in answers]))
-        return Estimate(float(gains[-1]), float(margins[-1]), len(answers))
+        # Rounding makes the same answers give the same estimate with any number of threads.
+        return Estimate(round(float(gains[-1]), 3), round(float(margins[-1]), 3), len(answers))
 
     def _judging(self, answers: Sequence[Answer]) -> list[Answer]:
         own = [answer for answer in answers if answer.review == self.predictions.id and not answer.taught]

@@ -1,0 +1,51 @@
+"""The simulated person and the tables of `benchmarks.review`."""
+
+from dataclasses import replace
+
+import numpy as np
+import pytest
+from helpers.toy_review import scene, toy_predictions
+
+from benchmarks import review
+from benchmarks.model_pairs import Pair
+from crossfade.data.answers import read_answers
+from crossfade.data.video.reader import open_frames
+from crossfade.io.files import write_png
+from crossfade.review.clips import Moment
+from crossfade.review.session import Review
+
+
+@pytest.fixture(scope="module")
+def pair():
+    truth, *predictions = scene((0.2, 0.6, 0.1), classes=review.K)
+    return Pair("toy", *predictions, truth)
+
+
+@pytest.mark.parametrize("person", [review.careless, review.misled])
+def test_one_answer_in_ten_is_wrong(pair, person):
+    points = np.indices(pair.truth.shape).reshape(3, 1, -1).T
+    wrong = person(pair, points, np.random.default_rng(0)).ravel() != pair.truth.ravel()
+    assert wrong.mean() == pytest.approx(0.1, abs=0.01)
+
+
+def test_both_estimators_find_a_large_gain(pair, capsys):
+    given = pair, [review.careless], 5, np.random.default_rng(0)
+    found = {"stratified": review.stratified(True, *given), "plain": review.plain(*given)}
+    review.print_tables(found, np.array([pair.gain()]))
+    printed = capsys.readouterr().out
+    assert all(f"| {name} | 100 | 100.0 % | 100.0 % |" in printed for name in found)
+
+
+def test_labels_answer_the_review_of_a_folder_of_frames(tmp_path, monkeypatch):
+    monkeypatch.setattr(review, "WRONG", 0.0)
+    predictions, truth = toy_predictions(tmp_path, review.CLASSES.classes)
+    for k, frame in enumerate(open_frames(tmp_path / "drive.mp4")):
+        write_png(tmp_path / f"frames/{k:02d}.png", frame)
+    for index, labels in zip((0, 18, 34), truth, strict=True):
+        write_png(tmp_path / f"labels/{index:02d}.png", labels)
+    moments = tuple(Moment(str(tmp_path / "frames"), round(index / 12, 6)) for index in (0, 18, 34))
+    predictions = replace(predictions, moments=moments)
+    predictions.save(tmp_path / "predictions.npz")
+    review.answer_with_labels(tmp_path, tmp_path / "labels", 12)
+    true = [predictions.classes[truth[point]] for point in Review(predictions, tmp_path).points[:12]]
+    assert [answer.label for answer in read_answers(tmp_path / "answers.json")] == true
