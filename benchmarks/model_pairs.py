@@ -56,7 +56,7 @@ def model_pairs(drives: Mapping[str, Drive], half: str, students: Path | None, w
         truth = [CLASSES.map(read_label(file.parent, file.name), CLASSES.name, str(file)) for file in shown.labels]
         names = [(name, SOURCE) for name in models if name not in (SOURCE, TEACHER)]
         names += [("height 360", "height 600"), (f"statistics of {drive}", "height 360")]
-        if (own := f"student of {drive}") in models:
+        if (own := f"student of {drive}-0") in models:
             names += [(own, name) for name in models if name.startswith("student") and name != own]
             names += [(own, LARGER), (own, f"statistics of {drive}")]
         for model, baseline in names:
@@ -70,7 +70,8 @@ def _models(drives: Mapping[str, Drive], students: Path | None) -> dict[str, Cal
     models |= {f"height {height}": partial(_at_height, height) for height in HEIGHTS}
     models |= {f"statistics of {name}": partial(_with_statistics, drives[name].first_half) for name in DRIVES}
     for folder in sorted(students.glob("adapted/*")) if students else ():
-        models[f"student of {folder.name}"] = partial(cf.load_model, folder)
+        if (folder.parents[1] / f"{folder.name}.json").is_file():  # which `benchmarks.adapt` writes last
+            models[f"student of {folder.name}"] = partial(cf.load_model, folder)
     return {name: cache(load) for name, load in models.items()}
 
 
