@@ -26,7 +26,7 @@ FRAMES = 8
 """Frames of each half of a drive: as many as `crossfade adapt` compares its models on."""
 SOURCE, TEACHER, LARGER = "street-lite0", "street-dinov2-base", "street-dinov2"
 HEIGHTS = (240, 360, 456, 600)
-"""Other heights at which the source model reads frames; its own is 480."""
+"""Other heights at which the source model reads frames; its own is 384."""
 
 
 @dataclass(frozen=True)
