@@ -11,6 +11,7 @@ from crossfade.adaptation.report import Findings, Scores, Shrunk
 from crossfade.adaptation.steps import Frames, Work
 from crossfade.data.clip import IGNORE
 from crossfade.data.dataset import Domain, Place
+from crossfade.data.manifest import Video
 from crossfade.data.spacing import spread_evenly
 from crossfade.datasets.street.towns import rendered_towns, street_classes
 from crossfade.metrics.confusion import ConfusionMatrix
@@ -31,11 +32,23 @@ LIGHTS = (((0.5, 0.55, 0.7), 1.6, 0.0), ((1.0, 0.95, 0.85), 0.6, 0.15))
 
 
 def compare(
-    before: Model, after: Model, fitted: Path, frames: Frames, videos: Sequence[Path], config: AdaptConfig, work: Work
+    before: Model,
+    after: Model,
+    fitted: Path,
+    frames: Frames,
+    videos: Sequence[Path],
+    config: AdaptConfig,
+    work: Work,
+    taught: Sequence[Place] = (),
 ) -> tuple[Findings, Predictions]:
-    """Compare two models with the teacher in the folder `fitted`; also return their predictions, for a review."""
+    """Compare two models with the teacher in the folder `fitted`; also return their predictions, for a review.
+
+    Clips with a frame among `taught`, on which the teacher has learned from answers, are used only if no other is left.
+    """
     models, device, classes, domain = (before, after), work.runtime.device, before.classes, frames.held_out
-    places = _spread(domain, COMPARED)
+    used = {clip.name for clip, _ in taught}
+    unseen = [clip for clip in domain.videos if clip.name not in used]
+    places = _spread(unseen or domain.videos, COMPARED)
     clips = [_frames_until(domain, place, before) for place in places]
     labels, reference, agreement, other_light = _segment(models, clips, device), None, None, None
     if (teacher := load_fitted(fitted, work.context(config))) is not None:
@@ -45,6 +58,7 @@ def compare(
         other_light = _mean_iou(_segment(models, relit, device), reference, len(classes))
     findings = Findings(
         frames=len(places),
+        unseen=bool(unseen),
         changed=float((labels[0] != labels[1]).mean()),
         agreement=agreement,
         other_light=other_light,
@@ -65,8 +79,8 @@ def compare(
     )
 
 
-def _spread(domain: Domain, count: int, labeled: bool = False) -> list[Place]:
-    places = [(clip, k) for clip in domain.videos for k, frame in enumerate(clip.frames) if frame.label or not labeled]
+def _spread(clips: Sequence[Video], count: int, labeled: bool = False) -> list[Place]:
+    places = [(clip, k) for clip in clips for k, frame in enumerate(clip.frames) if frame.label or not labeled]
     return spread_evenly(places, count)
 
 
@@ -101,7 +115,7 @@ def _on_source(models: Sequence[Model], frames: Frames, config: AdaptConfig, wor
         source = rendered_towns(SOURCE_FRAMES, config.label_space, folder, work.workers)
     if source is None:
         return None
-    places = _spread(source, SOURCE_FRAMES, labeled=True)
+    places = _spread(source.videos, SOURCE_FRAMES, labeled=True)
     labels = _segment(models, [_frames_until(source, place, models[0]) for place in places], work.runtime.device)
     return _mean_iou(labels, np.stack([source.label_of(*place) for place in places]), len(models[0].classes))
 

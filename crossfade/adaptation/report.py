@@ -34,6 +34,7 @@ class Findings(Section):
 
     Attributes:
         frames: the number of held-out frames.
+        unseen: False if the teacher has learned from answers about them, because no other frames were left.
         changed: the share of their pixels on which the two models differ.
         agreement: the mean IoU with the teacher's predictions for these frames.
         other_light: the same for the frames in simulated dusk and glare.
@@ -43,6 +44,7 @@ class Findings(Section):
     """
 
     frames: int
+    unseen: bool = True
     changed: float
     agreement: Scores | None
     other_light: Scores | None

@@ -94,4 +94,10 @@ def _section(out: Path, report: Report) -> Markup:
             f"margin is that of a 90 % interval. `{command}` asks for more."
         )
     switch = f"`{command} --keep {other}` switches to the {other} model."
-    return result_section(report.summary, [f"{check} {switch}"], report.table())
+    advice = [f"{check} {switch}"]
+    if not report.findings.unseen:
+        advice.append(
+            "The teacher has learned from answers about every held-out clip, so these frames may flatter the adapted "
+            f"model. `{command} VIDEO` compares the two models on other footage."
+        )
+    return result_section(report.summary, advice, report.table())

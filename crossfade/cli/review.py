@@ -4,7 +4,11 @@ import argparse
 import os
 import platform
 import sys
+import threading
+import webbrowser
+from contextlib import suppress
 from pathlib import Path
+from tempfile import TemporaryDirectory
 from typing import TYPE_CHECKING
 
 from crossfade.cli.options import a_path, add_device, add_model_options, at_least, one_of, read_models
@@ -107,24 +111,27 @@ def _predict(options: argparse.Namespace, result: Path | None, out: Path) -> "Pr
 
 
 def _serve(review: "Review", port: int) -> None:
-    import threading
-    import webbrowser
-    from contextlib import suppress
-
     from crossfade.review.pictures import read_pictures
     from crossfade.review.server import HOST, ReviewServer
 
     review.answers()  # a mistake in the file is reported here, and not in the browser
     pictures = read_pictures(review.predictions, review.file.parent)
-    with ReviewServer(review, pictures, port) as server, suppress(KeyboardInterrupt):
+    with ReviewServer(review, pictures, port) as server, TemporaryDirectory() as private, suppress(KeyboardInterrupt):
         print(f"open:          {server.address}")
         if "SSH_CONNECTION" in os.environ or "SLURM_JOB_ID" in os.environ:
             tunnel = f"ssh -N -L {server.server_port}:{HOST}:{server.server_port} {platform.node()}"
             print(f"but first, on your own computer: {tunnel}")
         elif sys.platform != "linux" or "DISPLAY" in os.environ or "WAYLAND_DISPLAY" in os.environ:
-            threading.Thread(target=webbrowser.open, args=(server.address,), daemon=True).start()
+            _open_browser(server.address, Path(private))
         print("Press Finish on the page, or Ctrl-C here. Every answer is saved at once.", flush=True)
         server.serve_forever(poll_interval=0.1)
+
+
+def _open_browser(address: str, private: Path) -> None:
+    """Open an address by way of a file in a private folder, because other users can read a browser's command line."""
+    redirect = private / "review.html"
+    redirect.write_text(f'<meta http-equiv="refresh" content="0;url={address}">', encoding="utf-8")
+    threading.Thread(target=webbrowser.open, args=(redirect.as_uri(),), daemon=True).start()
 
 
 def _conclude(review: "Review") -> None:

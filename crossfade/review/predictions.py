@@ -17,6 +17,7 @@ from crossfade.errors import UserError
 from crossfade.inference.stream import segment
 from crossfade.io.files import DAMAGED_ZIP, atomic_path
 from crossfade.models.checkpoint_io import Model
+from crossfade.models.own import with_distinct_classes
 from crossfade.models.starting_weights import with_classes
 from crossfade.models.weight_files import module_hash
 from crossfade.progress import ProgressBar
@@ -114,7 +115,7 @@ def predict_both(
         UserError: a video cannot be read, or neither model's classes can be converted to the other's.
     """
     model, baseline = (Reviewed(name, fingerprint(each)) for name, each in zip(names, models, strict=True))
-    models, found, thumbnails, labels, size = _with_same_classes(*models), [], [], [], None
+    models, found, thumbnails, labels, size = _with_same_classes(*map(with_distinct_classes, models)), [], [], [], None
     with ProgressBar("segmenting the frames", len(moments)) as bar:
         for clip in read_clips(moments, rate):
             *_, frame = frames = clip.frames[: clip.center + 1]
