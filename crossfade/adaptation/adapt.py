@@ -168,7 +168,8 @@ def adapt_footage(
     after = replace(
         start, network=student, size=config.size, description=described(start, paths, pseudo_labels, config, work)
     )
-    findings, predictions = compare(before, after, fitted, frames, paths, config, work)
+    answered = [point.place for point in points.values()]
+    findings, predictions = compare(before, after, fitted, frames, paths, config, work, answered)
     shown = write_before_after(paths[0], before, after, out / "before_after.mp4", runtime.device)
 
     loaded = write_models(out, before, after, given, work)

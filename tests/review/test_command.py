@@ -102,6 +102,7 @@ def test_answers_that_have_taught_do_not_judge_the_next_model(out, place, monkey
     assert main(["adapt", str(place / "drive.mp4"), *ADAPT]) == 0
     assert any(answer.taught for answer in read_answers(out / "answers.json"))
     assert not Report.read(out).verdict.checked
+    assert "may flatter the adapted model" in (out / "index.html").read_text()  # there is one held-out clip
 
 
 def test_two_models_on_other_footage_reach_mlflow(out, tmp_path, monkeypatch, capsys):
