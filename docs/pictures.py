@@ -3,7 +3,7 @@
 python docs/pictures.py                   the diagrams of the pipeline and of STCL's mixing
 python docs/pictures.py project FOLDER    frames and predictions of the project in docs/simulator-to-table.md
 python docs/pictures.py report FOLDER     the report of the same project
-python docs/pictures.py mlflow URL        MLflow's list of the runs of the same project, while `mlflow ui` serves it
+python docs/pictures.py mlflow URL        MLflow's comparison for the same project, while `mlflow ui` serves it
 python docs/pictures.py prefect URL       Prefect's page of the latest flow run, for docs/thirty-runs.md
 """
 
@@ -201,14 +201,15 @@ def shoot_report(folder: str) -> None:
 
 
 def shoot_mlflow(url: str) -> None:
-    """Take a screenshot of the runs of the experiment `own`."""
+    """Take a screenshot of the charts that compare the runs of the experiment `own`."""
     found = _request(f"{url}/api/2.0/mlflow/experiments/get-by-name?experiment_name=own")
     experiment = found["experiment"]["experiment_id"]
-    with browser_page(1400, 620) as page:
-        columns = ",".join(f"metrics.`eval/{name}`" for name in ("miou", "temporal_consistency", "entropy"))
-        view = {"orderByKey": "metrics.`eval/miou`", "orderByAsc": "false", "selectedColumns": columns}
-        page.goto(f"{url}/#/experiments/{experiment}/runs?{urllib.parse.urlencode(view)}")
+    with browser_page(1400, 760) as page:
+        view = urllib.parse.urlencode({"orderByKey": "metrics.`eval/miou`", "compareRunsMode": "CHART"})
+        page.goto(f"{url}/#/experiments/{experiment}/runs?{view}&workflowType=machine_learning")
         page.get_by_text("dinov2_stcl seed-0").first.wait_for()
+        page.mouse.click(1364, 36)  # closes the side panel that MLflow opens on a first visit
+        page.get_by_placeholder("Search metric charts").fill("eval/miou$|eval/temporal_consistency$")
         save_screenshot(page, "mlflow-runs.png")
 
 
