@@ -54,7 +54,7 @@ PARAMS: dict[str, Any] = {
 
 def commands(text: str) -> list[str]:
     """The commands of a page's `sh` blocks, one each: continued lines joined, comments and variables left out."""
-    blocks = re.findall(r"^```sh\n(.*?)^```", text, flags=re.DOTALL | re.MULTILINE)
+    blocks = re.findall(r"^```(?:ba)?sh\n(.*?)^```", text, flags=re.DOTALL | re.MULTILINE)
     lines = "\n".join(blocks).replace("\\\n", " ").split("\n")
     parts = [part.strip() for line in lines for part in re.split(r"\s#\s.*$|&&", line)]
     return [re.sub(r"^(?:[A-Z_]+=\S+\s+)+", "", part) for part in parts if part and not part.startswith("#")]
