@@ -3,6 +3,7 @@
 python docs/pictures.py                   the diagrams of the pipeline and of STCL's mixing
 python docs/pictures.py project FOLDER    frames and predictions of the project in docs/simulator-to-table.md
 python docs/pictures.py report FOLDER     the report of the same project
+python docs/pictures.py adapted FOLDER    the page of the adaptation in docs/own-footage.md
 python docs/pictures.py mlflow URL        MLflow's comparison for the same project, while `mlflow ui` serves it
 python docs/pictures.py prefect URL       Prefect's page of the latest flow run, for docs/thirty-runs.md
 """
@@ -200,6 +201,13 @@ def shoot_report(folder: str) -> None:
         save_screenshot(page, "report.png")
 
 
+def shoot_adaptation(folder: str) -> None:
+    """Take a screenshot of the page that `crossfade adapt` has written."""
+    with browser_page(1100, 1000) as page:
+        page.goto((Path(folder) / "index.html").resolve().as_uri())
+        save_screenshot(page, "adapted.png")
+
+
 def shoot_mlflow(url: str) -> None:
     """Take a screenshot of the charts that compare the runs of the experiment `own`."""
     found = _request(f"{url}/api/2.0/mlflow/experiments/get-by-name?experiment_name=own")
@@ -254,7 +262,7 @@ def save_screenshot(page: "Page", name: str) -> None:
 
 
 if __name__ == "__main__":
-    commands = {"project": draw_project, "report": shoot_report, "mlflow": shoot_mlflow, "prefect": shoot_prefect}
+    commands = {"project": draw_project, "report": shoot_report, "adapted": shoot_adaptation, "mlflow": shoot_mlflow, "prefect": shoot_prefect}
     match sys.argv[1:]:
         case []:
             draw_diagrams()

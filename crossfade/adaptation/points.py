@@ -40,7 +40,7 @@ def labeled_points(
         else:
             points[answer] = LabeledPoint(place, answer.x, answer.y, classes.index(answer.label))
     if points:
-        _log.warning("the teacher learns from %d answers of crossfade review", len(points))
+        _log.warning("the teacher gets %d answers of crossfade review", len(points))
     if unused:
         _log.warning(
             "%d answers are not used: their `seconds` match no kept frame, or the model lacks their class", unused

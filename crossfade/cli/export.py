@@ -19,9 +19,10 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "--format",
         type=one_of("torch-export", "onnx", "half", "head"),
+        default="torch-export",
         metavar="FORMAT",
-        help="torch-export or onnx (default: by the ending of OUT); half: a model folder with 16-bit weights; head: "
-        "the same without a frozen encoder that can be downloaded",
+        help="torch-export (default), or onnx, which an OUT that ends in .onnx implies; half: a model folder with "
+        "16-bit weights; head: the same without a frozen encoder that can be downloaded",
     )
     parser.add_argument(
         "--out", type=a_path, required=True, metavar="OUT", help="ends in .pt2 or .onnx; a folder for half and head"
@@ -45,7 +46,7 @@ def main(options: argparse.Namespace) -> int:
     from crossfade.inference.export import export
     from crossfade.models.checkpoint_io import halve_model
 
-    form = options.format or ("onnx" if options.out.suffix == ".onnx" else "torch-export")
+    form = "onnx" if (options.format, options.out.suffix) == ("torch-export", ".onnx") else options.format
     if form in ("half", "head"):
         if options.labels or options.size or options.int8:
             raise UserError(f"--labels, --size and --int8 are for graphs: leave them out, or leave out --format {form}")

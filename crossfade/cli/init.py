@@ -51,7 +51,7 @@ def main(options: argparse.Namespace) -> int:
         print(f"check the labels:     {options.folder / SHEET}")
     print(f"run it:               cd {quote(str(options.folder))} && crossfade run")
     if text:
-        print("see the table again:  python -m stages.show")
+        print("see the table again:  crossfade compare")
     else:
         print("choose another one:   crossfade use   (lists all experiments)")
     return 0

@@ -122,7 +122,10 @@ def read_models(options: argparse.Namespace, *names: str | None) -> "list[Model]
 
 
 def read_model_folders(options: argparse.Namespace, copies: Path, *names: str) -> list[Path]:
-    """Do what `read_models` does, and return model folders. Those that have to be converted are written to `copies`."""
+    """Load the models called `names`, print what was understood, and return a model folder for each.
+
+    Models of other libraries are converted into folders below `copies`.
+    """
     from crossfade.models.own import write_start
     from crossfade.pipeline.named_models import model_folder
 

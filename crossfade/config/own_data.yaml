@@ -1,7 +1,7 @@
 # From your labeled images to your unlabeled ones, in your own classes.
 #
 # Written by crossfade init, small enough for a first table in a quarter of an hour on two CPU cores. Lines marked
-# "for real" say what to change after it. docs/own-data.md explains the keys of this file.
+# "for real" say what to change after it. docs/params.md in crossfade's repository explains the keys.
 
 seeds: [0]             # for real: [0, 1, 2], which shows how much a result varies
 
@@ -22,7 +22,7 @@ networks:
 teachers:              # teachers write pseudo-labels for the target before a recipe is trained
   dinov2:
     kind: foundation   # a frozen encoder, and a head that is trained on the source and adapts to the target
-    encoder: dinov2-base   # for real: dinov2-large
+    encoder: dinov2-base   # on a GPU, with the values "for real" below: dinov2-large
     optional: true     # if it cannot be downloaded, fall back to dinov2-small, then to the source model
     source_frames: 12  # for real: 400
     towns: 12          # rendered ones, if classes have the names of a street's; for real: 400

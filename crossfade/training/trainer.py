@@ -135,7 +135,7 @@ class _Training:
         self.optimizer = build_optimizer(method.network, self.config.optimizer)
 
     def run(self) -> int:
-        """Train from the first unfinished step to the last one, or until the method is finished; see `Trainer.fit`."""
+        """Train until the last step, the method's end or a stop request; return the step resumed from (0 if new)."""
         if self.config.deterministic and self.accelerator.device.type != "cpu" and self.total:
             source, target = (side and next(side.cropped(0))[0] for side in (self.source, self.target))
             with self._autocast():

@@ -118,7 +118,10 @@ def _download(file: RemoteFile, path: Path, done: Callable[[int], None]) -> None
 
 
 def _download_part(url: str, path: Path, part: Path, done: Callable[[int], None]) -> None:
-    """Download the rest of a file to `part`, in several attempts."""
+    """Resume downloading `url` into `part`, and retry after transient errors.
+
+    `done` is called with the bytes of each chunk. `path` is the final file, which only error messages name.
+    """
     attempt, size = 0, _size(part)
     while True:
         try:

@@ -98,14 +98,14 @@ class RgbConverter:
         if self._band is not None:
             image = self._band.to_8_bits(self._gray_values(frame))[..., None].repeat(3, 2)
         else:
-            image = frame.to_ndarray(format="rgb24", width=self._width, height=self._height)
+            image = frame.to_ndarray(format="rgb24", width=self._width, height=self._height, threads=1)
             if frame.color_trc in TRANSFERS:
                 image = tone_map(image, TRANSFERS[frame.color_trc])
         transposed, rows, columns = orientation(frame)
         return np.ascontiguousarray((image.transpose(1, 0, 2) if transposed else image)[::rows, ::columns])
 
     def _gray_values(self, frame: VideoFrame) -> np.ndarray:
-        return frame.to_ndarray(format=self._gray, width=self._width, height=self._height)
+        return frame.to_ndarray(format=self._gray, width=self._width, height=self._height, threads=1)
 
 
 def orientation(frame: VideoFrame) -> tuple[bool, int, int]:

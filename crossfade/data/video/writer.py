@@ -154,8 +154,9 @@ def write_frame(stream: VideoStream, frame: np.ndarray, stamp: int | None = None
     if frame.shape[:2] != (stream.height, stream.width):
         raise ValueError(f"a {frame.shape[1]}x{frame.shape[0]} frame in a {stream.width}x{stream.height} video")
     matrix = Colorspace.ITU709 if stream.codec_context.colorspace == _BT709 else Colorspace.ITU601
+    # PyAV keeps the converter, and a process that is forked later would wait forever for its threads.
     picture = VideoFrame.from_ndarray(frame).reformat(
-        format="yuv420p", dst_colorspace=matrix, dst_color_range=ColorRange.MPEG
+        format="yuv420p", dst_colorspace=matrix, dst_color_range=ColorRange.MPEG, threads=1
     )
     picture.pts = stamp
     if is_key:

@@ -156,5 +156,5 @@ def estimate_between(
 
 
 def statistics_needs(network: VideoNetwork) -> ClipNeeds:
-    """Describe the unlabeled clips that `estimate_statistics` needs."""
+    """Say what `estimate_statistics` reads: single unlabeled frames, or clips if the temporal module has BatchNorm."""
     return needs_of(network, labels=False) if batch_norms(network.temporal) else ClipNeeds()
