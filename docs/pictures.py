@@ -262,7 +262,13 @@ def save_screenshot(page: "Page", name: str) -> None:
 
 
 if __name__ == "__main__":
-    commands = {"project": draw_project, "report": shoot_report, "adapted": shoot_adaptation, "mlflow": shoot_mlflow, "prefect": shoot_prefect}
+    commands = {
+        "project": draw_project,
+        "report": shoot_report,
+        "adapted": shoot_adaptation,
+        "mlflow": shoot_mlflow,
+        "prefect": shoot_prefect,
+    }
     match sys.argv[1:]:
         case []:
             draw_diagrams()
