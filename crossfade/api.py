@@ -17,7 +17,7 @@ from torch import nn
 
 from crossfade.data.dataset import Domain
 from crossfade.data.video.addresses import parse_input, parse_output
-from crossfade.data.video.live import RECONNECT, LiveVideo
+from crossfade.data.video.live import DEFAULT_RECONNECT_SECONDS, LiveVideo
 from crossfade.datasets import DATASETS
 from crossfade.device import choose_device
 from crossfade.errors import UserError
@@ -196,7 +196,7 @@ def predict(
     runtime: str | None = "torch",
     out: str | Path | None = None,
     drop_frames: bool | None = None,
-    reconnect: float = RECONNECT,
+    reconnect: float = DEFAULT_RECONNECT_SECONDS,
 ) -> Generator[PredictedFrame, None, None]: ...
 
 
@@ -212,7 +212,7 @@ def predict(
     runtime: str | None = "torch",
     out: str | Path | None = None,
     drop_frames: bool | None = None,
-    reconnect: float = RECONNECT,
+    reconnect: float = DEFAULT_RECONNECT_SECONDS,
 ) -> Generator[PredictedFrame, None, None] | PredictedFrame:
     """Segment a video frame by frame, or one image; memory does not grow with the length of the video.
 

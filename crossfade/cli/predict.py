@@ -78,7 +78,7 @@ def main(options: argparse.Namespace) -> int:
 
 
 def _request(options: argparse.Namespace) -> "Request":
-    from crossfade.data.video.live import RECONNECT
+    from crossfade.data.video.live import DEFAULT_RECONNECT_SECONDS
     from crossfade.inference.averaging import AveragingConfig
     from crossfade.inference.predict import Request
     from crossfade.validation import validated
@@ -97,7 +97,7 @@ def _request(options: argparse.Namespace) -> "Request":
         runtime=options.runtime,
         beside=None if beside is None else beside.with_steady(options.steady),
         drop_frames=options.drop_frames,
-        reconnect=RECONNECT if options.reconnect is None else options.reconnect,
+        reconnect=DEFAULT_RECONNECT_SECONDS if options.reconnect is None else options.reconnect,
     )
 
 

@@ -53,13 +53,13 @@ def read_answers(path: Path) -> list[Answer]:
     """Read the answers in the order in which they were given; there are none if the file does not exist.
 
     Raises:
-        UserError: the file is no answers file, or one of its entries is not valid.
+        UserError: the file is not an answers file, or one of its entries is not valid.
     """
     if not path.exists():
         return []
     content = read_json(path)
     if not isinstance(content, dict):
-        raise UserError(f'{path} is no answers file: it must hold {{"format": {FORMAT}, "answers": [...]}}')
+        raise UserError(f'{path} is not an answers file: it must contain {{"format": {FORMAT}, "answers": [...]}}')
     with error_context(str(path)):
         return validated(_File, content).answers
 

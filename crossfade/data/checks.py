@@ -33,9 +33,10 @@ def check_hashes(manifest: Manifest) -> None:
     now = hash_files({file: str(manifest.root / file) for file in known}, None)
     changed = [file for file in known if now[file]["sha256"] != known[file]["sha256"]]
     if changed:
+        files, have = ("1 file", "has") if len(changed) == 1 else (f"{len(changed)} files", "have")
         raise UserError(
-            f"{len(changed)} files of data set '{manifest.data_set}' have changed since they were indexed, "
-            f"first {manifest.root / changed[0]}: restore them, or run its download stage again "
+            f"{files} of data set '{manifest.data_set}' {have} changed since it was indexed, "
+            f"first {manifest.root / changed[0]}: restore the original content, or run the download stage again "
             f"(dvc repro --force download@{manifest.data_set})"
         )
 
@@ -62,7 +63,7 @@ def check_times(manifest: Manifest, video: Video) -> None:
     for before, after in pairwise(video.frames):
         if after.time <= before.time:
             raise UserError(
-                f"the times of video {video.split}/{video.name} of '{manifest.data_set}' do not increase: "
+                f"the timestamps of video {video.split}/{video.name} of '{manifest.data_set}' do not increase: "
                 f"{after.image} is at {after.time} s, after {before.image} at {before.time} s; is a frame listed twice?"
             )
 

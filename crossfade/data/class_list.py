@@ -66,7 +66,7 @@ class ClassList(BaseModel):
 
     Attributes:
         classes: each as `OwnClass`, or its name alone.
-        ignored: what belongs to no class: ids of label images, and names of classes in other data sets.
+        ignored: ids of label images, and class names of other data sets, that are mapped to the ignore index.
     """
 
     model_config = ConfigDict(extra="forbid", frozen=True)
@@ -76,19 +76,19 @@ class ClassList(BaseModel):
 
     @model_validator(mode="before")
     @classmethod
-    def _names_alone(cls, raw: Any) -> Any:
+    def _accept_bare_list(cls, raw: Any) -> Any:
         return {"classes": raw} if isinstance(raw, list | tuple) else raw
 
     @field_validator("classes", mode="before")
     @classmethod
-    def _with_ids(cls, raw: Any) -> Any:
+    def _assign_default_ids(cls, raw: Any) -> Any:
         if not isinstance(raw, list | tuple):
             return raw
         entries = [{"name": entry} if isinstance(entry, str) else entry for entry in raw]
         return [{"id": k, **entry} if isinstance(entry, Mapping) else entry for k, entry in enumerate(entries)]
 
     @model_validator(mode="after")
-    def _no_two_alike(self) -> Self:
+    def _check_unique(self) -> Self:
         names = Counter(name for entry in self.classes for name in {*map(plain, (entry.name, *entry.also))})
         ids = Counter(k for k, _ in self.ids())
         colors = Counter(entry.color for entry in self.classes if entry.color)
@@ -134,7 +134,7 @@ def read_classes(path: Path) -> ClassList:
         raise UserError(f"there is no file {path}: correct the name of the list of classes")
     suffix = path.suffix.lower()
     if suffix not in LISTS:
-        raise UserError(f"{path} is no list of classes: name a file that ends in {', '.join(LISTS)}")
+        raise UserError(f"{path} is not a list of classes: name a file that ends in {', '.join(LISTS)}")
     if suffix == ".json":
         raw = read_json(path)
     elif (text := read_text(path)).lstrip().startswith(("{", "[")) or suffix in (".yaml", ".yml"):
@@ -143,10 +143,10 @@ def read_classes(path: Path) -> ClassList:
         except yaml.YAMLError as error:
             raise UserError(f"{path} is not valid YAML: {' '.join(str(error).split())}") from error
     else:
-        return _class_list(from_text(text, str(path)), path)
-    if _is_own_form(raw):
+        return _build_class_list(from_text(text, str(path)), path)
+    if _is_native_format(raw):
         return validated(ClassList, raw, str(path))
-    return _class_list(from_structure(raw, str(path)), path)
+    return _build_class_list(from_structure(raw, str(path)), path)
 
 
 def find_label_space(name: str, own: Mapping[str, ClassList], root: Path = Path()) -> LabelSpace:
@@ -175,7 +175,7 @@ def _lists_classes(config: Path) -> bool:
     return any(f'"{key}"' in text for key in KEYS)
 
 
-def _is_own_form(raw: Any) -> bool:
+def _is_native_format(raw: Any) -> bool:
     """Return whether parsed JSON or YAML is a `ClassList` in the format of params.yaml."""
     if not (isinstance(raw, dict) and isinstance(raw.get("classes"), list) and raw.keys() <= {"classes", "ignored"}):
         return False
@@ -184,7 +184,7 @@ def _is_own_form(raw: Any) -> bool:
     return "ignored" in raw or any("also" in entry for entry in entries) or (bool(entries) and not is_foreign)
 
 
-def _class_list(entries: Sequence[Entry], path: Path) -> ClassList:
+def _build_class_list(entries: Sequence[Entry], path: Path) -> ClassList:
     """Build a class list from parsed entries: a missing id is the position, and entries of one name are merged."""
     position = -1 if entries and entries[0]["name"] == "__ignore__" else 0  # labelme counts from -1
     classes: dict[str, Entry] = {}

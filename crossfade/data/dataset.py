@@ -25,7 +25,7 @@ CACHE_BYTES = 1 << 30
 """Decoded data sets up to this many bytes, labels included, are kept in memory, except by worker processes."""
 
 RESIZING = 2
-"""The version of how frames are resized; a higher one makes shards that were written before useless."""
+"""The version of the resizing code; raising it invalidates existing shards."""
 DISTORTED = 1.2
 """The largest `stretch` at which a video is still resized to a model's own input size."""
 STRETCHED = 1.4
@@ -64,7 +64,7 @@ class Domain:
         return self.manifest.split(*self.splits)
 
     def archive(self, video: Video) -> OpticalFlowArchive | None:
-        """The optical flow archive of a video, None without any; UserError if it is damaged or of another video."""
+        """Open a video's optical flow archive, if there is one; UserError if it is damaged or of another video."""
         if self.optical_flow is None:
             return None
         archive = OpticalFlowArchive(optical_flow_file(self.optical_flow, video))
@@ -83,9 +83,9 @@ class Domain:
     def label(self, ref: str) -> np.ndarray:
         """Read a label image at its own size: (H, W) uint8 class ids of the label space, 255 = ignored.
 
-        Errors as in `read_label`, and a UserError if an id is not in the table.
+        Errors as in `read_label`, and a UserError if an id is not in the label mapping.
         """
-        return self._mapped(self.manifest.label(ref), ref)
+        return self._map_label(self.manifest.label(ref), ref)
 
     def label_of(self, video: Video, k: int) -> np.ndarray:
         """Read the label of a labeled frame `k` of a video at the domain's size; otherwise as `label`."""
@@ -93,17 +93,17 @@ class Domain:
         assert ref is not None
         # Mapping after resizing gives the same result for fewer pixels.
         raw = resize_labels(self.manifest.label(ref), self.size) if shard is None else read_label(*shard)
-        return self._mapped(raw, ref)
+        return self._map_label(raw, ref)
 
     def at(self, size: tuple[int, int]) -> "Domain":
-        """The same domain with frames of another size (H, W), which its shards do not have."""
+        """Return the domain at another input size (H, W), without shards if the size changes."""
         return self if size == self.size else replace(self, size=size, shards=None)
 
     def without_shards(self) -> "Domain":
-        """The same domain without its shards."""
+        """Return the domain without its shards."""
         return replace(self, shards=None)
 
-    def _mapped(self, raw: np.ndarray, ref: str) -> np.ndarray:
+    def _map_label(self, raw: np.ndarray, ref: str) -> np.ndarray:
         mapped = self.label_space.map(raw, self.manifest.labels, str(self.manifest.root / ref))
         if self.manifest.ego_mask is not None:
             size = (raw.shape[0], raw.shape[1])
@@ -112,7 +112,7 @@ class Domain:
         return mapped
 
     def _shard(self, video: Video, member: str) -> tuple[Path, str] | None:
-        """Root and ref of a member of the video's shard; None if the video has none."""
+        """Return the root and ref of a member of the video's shard; None if the video has none."""
         archive = shard_of(video)
         if self.shards is None or not (self.shards / archive).is_file():
             return None
@@ -120,7 +120,7 @@ class Domain:
 
 
 def shard_of(video: Video) -> str:
-    """The path of a video's shard, relative to the folder of shards."""
+    """Return the path of a video's shard, relative to the folder of shards."""
     return f"{video.split}/{video.name}.zip"
 
 
@@ -197,13 +197,13 @@ class ClipDataset(Dataset[Clip]):
         self.videos = domain.videos
         decoded = sum(len(v.frames) for v in self.videos) * domain.size[0] * domain.size[1] * (3 + labels)
         self._reader = _Reader(domain, decoded <= CACHE_BYTES)
-        self.items = [(v, k) for v in range(len(self.videos)) for k in self._nows(v)]
+        self.items = [(v, k) for v in range(len(self.videos)) for k in self._newest_frames(v)]
         if not self.items:
             what = "labeled frame" if labels else "frame"
             raise UserError(f"data set '{domain.manifest.data_set}' has no {what} in {'+'.join(domain.splits)}")
 
-    def _nows(self, v: int) -> list[int]:
-        """The frames of a video that are "now" of a clip."""
+    def _newest_frames(self, v: int) -> list[int]:
+        """List the frames of a video that can be the newest frame ("now") of a clip."""
         video = self.videos[v]
         usable = [k for k, frame in enumerate(video.frames) if frame.label is not None or not self.labels]
         if self.offsets == (0,):
@@ -227,7 +227,7 @@ class ClipDataset(Dataset[Clip]):
         return Clip(images[None].float().div_(255), labels, optical_flow, (name,))
 
     def class_counts(self) -> np.ndarray:
-        """(N, K) int64: the pixels of K classes in the "now" of N clips, at the domain's size; reads all labels."""
+        """Count the pixels of K classes in the newest frames of N clips, as (N, K) int64; reads all labels."""
         if not self.labels:
             raise ValueError("classes cannot be counted in an unlabeled data set")
         classes = len(self.domain.label_space.classes)
@@ -235,7 +235,7 @@ class ClipDataset(Dataset[Clip]):
         return np.stack([torch.bincount(one, minlength=256)[:classes].numpy() for one in labels])
 
     def _frames(self, v: int, now: int) -> list[int]:
-        """The frames of the clip around `now`, oldest first."""
+        """List the frame indices of the clip whose newest frame is `now`, oldest first."""
         video, known = self.videos[v], self._reader.known(v)
         back = [frame for frame in range(now + min(self.offsets), now + 1) if self._reachable(frame, now, known, video)]
         return [min(frame for frame in back if frame >= now + offset) for offset in self.offsets]
@@ -252,7 +252,7 @@ class ClipDataset(Dataset[Clip]):
 
 @final
 class JoinedClips(Dataset[Clip]):
-    """The clips of a large data set, and those of a small one as often as it takes to make up a share of all."""
+    """Concatenates a large data set with a small one, which is oversampled to make up a given share of all clips."""
 
     def __init__(self, many: ClipDataset, few: ClipDataset, share: float) -> None:
         """Join two data sets of the same needs: each clip of `many` occurs once, and those of `few` are repeated.
@@ -275,12 +275,12 @@ class JoinedClips(Dataset[Clip]):
         return self.many[index] if beyond < 0 else self.few[beyond % len(self.few)]
 
     def class_counts(self) -> np.ndarray:
-        """(N, K) pixels of each class in each clip; see `ClipDataset.class_counts`."""
+        """Count the pixels of each class in each clip, as (N, K); see `ClipDataset.class_counts`."""
         return np.concatenate([self.many.class_counts(), *[self.few.class_counts()] * self.repeats])
 
 
 Clips = ClipDataset | JoinedClips
-"""What a training draws its batches from."""
+"""A data set from which training batches are drawn."""
 
 
 @final
@@ -294,7 +294,7 @@ class _Reader:
         self.archives: dict[int, OpticalFlowArchive | None] = {}
 
     def __getstate__(self) -> dict[str, Any]:
-        """The state for a worker process, which keeps nothing in memory and is sent nothing that was read here."""
+        """Return the state for a worker process, with empty caches and caching turned off."""
         return self.__dict__ | {"keep": False, "images": {}, "label_maps": {}, "archives": {}}
 
     @cached_property
@@ -302,12 +302,12 @@ class _Reader:
         return self.domain.videos
 
     def known(self, v: int) -> frozenset[tuple[int, int]]:
-        """The pairs of frames of a video for which there is optical flow."""
+        """Return the pairs of frames of a video for which there is optical flow."""
         archive = self._archive(v)
         return frozenset() if archive is None else frozenset(archive.pairs)
 
     def image(self, v: int, k: int) -> Tensor:
-        """Frame `k` of video `v`, (1, 3, H, W) uint8."""
+        """Read frame `k` of video `v`, (1, 3, H, W) uint8."""
         if (v, k) in self.images:
             return self.images[v, k]
         tensor = torch.from_numpy(self.domain.image(self._videos[v], k)).permute(2, 0, 1)[None].contiguous()
@@ -316,7 +316,7 @@ class _Reader:
         return tensor
 
     def label(self, v: int, k: int) -> Tensor:
-        """Label of frame `k` of video `v`, (H, W) int64; 255 everywhere if the frame is not labeled."""
+        """Read the label of frame `k` of video `v`, (H, W) int64; 255 everywhere if the frame is not labeled."""
         if (v, k) in self.label_maps:
             return self.label_maps[v, k].long()
         if self._videos[v].frames[k].label is None:
@@ -327,7 +327,7 @@ class _Reader:
         return tensor.long()
 
     def optical_flow(self, v: int, i: int, j: int) -> OpticalFlow:
-        """Optical flow from frame i to frame j at the domain's size; zero and nowhere valid if there is none."""
+        """Read the optical flow i→j at the domain's size; zero and nowhere valid if there is none."""
         archive = self._archive(v)
         if archive is None or (i, j) not in archive.pairs:
             h, w = self.domain.size
@@ -336,7 +336,7 @@ class _Reader:
             return archive.read_tensors(i, j, self.domain.size)
 
     def _archive(self, v: int) -> OpticalFlowArchive | None:
-        """The optical flow archive of a video, closed: a process may not open as many files as there may be videos."""
+        """Return a video's optical flow archive, closed, because there may be more videos than file descriptors."""
         if v not in self.archives:
             archive = self.domain.archive(self._videos[v])
             if archive is not None:

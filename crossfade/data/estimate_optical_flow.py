@@ -72,7 +72,7 @@ class _Job:
     @cached_property
     def origin(self) -> dict[str, Any]:
         """The parameters and the hash of the inputs, which the archive stores to detect that it is out of date."""
-        return {"parameters": dict(self.identity), "inputs": _inputs(self)}
+        return {"parameters": dict(self.identity), "inputs": _hash_inputs(self)}
 
 
 def estimate_data_set(
@@ -94,7 +94,7 @@ def estimate_data_set(
             f"optical_flow.{manifest.data_set}.spans: the smallest is {min(config.spans)}, and no video there has more "
             f"than {longest} frames: choose smaller spans"
         )
-    identity, before = _identity(config), _own_files(config)
+    identity, before = _identity(config), _input_file_states(config)
     jobs = [
         _Job(bare, video, config, identity, optical_flow_file(folder, video), device, _known_hashes(manifest, video))
         for video in manifest.videos
@@ -113,7 +113,11 @@ def estimate_data_set(
     made = {f"{job.video.split}/{job.video.name}": job for job in jobs}
     hashes = hash_files({name: str(job.path) for name, job in made.items()}, hash_cache(folder))
     videos = {
-        name: {"file": str(job.path.relative_to(folder)), "sha256": hashes[name]["sha256"], "pairs": len(_both(job))}
+        name: {
+            "file": str(job.path.relative_to(folder)),
+            "sha256": hashes[name]["sha256"],
+            "pairs": len(_pairs_in_both_directions(job)),
+        }
         for name, job in sorted(made.items())
     }
     for stray in set(folder.glob("*/*.optical_flow")) - {job.path for job in jobs}:
@@ -121,14 +125,14 @@ def estimate_data_set(
     index = {
         "data_set": manifest.data_set,
         "estimator": config.estimator,
-        "parameters": _recorded(config),
+        "parameters": _recorded_parameters(config),
         "spans": list(config.spans),
         "videos": videos,
     }
     file = folder / INDEX
     if not file.is_file() or read_json(file) != index:
         write_json(file, index)
-    note_files(folder, before, _own_files(config))
+    note_files(folder, before, _input_file_states(config))
 
 
 def neighbors(times: Sequence[float], spans: Sequence[int], max_gap: float) -> list[tuple[int, int]]:
@@ -167,7 +171,7 @@ def _estimate_video(job: _Job) -> None:
         FILL.get(job.config.estimator, _estimate_from_frames)(job, job.pairs, writer)
 
 
-def _both(job: _Job) -> set[tuple[int, int]]:
+def _pairs_in_both_directions(job: _Job) -> set[tuple[int, int]]:
     """Return the frame pairs in both directions; for published flow, a reverse pair counts only if it has a file."""
     pairs = job.pairs
     if job.config.estimator != "archive":
@@ -175,7 +179,7 @@ def _both(job: _Job) -> set[tuple[int, int]]:
     return {*pairs, *((j, i) for i, j in pairs if job.published.path(j, i) is not None)}
 
 
-def _recorded(config: OpticalFlowConfig) -> dict[str, Any]:
+def _recorded_parameters(config: OpticalFlowConfig) -> dict[str, Any]:
     """Return the parameters that index.json records; folders are left out, because they do not affect the result."""
     given = config.model_dump(mode="json", exclude_defaults=True, exclude={"root", "ahead"}).keys()
     known = config.model_dump(mode="json", include={*RECORDED, *given})
@@ -184,13 +188,13 @@ def _recorded(config: OpticalFlowConfig) -> dict[str, Any]:
 
 def is_estimated(folder: Path, config: OpticalFlowConfig) -> bool:
     """Return whether a folder holds complete optical flow made with `config`; the frames are not compared."""
-    file, parameters = folder / INDEX, _recorded(config)
+    file, parameters = folder / INDEX, _recorded_parameters(config)
     recorded = read_json(file).get("parameters", parameters) if file.is_file() else None
-    files = _own_files(config)  # none if another machine has them
+    files = _input_file_states(config)  # none if another machine has them
     return up_to_date(recorded, parameters) and not (files and have_changed(folder, files, INDEX))
 
 
-def _own_files(config: OpticalFlowConfig) -> list[FileState]:
+def _input_file_states(config: OpticalFlowConfig) -> list[FileState]:
     """List the states of the input files other than frames: the estimator's weights, or published optical flow."""
     folders = (*(config.root or ()), *(config.ahead or ()))
     return file_states([expanded(path) for path in (config.weights, *folders) if path is not None])
@@ -198,7 +202,7 @@ def _own_files(config: OpticalFlowConfig) -> list[FileState]:
 
 def _identity(config: OpticalFlowConfig) -> dict[str, Any]:
     """Return the parameters that determine the result, with the hash of a weights file instead of its path."""
-    known = {key: value for key, value in _recorded(config).items() if key != "weights"}
+    known = {key: value for key, value in _recorded_parameters(config).items() if key != "weights"}
     known["preset"] = config.chosen_preset
     known["weights"] = None if config.weights is None else sha256(expanded(config.weights))
     return known
@@ -211,7 +215,7 @@ def _known_hashes(manifest: Manifest, video: Video) -> dict[str, str]:
     return {file: known[file]["sha256"] for file in files if file in known}
 
 
-def _inputs(job: _Job) -> str:
+def _hash_inputs(job: _Job) -> str:
     """Hash everything that a job reads: frame references, timestamps, the frame size and the files' content."""
     video = job.video
     refs = [video.truth] if job.config.estimator == "exact" else [frame.image for frame in video.frames]
@@ -219,7 +223,7 @@ def _inputs(job: _Job) -> str:
     read = [names[kept] for kept in sorted(names, key=Path)]  # in the same order wherever the data are
     files = {job.manifest.root / name: job.hashes.get(name) for name in read}
     if job.config.estimator == "archive":  # only the names of the frames matter
-        paths = {path for i, j in _both(job) if (path := job.published.path(i, j)) is not None}
+        paths = {path for i, j in _pairs_in_both_directions(job) if (path := job.published.path(i, j)) is not None}
         files = dict.fromkeys(sorted(paths))
     for file in files:
         if not file.is_file():
@@ -239,12 +243,12 @@ def _is_done(job: _Job) -> bool:
     try:
         with OpticalFlowArchive(job.path) as archive:
             check_fits(archive, job.video)
-            return up_to_date(archive.origin, job.origin) and archive.pairs == _both(job)
+            return up_to_date(archive.origin, job.origin) and archive.pairs == _pairs_in_both_directions(job)
     except UserError:  # it is truncated or belongs to another video, and is made again
         return False
 
 
-def _copy_truth(job: _Job, pairs: list[tuple[int, int]], writer: OpticalFlowWriter) -> None:
+def _copy_exact_flow(job: _Job, pairs: list[tuple[int, int]], writer: OpticalFlowWriter) -> None:
     if job.video.truth is None:
         raise UserError(
             f"video {job.video.split}/{job.video.name} has no exact optical flow: choose the estimator "
@@ -266,7 +270,7 @@ def _copy_truth(job: _Job, pairs: list[tuple[int, int]], writer: OpticalFlowWrit
 def _estimate_from_frames(job: _Job, pairs: list[tuple[int, int]], writer: OpticalFlowWriter) -> None:
     config = job.config
     estimator = build_estimator(config, job.device)
-    frame = _recent_frames(job, max(config.spans))
+    frame = _make_frame_reader(job, max(config.spans))
     for i, j in pairs:
         forward = torch.from_numpy(estimator.estimate(frame(i), frame(j)))[None]
         backward = torch.from_numpy(estimator.estimate(frame(j), frame(i)))[None]
@@ -277,7 +281,7 @@ def _estimate_from_frames(job: _Job, pairs: list[tuple[int, int]], writer: Optic
         writer.add(j, i, backward[0].numpy(), valid_back[0, 0].numpy())
 
 
-def _recent_frames(job: _Job, span: int) -> Callable[[int], NDArray[np.uint8]]:
+def _make_frame_reader(job: _Job, span: int) -> Callable[[int], NDArray[np.uint8]]:
     """Return a function that reads a frame by index and caches it; frames more than `span` behind are evicted."""
     kept: dict[int, NDArray[np.uint8]] = {}
 
@@ -300,7 +304,7 @@ def _recent_frames(job: _Job, span: int) -> Callable[[int], NDArray[np.uint8]]:
 
 
 FILL: dict[str, Callable[[_Job, list[tuple[int, int]], OpticalFlowWriter], None]] = {
-    "exact": _copy_truth,
+    "exact": _copy_exact_flow,
     "archive": lambda job, pairs, writer: job.published.copy(pairs, writer),
     "none": lambda job, pairs, writer: None,
 }

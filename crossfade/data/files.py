@@ -30,7 +30,7 @@ def file_states(paths: Iterable[Path]) -> list[FileState]:
     states: list[FileState] = []
     for path in map(os.path.abspath, paths):  # Links are not resolved, because the files are named by them.
         if not any(path.startswith(f"{folder}/") for folder in folders):
-            states += sorted(_states(path))
+            states += sorted(_scan_states(path))
             folders.append(path)
     return states
 
@@ -40,13 +40,17 @@ def have_changed(folder: Path, files: Sequence[FileState], result: str = FRAMES)
 
     If there is no note of their earlier state, they count as changed unless they are older than `folder`/`result`.
     """
-    note, made = _note(folder), folder / result
+    note, made = _note_path(folder), folder / result
     if not note.is_file():
         return not made.is_file() or any(changed > made.stat().st_mtime_ns for _, _, changed, _ in files)
-    known, state = read_json(note), _state(files)
+    known, state = read_json(note), _hash_states(files)
     if known["state"] == state:
         return False
-    if known["content"] is None or known["sizes"] != _sizes(files) or known["content"] != _content(folder, files):
+    if (
+        known["content"] is None
+        or known["sizes"] != _hash_sizes(files)
+        or known["content"] != _hash_content(folder, files)
+    ):
         return True
     _write(note, known | {"state": state})
     return False
@@ -58,13 +62,13 @@ def files_version(folder: Path, files: Sequence[FileState], recorded: str | None
     Files that are not on this machine have no states and count as unchanged. `recorded` is the version from when they
     were read; it is used if there is no note.
     """
-    note = _note(folder)
+    note = _note_path(folder)
     known = read_json(note) if note.is_file() else None
     version = recorded if known is None else known["version"]
     if version is None or (files and have_changed(folder, files)):
-        known, version = None, _state(files)[:12]
+        known, version = None, _hash_states(files)[:12]
     if known is None:
-        _write(note, {"version": version, "content": None, "state": _state(files), "sizes": _sizes(files)})
+        _write(note, {"version": version, "content": None, "state": _hash_states(files), "sizes": _hash_sizes(files)})
     return str(version)
 
 
@@ -74,27 +78,27 @@ def note_files(folder: Path, before: Sequence[FileState], after: Sequence[FileSt
     `before` and `after` are their states when reading began and ended. If these differ, the result is already stale.
     """
     if before:
-        note, state, content = _note(folder), _state(before), None
+        note, state, content = _note_path(folder), _hash_states(before), None
         version = read_json(note)["version"] if note.is_file() else state[:12]
         if before == after:
             hashes = hash_files({path: path for _, _, _, path in after}, hash_cache(folder))
             content = _digest([each["sha256"] for each in hashes.values()])
-        _write(note, {"version": version, "content": content, "state": state, "sizes": _sizes(before)})
+        _write(note, {"version": version, "content": content, "state": state, "sizes": _hash_sizes(before)})
 
 
-def _note(folder: Path) -> Path:
+def _note_path(folder: Path) -> Path:
     return folder.with_name(f".{folder.name}.files.json")
 
 
-def _state(files: Sequence[FileState]) -> str:
+def _hash_states(files: Sequence[FileState]) -> str:
     return _digest([file[:3] for file in files])
 
 
-def _sizes(files: Sequence[FileState]) -> str:
+def _hash_sizes(files: Sequence[FileState]) -> str:
     return _digest([file[:2] for file in files])
 
 
-def _content(folder: Path, files: Sequence[FileState]) -> str | None:
+def _hash_content(folder: Path, files: Sequence[FileState]) -> str | None:
     """Hash the content of files, reading only those whose hash is not cached; None if one is gone."""
     known = cached_hashes(hash_cache(folder))
     new = [path for _, size, changed, path in files if (path, size, changed) not in known]
@@ -114,7 +118,7 @@ def _digest(values: Any) -> str:
     return hashlib.sha256(repr(values).encode()).hexdigest()
 
 
-def _states(path: str) -> Iterator[FileState]:
+def _scan_states(path: str) -> Iterator[FileState]:
     """Yield the state of a file, or of each one below a folder; a folder that links lead to twice is read once."""
     try:
         found = os.stat(path)  # noqa: PTH116 (for 100,000 files, making Path objects takes longer than all the rest)
@@ -128,7 +132,7 @@ def _states(path: str) -> Iterator[FileState]:
         folder = folders.pop()
         try:
             entries = os.scandir(folder)
-        except OSError:  # as "lost+found", which belongs to the system
+        except OSError:  # such as "lost+found", which only root may read
             continue
         with entries:
             for entry in entries:
@@ -136,7 +140,7 @@ def _states(path: str) -> Iterator[FileState]:
                     continue
                 try:
                     found = entry.stat()
-                except OSError:  # a link to nothing
+                except OSError:  # a broken link
                     continue
                 if not entry.is_dir():
                     yield entry.path[len(path) :], found.st_size, found.st_mtime_ns, entry.path

@@ -130,7 +130,7 @@ def match_labels(images: Iterable[str], labels: Iterable[str]) -> dict[str, str]
     for image, own in found.items():
         exact = [label for label in own if PurePosixPath(label).stem == PurePosixPath(image).stem]
         if len(own) > 1 and not exact:
-            raise UserError(f"{image} has several labels, {own[0]} and {own[1]}: keep those with class ids alone there")
+            raise UserError(f"{image} has several labels, {own[0]} and {own[1]}: keep only the one with class ids")
         matched[image] = (exact or own)[0]
     return matched
 
@@ -149,9 +149,10 @@ def labels_of(images: Sequence[str], folder: Path, labels: Sequence[str], hint: 
     bare, unused = [image for image in images if image not in matched], sorted({*labels} - {*matched.values()})
     if hint is not None:
         check_complete([folder / f"{PurePosixPath(image).stem}.png" for image in bare], len(images), hint)
-    for alone, other in ((bare, "images without a label"), (unused, "labels without an image")):
+    for alone, noun, other in ((bare, "image", "a label"), (unused, "label", "an image")):
         if alone:
-            _log.warning("left out %d %s in %s, first %s", len(alone), other, folder, alone[0])
+            what = f"{noun}{'s' * (len(alone) != 1)} without {other}"
+            _log.warning("left out %d %s in %s, first %s", len(alone), what, folder, alone[0])
     return matched
 
 

@@ -28,12 +28,12 @@ from crossfade.io.files import DAMAGED_ZIP, png_bytes
 LabelForm = Literal["ids", "palette", "red"]
 """How a label image stores class ids; see `read_label`."""
 
-REDUCED = {2: cv2.IMREAD_REDUCED_COLOR_2, 4: cv2.IMREAD_REDUCED_COLOR_4, 8: cv2.IMREAD_REDUCED_COLOR_8}
+REDUCED_READ_FLAGS = {2: cv2.IMREAD_REDUCED_COLOR_2, 4: cv2.IMREAD_REDUCED_COLOR_4, 8: cv2.IMREAD_REDUCED_COLOR_8}
 JPEG = ("JPEG", "MPO")
 """Pillow's names of JPEG files; the second kind has a preview behind the image."""
 COMPARED = 64
 """Number of images of a folder from which the range of its 16-bit values is determined."""
-CLIPPED = 0.05
+MAX_CLIPPED_SHARE = 0.05
 """The user is warned if more than this fraction of a frame's values lies outside that range."""
 
 _log = logging.getLogger(__name__)
@@ -55,13 +55,14 @@ def read_image(root: Path, ref: str, shrink: int = 1) -> np.ndarray:
             pixels; other formats are always decoded at their full size.
     """
     data = _read_bytes(root, ref)
-    header = _header(root / ref, data)
+    header = _read_header(root / ref, data)
     if header.format in JPEG:
         if shrink == 1 and header.mode in ("L", "RGB"):
             pixels = _decode_jpeg(root / ref, data)
             if "exif" not in header.info:  # An EXIF orientation requires OpenCV, which applies it.
                 return pixels
-        return cv2.cvtColor(_decode(root / ref, data, REDUCED.get(shrink, cv2.IMREAD_COLOR)), cv2.COLOR_BGR2RGB)
+        flag = REDUCED_READ_FLAGS.get(shrink, cv2.IMREAD_COLOR)
+        return cv2.cvtColor(_decode(root / ref, data, flag), cv2.COLOR_BGR2RGB)
     image = _to_8_bits(root, ref, _decode_any_depth(root / ref, data))
     return cv2.cvtColor(image, cv2.COLOR_GRAY2RGB if image.ndim == 2 else cv2.COLOR_BGR2RGB)
 
@@ -76,7 +77,7 @@ def image_size(path: Path) -> tuple[int, int]:
             sideways = image.format != "TIFF" and is_sideways(orientation_of(image))  # Pillow turns a TIFF itself
             return (image.width, image.height) if sideways else (image.height, image.width)
     except (OSError, SyntaxError, ValueError) as error:
-        raise _undecodable(path) from error
+        raise _undecodable_error(path) from error
 
 
 def image_orientation(path: Path) -> int:
@@ -85,7 +86,7 @@ def image_orientation(path: Path) -> int:
         with Image.open(path) as image:
             return orientation_of(image)
     except (OSError, SyntaxError, ValueError) as error:
-        raise _undecodable(path) from error
+        raise _undecodable_error(path) from error
 
 
 def image_range(path: Path) -> ValueRange | None:
@@ -97,7 +98,7 @@ def image_range(path: Path) -> ValueRange | None:
 def read_stored(path: Path) -> np.ndarray:
     """Decode an image as it is stored, with any depth: (H, W), or (H, W, C) in the order red, green, blue, alpha."""
     data = _read_bytes(path.parent, path.name)
-    _header(path, data)
+    _read_header(path, data)
     image = _decode(path, data, cv2.IMREAD_UNCHANGED)
     return image if image.ndim == 2 else image[..., [2, 1, 0, 3][: image.shape[2]]]
 
@@ -113,7 +114,7 @@ def read_label(root: Path, ref: str, form: LabelForm = "ids") -> np.ndarray:
     - "red": an image of several 16-bit channels, of which the first is the id (SYNTHIA)
     """
     data, path = _read_bytes(root, ref), root / ref
-    header = _header(path, data)
+    header = _read_header(path, data)
     if header.format != "PNG":
         raise UserError(
             f"label image {path} is not a PNG but a {header.format}, which may have changed its ids: use the original "
@@ -145,7 +146,7 @@ class Palette:
         `ids` is the image's content, as `read_label` returns it. An image without a palette always passes.
         """
         path = root / ref
-        header = _header(path, _read_bytes(root, ref))
+        header = _read_header(path, _read_bytes(root, ref))
         if header.palette is None:
             return
         colors = np.frombuffer(header.palette.getdata()[1], np.uint8).reshape(-1, 3)
@@ -155,7 +156,8 @@ class Palette:
             if color != known:
                 raise UserError(
                     f"the palettes of the label images differ: index {index} is {known} in {first} and {color} in "
-                    f"{path}, so that it cannot be the class: use the original files, or save the ids as gray values"
+                    f"{path}, so the index cannot be the class id: use the original files, or save the ids as gray "
+                    "values"
                 )
 
 
@@ -166,7 +168,7 @@ def _gray_or_index(path: Path, data: bytes, header: Image.Image, form: LabelForm
         image = Image.open(io.BytesIO(data))
         pixels = np.array(image)
     except (OSError, SyntaxError, ValueError) as error:  # what Pillow raises for damaged files
-        raise _undecodable(path) from error
+        raise _undecodable_error(path) from error
     if image.mode == "P":
         return _from_palette(path, pixels, image, form)
     if image.mode not in ("1", "L", "I", "I;16"):
@@ -210,7 +212,7 @@ def _red_channel(path: Path, data: bytes) -> np.ndarray:
     return image[..., 2]  # OpenCV decodes to the order blue, green, red
 
 
-def _header(path: Path, data: bytes) -> Image.Image:
+def _read_header(path: Path, data: bytes) -> Image.Image:
     """Read an image's format, size and mode without decoding its pixels; UserError if it is truncated or too large."""
     _check_complete(path, data)
     try:
@@ -218,14 +220,14 @@ def _header(path: Path, data: bytes) -> Image.Image:
     except Image.DecompressionBombError as error:
         raise UserError(f"{path} is too large to be a frame ({error}): replace it, or make it smaller") from error
     except (OSError, SyntaxError, ValueError) as error:
-        raise _undecodable(path) from error
+        raise _undecodable_error(path) from error
 
 
 def _decode(path: Path, data: bytes, mode: int) -> np.ndarray:
     """Decode an image with OpenCV, whose channel order is BGR."""
     image = cv2.imdecode(np.frombuffer(data, np.uint8), mode) if data else None
     if image is None:
-        raise _undecodable(path)
+        raise _undecodable_error(path)
     return image
 
 
@@ -252,8 +254,8 @@ def _to_8_bits(root: Path, ref: str, image: np.ndarray) -> np.ndarray:
     path, in_archive = root / ref, split_ref(ref)[1] is not None
     values = (None if in_archive else _range_of_folder(path.parent, path.suffix.lower())) or value_range([image])
     if values is None:
-        raise _undecodable(path)
-    if values.clipped_share(image) > CLIPPED:
+        raise _undecodable_error(path)
+    if values.clipped_share(image) > MAX_CLIPPED_SHARE:
         _warn_once(path.parent, values)
     return values.to_8_bits(image)
 
@@ -279,7 +281,7 @@ def _range_of_folder(folder: Path, suffix: str) -> ValueRange | None:
     return value_range(deep_images())
 
 
-def _undecodable(path: Path) -> UserError:
+def _undecodable_error(path: Path) -> UserError:
     return UserError(f"{path} is not an image that can be decoded: replace it")
 
 
@@ -319,9 +321,9 @@ def _read_bytes(root: Path, ref: str) -> bytes:
     try:
         if member is None:
             return path.read_bytes()
-        return _archive(str(path), path.stat().st_mtime_ns, os.getpid()).read(member)
+        return _open_archive(str(path), path.stat().st_mtime_ns, os.getpid()).read(member)
     except FileNotFoundError as error:
-        raise UserError(f"{path} is missing: put it back or run the download stage again") from error
+        raise UserError(f"{path} is missing: restore it, or run the download stage again") from error
     except OSError as error:
         raise UserError(f"{path} cannot be read ({error.strerror}): replace it, or check its permissions") from error
     except DAMAGED_ZIP as error:
@@ -329,6 +331,6 @@ def _read_bytes(root: Path, ref: str) -> bytes:
 
 
 @lru_cache(maxsize=64)
-def _archive(path: str, _changed: int, _process: int) -> zipfile.ZipFile:
+def _open_archive(path: str, _changed: int, _process: int) -> zipfile.ZipFile:
     """Open a zip file once per process: opening is slower than reading a frame, and forks must not share a handle."""
     return zipfile.ZipFile(path)

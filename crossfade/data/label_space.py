@@ -76,9 +76,9 @@ class LabelSpace:
         return names
 
     def own_table(self, table: Mapping[str, str | None], where: str) -> dict[int, int]:
-        """Convert a user's table {"<id>": class name, or null = ignored} to {id: class id, or 255 = ignored}.
+        """Convert a user's label mapping {"<id>": class name, or null = ignored} to {id: class id, or 255 = ignored}.
 
-        Raises a UserError that suggests the nearest class if a name is unknown; `where` names the table in it.
+        Raises a UserError that suggests the nearest class if a name is unknown; `where` names the mapping in it.
         """
         known, lacking = {}, []
         for key, name in table.items():
@@ -89,7 +89,7 @@ class LabelSpace:
             elif not name.startswith("#"):  # a color that no class has may be in files that are not used
                 lacking.append(name)
         if lacking:
-            near = self.synonym(lacking[0]) or self._nearest(lacking[0])
+            near = self.synonym(lacking[0]) or self._nearest_class(lacking[0])
             hint = f"; did you mean '{near}'?" if near else "."
             others = f" Also unknown: {', '.join(lacking[1:])}." if lacking[1:] else ""
             way = ". Add such names to `also` of a class, or to `ignored`, in its list" if OWN in self.tables else ""
@@ -111,14 +111,14 @@ class LabelSpace:
                         return own
         return None
 
-    def _nearest(self, name: str) -> str | None:
+    def _nearest_class(self, name: str) -> str | None:
         near = difflib.get_close_matches(plain(name), self.names, n=1)
         return next((own for own in self.classes if near and self.names[near[0]] == self.names[plain(own)]), None)
 
     def table(self, ids: str) -> np.ndarray:
         """Return the label mapping `ids` as a (256,) uint8 lookup table; ignored and unlisted ids give 255."""
         lookup = np.full(256, IGNORE, np.uint8)
-        for raw, mapped in self._known(ids).items():
+        for raw, mapped in self._mapping(ids).items():
             lookup[raw] = mapped
         return lookup
 
@@ -129,9 +129,9 @@ class LabelSpace:
         """
         mapped: np.ndarray = self.table(ids)[label]
         if (mapped == IGNORE).any():
-            unknown = np.setdiff1d(np.unique(label), [*self._known(ids), IGNORE])
+            unknown = np.setdiff1d(np.unique(label), [*self._mapping(ids), IGNORE])
             if unknown.size:
-                raise self._unknown(int(unknown[0]), ids, where)
+                raise self._unknown_label_error(int(unknown[0]), ids, where)
         return mapped
 
     def ids_of_colors(self, image: np.ndarray, where: str) -> np.ndarray:
@@ -157,11 +157,11 @@ class LabelSpace:
     def knows(self, ids: str) -> bool:
         """Return whether this label space can map labels that use the label mapping `ids`."""
         try:
-            return bool(self._known(ids))
+            return bool(self._mapping(ids))
         except UserError:
             return False
 
-    def _unknown(self, label: int, ids: str, where: str) -> UserError:
+    def _unknown_label_error(self, label: int, ids: str, where: str) -> UserError:
         """Make the error for an id or a color of a label image that belongs to no class."""
         color = json.loads(ids).get(str(label)) if ids.startswith("{") else None
         if color is not None:
@@ -177,17 +177,17 @@ class LabelSpace:
                 "a class or to `ignored`, or choose another label mapping"
             )
         return UserError(
-            f"label image {where} has id {label}, which the table '{ids}' of label space '{self.name}' does not list: "
-            "correct the image or choose the right table"
+            f"label image {where} has id {label}, which the label mapping '{ids}' of label space '{self.name}' does "
+            "not list: correct the image, or choose the right label mapping"
         )
 
-    def _known(self, ids: str) -> dict[int, int]:
+    def _mapping(self, ids: str) -> dict[int, int]:
         if ids.startswith("{"):
             return self.own_table(json.loads(ids), "the class list of the labels")
         if ids == OWN and ids not in self.tables and self.name in self.tables:
             return self.tables[self.name]
         if ids not in self.tables and OWN in self.tables:
-            return self.own_table(published_table(ids), f"the table '{ids}'")
+            return self.own_table(published_table(ids), f"the label mapping '{ids}'")
         if ids not in self.tables:
             raise UserError(
                 f"label space '{self.name}' has no mapping from the ids of '{ids}' (it has: "
@@ -207,10 +207,10 @@ def plain(name: str) -> str:
 
 
 def class_ids(table: Mapping[str, str | None], names: Mapping[str, int], where: str) -> dict[int, int]:
-    """Convert a table {"<id>": class name, or null = ignored} to {id: class id, or 255 = ignored}.
+    """Convert a label mapping {"<id>": class name, or null = ignored} to {id: class id, or 255 = ignored}.
 
     `names` are {plain name: class id} of a label space. Raises a UserError if an id is not a number from 0 to 255 or
-    occurs twice, or if a class is unknown; `where` names the table in the message.
+    occurs twice, or if a class is unknown; `where` names the mapping in the message.
     """
     ids: dict[int, int] = {}
     for key, name in table.items():
@@ -278,6 +278,6 @@ def load_label_space(name: str) -> LabelSpace:
     raw = read_json(path)
     classes = tuple(entry["name"] for entry in raw["classes"])
     names = {plain(name): k for k, name in enumerate(classes)}
-    tables = {name: class_ids(table, names, f"table '{name}' in {path}") for name, table in raw["from"].items()}
+    tables = {name: class_ids(table, names, f"label mapping '{name}' in {path}") for name, table in raw["from"].items()}
     colors = np.array([entry["color"] for entry in raw["classes"]], np.uint8)
     return LabelSpace(name, classes, colors, tables, tuple(raw.get("unscored", ())))

@@ -107,7 +107,7 @@ class Manifest:
         """Read one label image as `read_label` does, with 255 (ignored) on the ego vehicle."""
         label = read_label(self.root, ref, self.reading.labels)
         label = label[: label.shape[0] - self.reading.crop_bottom]
-        return label if self.reading.ego_class is None else _without_ego(label, self.reading.ego_class)
+        return label if self.reading.ego_class is None else _mask_ego_vehicle(label, self.reading.ego_class)
 
     def split(self, *names: str) -> tuple[Video, ...]:
         """Return the videos of the named splits; raises UserError for an unknown split."""
@@ -147,7 +147,7 @@ class Manifest:
             "time": [frame.time for _, frame in every],
         }
         files = self.files or self._hash_files(hash_cache(folder), inside)
-        about["videos_content"] = [self._content(video, files) for video in self.videos]
+        about["videos_content"] = [self._hash_video(video, files) for video in self.videos]
         write_tables(folder, about, frames, {str(self.saved_ref(file)): known for file, known in files.items()})
         return Manifest.load(folder)
 
@@ -166,7 +166,7 @@ class Manifest:
         about, (images, labels, times) = read_frames(folder, ["image", "label", "time"])
         try:
             bases = {name: Path(base) for name, base in about.get("bases", {}).items()}
-            resolve = partial(_resolved_ref, {f"@{name}": str(base) for name, base in bases.items()})
+            resolve = partial(_resolve_ref, {f"@{name}": str(base) for name, base in bases.items()})
             frames = map(Frame, map(resolve, images), map(resolve, labels), times)
             contents = about.get("videos_content", [None] * len(about["videos"]))
             videos = tuple(
@@ -191,7 +191,7 @@ class Manifest:
         if self.ego_mask is not None:
             yield self.ego_mask
 
-    def _content(self, video: Video, files: Mapping[str, dict[str, Any]]) -> str:
+    def _hash_video(self, video: Video, files: Mapping[str, dict[str, Any]]) -> str:
         """Hash a video's frame size and the refs, timestamps and content of its frames."""
         known = [[self.saved_ref(f.image), f.time, files[split_ref(f.image)[0]]["sha256"]] for f in video.frames]
         return hashlib.sha256(json.dumps([video.size, known]).encode()).hexdigest()
@@ -210,7 +210,7 @@ class Manifest:
         return {file: known[file] for file in files}
 
 
-def _resolved_ref(bases: Mapping[str, str], ref: Any) -> Any:
+def _resolve_ref(bases: Mapping[str, str], ref: Any) -> Any:
     """Expand a saved ref @name/… to its absolute path; this is the inverse of `Manifest.saved_ref`."""
     if not bases or ref is None or not ref.startswith("@"):
         return ref
@@ -218,7 +218,7 @@ def _resolved_ref(bases: Mapping[str, str], ref: Any) -> Any:
     return f"{bases[name]}/{rest}" if name in bases else ref
 
 
-def _without_ego(label: np.ndarray, ego_class: int) -> np.ndarray:
+def _mask_ego_vehicle(label: np.ndarray, ego_class: int) -> np.ndarray:
     """Set the ego vehicle to 255: the 8-connected region of `ego_class` that touches the middle of the bottom row."""
     middle = label.shape[1] // 2
     if label[-1, middle] != ego_class:

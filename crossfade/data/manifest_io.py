@@ -30,7 +30,7 @@ NOT_CONTENT = ("root", "bases", "videos_content")
 SETTLED = 2.0
 """Seconds a file must be unchanged before its hash is cached: a second change within one clock tick would go
 unnoticed."""
-THREADS = 8
+MAX_HASH_THREADS = 8
 PROGRESS_FROM = 1 << 30
 """A progress bar is shown if at least this many bytes are hashed."""
 
@@ -179,7 +179,7 @@ def hash_files(paths: Mapping[str, str], cache: Path | None) -> dict[str, dict[s
     if total < PROGRESS_FROM:
         found |= zip(new, _hashes([paths[file] for file in new]), strict=True)
     else:
-        with ProgressBar(f"hashing {len(new)} files", total, "bytes") as bar:
+        with ProgressBar(f"hashing {len(new)} file{'s' * (len(new) != 1)}", total, "bytes") as bar:
             for file, digest in zip(new, _hashes([paths[file] for file in new]), strict=True):
                 found[file] = digest
                 bar.advance(stats[file][0])
@@ -195,12 +195,12 @@ def _stat(path: str) -> tuple[int, int]:
     try:
         known = os.stat(path)  # noqa: PTH116 (for 300,000 files, making Path objects takes longer than this call)
     except OSError as error:  # also a link that leads to itself
-        raise UserError(f"{path} is missing: put it back") from error
+        raise UserError(f"{path} is missing: restore it") from error
     return known.st_size, known.st_mtime_ns
 
 
 def _hashes(paths: list[str]) -> Iterator[str]:
-    with ThreadPoolExecutor(min(THREADS, os.cpu_count() or 1)) as pool:
+    with ThreadPoolExecutor(min(MAX_HASH_THREADS, os.cpu_count() or 1)) as pool:
         yield from pool.map(sha256, map(Path, paths))
 
 

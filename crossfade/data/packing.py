@@ -1,6 +1,6 @@
 """Copies the files of a data set into its folder below artifacts/, as one archive per video.
 
-A data set that lies on the user's disk is otherwise only indexed. DVC carries what is below artifacts/ to machines that
+A data set that lies on the user's disk is otherwise only indexed. DVC copies what is below artifacts/ to machines that
 do not have the data set (`crossfade run --no-shared-disk`).
 """
 

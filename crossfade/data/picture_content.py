@@ -15,15 +15,15 @@ from PIL import Image
 Content = Literal["photo", "mask", "unclear"]
 """The kind of an image. "unclear" covers a single color, noise in few colors, and a file that cannot be decoded."""
 
-HANDFUL, COVERED = 32, 0.95
-"""In a mask, the HANDFUL most frequent colors cover this fraction of the pixels; the rest may be smoothed borders."""
-FLAT = 0.7
+MAX_MASK_COLORS, MIN_COVERED_SHARE = 32, 0.95
+"""In a mask, this many colors cover at least this share of the pixels; the rest may be antialiased borders."""
+MIN_FLAT_SHARE = 0.7
 """In a mask, at least this share of the pixels equal their right neighbor."""
-SMOOTH = 0.75
+MAX_UNIT_STEP_SHARE = 0.75
 """A dark photo also has few colors, but more than this fraction of its nonzero neighbor differences equal 1."""
-ROWS = 64
+SAMPLED_ROWS = 64
 """Approximate number of rows of a picture that are examined."""
-SERIES = 16
+MAX_SERIES = 16
 """Maximum number of file name series per folder; if there would be more, as with hashes, names are grouped coarsely."""
 
 
@@ -39,22 +39,23 @@ def content_of(file: Path) -> Content:
             pixels = np.asarray(image)
     except (OSError, SyntaxError, ValueError, Image.DecompressionBombError):
         return "unclear"  # the reader of frames or of labels reports the damage
-    rows = np.atleast_3d(pixels[:: 1 + len(pixels) // ROWS])[..., :3].astype(np.float64)
+    rows = np.atleast_3d(pixels[:: 1 + len(pixels) // SAMPLED_ROWS])[..., :3].astype(np.float64)
     codes = rows @ 65536.0 ** np.arange(rows.shape[2])
     counts = np.sort(np.unique(codes, return_counts=True)[1])
     if len(counts) == 1 or codes.shape[1] == 1:
         return "unclear"
     steps = np.abs(np.diff(rows, axis=1)).max(2)
-    if counts[-HANDFUL:].sum() >= COVERED * codes.size and (steps == 0).mean() >= FLAT:
-        is_dark_photo = len(counts) > 4 and (steps == 1).sum() > SMOOTH * (steps > 0).sum() > len(steps) * len(counts)
+    if counts[-MAX_MASK_COLORS:].sum() >= MIN_COVERED_SHARE * codes.size and (steps == 0).mean() >= MIN_FLAT_SHARE:
+        unit_steps, all_steps = (steps == 1).sum(), (steps > 0).sum()
+        is_dark_photo = len(counts) > 4 and unit_steps > MAX_UNIT_STEP_SHARE * all_steps > len(steps) * len(counts)
         return "unclear" if is_dark_photo else "mask"
-    return "photo" if len(counts) > HANDFUL else "unclear"
+    return "photo" if len(counts) > MAX_MASK_COLORS else "unclear"
 
 
 def contents_of(files: Iterable[Path]) -> dict[Path, Content]:
     """Classify images as photos or masks from five samples per series; a mixed series is classified file by file."""
     found: dict[Path, Content] = {}
-    for series in _series(files):
+    for series in _group_into_series(files):
         last = len(series) - 1
         seen = [content_of(series[k]) for k in {0, min(1, last), last // 2, max(0, last - 1), last}]
         masks, photos = seen.count("mask"), seen.count("photo")
@@ -72,7 +73,7 @@ def masks_among(files: Sequence[Path]) -> set[Path]:
     return {file for file, content in contents.items() if has_photos and content == "mask"}
 
 
-def _series(files: Iterable[Path]) -> list[list[Path]]:
+def _group_into_series(files: Iterable[Path]) -> list[list[Path]]:
     """Group pictures of one folder and format whose names differ only in the frame's number."""
     folders: dict[tuple[Path, str], list[Path]] = defaultdict(list)
     for file in files:
@@ -83,7 +84,7 @@ def _series(files: Iterable[Path]) -> list[list[Path]]:
             groups: dict[str, list[Path]] = defaultdict(list)
             for file in members:
                 groups[re.sub(number, "", file.stem)].append(file)
-            if len(groups) <= SERIES:
+            if len(groups) <= MAX_SERIES:
                 break
         found += groups.values()
     return found

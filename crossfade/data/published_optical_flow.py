@@ -209,7 +209,7 @@ def read_published(path: Path, kind: str, size: tuple[int, int], cut: int) -> Op
     height, width = valid.shape
     for rows in (size[0], size[0] + cut):
         if abs(height * size[1] / (width * rows) - 1) <= SAME_SHAPE:
-            whole = _resized(flow, valid, (rows, size[1]))
+            whole = _resize_valid_flow(flow, valid, (rows, size[1]))
             return OpticalFlow(whole.flow[..., : size[0], :].contiguous(), whole.valid[..., : size[0], :].contiguous())
     raise UserError(
         f"{path} contains optical flow of {width}x{height}, which is not the shape of the {size[1]}x{size[0]} frames: "
@@ -217,7 +217,7 @@ def read_published(path: Path, kind: str, size: tuple[int, int], cut: int) -> Op
     )
 
 
-def _resized(flow: NDArray[np.float32], valid: NDArray[np.bool_], size: tuple[int, int]) -> OpticalFlow:
+def _resize_valid_flow(flow: NDArray[np.float32], valid: NDArray[np.bool_], size: tuple[int, int]) -> OpticalFlow:
     """Resize flow like `OpticalFlow.resized`, but keep invalid values (-512 px in some formats) out of valid ones."""
     known = torch.from_numpy(valid)[None, None]
     optical_flow = OpticalFlow(torch.from_numpy(flow)[None] * known, known)

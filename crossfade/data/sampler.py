@@ -45,9 +45,11 @@ class StepSampler(Sampler[list[int]]):
     instead. A resumed training starts at a later step.
 
     Attributes:
-        length: number of clips; `batch`: clips per step and rank.
+        length: number of clips.
+        batch: clips per step and rank.
         first_step: the step to start from.
-        rank: this process; `world`: number of processes.
+        rank: the index of this process.
+        world: number of processes.
         stream: gives another order for the same seed. Two data sets that are read together need different streams;
             otherwise clip i of one would always be paired with clip i of the other.
         weights: (length,) relative probabilities of the clips; None: every clip once per epoch.

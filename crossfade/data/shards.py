@@ -38,8 +38,8 @@ def write_shards(domain: Domain, folder: Path, workers: int = 1) -> Iterator[tup
     free = shutil.disk_usage(folder).free
     if needed > free:
         raise UserError(
-            f"shards of {len(missing)} videos take about {needed / 1e9:.1f} GB, but {folder} has {free / 1e9:.1f} GB: "
-            "free some space, or choose another folder"
+            f"shards of {len(missing)} video{'s' * (len(missing) != 1)} take about {needed / 1e9:.1f} GB, but {folder} "
+            f"has only {free / 1e9:.1f} GB free: free some space, or choose another folder"
         )
     original = domain.without_shards()
 

@@ -26,8 +26,8 @@ PARTS = {
 def with_synonyms(classes: Sequence[str], colors: Sequence[Sequence[int]]) -> ClassList:
     """List a model's classes together with the names that the built-in label spaces have for them.
 
-    Two names mean one class if some label space maps both to the same class and none has both. A truck is thus no car,
-    although CamVid counts it as one, because Cityscapes has both. Names that mean none of the classes are ignored.
+    Two names mean one class if some label space maps both to the same class and none has both. So a truck is not a
+    car, although CamVid counts it as one, because Cityscapes has both. Names that mean none of the classes are ignored.
 
     Args:
         classes: the names of the model's outputs, in order; their positions are the ids in the result. Outputs with

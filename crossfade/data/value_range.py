@@ -8,7 +8,7 @@ from dataclasses import dataclass
 
 import numpy as np
 
-OUTLIERS = 0.1
+OUTLIER_PERCENT = 0.1
 """Percentage of a frame's pixels at each end that do not count for its range, because sensors have dead pixels."""
 
 
@@ -50,7 +50,9 @@ def value_range(images: Iterable[np.ndarray]) -> ValueRange | None:
     for image in images:
         values = image[np.isfinite(image)]
         if values.size:
-            ends = np.percentile(values[:: 1 + values.size // 250_000], (OUTLIERS, 100 - OUTLIERS), method="nearest")
+            ends = np.percentile(
+                values[:: 1 + values.size // 250_000], (OUTLIER_PERCENT, 100 - OUTLIER_PERCENT), method="nearest"
+            )
             low, high = min(low, float(ends[0])), max(high, float(ends[1]))
             largest, is_uint16 = max(largest, float(values.max())), is_uint16 and image.dtype == np.uint16
     if low > high:

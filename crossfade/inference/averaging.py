@@ -63,7 +63,7 @@ class AveragedStream:
         size = (frame.shape[-2], frame.shape[-1])
         total = frame.new_zeros(len(frame), self.network.frame.num_classes, *size)
         for stream, scale, mirrored in self._streams:
-            image, flow = _scaled(frame, optical_flow, scale)
+            image, flow = _rescale(frame, optical_flow, scale)
             if mirrored:
                 logits = stream.step(image.flip(-1), None if flow is None else flow.flipped()).flip(-1)
             else:
@@ -72,7 +72,7 @@ class AveragedStream:
         return (total / len(self._streams)).clamp_min(torch.finfo(total.dtype).tiny).log()
 
 
-def _scaled(frame: Tensor, optical_flow: OpticalFlow | None, scale: float) -> tuple[Tensor, OpticalFlow | None]:
+def _rescale(frame: Tensor, optical_flow: OpticalFlow | None, scale: float) -> tuple[Tensor, OpticalFlow | None]:
     """Resize a frame and its optical flow."""
     if scale == 1:
         return frame, optical_flow
@@ -99,7 +99,7 @@ class WindowedStream:
         h, w = size = (min(self._window[0], whole[0]), min(self._window[1], whole[1]))
         total = frame.new_zeros(len(frame), self.network.frame.num_classes, *whole)
         count = frame.new_zeros(whole)
-        for top, left in itertools.product(*map(_starts, whole, size, self._stride)):
+        for top, left in itertools.product(*map(_window_offsets, whole, size, self._stride)):
             place = (..., slice(top, top + h), slice(left, left + w))
             flow = None
             if optical_flow is not None:
@@ -112,6 +112,6 @@ class WindowedStream:
         return total / count
 
 
-def _starts(whole: int, part: int, step: int) -> list[int]:
+def _window_offsets(whole: int, part: int, step: int) -> list[int]:
     """Return the offsets of windows of length `part`, every `step` pixels; the last one ends with the frame."""
     return sorted({*range(0, whole - part, step), whole - part})

@@ -38,7 +38,7 @@ TOLERANCE = 1e-4
 """Largest accepted difference from the network, relative to its largest logit."""
 ONNX_RUNTIME = ("onnx", "onnxscript", "onnxruntime")
 """The packages that `with_onnx_runtime` needs."""
-TRACED_FROM, EXPORTED_FROM = 100, 500
+MIN_FRAMES_TO_TRACE, MIN_FRAMES_TO_EXPORT = 100, 500
 """Lengths of a video, in frames, from which ONNX Runtime saves more time than the export takes: 2 s for networks that
 can be traced, and 10 to 40 s for the others."""
 
@@ -53,7 +53,7 @@ class Agreement:
         calibrated: the number of frames that the graph was calibrated on.
         compared: the number of other frames, on which it was compared.
         pixels: the share of their pixels that get the same class.
-        iou: by class name, with the original as the truth; for the classes that have 0.1 % of the pixels or more.
+        iou: by class name, against the original's predictions, for the classes with at least 0.1 % of the pixels.
     """
 
     calibrated: int
@@ -73,7 +73,7 @@ class Exported:
             For an int8 graph, this is measured before the quantization.
         size: (H, W), the network's input size.
         keeps_aspect: whether the graph adapts that size to each frame's aspect ratio, as `predict` does.
-        agreement: of an int8 graph with the network.
+        agreement: how well an int8 graph agrees with the network; None for float32.
     """
 
     files: tuple[Path, ...]
@@ -108,7 +108,9 @@ def export(
             or a graph whose logits differ from those of the network.
     """
     if isinstance(model.network.frame, OnnxFrameModel):
-        raise UserError(f"{model.network.frame.file} is exported already: give the model that it was exported from")
+        raise UserError(
+            f"{model.network.frame.file} is already an exported graph: give the model that it was exported from"
+        )
     description = _check_output(form, out)
     files = {"step": out}
     if plan_of(model.network).places:
@@ -118,14 +120,14 @@ def export(
         agreement, written = None, None
         if int8:
             _check_int8(model, form)
-            size, images = _calibration_images(model, int8, size)
-            written = _written_as_onnx(model.network, size, temporary, labels)
+            size, images = _sample_calibration_images(model, int8, size)
+            written = _write_as_onnx(model.network, size, temporary, labels)
             agreement = _quantize_and_compare(model, temporary["step"], images)
         elif labels and form == "onnx" and size is None and len(files) == 1:
-            written = _written_for_any_aspect(model, temporary)
+            written = _write_for_any_aspect(model, temporary)
         size = size or model.size
-        graphs, frames, difference = written or _written(model.network, size, FORMATS[form], temporary, labels)
-    write_json(description, _description(model, form, size, graphs, files, bool(int8)))
+        graphs, frames, difference = written or _write_graphs(model.network, size, FORMATS[form], temporary, labels)
+    write_json(description, _describe_export(model, form, size, graphs, files, bool(int8)))
     keeps_aspect = graphs.graphs["step"].keeps_aspect
     return Exported((*files.values(), description), frames, difference, size, keeps_aspect, agreement)
 
@@ -152,11 +154,11 @@ def _check_int8(model: Model, form: str) -> None:
     if form != "onnx":
         raise UserError("--int8 writes ONNX: give --out a name that ends in .onnx")
     if plan_of(model.network).places:
-        raise UserError("--int8 cannot quantize a network with a temporal module: leave it out")
+        raise UserError("--int8 cannot quantize a network with a temporal module: leave out --int8")
     require_packages("--int8", *ONNX_RUNTIME)
 
 
-def _calibration_images(
+def _sample_calibration_images(
     model: Model, videos: Sequence[Path], size: tuple[int, int] | None
 ) -> tuple[tuple[int, int], list[np.ndarray]]:
     """Return the network's input size, and frames from all over the videos at that size."""
@@ -195,17 +197,17 @@ def _quantize_and_compare(model: Model, file: Path, images: Sequence[np.ndarray]
 def runner_for(
     network: VideoNetwork, size: tuple[int, int] | None, frames: int | None, runtime: str | None
 ) -> VideoNetwork | Graphs:
-    """Choose what computes a network for a video: the network itself, or its graphs in another runtime.
+    """Choose the runtime for a video, and return the network itself or its exported graphs in that runtime.
 
     Args:
         network: in eval mode, on its device.
         size: (H, W), its input size; None: several sizes.
         frames: how many there are; None: unknown.
         runtime: "torch", "onnx" or "openvino". None: ONNX Runtime where that saves time, and else torch. OpenVINO is
-            never chosen unasked, because its bfloat16 changes the result.
+            never chosen automatically, because its bfloat16 arithmetic changes the result.
 
     Raises:
-        UserError: the runtime that was asked for cannot compute this network here.
+        UserError: the requested runtime cannot run this network on this machine.
     """
     if runtime is not None and runtime not in NAMES:
         raise unknown_name("runtime", runtime, NAMES)
@@ -217,27 +219,33 @@ def runner_for(
     on_cpu = next(network.parameters()).device.type == "cpu"
     if runtime in ("onnx", "openvino"):
         if not on_cpu:
-            raise UserError(f"--runtime {runtime} computes on a CPU: add --device cpu, or leave it out")
+            raise UserError(f"--runtime {runtime} runs only on the CPU: add --device cpu, or leave out --runtime")
         if size is None:
             raise UserError(
-                f"--runtime {runtime} reads frames of one size: leave out --scales, or choose --runtime torch"
+                f"--runtime {runtime} needs a fixed input size: leave out --scales, or choose --runtime torch"
             )
         return with_onnx_runtime(network, size, runtime=runtime)
     count = frames or 0
-    if runtime == "torch" or size is None or not on_cpu or count < TRACED_FROM or missing_packages(*ONNX_RUNTIME):
+    if (
+        runtime == "torch"
+        or size is None
+        or not on_cpu
+        or count < MIN_FRAMES_TO_TRACE
+        or missing_packages(*ONNX_RUNTIME)
+    ):
         return network
     try:
-        return with_onnx_runtime(network, size, traced_only=count < EXPORTED_FROM)
-    except (UserError, RuntimeError) as error:  # the latter is the base of torch's errors of export
-        if count >= EXPORTED_FROM:
-            _log.warning("torch computes this network, because ONNX Runtime cannot: %s", first_line(error))
+        return with_onnx_runtime(network, size, traced_only=count < MIN_FRAMES_TO_EXPORT)
+    except (UserError, RuntimeError) as error:  # torch's export errors derive from RuntimeError
+        if count >= MIN_FRAMES_TO_EXPORT:
+            _log.warning("falling back to PyTorch, because ONNX Runtime cannot run this network: %s", first_line(error))
         return network
 
 
 def with_onnx_runtime(
     network: VideoNetwork, size: tuple[int, int], traced_only: bool = False, runtime: str = "onnx"
 ) -> Graphs:
-    """Export a network for frames of (H, W), and load its graphs into ONNX Runtime, or else into "openvino".
+    """Export a network for frames of (H, W), and load its graphs into `runtime`, "onnx" or "openvino".
 
     Raises:
         UserError: packages are missing, the schedule cannot be exported, or the graphs differ from the network.
@@ -246,7 +254,7 @@ def with_onnx_runtime(
     require_packages(NAMES[runtime], *ONNX_RUNTIME, *(["openvino"] if runtime == "openvino" else []))
     with TemporaryDirectory() as folder:
         files = {name: Path(folder, f"{name}.onnx") for name in ("step", "start")}
-        graphs = _written_as_onnx(copy.deepcopy(network), size, files, traced_only=traced_only)[0]
+        graphs = _write_as_onnx(copy.deepcopy(network), size, files, traced_only=traced_only)[0]
         if runtime == "onnx":
             return graphs
         runs = {name: load_onnx(files[name], graph.inputs, runtime) for name, graph in graphs.graphs.items()}
@@ -257,7 +265,7 @@ Written = tuple[Graphs, int, float | None]
 """The graphs that were written, with `frames` and `difference` of `Exported`."""
 
 
-def _written_as_onnx(
+def _write_as_onnx(
     network: VideoNetwork,
     size: tuple[int, int],
     files: dict[str, Path],
@@ -266,14 +274,14 @@ def _written_as_onnx(
 ) -> Written:
     """Write ONNX graphs by tracing, and with the slower exporter if the network cannot be traced."""
     try:
-        return _written(network, size, TRACED, files, labels)
+        return _write_graphs(network, size, TRACED, files, labels)
     except (UserError, RuntimeError):
         if traced_only:
             raise
-    return _written(network, size, FORMATS["onnx"], files, labels)
+    return _write_graphs(network, size, FORMATS["onnx"], files, labels)
 
 
-def _written_for_any_aspect(model: Model, files: dict[str, Path]) -> Written | None:
+def _write_for_any_aspect(model: Model, files: dict[str, Path]) -> Written | None:
     """Write an ONNX graph that chooses its input size as `predict` does; None if this model does not allow it.
 
     Only tracing can record such a graph, and a trace may hold for one size only, so other shapes are compared too.
@@ -281,16 +289,18 @@ def _written_for_any_aspect(model: Model, files: dict[str, Path]) -> Written | N
     if isinstance(model.size, InputSize) or missing_packages(*ONNX_RUNTIME):
         return None
     try:
-        written = _written(model.network, model.size, TRACED, files, labels=True, keeps_aspect=True)
+        written = _write_graphs(model.network, model.size, TRACED, files, labels=True, keeps_aspect=True)
         height, width = model.size
-        differences = [_difference(written[0], shape, 1) for shape in ((height, 2 * width), (height, width // 2))]
+        differences = [
+            _measure_difference(written[0], shape, 1) for shape in ((height, 2 * width), (height, width // 2))
+        ]
     except Exception as error:  # ONNX Runtime's errors for a wrong shape have no common base class
         _log.info("the network cannot be traced for several sizes: %s", first_line(error))
         return None
     return written if max(differences) <= TOLERANCE else None
 
 
-def _written(
+def _write_graphs(
     network: VideoNetwork,
     size: tuple[int, int],
     form: Format,
@@ -304,7 +314,7 @@ def _written(
     plan = plan_of(network)
     with torch.no_grad(), torch.random.fork_rng(devices=[]):
         torch.manual_seed(0)
-        slot = _slot(network, torch.rand(1, 3, *size)) if plan.places else {}
+        slot = _encode_slot(network, torch.rand(1, 3, *size)) if plan.places else {}
         state = tuple(torch.zeros(plan.places, *slot[name].shape, dtype=slot[name].dtype) for name in sorted(slot))
         labeled = (size[0], size[1]) if labels else None
         graphs = {"step": Graph(network, plan, sorted(slot), bool(plan.places), labeled, keeps_aspect).eval()}
@@ -321,26 +331,29 @@ def _written(
         if len(runs) < len(graphs):
             return found, 0, None
         frames = len(plan.turns) + plan.repeat + 1
-        difference = _difference(found, size, frames)
+        difference = _measure_difference(found, size, frames)
     if not difference <= TOLERANCE:
         raise UserError(
-            f"the graph differs from the network by {difference:.1e} of its logits and is not written: try "
+            f"the graph differs from the network by {difference:.1e} of the largest logit and was not written: try "
             f"another format ({', '.join(name for name, other in FORMATS.items() if other is not form)})"
         )
     return found, frames, difference
 
 
-def _slot(network: VideoNetwork, frame: Tensor) -> Slot:
+def _encode_slot(network: VideoNetwork, frame: Tensor) -> Slot:
     """Return what the temporal module stores for one frame; it must have the same tensors at every frame."""
     slot = network.temporal.encode(network.segmented(frame))
     extra = sorted(network.temporal.advance(slot, frame, None).keys() ^ slot.keys())
     if extra:
-        raise UserError(f"this network cannot be exported, because the content of its memory changes ({extra[0]})")
+        raise UserError(
+            f"this network cannot be exported, because the state of its temporal module gains or loses the tensor "
+            f"'{extra[0]}' between frames: run it with PyTorch"
+        )
     return slot
 
 
 @torch.no_grad()
-def _difference(graphs: Graphs, size: tuple[int, int], frames: int) -> float:
+def _measure_difference(graphs: Graphs, size: tuple[int, int], frames: int) -> float:
     """Return the largest difference between graphs and network on random frames, relative to the largest logit.
 
     For a graph that returns class ids, the network's logits of these classes are compared with its highest ones.
@@ -361,7 +374,7 @@ def _difference(graphs: Graphs, size: tuple[int, int], frames: int) -> float:
     return worst / max(largest, 1e-12)
 
 
-def _description(
+def _describe_export(
     model: Model, form: str, size: tuple[int, int], written: Graphs, files: dict[str, Path], is_int8: bool
 ) -> dict[str, Any]:
     plan, graphs, names = written.plan, written.graphs, written.graphs["step"].names

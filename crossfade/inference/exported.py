@@ -61,8 +61,8 @@ class OnnxFrameModel(FrameModel):
         return FrameOutput(logits, features, logits)
 
     def parameter_groups(self) -> NoReturn:
-        """Refuse to be trained."""
-        raise _only_predicts(self.file)
+        """Raise a UserError, because an exported graph cannot be trained."""
+        raise _inference_only_error(self.file)
 
 
 @final
@@ -75,11 +75,11 @@ class ExportedModel(Model):
 
     @property
     def config(self) -> NoReturn:
-        """Refuse to describe a network that could be rebuilt."""
-        raise _only_predicts(self.description["graph"])
+        """Raise a UserError, because a network cannot be rebuilt from an exported graph."""
+        raise _inference_only_error(self.description["graph"])
 
 
-def _only_predicts(file: Path | str) -> UserError:
+def _inference_only_error(file: Path | str) -> UserError:
     return UserError(f"{file} is an exported graph, which can only predict: give the model that it was exported from")
 
 

@@ -21,7 +21,7 @@ Format = tuple[str, Callable[[Graph, Tensors], bytes], Callable[[Path, list[str]
 _STDOUT = 1
 
 
-def _program(graph: Graph, arguments: Tensors) -> torch.export.ExportedProgram:
+def _export_program(graph: Graph, arguments: Tensors) -> torch.export.ExportedProgram:
     """Export a graph with torch.export, for frames of any size if it returns class ids."""
     any_size = {2: torch.export.Dim.AUTO, 3: torch.export.Dim.AUTO} if graph.labeled else None
     return torch.export.export(graph, arguments, dynamic_shapes=((any_size, *[None] * (len(arguments) - 1)),))
@@ -29,7 +29,7 @@ def _program(graph: Graph, arguments: Tensors) -> torch.export.ExportedProgram:
 
 def _write_torch(graph: Graph, arguments: Tensors) -> bytes:
     buffer = io.BytesIO()
-    torch.export.save(_program(graph, arguments), buffer)
+    torch.export.save(_export_program(graph, arguments), buffer)
     return buffer.getvalue()
 
 
@@ -42,12 +42,16 @@ def _write_onnx(graph: Graph, arguments: Tensors) -> bytes:
     if lacking := missing_packages("onnx", "onnxscript"):
         raise UserError(
             f"the format onnx needs {' and '.join(lacking)}, not installed here: run pip install onnx onnxscript "
-            "onnxruntime (onnxruntime compares graph and network), or export with --format torch-export"
+            "onnxruntime (onnxruntime verifies the exported graph), or export with --format torch-export"
         )
     with warnings.catch_warnings():
         warnings.filterwarnings("ignore", ".*LeafSpec", FutureWarning)  # torch warns of its own use of it
         program = torch.onnx.export(
-            _program(graph, arguments), input_names=graph.inputs, output_names=graph.outputs, dynamo=True, verbose=False
+            _export_program(graph, arguments),
+            input_names=graph.inputs,
+            output_names=graph.outputs,
+            dynamo=True,
+            verbose=False,
         )
     assert program is not None
     content: bytes = program.model_proto.SerializeToString()
@@ -58,8 +62,8 @@ def _trace_onnx(graph: Graph, arguments: Tensors) -> bytes:
     """Write ONNX with torch's tracing exporter, which takes a seventh of the time but lacks some operations."""
     buffer: Any = io.BytesIO()
     any_size = {"frame": {2: "height", 3: "width"}, "labels": {1: "height", 2: "width"}} if graph.labeled else None
-    with warnings.catch_warnings(), _discarded_output():  # when an operation is missing, it prints the whole graph
-        warnings.simplefilter("ignore")  # of sizes that are recorded; the graph is compared with the network
+    with warnings.catch_warnings(), _discard_stdout():  # when an operation is missing, it prints the whole graph
+        warnings.simplefilter("ignore")  # tracer warnings; the graph is compared with the network afterwards
         torch.onnx.export(
             graph,
             arguments,
@@ -73,7 +77,7 @@ def _trace_onnx(graph: Graph, arguments: Tensors) -> bytes:
 
 
 @contextmanager
-def _discarded_output() -> Iterator[None]:
+def _discard_stdout() -> Iterator[None]:
     """Discard what is written to standard output inside the block, also by C++ code."""
     sys.stdout.flush()
     saved = os.dup(_STDOUT)

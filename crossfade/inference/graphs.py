@@ -54,17 +54,20 @@ class Plan:
 
 
 def plan_of(network: VideoNetwork) -> Plan:
-    """Write the network's schedule as a table; raises a UserError if it depends on the content of the video."""
+    """Convert the network's schedule to a `Plan`; raises a UserError if it depends on the content of the video."""
     schedule = network.temporal.schedule
     if isinstance(schedule, KeyFrames):
         if schedule.threshold is not None:
             raise UserError(
-                "key frames by threshold cannot be exported, because they depend on the video: set `threshold` to null"
+                "key frames that are chosen by a threshold cannot be exported, because they depend on the video: set "
+                "`threshold` to null"
             )
         steps = [Turn("step", (0,))] * (schedule.interval - 1)
         return Plan((Turn("start"), *steps), schedule.interval, 1 if steps else 0)
     if not isinstance(schedule, SlidingMemory):
-        raise UserError(f"a network with the schedule {type(schedule).__name__} cannot be exported")
+        raise UserError(
+            f"a network with the schedule {type(schedule).__name__} cannot be exported: run it with PyTorch"
+        )
     past, turns = schedule.past, []
     for t in range(past + 1):
         read = [k - t + past for k in schedule.reads(t, range(t), lambda _: 0.0)]
@@ -104,7 +107,12 @@ class Graph(nn.Module):
     def inputs(self) -> list[str]:
         """Names of the inputs, in order."""
         optical_flow = ["flow", "valid"] if self.network.uses_optical_flow and self.plan.places else []
-        return ["frame", *optical_flow, *(["reads"] if self._picks else []), *(f"state_{name}" for name in self.names)]
+        return [
+            "frame",
+            *optical_flow,
+            *(["reads"] if self._selects_slots else []),
+            *(f"state_{name}" for name in self.names),
+        ]
 
     @property
     def outputs(self) -> list[str]:
@@ -112,7 +120,7 @@ class Graph(nn.Module):
         return ["logits" if self.labeled is None else "labels", *(f"next_{name}" for name in self.names)]
 
     @property
-    def _picks(self) -> bool:
+    def _selects_slots(self) -> bool:
         return self.step and self.plan.places > 1
 
     def arguments(
@@ -125,7 +133,7 @@ class Graph(nn.Module):
                 flow = torch.zeros(frame.shape[0], 2, *frame.shape[-2:])
                 optical_flow = OpticalFlow(flow, torch.zeros_like(flow[:, :1], dtype=torch.bool))
             given += [optical_flow.flow, optical_flow.valid]
-        if self._picks:
+        if self._selects_slots:
             given.append(torch.tensor(turn.reads))
         return (*given, *state)
 
@@ -144,7 +152,7 @@ class Graph(nn.Module):
             slots = [temporal.advance(slot, frame, optical_flow) for slot in slots]
         output = self.network.segmented(frame, light=self.step)
         read = slots
-        if self._picks:
+        if self._selects_slots:
             picked = {n: torch.stack([s[n] for s in slots]).index_select(0, named["reads"]) for n in self.names}
             read = [{n: picked[n][k] for n in self.names} for k in range(len(temporal.schedule.steady))]
         logits = temporal.read(output, read if self.step else []).logits
@@ -163,8 +171,8 @@ class Graphs:
 
     Attributes:
         network: the network, whose schedule and sizes they share.
-        graphs: "step" and, for a network with memory, "start".
-        runs: the same graphs as the runtime computes them; empty if the runtime is not installed.
+        graphs: "step" and, for a network with a temporal module, "start".
+        runs: the same graphs, loaded into the runtime as functions; empty if the runtime is not installed.
         state: the state at the start of a video.
         runtime: a key of `crossfade.inference.runtimes.NAMES`.
     """

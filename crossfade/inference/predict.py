@@ -16,7 +16,7 @@ import numpy as np
 from crossfade import visualization
 from crossfade.data.dataset import DISTORTED, STRETCHED, stretch
 from crossfade.data.input_size import InputSize
-from crossfade.data.video.live import RECONNECT, LiveVideo
+from crossfade.data.video.live import DEFAULT_RECONNECT_SECONDS, LiveVideo
 from crossfade.data.video.live_writer import LiveFileWriter, StreamWriter
 from crossfade.data.video.reader import USUAL_RATE, FrameSource, open_frames
 from crossfade.data.video.writer import BROWSER_CODEC, FAST_CODEC, LOWEST_RATE, VideoWriter
@@ -36,7 +36,7 @@ FOLDER_RATE = 12.0
 DRIFT = 0.2
 """Seconds by which frames of the overlay may be shown earlier or later without a note."""
 
-DELAYS = 10_000
+MAX_KEPT_DELAYS = 10_000
 """Number of most recent frames whose delay is kept."""
 
 Video = FrameSource | LiveVideo | Iterable[np.ndarray]
@@ -56,7 +56,7 @@ class Request:
         browser: write VP9, which web browsers play.
         averaging: the test-time augmentation.
         beside: a second model, which the overlay shows at the lower right of a diagonal; None: the model alone.
-        runtime: what computes the network; see `runner_for`.
+        runtime: the runtime that runs the network; see `runner_for`.
         drop_frames, reconnect: as in `LiveVideo`.
 
     Raises:
@@ -75,16 +75,16 @@ class Request:
     beside: Model | None = None
     runtime: str | None = None
     drop_frames: bool | None = None
-    reconnect: float = RECONNECT
+    reconnect: float = DEFAULT_RECONNECT_SECONDS
 
     def __post_init__(self) -> None:
         if isinstance(self.out, str):
             if self.browser:
-                raise UserError("--browser is for files, and a stream is always H.264: leave it out")
+                raise UserError("--browser applies only to files, because a stream is always H.264: leave it out")
             return
         check_not_input(self.out, self.video)
         if self.labels is not None and self.labels.resolve() in (self.out.resolve(), *self.out.resolve().parents):
-            raise UserError(f"{self.out} is the folder for the labels, or inside it: choose another place for one")
+            raise UserError(f"{self.out} is the folder for the labels, or inside it: choose separate paths for the two")
 
 
 @dataclass(frozen=True)
@@ -95,9 +95,9 @@ class Summary:
         frames: how many were segmented.
         seconds: the time of the whole prediction; for live video, from the first frame on.
         network_seconds: the part of it that the first model's network took.
-        device: its name.
+        device: the name of the device.
         notes: remarks for the user.
-        runtime: what computed the first model's network.
+        runtime: the runtime that ran the first model's network.
         dropped: how many frames of live video were dropped; None for other video.
         delay: for live video, the median seconds from the decoding of a frame until its overlay was written.
     """
@@ -124,7 +124,7 @@ def predict_video(request: Request, progress: bool = True) -> Summary:
     start = time.perf_counter()
     models = [model for model in (request.model, request.beside) if model is not None]
     how = (request.device, request.optical_flow, request.averaging, request.runtime)
-    done, dropped, network_seconds, delays = 0, 0, 0.0, deque[float](maxlen=DELAYS)
+    done, dropped, network_seconds, delays = 0, 0, 0.0, deque[float](maxlen=MAX_KEPT_DELAYS)
     with ExitStack() as stack:
         frames = stack.enter_context(open_video(request.video, request.drop_frames, request.reconnect))
         write = stack.enter_context(
@@ -134,7 +134,7 @@ def predict_video(request: Request, progress: bool = True) -> Summary:
         found: Iterable[tuple[Prediction, ...]]
         if isinstance(frames, LiveVideo):
             found = stack.enter_context(closing(prefetched(segment_live(models, frames, *how), ahead=1)))
-            stack.enter_context(_ended_by_signals(frames))
+            stack.enter_context(_stop_on_signals(frames))
             start, total = time.perf_counter(), None
         else:
             segmented = [stack.enter_context(closing(segment(model, frames, *how))) for model in models]
@@ -178,7 +178,9 @@ def open_video(video: Path | str, drop_frames: bool | None, reconnect: float) ->
         with LiveVideo(video, drop_frames, reconnect) as live:
             yield live
     elif drop_frames:
-        raise UserError(f"only frames of live video can be dropped, and {video} is a file or folder: leave that out")
+        raise UserError(
+            f"only frames of live video can be dropped, and {video} is a file or folder: leave out --drop-frames"
+        )
     else:
         yield open_frames(video)
 
@@ -190,7 +192,7 @@ def overlay_writer(
     models: Sequence[Model],
     rate: float | None = None,
     browser: bool = False,
-    reconnect: float = RECONNECT,
+    reconnect: float = DEFAULT_RECONNECT_SECONDS,
 ) -> Iterator[Callable[[Sequence[Prediction]], None]]:
     """Yield a function that takes the predictions of one or two models for a frame, and writes their overlay.
 
@@ -201,7 +203,9 @@ def overlay_writer(
         stated = video.rate if isinstance(video, FrameSource | LiveVideo) else None
         rate = stated or (USUAL_RATE if is_live else FOLDER_RATE)
         if rate < LOWEST_RATE:
-            raise UserError(f"the video shows a frame every {1 / rate:.0f} s, too rarely for an mp4: add --rate 10")
+            raise UserError(
+                f"the video shows a frame every {1 / rate:.0f} s, too low a frame rate for an mp4: add --rate 10"
+            )
     writer: StreamWriter | LiveFileWriter | VideoWriter
     if isinstance(out, str):
         writer = StreamWriter(out, rate, reconnect, paced=not (isinstance(video, LiveVideo) and video.drops))
@@ -237,7 +241,7 @@ def _label_folder(path: Path, video: FrameSource | LiveVideo) -> Iterator[Path]:
 
 
 @contextmanager
-def _ended_by_signals(video: LiveVideo) -> Iterator[None]:
+def _stop_on_signals(video: LiveVideo) -> Iterator[None]:
     """Let the first Ctrl-C or request to terminate end the video; a second one has its usual effect."""
     numbers = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
     handlers = {number: signal.getsignal(number) for number in numbers}
@@ -259,22 +263,27 @@ def _ended_by_signals(video: LiveVideo) -> Iterator[None]:
 
 
 def _live_notes(video: LiveVideo, skipped: int) -> Iterator[str]:
-    """Say what happened to live video apart from the frames that were dropped."""
+    """Yield notes on skipped frames, reconnections and the speed of live video."""
     if skipped:
-        yield f"the first {skipped} frames arrived while the network was being prepared, and were skipped"
+        frames = "frame" if skipped == 1 else f"{skipped} frames"
+        yield f"skipped the first {frames}, which arrived while the network was being prepared"
     if video.reconnections:
-        yield f"{video.title} broke off and was opened again {video.reconnections} time(s)"
+        times = "once" if video.reconnections == 1 else f"{video.reconnections} times"
+        yield f"{video.title} was interrupted and reconnected {times}"
     if video.drops and video.too_fast:
-        yield f"{video.title} arrived faster than it plays: if it is a recording, add --no-drop-frames"
+        yield f"{video.title} arrived faster than real time: if it is a recording, add --no-drop-frames"
 
 
 def _notes(request: Request, frames: FrameSource | LiveVideo, rate: float) -> Iterator[str]:
-    """Say whether frames were blended, why results may be worse than in an evaluation, and how the overlay differs."""
+    """Yield notes on temporal smoothing, on what may lower accuracy, and on how the overlay differs from the video."""
     for name, model in (("the model", request.model), ("the second model", request.beside)):
         if model is not None and is_steady(model, frames):
-            yield f"{name} is steady: neighboring frames are blended along optical flow; --no-steady turns that off"
+            yield (
+                f"{name} uses temporal smoothing: the predictions of neighboring frames are blended along optical "
+                "flow; --no-steady turns that off"
+            )
         elif model is not None and model.steady:
-            yield f"{name} is not steady here, because the frames of this video are too far apart in time"
+            yield f"{name} runs without temporal smoothing, because the frames of this video are too far apart in time"
     if request.model.network.uses_optical_flow and request.optical_flow == "none":
         yield "this model uses optical flow between frames; without it, results differ from those of its evaluation"
     (rows, columns), (height, width) = frames.size, request.model.size
@@ -298,5 +307,6 @@ def _notes(request: Request, frames: FrameSource | LiveVideo, rate: float) -> It
         )
     if abs(frames.pixel_width - 1) > 0.01:
         yield (
-            f"the video is to be shown {frames.pixel_width:.2f} times as wide as its frames are, and the overlay is not"
+            f"the video has non-square pixels and is shown {frames.pixel_width:.2f} times as wide as it is stored; "
+            "the overlay keeps the stored size"
         )

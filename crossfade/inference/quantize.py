@@ -13,17 +13,17 @@ from crossfade.data.spacing import evenly_spaced
 from crossfade.data.video.reader import FrameSource
 from crossfade.errors import UserError
 
-SAMPLES = 32
-"""Frames that are taken from the videos. Every other one calibrates; the rest measure the agreement."""
+SAMPLED_FRAMES = 32
+"""Frames that are taken from the videos. Half are for calibration, and half for measuring the agreement."""
 
-_WEIGHTED = ("Conv", "ConvTranspose", "MatMul", "Gemm")
+_OPS_WITH_WEIGHTS = ("Conv", "ConvTranspose", "MatMul", "Gemm")
 
 
 def sample_frames(videos: Sequence[FrameSource]) -> Iterator[np.ndarray]:
-    """Yield about `SAMPLES` frames, evenly spaced over each video, and at least two of each."""
+    """Yield about `SAMPLED_FRAMES` frames, evenly spaced over each video, and at least two of each."""
     for video in videos:
         count = video.count or sum(1 for _ in video)
-        for _, _, frame in video.picked(evenly_spaced(count, max(2, SAMPLES // len(videos)))):
+        for _, _, frame in video.picked(evenly_spaced(count, max(2, SAMPLED_FRAMES // len(videos)))):
             yield frame
 
 
@@ -44,7 +44,7 @@ def quantize(file: Path, out: Path, inputs: Iterable[np.ndarray]) -> None:
     import onnx
     from onnxruntime import quantization
 
-    with TemporaryDirectory() as folder, _without_advice():
+    with TemporaryDirectory() as folder, _hide_quantizer_warnings():
         folded = Path(folder, "folded.onnx")
         quantization.quant_pre_process(file, folded, skip_symbolic_shape=True)
         graph = onnx.load(folded).graph
@@ -75,18 +75,18 @@ def _inner_nodes(graph: Any) -> set[str]:
     """
     computed: set[str] = set()  # the tensors that come from a layer with weights
     for node in graph.node:
-        if node.op_type in _WEIGHTED or computed.intersection(node.input):
+        if node.op_type in _OPS_WITH_WEIGHTS or computed.intersection(node.input):
             computed.update(node.output)
     needed: set[str] = set()  # the tensors that lead to one
     for node in reversed(graph.node):
-        if node.op_type in _WEIGHTED or needed.intersection(node.output):
+        if node.op_type in _OPS_WITH_WEIGHTS or needed.intersection(node.output):
             needed.update(node.input)
     return {node.name for node in graph.node if computed.intersection(needed, node.output)}
 
 
 @contextmanager
-def _without_advice() -> Iterator[None]:
-    """Hide the warnings in which the quantizer, on the root logger, gives advice to its programmer."""
+def _hide_quantizer_warnings() -> Iterator[None]:
+    """Hide the quantizer's warnings on the root logger, which are meant for developers."""
 
     def is_shown(record: logging.LogRecord) -> bool:
         return record.levelno > logging.WARNING or "onnxruntime" not in record.pathname

@@ -1,4 +1,4 @@
-"""Runtimes that compute an ONNX graph on the CPU: ONNX Runtime and OpenVINO.
+"""Runtimes that run an ONNX graph on the CPU: ONNX Runtime and OpenVINO.
 
 Both are optional, and are imported when they are needed. `crossfade/__init__.py` turns their telemetry off.
 """
@@ -41,7 +41,7 @@ def load_onnx(file: Path, inputs: Sequence[str], runtime: str = "onnx") -> Run:
     """
     require_packages(NAMES[runtime], "openvino" if runtime == "openvino" else "onnxruntime")
     try:
-        return (_with_openvino if runtime == "openvino" else _with_onnx_runtime)(file, inputs)
+        return (_load_into_openvino if runtime == "openvino" else _load_into_onnx_runtime)(file, inputs)
     except Exception as error:  # the errors of ONNX Runtime have no common base class
         raise UserError(
             f"{NAMES[runtime]} cannot load the graph {file.name} ({first_line(error)}): choose another runtime, or "
@@ -49,7 +49,7 @@ def load_onnx(file: Path, inputs: Sequence[str], runtime: str = "onnx") -> Run:
         ) from error
 
 
-def _with_onnx_runtime(file: Path, inputs: Sequence[str]) -> Run:
+def _load_into_onnx_runtime(file: Path, inputs: Sequence[str]) -> Run:
     import onnxruntime
 
     options = onnxruntime.SessionOptions()
@@ -65,7 +65,7 @@ def _with_onnx_runtime(file: Path, inputs: Sequence[str]) -> Run:
     return run
 
 
-def _with_openvino(file: Path, inputs: Sequence[str]) -> Run:
+def _load_into_openvino(file: Path, inputs: Sequence[str]) -> Run:
     import openvino
 
     options = {"INFERENCE_NUM_THREADS": torch.get_num_threads(), "ENABLE_CPU_PINNING": False}

@@ -1,4 +1,4 @@
-"""Steady video: blend the class probabilities of the previous frame, warped along optical flow, into the present ones.
+"""Temporal smoothing (`steady`): blend the previous frame's warped class probabilities into the current ones.
 
 It needs no training and uses only frames and logits, so it wraps the stream of any network.
 """
@@ -16,28 +16,28 @@ from crossfade.optical_flow.estimators import build_estimator
 from crossfade.optical_flow.field import OpticalFlow
 from crossfade.optical_flow.warp import warp
 
-PAST = 0.8
+PREVIOUS_WEIGHT = 0.8
 """Weight of the previous probabilities where the warped previous frame has the colors of the present one."""
-TOLERANCE = 0.1
+COLOR_TOLERANCE = 0.1
 """Difference in color, for RGB in [0, 1], at which that weight has fallen to 1 / e of it."""
-BRIGHT, DARK = 0.2, 0.04
+BRIGHT_LEVEL, DARK_LEVEL = 0.2, 0.04
 """Between these brightnesses the tolerance shrinks in proportion, because all things look alike in the dark."""
-NEIGHBORS, CUT = 0.4, 0.5
+MAX_NEIGHBOR_ERROR, MIN_CUT_ERROR = 0.4, 0.5
 """Thresholds for the share of edges that optical flow does not explain. Above the first, the previous probabilities
 lose weight in the whole frame; above the second, the frame counts as a cut."""
-LONGEST_WAIT = 15
-"""Most frames for which blending stays off after a series of cuts."""
-FLOW = OpticalFlowConfig(estimator="dis", preset="fast")
-"""Its `max_gap` is the time beyond which frames are not blended."""
-SHORTEST = 96
+MAX_PAUSED_FRAMES = 15
+"""Maximum number of frames for which blending stays off after a series of cuts."""
+FLOW_CONFIG = OpticalFlowConfig(estimator="dis", preset="fast")
+"""The optical flow for the blending. Frames that are more than its `max_gap` apart are not blended."""
+MIN_FLOW_SIDE = 96
 """Pixels of the shorter side below which frames are not halved for the optical flow, which needs a few scales."""
-COARSEST = 4
+MAX_BLEND_STRIDE = 4
 """Largest stride at which probabilities are blended: every warp blurs them by a part of a cell."""
 
 
 def are_neighbors(seconds: float) -> bool:
     """Tell whether frames that are this far apart in time may be blended."""
-    return seconds <= FLOW.max_gap + 1e-6
+    return seconds <= FLOW_CONFIG.max_gap + 1e-6
 
 
 @final
@@ -52,7 +52,7 @@ class SteadyStream:
 
     def __init__(self, inner: AnyStream) -> None:
         self.network = inner.network
-        self._inner, self._estimator = inner, build_estimator(FLOW)
+        self._inner, self._estimator = inner, build_estimator(FLOW_CONFIG)
         self._previous: tuple[torch.Size, Tensor, Tensor] | None = None  # shape, small frame, probabilities
         self._cuts = 0  # recent cuts, minus the neighboring frames since then
 
@@ -66,48 +66,50 @@ class SteadyStream:
         The optical flow is for the network. The blending estimates its own, so that its result is the same in a
         prediction as in an evaluation, whose optical flow may be exact.
         """
-        logits, small = self._inner.step(frame, optical_flow), _small(frame)
-        grid = _grid(frame, logits)
+        logits, small = self._inner.step(frame, optical_flow), _resize_for_flow(frame)
+        grid = _blend_size(frame, logits)
         probabilities = self.network.enlarged(logits.float(), grid).softmax(1)
         if self._previous is not None and self._previous[0] == frame.shape:
             _, before, past = self._previous
-            flow = torch.from_numpy(self._estimator.estimate(_image(small), _image(before)))[None].to(small.device)
+            estimated = self._estimator.estimate(_to_image(small), _to_image(before))
+            flow = torch.from_numpy(estimated)[None].to(small.device)
             warped, inside = warp(before, flow)
-            trust = min(1.0, (CUT - _unexplained(small, warped)) / (CUT - NEIGHBORS))
-            self._cuts = max(self._cuts - 1, 0) if trust > 0 else min(self._cuts + 1, LONGEST_WAIT)
+            trust = min(1.0, (MIN_CUT_ERROR - _edge_error(small, warped)) / (MIN_CUT_ERROR - MAX_NEIGHBOR_ERROR))
+            self._cuts = max(self._cuts - 1, 0) if trust > 0 else min(self._cuts + 1, MAX_PAUSED_FRAMES)
             if self._cuts == 0:
-                difference = F.interpolate(_difference(small, warped), grid, mode="area")
+                difference = F.interpolate(_color_difference(small, warped), grid, mode="area")
                 past, inside = warp(past, OpticalFlow(flow, inside).resized(grid).flow)
-                weight = PAST * trust * inside * (-difference.square()).exp()
+                weight = PREVIOUS_WEIGHT * trust * inside * (-difference.square()).exp()
                 probabilities = probabilities.lerp(past, weight)
                 logits = probabilities.clamp_min(torch.finfo(probabilities.dtype).tiny).log()
         self._previous = frame.shape, small, probabilities
         return logits
 
 
-def _small(frame: Tensor) -> Tensor:
+def _resize_for_flow(frame: Tensor) -> Tensor:
     """Resize a frame (1, 3, H, W) to the size at which optical flow is estimated."""
-    factor = max(0.5, SHORTEST / min(frame.shape[-2:]))
+    factor = max(0.5, MIN_FLOW_SIDE / min(frame.shape[-2:]))
     return F.interpolate(frame, [round(side * factor) for side in frame.shape[-2:]], mode="bilinear")
 
 
-def _grid(frame: Tensor, logits: Tensor) -> Size:
+def _blend_size(frame: Tensor, logits: Tensor) -> Size:
     """Return the size (h, w) at which the probabilities of a frame are blended."""
-    return max(logits.shape[-2], frame.shape[-2] // COARSEST), max(logits.shape[-1], frame.shape[-1] // COARSEST)
+    height, width = (side // MAX_BLEND_STRIDE for side in frame.shape[-2:])
+    return max(logits.shape[-2], height), max(logits.shape[-1], width)
 
 
-def _image(frame: Tensor) -> np.ndarray:
+def _to_image(frame: Tensor) -> np.ndarray:
     """Convert a frame (1, 3, H, W) in [0, 1] to (H, W, 3) uint8."""
     return (frame[0] * 255).round().to("cpu", torch.uint8).permute(1, 2, 0).contiguous().numpy()
 
 
-def _difference(frame: Tensor, warped: Tensor) -> Tensor:
+def _color_difference(frame: Tensor, warped: Tensor) -> Tensor:
     """Return the color difference (1, 1, H, W) of two frames (1, 3, H, W), in multiples of the tolerance."""
-    tolerated = frame.mean(1, keepdim=True).clamp(DARK, BRIGHT) * (TOLERANCE / BRIGHT)
+    tolerated = frame.mean(1, keepdim=True).clamp(DARK_LEVEL, BRIGHT_LEVEL) * (COLOR_TOLERANCE / BRIGHT_LEVEL)
     return (frame - warped).abs().mean(1, keepdim=True) / tolerated
 
 
-def _unexplained(frame: Tensor, warped: Tensor) -> float:
+def _edge_error(frame: Tensor, warped: Tensor) -> float:
     """Compare the edges of two frames (1, 3, H, W): 0 if they are the same, about 0.7 if they are unrelated.
 
     Colors would not tell a cut: two dark streets differ less in them than neighboring frames of a sunny one.

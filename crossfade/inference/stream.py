@@ -48,7 +48,7 @@ class Prediction:
         confidence: (H, W) float32 in [0, 1], the probability that the network assigns to the label of each pixel; None
             unless it was requested.
         seconds: time spent in the network, including transfers to and from the device and resizing.
-        runtime: what computed the network: "torch", "onnx" or "openvino".
+        runtime: the runtime that ran the network: "torch", "onnx" or "openvino".
         position: the place of the frame in live video; None for other video.
     """
 
@@ -80,7 +80,7 @@ def segment(
         confidence: also compute the probability of every label.
 
     Raises:
-        UserError: there is no such device, or the runtime cannot compute this network; before the first frame.
+        UserError: there is no such device, or the runtime cannot run this network; raised before the first frame.
     """
     steady = is_steady(model, frames)
     shape, count = (frames.size, frames.count) if isinstance(frames, FrameSource) else (None, None)
@@ -103,9 +103,9 @@ def segment_live(
     runtime: str | None = "torch",
     confidence: bool = False,
 ) -> Generator[tuple[Prediction, ...], None, None]:
-    """Segment the newest frame of live video with each model, again and again; other arguments as in `segment`.
+    """Repeatedly segment the newest frame of live video with each model; other arguments as in `segment`.
 
-    No frame is read ahead, because it would grow old while it waits.
+    No frame is read ahead, because that would add latency.
     """
     steps = []
     for model in models:
@@ -144,7 +144,7 @@ def _set_up(
 
 
 def is_steady(model: Model, frames: Iterable[np.ndarray] | LiveVideo) -> bool:
-    """Tell whether frames are blended: the model is steady, and they are not known to be too far apart in time."""
+    """Tell whether temporal smoothing applies: the model enables it, and the frame rate is not known to be too low."""
     rate = frames.rate if isinstance(frames, FrameSource | LiveVideo) else None
     return model.steady and (rate is None or are_neighbors(1 / rate))
 
@@ -240,17 +240,18 @@ def labels_at(logits: Tensor, size: tuple[int, int], align_corners: bool) -> Ten
     """Resize logits (B, K, h, w) to `size` and return the class ids (B, H, W), int64; see `VideoNetwork.enlarged`."""
     if logits.device.type != "cpu" or logits.shape[-2:] == size:
         return best_classes(upsample(logits, size, align_corners))
-    return torch.stack([_best_of(maps, size, align_corners) for maps in logits.float()])
+    return torch.stack([_upsampled_argmax(maps, size, align_corners) for maps in logits.float()])
 
 
-def _best_of(maps: Tensor, size: tuple[int, int], align_corners: bool) -> Tensor:
+def _upsampled_argmax(maps: Tensor, size: tuple[int, int], align_corners: bool) -> Tensor:
     """Return the argmax (H, W), int64, of K maps (K, h, w) after bilinear resizing to `size`.
 
     A map that is the highest at four neighboring cells is the highest everywhere between them, so the maps are
     interpolated only at the borders between classes.
     """
     (top, down), (left, right) = (
-        _sources(length, wanted, align_corners) for length, wanted in zip(maps.shape[1:], size, strict=True)
+        _interpolation_weights(length, wanted, align_corners)
+        for length, wanted in zip(maps.shape[1:], size, strict=True)
     )
     maps = F.pad(maps[None], (0, 1, 0, 1), mode="replicate")[0]
     best = best_classes(maps[None])[0].numpy().astype(np.int16)
@@ -272,7 +273,7 @@ def _best_of(maps: Tensor, size: tuple[int, int], align_corners: bool) -> Tensor
     return torch.from_numpy(labels.astype(np.int64)).view(size)
 
 
-def _sources(length: int, wanted: int, align_corners: bool) -> tuple[np.ndarray, np.ndarray]:
+def _interpolation_weights(length: int, wanted: int, align_corners: bool) -> tuple[np.ndarray, np.ndarray]:
     """For a linear resizing from `length` to `wanted` values, return each left index and its neighbor's weight."""
     if align_corners:
         places = np.arange(wanted) * ((length - 1) / max(wanted - 1, 1))

@@ -167,7 +167,7 @@ class OpticalFlowWriter:
 
     def _write(self, name: str, content: bytes) -> None:
         if self._zip is None:
-            raise ValueError("the optical flow writer is used as `with OpticalFlowWriter(...) as writer`")
+            raise ValueError("the optical flow writer is not open: use it as `with OpticalFlowWriter(...) as writer`")
         member = zipfile.ZipInfo(name, MEMBER_DATE)
         self._zip.writestr(member, content, zipfile.ZIP_DEFLATED, DEFLATE_LEVEL)
 
@@ -196,11 +196,11 @@ class OpticalFlowArchive:
             self.frames: int | None = header["frames"]
             self.content: str | None = header.get("content")
             self.origin: dict[str, Any] | None = header["origin"]
-            self.pairs: frozenset[tuple[int, int]] = frozenset(map(_pair, names)) - {(-1, -1)}
+            self.pairs: frozenset[tuple[int, int]] = frozenset(map(_parse_pair, names)) - {(-1, -1)}
             self._halved = any(name.startswith("halves/") for name in names)
         except (TypeError, *DAMAGED_ZIP) as error:
             self.close()
-            raise self._damaged(error) from error
+            raise self._damaged_error(error) from error
 
     def read(self, i: int, j: int, half: bool = False) -> tuple[NDArray[np.float32], NDArray[np.bool_]]:
         """Read the optical flow i→j, (2, H, W) float32 pixels on frame i's grid, and where it is valid, (H, W) bool.
@@ -217,7 +217,7 @@ class OpticalFlowArchive:
         try:
             return unpack(self._open().read(f"{folder}/{i}_{j}"), size)
         except DAMAGED_ZIP as error:
-            raise self._damaged(error) from error
+            raise self._damaged_error(error) from error
 
     def read_tensors(self, i: int, j: int, size: tuple[int, int] | None = None) -> "OpticalFlow":
         """Read the optical flow i→j as a batch of one, resized to `size` (H, W) if it is given; errors as in `read`."""
@@ -252,7 +252,7 @@ class OpticalFlowArchive:
             self._owner = os.getpid()
         return self._zip
 
-    def _damaged(self, error: Exception) -> UserError:
+    def _damaged_error(self, error: Exception) -> UserError:
         return UserError(
             f"the optical flow archive {self.path} is truncated or damaged ({error}): "
             "delete it and run the optical flow stage again"
@@ -269,8 +269,8 @@ def check_fits(archive: OpticalFlowArchive, video: VideoLike) -> None:
     for key, value in own.items():
         if value is not None and value != expected[key]:
             raise UserError(
-                f"the optical flow archive {archive.path} does not fit video {video.name}: its {key} is "
-                f"{value}, the video's is {expected[key]}: run the optical flow stage again"
+                f"the optical flow archive {archive.path} does not fit video {video.name} (its {key} is "
+                f"{value}, the video's is {expected[key]}): run the optical flow stage again"
             )
 
 
@@ -280,7 +280,7 @@ def _digest(archive: zipfile.ZipFile) -> bytes:
     return hashlib.sha256(json.dumps(known).encode()).hexdigest().encode()
 
 
-def _pair(member: str) -> tuple[int, int]:
+def _parse_pair(member: str) -> tuple[int, int]:
     """Parse the frame pair (i, j) from a member's name; (-1, -1) for other members."""
     folder, _, name = member.partition("/")
     if folder != "pairs":

@@ -61,7 +61,7 @@ class OpticalFlowConfig(BaseModel):
     names: str | None = None
 
     @model_validator(mode="after")
-    def _known(self) -> "OpticalFlowConfig":
+    def _check_options(self) -> "OpticalFlowConfig":
         if self.estimator not in PRESETS:
             raise unknown_name("optical flow estimator", self.estimator, PRESETS)
         if self.preset is not None and not PRESETS[self.estimator]:
@@ -74,7 +74,7 @@ class OpticalFlowConfig(BaseModel):
             raise UserError(f"optical flow estimator '{self.estimator}' uses no weights: remove the key 'weights'")
         self._check_archive()
         if not self.spans or min(self.spans) < 1 or len(set(self.spans)) != len(self.spans):
-            raise UserError(f"the optical flow spans {list(self.spans)} must be different integers of at least 1")
+            raise UserError(f"the optical flow spans {list(self.spans)} must be distinct integers of at least 1")
         return self
 
     def _check_archive(self) -> None:

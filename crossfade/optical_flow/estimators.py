@@ -136,7 +136,8 @@ def _raft_weights(file: str | None, download: Any) -> dict[str, torch.Tensor]:
 
 
 ESTIMATORS: dict[str, type[Estimator]] = {"dis": Dis, "farneback": Farneback, "raft": Raft}
-"""The estimators that read frames. "exact" and "archive", which do not, are in crossfade.pipeline.optical_flow."""
+"""The estimators that read frames. "exact" and "archive", which do not, are in
+`crossfade.data.estimate_optical_flow`."""
 
 
 def build_estimator(config: OpticalFlowConfig, device: torch.device | str = "cpu") -> Estimator:

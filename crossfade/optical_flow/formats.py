@@ -56,7 +56,7 @@ def read_flo(path: Path) -> tuple[NDArray[np.float32], NDArray[np.bool_]]:
     .flo file.
     """
     if not path.is_file():
-        raise UserError(f"{path} is missing: put it back")
+        raise UserError(f"{path} is missing: restore it")
     raw = path.read_bytes()
     if len(raw) < 12 or np.frombuffer(raw, "<f4", 1)[0] != FLO_MAGIC:
         raise UserError(f"{path} is not a .flo file, as it does not begin with 'PIEH': choose the right 'kind'")

@@ -30,13 +30,15 @@ def find_misalignment(now: np.ndarray, before: np.ndarray, optical_flow: Optical
     valid = optical_flow.valid
     if not bool(valid.any()):
         return "no valid optical flow is stored, and none"
-    own = _error(now, before, optical_flow.flow, valid)
-    errors = {name: _error(now, before, change(optical_flow.flow), valid) for name, change in ALTERNATIVES.items()}
+    own = _warping_error(now, before, optical_flow.flow, valid)
+    errors = {
+        name: _warping_error(now, before, change(optical_flow.flow), valid) for name, change in ALTERNATIVES.items()
+    }
     best = min(errors, key=lambda name: errors[name])
     return best if errors[best] < CLEARLY_BETTER * own else None
 
 
-def _error(now: np.ndarray, before: np.ndarray, flow: torch.Tensor, valid: torch.Tensor) -> float:
+def _warping_error(now: np.ndarray, before: np.ndarray, flow: torch.Tensor, valid: torch.Tensor) -> float:
     """Compute the mean absolute difference, in gray levels, between a frame and its warped neighbor where valid."""
     warped, inside = warp(to_tensor(before), flow)
     counted = (valid & inside)[0, 0]

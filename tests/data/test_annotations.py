@@ -280,7 +280,7 @@ def test_the_sentences_say_what_was_assumed_and_left_out(tmp_path):
     export = read_annotations(written(tmp_path, {"a.json": coco(*annotations)}))
     assert export.sentences() == [
         f"{tmp_path} is in the format COCO, and has 1 annotated image with these classes: road.",
-        "Pixels without an annotation are ignored. Where regions overlap, the smaller one counts.",
+        "Pixels without an annotation are ignored. Where regions overlap, the smaller one wins.",
         "Left out: bounding boxes: 1.",
     ]
     assert [export.has_background(names) for names in (None, ["road"], ["_background_"])] == [False, False, True]

@@ -30,7 +30,7 @@ def test_only_the_named_answers_are_marked_as_taught(tmp_path):
 @pytest.mark.parametrize(
     ("text", "said"),
     [
-        ("[]", "is no answers file"),
+        ("[]", "is not an answers file"),
         ('{"format": 2, "answers": []}', "format"),
         ('{"format": 1, "answers": [{"video": "a", "frame": 0, "x": 120, "y": 0, "label": "road"}]}', r"answers\.0\.x"),
     ],

@@ -138,7 +138,7 @@ def test_numbers_that_belong_to_names(tmp_path, names):
         ("a.csv", "name,id\nroad,7\nsky,x\n", "has 'x' as `id`"),
         ("a.csv", "road,7,0\nsky,23,10\n", "line 1 of .* several numbers that may be its id"),
         ("a.txt", "7 road 0\n23 sky 10\n", "several numbers that may be its id"),
-        ("a.txt", "1\t0.15\twall\n2\t0.10\tsky\n", "has a number that is no id"),
+        ("a.txt", "1\t0.15\twall\n2\t0.10\tsky\n", "has a number that is not an id"),
         ("a.txt", "1 road\ncar\n3 sky\n", "line 2 of .*'car', has no id"),
         ("a.txt", "road\nsky\n4 wheeler\n", "has no id, but other lines have one"),
         ("a.txt", "Project Nord\n\nroad\nsky\n", "may be a title or a class"),

@@ -138,7 +138,7 @@ def test_free_space_is_checked_before_writing(tmp_path, monkeypatch):
 
 def test_archives_without_needed_members_are_refused(tmp_path):
     other = zipped(tmp_path / "other.zip", {"leftImg8bit/train/a.png": b"x"})
-    with pytest.raises(UserError, match=r"nothing in .*other\.zip is needed; expected was both leftImg8bit_sequence"):
+    with pytest.raises(UserError, match=r"nothing in .*other\.zip is needed .*expected: both leftImg8bit_sequence"):
         prepare_data_set(cityscapes(tmp_path, other), tmp_path / "data/c")
     raw = {"kind": "street", "look": "plain", "splits": {}, "archives": [str(other)]}
     with pytest.raises(ValueError, match="archives\n  Extra inputs are not permitted"):

@@ -131,7 +131,7 @@ def test_paths_stay_inside_and_are_unique(tmp_path):
         ({"url": "http://a/b", "to": "x/y"}, {"url": "http://a/c", "to": "x/./y"}),
     ):
         files = [{**file, "sha256": "0" * 64} for file in (one, other)]
-        with pytest.raises(ValueError, match=f"{other['url']} would be written over another file"):
+        with pytest.raises(ValueError, match=f"{other['url']} would overwrite another file"):
             FolderConfig(root="raw", fetch=files)
 
 

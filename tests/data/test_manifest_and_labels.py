@@ -110,7 +110,7 @@ def test_only_changed_files_are_hashed_again(tmp_path, tiny, monkeypatch):
     bare.save(tmp_path / "x")
     assert len(hashed) == 32
     second.unlink()
-    with pytest.raises(UserError, match="missing: put it back"):
+    with pytest.raises(UserError, match="missing: restore it"):
         bare.save(tmp_path / "x")
 
 
@@ -159,7 +159,7 @@ def test_file_of_the_same_size_with_another_content_is_refused(tiny):
     path = tiny.root / tiny.videos[0].frames[1].image
     path.write_bytes(path.read_bytes()[::-1])
     check_files(tiny)
-    with pytest.raises(UserError, match=r"1 files of data set 'tiny' have changed .* first .*1\.png"):
+    with pytest.raises(UserError, match=r"1 file of data set 'tiny' has changed .* first .*1\.png"):
         check_hashes(tiny)
 
 
@@ -170,7 +170,7 @@ def test_optical_flow_of_other_frames_is_refused(tiny):
         with OpticalFlowWriter(path, video.size, video.name, len(video.frames), content=content):
             pass
         if content == tiny.videos[1].content:
-            with pytest.raises(UserError, match="does not fit video a: its content is"):
+            with pytest.raises(UserError, match=r"does not fit video a \(its content is"):
                 check_fits(OpticalFlowArchive(path), video)
         else:
             check_fits(OpticalFlowArchive(path), video)

@@ -259,7 +259,7 @@ def test_sound_only_is_refused(tmp_path):
     with wave.open(str(tmp_path / "a.mp4"), "wb") as sound:
         sound.setparams((1, 2, 8000, 0, "NONE", ""))
         sound.writeframes(bytes(16000))
-    with pytest.raises(UserError, match="sound only"):
+    with pytest.raises(UserError, match="contains only audio"):
         open_frames(tmp_path / "a.mp4")
 
 
@@ -288,7 +288,7 @@ def test_damaged_frames_do_not_end_the_others(tmp_path, caplog):
     assert [video.name(k) for k in range(3)] == ["frame1", "frame4", "frame5"]
     assert reds(video) == [1, 4, 4]
     assert "left out 2 damaged frames, first: " in caplog.text
-    assert "frame5.png is not an image that can be decoded: replace it; the frame before is shown" in caplog.text
+    assert "frame5.png is not an image that can be decoded: replace it; the previous frame is used" in caplog.text
     for k in (1, 4, 5):
         truncate(folder / f"frame{k}.png", 0.5)
     with pytest.raises(UserError, match=r"frame1\.png is truncated"):
@@ -299,7 +299,7 @@ def test_frames_have_one_size(tmp_path, caplog):
     folder = write_folder(tmp_path / "f", [*range(1, 11)])
     cv2.imwrite(str(folder / "a_logo.png"), picture(3, (24, 32)))
     assert reds(open_frames(folder)) == list(range(1, 11))
-    assert "left out 1 pictures of another size than the frames, first " in caplog.text
+    assert "left out 1 picture of another size than the frames, first " in caplog.text
     cv2.imwrite(str(folder / "frame11.png"), picture(3, (24, 32)))
     with pytest.raises(UserError, match=r"a_logo\.png is 32x24 but most frames are 64x48: resize all frames"):
         open_frames(folder)

@@ -284,7 +284,7 @@ def test_sound_without_pictures_is_refused(tmp_path, ending):
     codec = "libmp3lame" if ending == "mp3" else "aac"
     needs_encoder(codec)
     ffmpeg("-f", "lavfi", "-i", "sine=duration=1", "-c:a", codec, path)
-    with pytest.raises(UserError, match="sound only"):
+    with pytest.raises(UserError, match="contains only audio"):
         open_frames(path)
 
 

@@ -99,8 +99,8 @@ def test_images_and_labels_that_do_not_match_are_counted(tmp_path, caplog):
     first, *others = sorted(masks.iterdir())
     first.rename(masks / "other.png")
     index(raw, tmp_path)
-    assert re.search(rf"left out 1 images without a label in .*train, first {first.stem}\.jpg", caplog.text)
-    assert re.search(r"left out 1 labels without an image in .*train, first other\.png", caplog.text)
+    assert re.search(rf"left out 1 image without a label in .*train, first {first.stem}\.jpg", caplog.text)
+    assert re.search(r"left out 1 label without an image in .*train, first other\.png", caplog.text)
     for k, label in enumerate(others):
         label.rename(masks / f"other{k}.png")
     assert re.search(r"none of \d images has a label of its name in .*train", refusal(raw, tmp_path))

@@ -180,7 +180,7 @@ def test_videos_are_found_by_suffix_and_hidden_files_are_not(tmp_path, capsys):
 
 def test_link_to_itself_is_refused(tmp_path):
     (tmp_path / "a.mp4").symlink_to("a.mp4")
-    with pytest.raises(UserError, match=r"a\.mp4 does not exist, or is a link to nowhere"):
+    with pytest.raises(UserError, match=r"a\.mp4 does not exist, or is a broken link"):
         prepare(FootageConfig(videos=str(tmp_path)), tmp_path / "footage")
 
 

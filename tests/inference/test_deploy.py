@@ -133,7 +133,7 @@ def test_graphs_that_cannot_be_used_are_refused(model, video, tmp_path):
         (lambda: cf.load_model(tmp_path / "other.onnx"), "does not exist"),
         (lambda: cf.predict(graph, image(SIZE)), "cannot load the graph int8.onnx"),
         (lambda: graph.config, "can only predict"),
-        (lambda: export(graph, "onnx", tmp_path / "again.onnx"), "is exported already"),
+        (lambda: export(graph, "onnx", tmp_path / "again.onnx"), "is already an exported graph"),
     ):
         with pytest.raises(UserError, match=words):
             call()

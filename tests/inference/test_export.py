@@ -151,7 +151,7 @@ def test_user_errors_are_one_sentence(tmp_path, capsys, monkeypatch):
         ([tmp_path, "--out", tmp_path / "a.pt2"], "is not a model folder"),
         ([folder, "--out", tmp_path / "a.pt"], "must end in .pt2"),
         ([folder, "--out", tmp_path / "a.pt2", "--int8", tmp_path], "--int8 writes ONNX"),
-        ([adaptive, "--out", tmp_path / "a.pt2"], "key frames by threshold cannot be exported"),
+        ([adaptive, "--out", tmp_path / "a.pt2"], "chosen by a threshold cannot be exported"),
         ([folder, "--format", "onx", "--out", tmp_path / "a.onnx"], "did you mean 'onnx'"),
         ([folder, "--format", "half", "--labels", "--out", tmp_path / "a"], "are for graphs: leave them out"),
         ([folder, "--format", "onnx", "--out", tmp_path / "a.onnx"], "pip install onnx onnxscript onnxruntime"),

@@ -154,8 +154,8 @@ def test_a_broken_stream_is_opened_again_and_the_gap_stays_in_the_file(tmp_path,
         assert predict(address, tmp_path / "out.mp4", *options) == 0
     output = capsys.readouterr()
     assert "dropped 0 of 20 frames" in output.out
-    assert "was opened again 1 time" in output.err
-    assert "did not come back" in caplog.text
+    assert "was interrupted and reconnected once" in output.err
+    assert "could not be reconnected" in caplog.text
     gaps = np.diff(times(tmp_path / "out.mp4"))
     assert gaps[9] > 0.5
     assert np.delete(gaps, 9) == pytest.approx([1 / RATE] * 18, abs=0.002)
@@ -271,7 +271,7 @@ def test_a_receiver_that_restarts_gets_the_video_again(caplog):
         with StreamWriter(address, RATE, paced=True) as writer:
             for k in range(60 * RATE):
                 writer.add(gray(k), k / RATE)
-                if "takes the video again" in caplog.text:
+                if "was reconnected after" in caplog.text:
                     break
     assert times(io.BytesIO(received.getvalue()))
 

@@ -184,15 +184,15 @@ def video(tmp_path):
 
 def test_the_command_has_the_switch_and_says_when_it_is_on(folder, video, tmp_path, capsys):
     plain = predicted(video, folder, tmp_path / "a")
-    assert "is steady" not in capsys.readouterr().err
+    assert "uses temporal smoothing" not in capsys.readouterr().err
     steady = predicted(video, folder, tmp_path / "b", "--steady")
     assert not np.array_equal(plain, steady)
     annotate_model(folder, steady=True)
     capsys.readouterr()
     assert np.array_equal(predicted(video, folder, tmp_path / "c", "--no-steady"), plain)
-    assert "is steady" not in capsys.readouterr().err
+    assert "uses temporal smoothing" not in capsys.readouterr().err
     assert np.array_equal(predicted(video, folder, tmp_path / "d"), steady)
-    assert "note: the model is steady" in capsys.readouterr().err
+    assert "note: the model uses temporal smoothing" in capsys.readouterr().err
 
 
 def test_onnx_runtime_is_as_steady_as_torch(folder, video, tmp_path):

@@ -266,7 +266,7 @@ def test_an_archive_of_another_video(tmp_path: Path) -> None:
         (SomeVideo(size=(53, 37)), "size"),
         (SomeVideo(frames=(0, 1)), "frames"),
     ]:
-        with pytest.raises(UserError, match=f"does not fit video .* its {what} is"):
+        with pytest.raises(UserError, match=f"does not fit video .*its {what} is"):
             check_fits(archive, other)
 
 

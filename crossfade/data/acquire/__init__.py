@@ -36,7 +36,7 @@ class FolderConfig(BaseModel):
         for file in files:
             path = file.path(Path("root"))
             if path in taken:
-                raise ValueError(f"{file.url} would be written over another file: give one of them another 'to'")
+                raise ValueError(f"{file.url} would overwrite another file: give one of them another 'to'")
             taken.add(path)
         return files
 

@@ -41,7 +41,9 @@ DAMAGED = (
 
 UNREADABLE = {b"Rar!": "rar", b"7z\xbc\xaf": "7z", b"\x28\xb5\x2f\xfd": "zst"}
 """The magic bytes of unsupported archive formats, with the formats' names."""
-EXTRACT = "extract it with another program (7z, unar, tar) into this data set's `root`, and remove it from `archives`"
+EXTRACT_ADVICE = (
+    "extract it with another program (7z, unar, tar) into this data set's `root`, and remove it from `archives`"
+)
 
 
 @dataclass(frozen=True)
@@ -184,7 +186,7 @@ def open_archive(path: Path) -> Archive:
         ) from error
     for start, kind in UNREADABLE.items():
         if magic.startswith(start):
-            raise UserError(f"{path} is a {kind} archive, but only zip and tar files can be read: {EXTRACT}")
+            raise UserError(f"{path} is a {kind} archive, but only zip and tar files can be read: {EXTRACT_ADVICE}")
     try:
         archive: Archive = ZipArchive(path) if magic.startswith(b"PK") else TarArchive(path)
     except DAMAGED as error:
@@ -211,7 +213,7 @@ def read_text(archive: Archive, member: str) -> str:
 def damaged(archive: Archive, where: str, error: Exception) -> UserError:
     """Build the UserError for an archive whose reading failed at `where` with `error`."""
     if isinstance(error, NotImplementedError):  # a zip file may compress each member in another way
-        return UserError(f"{archive.path} is compressed in a way that cannot be read ({error}): {EXTRACT}")
+        return UserError(f"{archive.path} is compressed in a way that cannot be read ({error}): {EXTRACT_ADVICE}")
     return UserError(
         f"{archive.path} is truncated, damaged or encrypted at {where} ({error}): download it again; files that were "
         "extracted before are kept"

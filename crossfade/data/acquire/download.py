@@ -89,7 +89,7 @@ def download_files(files: Sequence[RemoteFile], root: Path, workers: int = 1) ->
     missing = [file for file, path in paths.items() if not (path.is_file() and sha256(path) == file.sha256)]
     if missing:
         with (
-            ProgressBar(f"downloading {len(missing)} files", None, "bytes") as bar,
+            ProgressBar(f"downloading {len(missing)} file{'s' * (len(missing) != 1)}", None, "bytes") as bar,
             ThreadPoolExecutor(max(1, min(workers, AT_ONCE, len(missing)))) as pool,
         ):
             for _ in pool.map(lambda file: _download(file, paths[file], bar.advance), missing):
@@ -102,7 +102,7 @@ def _download(file: RemoteFile, path: Path, done: Callable[[int], None]) -> None
     try:
         path.parent.mkdir(parents=True, exist_ok=True)
     except OSError as error:
-        raise _not_writable(path, error) from error
+        raise _not_writable_error(path, error) from error
     part = path.with_name(f".{path.name}.{file.sha256[:8]}.part")
     _download_part(file.url, path, part, done)
     found = sha256(part)
@@ -137,7 +137,7 @@ def _download_part(url: str, path: Path, part: Path, done: Callable[[int], None]
             reason: Exception = error
         except (OSError, http.client.HTTPException) as error:  # no network, a timeout, a lost connection
             if isinstance(error, OSError) and (error.filename is not None or error.errno in DISK_FULL):
-                raise _not_writable(path, error) from error
+                raise _not_writable_error(path, error) from error
             reason = error
         attempt, size = (0, _size(part)) if _size(part) > size else (attempt + 1, _size(part))
         if attempt >= ATTEMPTS:
@@ -148,7 +148,7 @@ def _download_part(url: str, path: Path, part: Path, done: Callable[[int], None]
         time.sleep(PAUSE * 2**attempt)
 
 
-def _not_writable(path: Path, error: OSError) -> UserError:
+def _not_writable_error(path: Path, error: OSError) -> UserError:
     return UserError(
         f"{path} cannot be written ({error.strerror}): free some space there, make the folder writable, or set this "
         "data set's `root` to another one; what was received is kept"

@@ -53,14 +53,14 @@ def extract_members(archives: Sequence[Archive], selected: Mapping[str, str], fo
     Raises:
         UserError: a member is a link, a device, a decompression bomb or damaged; or the disk is full.
     """
-    jobs, taken, total = _jobs(archives, selected, folder)
+    jobs, taken, total = _plan_jobs(archives, selected, folder)
     known = read_index(folder)
     new: dict[str, ExtractedFile] = {}
     edited: list[str] = []
     written = 0
     try:
         with (
-            ProgressBar(f"extracting {len(taken)} files", total, "bytes") as bar,
+            ProgressBar(f"extracting {len(taken)} file{'s' * (len(taken) != 1)}", total, "bytes") as bar,
             ThreadPoolExecutor(max(1, workers)) as pool,
         ):
             target = _Target(folder, selected, known, new, edited, bar.advance)
@@ -76,7 +76,9 @@ def extract_members(archives: Sequence[Archive], selected: Mapping[str, str], fo
                 write_index(folder, known | new)
         except UserError as error:  # the user may be allowed to write into the folder, but not beside it
             print(f"the next run will compare every file below {folder} with the archives again: {error}")
-    if edited:
+    if len(edited) == 1:
+        print(f"{folder / edited[0]} differs from the file in the archives and is kept: delete it to extract it again")
+    elif edited:
         print(
             f"{len(edited)} files below {folder} differ from those in the archives and are kept, first {min(edited)}: "
             "delete them to have them extracted again"
@@ -84,7 +86,7 @@ def extract_members(archives: Sequence[Archive], selected: Mapping[str, str], fo
     return written
 
 
-def _jobs(
+def _plan_jobs(
     archives: Sequence[Archive], selected: Mapping[str, str], folder: Path
 ) -> tuple[list[tuple[Archive, list[str]]], set[str], int]:
     """Check the members and the free space, then return the extraction jobs, their paths and total bytes."""
@@ -148,13 +150,13 @@ def _write_members(archive: Archive, names: list[str], to: _Target) -> int:
     current = "its beginning"
     written = 0
     try:
-        states = {m: _state(archive.members[m], to) for m in names}
+        states = {m: _classify_file(archive.members[m], to) for m in names}
         to.done(sum(archive.members[m].size for m, state in states.items() if state in ("same", "edited")))
         to.edited.extend(to.selected[m] for m, state in states.items() if state == "edited")
         for member, chunks in archive.read([m for m in names if states[m] in ("write", "compare")]):
             current = member.name
             path = to.folder / to.selected[member.name]
-            bounded = _bounded(archive, member, to, chunks)
+            bounded = _check_size(archive, member, to, chunks)
             if states[member.name] == "write":
                 with atomic_path(path) as temporary, temporary.open("wb") as file:
                     for chunk in bounded:
@@ -174,7 +176,7 @@ def _write_members(archive: Archive, names: list[str], to: _Target) -> int:
     return written
 
 
-def _bounded(archive: Archive, member: Member, to: _Target, chunks: Iterator[bytes]) -> Iterator[bytes]:
+def _check_size(archive: Archive, member: Member, to: _Target, chunks: Iterator[bytes]) -> Iterator[bytes]:
     """Yield a member's chunks, raising an error if they do not add up to its declared size."""
     size = 0
     for chunk in chunks:
@@ -190,7 +192,7 @@ def _bounded(archive: Archive, member: Member, to: _Target, chunks: Iterator[byt
 State = Literal["write", "same", "compare", "edited"]
 
 
-def _state(member: Member, to: _Target) -> State:
+def _classify_file(member: Member, to: _Target) -> State:
     """Classify a member's file: to be written, unchanged, to be compared by content, or edited by the user."""
     path = to.folder / to.selected[member.name]
     try:

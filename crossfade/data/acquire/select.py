@@ -74,8 +74,8 @@ def select_members(
     if not selected:
         first = next((member for archive in archives for member in archive.members), "no file at all")
         raise UserError(
-            f"nothing in {_paths_of(archives)} is needed; expected was {selection.expected}; the first file there is "
-            f"{first}: set this data set's `archives` to the right files"
+            f"nothing in {_paths_of(archives)} is needed by this data set (expected: {selection.expected}; the first "
+            f"file there is {first}): set this data set's `archives` to the right files"
         )
     return selected
 

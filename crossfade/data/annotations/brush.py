@@ -12,7 +12,7 @@ from numpy.typing import NDArray
 
 from crossfade.data.annotations.shapes import Size, to_runs
 
-_FIELDS = (3, 4, 8, 16)
+_LENGTH_FIELD_BITS = (3, 4, 8, 16)
 
 
 def decode(code: Sequence[int], size: Size) -> NDArray[np.bool_]:
@@ -45,12 +45,12 @@ def decode(code: Sequence[int], size: Size) -> NDArray[np.bool_]:
 
 def encode(mask: NDArray[np.bool_]) -> list[int]:
     """Encode a mask, (H, W), as the list of bytes that a result's `rle` holds."""
-    parts = [f"{4 * mask.size:032b}{8 - 1:05b}", *(f"{field - 1:04b}" for field in _FIELDS)]
-    longest = 1 << _FIELDS[-1]
+    parts = [f"{4 * mask.size:032b}{8 - 1:05b}", *(f"{field - 1:04b}" for field in _LENGTH_FIELD_BITS)]
+    longest = 1 << _LENGTH_FIELD_BITS[-1]
     for k, pixels in enumerate(to_runs(mask)):
         for start in range(0, 4 * pixels, longest):
             length = min(4 * pixels - start, longest)
-            choice = next(i for i, field in enumerate(_FIELDS) if length <= 1 << field)
-            parts.append(f"1{choice:02b}{length - 1:0{_FIELDS[choice]}b}{255 * (k % 2):08b}")
+            choice = next(i for i, field in enumerate(_LENGTH_FIELD_BITS) if length <= 1 << field)
+            parts.append(f"1{choice:02b}{length - 1:0{_LENGTH_FIELD_BITS[choice]}b}{255 * (k % 2):08b}")
     code: list[int] = np.packbits(np.frombuffer("".join(parts).encode(), np.uint8) - ord("0")).tolist()
     return code

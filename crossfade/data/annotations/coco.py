@@ -59,12 +59,13 @@ def _shapes(segmentation: Any) -> list[Shape]:
         if tuple(segmentation["size"]) != size:
             raise ValueError(f"a mask has the height and width {segmentation['size']}, and its image {list(size)}")
         counts = segmentation["counts"]
-        return Patch(from_runs(_expanded(counts) if isinstance(counts, str) else counts, size[::-1]).T)  # by columns
+        runs = _decode_run_lengths(counts) if isinstance(counts, str) else counts
+        return Patch(from_runs(runs, size[::-1]).T)  # COCO stores masks column by column
 
     return [decode]
 
 
-def _expanded(text: str) -> list[int]:
+def _decode_run_lengths(text: str) -> list[int]:
     """Decode compressed run lengths.
 
     Each character, less 48, holds five bits of a signed number, lowest first, and a sixth bit that says whether more

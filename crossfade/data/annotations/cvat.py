@@ -8,13 +8,13 @@ from xml.etree.ElementTree import Element, SubElement
 import numpy as np
 from numpy.typing import NDArray
 
-from crossfade.data.annotations.export import LARGEST, Annotations, Collector, Region, parse_color, stated_size
+from crossfade.data.annotations.export import MAX_IMAGE_PIXELS, Annotations, Collector, Region, parse_color, stated_size
 from crossfade.data.annotations.shapes import Patch, Shape, ellipse, from_runs, polygon, to_runs
 from crossfade.data.annotations.tree import Tree, understanding
 from crossfade.errors import UserError
 
 FORMAT = "CVAT XML"
-OVERLAPS = "the higher layer counts; within a layer, a correction counts over an imported mask"
+OVERLAPS = "the higher layer wins; within a layer, a correction overrides an imported mask"
 _UNCORRECTED = "predictions by crossfade"
 """Marks the files that `to_xml` writes, so that they are not taken for true labels. CVAT does not pass it on."""
 _NOT_DRAWN = {"box": "bounding boxes", "polyline": "polylines", "cuboid": "cuboids", "skeleton": "skeletons"}
@@ -99,8 +99,8 @@ def _read_tracks(root: Element, file: str, found: Collector) -> None:
         raise UserError(f"{found.tree.where(file)} has the tracks of several videos: export each task on its own")
     if frames and root.findtext("meta//mode") == "annotation":  # its frame numbers are positions in the task
         raise UserError(
-            f"{found.tree.where(file)} is a task of pictures in the format for video, which does not name them: export "
-            'it as "CVAT for images 1.1"'
+            f"{found.tree.where(file)} is an image task that was exported in the video format, which has no file "
+            'names: export it as "CVAT for images 1.1"'
         )
     size = stated_size(*(root.findtext(f"meta//original_size/{side}") for side in ("height", "width")))
     video = (root.findtext("meta//source") or "").rpartition(".")[0] or "frame"
@@ -130,6 +130,6 @@ def _shape(kind: str, values: Mapping[str, str]) -> Shape | None:
     if kind != "mask":
         return None
     top, left, height, width = (int(values[key]) for key in ("top", "left", "height", "width"))
-    if height * width > LARGEST:
+    if height * width > MAX_IMAGE_PIXELS:
         raise ValueError(f"a mask has {width}x{height} pixels")
     return lambda _: Patch(from_runs(values["rle"].split(","), (height, width)), top, left)

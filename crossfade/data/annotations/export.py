@@ -19,9 +19,9 @@ from crossfade.io.files import write_json, write_png
 from crossfade.validation import validated
 
 BACKGROUND = "background"
-LARGEST = 1 << 28
+MAX_IMAGE_PIXELS = 1 << 28
 """Largest number of pixels of an image."""
-SMALLER_ON_TOP = "the smaller one counts"
+SMALLER_ON_TOP = "the smaller one wins"
 """The rule for overlaps in formats that store no order; it keeps an object visible on the larger region around it."""
 
 _ROBOFLOW = re.compile(r"_(?:jpe?g|png|bmp|webp)\.rf\.[0-9a-zA-Z]{20,32}(?=\.\w+$|$)", re.IGNORECASE)
@@ -74,7 +74,7 @@ class Annotations:
         classes: the names of the classes, in the tool's order.
         colors: the colors that the tool shows them in, as far as the export states them.
         images: the images that have at least one region.
-        overlaps: which region counts where several overlap; None in formats in which they cannot.
+        overlaps: which region wins where several overlap; None in formats in which they cannot.
         left_out: {what was not read: how often it occurs}.
     """
 
@@ -110,7 +110,7 @@ class Annotations:
         `size` is the (H, W) of the picture. Raises a UserError if the export states another size, if neither is known,
         or if a region is damaged.
         """
-        size = _agreed_size(image, size)
+        size = _resolve_size(image, size)
         ids = {plain(name): k for k, name in enumerate(self._names(background))}
         with understanding(f"the annotation of {image.name} in {image.where}", self.format):
             regions = list(image.regions)
@@ -145,7 +145,7 @@ class Annotations:
         if self.overlaps:
             lines[-1] += f" Where regions overlap, {self.overlaps}."
         if self.left_out:
-            lines.append(f"Left out: {_counted(self.left_out)}.")
+            lines.append(f"Left out: {_format_counts(self.left_out)}.")
         return lines
 
     def _names(self, background: bool) -> list[str]:
@@ -201,12 +201,14 @@ class Collector:
         if not self._images:
             raise UserError(
                 f"{path} is in the format {self.format}, but has no polygons or masks "
-                f"({_counted(self.left_out) or 'it is empty'}): label the images with polygons or a brush, save, and "
-                "export them again"
+                f"({_format_counts(self.left_out) or 'it is empty'}): label the images with polygons or a brush, "
+                "save, and export them again"
             )
         if len(self._classes) >= IGNORE:
-            raise UserError(f"{path} has {len(self._classes)} classes: merge or remove some, so that 254 remain")
-        classes, images = tuple(self._classes.values()), _without_roboflow(list(self._images.values()))
+            raise UserError(
+                f"{path} has {len(self._classes)} classes: merge or remove some, so that at most 254 remain"
+            )
+        classes, images = tuple(self._classes.values()), _strip_roboflow_suffixes(list(self._images.values()))
         return Annotations(self.format, path, classes, self._colors, images, self.overlaps, dict(self.left_out))
 
 
@@ -224,7 +226,7 @@ def stated_size(height: str | float | None, width: str | float | None) -> Size |
     return size if min(size) > 0 else None
 
 
-def _agreed_size(image: AnnotatedImage, size: Size | None) -> Size:
+def _resolve_size(image: AnnotatedImage, size: Size | None) -> Size:
     if size is not None and image.size is not None and tuple(size) != image.size:
         raise UserError(
             f"{image.where} annotates {image.name} at {image.size[1]}x{image.size[0]} pixels, but the picture has "
@@ -233,12 +235,14 @@ def _agreed_size(image: AnnotatedImage, size: Size | None) -> Size:
     size = size or image.size
     if size is None:
         raise UserError(f"{image.where} does not state the size of {image.name}, and that picture is missing: add it")
-    if size[0] * size[1] > LARGEST:
-        raise UserError(f"{image.where} states {size[1]}x{size[0]} pixels for {image.name}, too many: correct the size")
+    if size[0] * size[1] > MAX_IMAGE_PIXELS:
+        raise UserError(
+            f"{image.where} states {size[1]}x{size[0]} pixels for {image.name}, which is too many: correct the size"
+        )
     return size[0], size[1]
 
 
-def _without_roboflow(images: list[AnnotatedImage]) -> tuple[AnnotatedImage, ...]:
+def _strip_roboflow_suffixes(images: list[AnnotatedImage]) -> tuple[AnnotatedImage, ...]:
     """Remove the endings that Roboflow adds to names, unless they tell augmented copies of one picture apart."""
     names = [_ROBOFLOW.sub("", image.name) for image in images]
     if len(set(map(without_suffix, names))) < len(names):
@@ -251,5 +255,5 @@ def _relative(name: str) -> str:
     return "/".join(part for part in re.split(r"[/\\]", name) if part.strip(".") and not part.endswith(":"))
 
 
-def _counted(counts: Mapping[str, int]) -> str:
+def _format_counts(counts: Mapping[str, int]) -> str:
     return "; ".join(f"{what}: {count}" for what, count in counts.items())

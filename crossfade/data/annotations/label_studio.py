@@ -17,12 +17,12 @@ from crossfade.data.annotations.tree import PICTURES, Tree, understanding
 from crossfade.errors import UserError
 
 FORMAT = "Label Studio JSON"
-OVERLAPS = "a correction counts over a prediction, and otherwise the later region counts"
-_HEIGHTS = {"prediction": 0, "prediction-changed": 1}
+OVERLAPS = "a correction overrides a prediction, and otherwise the later region wins"
+_Z_ORDER = {"prediction": 0, "prediction-changed": 1}
 """The order of regions by their `origin`. Whoever paints over a prediction seldom erases what is below."""
 _CLASS_KEYS = ("brushlabels", "polygonlabels", "ellipselabels", "labels")
-_UPLOADED = re.compile(r"^[0-9a-f]{8}-")
-_CACHED = re.compile(r"^[0-9a-f]{8}__")
+_UPLOAD_PREFIX = re.compile(r"^[0-9a-f]{8}-")
+_CACHE_PREFIX = re.compile(r"^[0-9a-f]{8}__")
 _LAYER = re.compile(r"(^|/)task-\d+-annotation-\d+-by-[^/]*\.(png|npy)$")
 
 
@@ -54,9 +54,9 @@ def original_names(names: Sequence[str]) -> list[str]:
 
     An upload gets eight random hexadecimal digits and a hyphen. If all prefixes are decimal, they are dates, and stay.
     """
-    files = [_CACHED.sub("", re.split(r"[/\\=]", unquote(name))[-1]) for name in names]
-    uploaded = any(_UPLOADED.match(file) and not file[:8].isdecimal() for file in files)
-    return [_UPLOADED.sub("", file) for file in files] if uploaded else files
+    files = [_CACHE_PREFIX.sub("", re.split(r"[/\\=]", unquote(name))[-1]) for name in names]
+    uploaded = any(_UPLOAD_PREFIX.match(file) and not file[:8].isdecimal() for file in files)
+    return [_UPLOAD_PREFIX.sub("", file) for file in files] if uploaded else files
 
 
 def to_task(picture: str, label: NDArray[np.uint8], classes: Sequence[str]) -> dict[str, Any]:
@@ -114,7 +114,7 @@ def _read_task(task: dict[str, Any], file: str, found: Collector) -> None:
         if "original_width" in result:  # relations and choices for the whole image have none
             merged.setdefault(result.get("id", k), {}).update({**result, **result["value"]})
     regions, size = [], None
-    for value in sorted(merged.values(), key=lambda value: _HEIGHTS.get(value.get("origin", ""), len(_HEIGHTS))):
+    for value in sorted(merged.values(), key=lambda value: _Z_ORDER.get(value.get("origin", ""), len(_Z_ORDER))):
         size = stated_size(value["original_height"], value["original_width"])
         name, shape = next((str(value[key][0]) for key in _CLASS_KEYS if value.get(key)), None), _shape(value, size)
         if shape is None:
@@ -123,7 +123,7 @@ def _read_task(task: dict[str, Any], file: str, found: Collector) -> None:
             found.left_out["regions without a class"] += 1
         else:
             regions.append(Region(name, shape))
-    name, original = _picture(task)
+    name, original = _image_names(task)
     found.add_image(name, size, regions, file, original)
 
 
@@ -141,12 +141,12 @@ def _shape(value: dict[str, Any], size: Size | None) -> Shape | None:
     return None
 
 
-def _picture(task: dict[str, Any]) -> tuple[str, str]:
+def _image_names(task: dict[str, Any]) -> tuple[str, str]:
     """Find the name of a task's picture in Label Studio, and the one that it had before."""
     for address in (value for value in task["data"].values() if isinstance(value, str)):
         parts = urlsplit(address)
         path = parse_qs(parts.query).get("d", [unquote(parts.path)])[0]
         if path.lower().endswith(PICTURES):
             uploaded = re.search(r"(^|/)upload/(\d+/)?([^/]+)$", path)
-            return path, _UPLOADED.sub("", uploaded[3]) if uploaded else path
+            return path, _UPLOAD_PREFIX.sub("", uploaded[3]) if uploaded else path
     raise ValueError(f"the data of task {task.get('id')} name no picture")

@@ -16,7 +16,7 @@ from crossfade.data.annotations.tree import Tree, understanding
 def read(tree: Tree) -> Annotations | None:
     """Read all LabelMe files of an export; None if there is none."""
     files = tree.matching(".json", rb'"shapes"\s*:\s*\[(?s:.*)"image(Path|Height)"')
-    found = Collector(tree, "LabelMe", "the later one counts")
+    found = Collector(tree, "LabelMe", "the later one wins")
     for file in files:
         content, regions = tree.json(file), []
         with understanding(tree.where(file), "LabelMe"):

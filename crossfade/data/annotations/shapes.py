@@ -44,7 +44,7 @@ def polygon(points: ArrayLike, relative: bool = False) -> Shape:
     if corners.size % 2 or not np.isfinite(corners).all():
         raise ValueError("the coordinates of a polygon are not pairs of numbers")
     corners = corners.reshape(-1, 2)
-    return lambda size: _filled(corners * size[::-1] if relative else corners, size)
+    return lambda size: _fill_polygon(corners * size[::-1] if relative else corners, size)
 
 
 def ellipse(x: float, y: float, radius_x: float, radius_y: float, degrees: float = 0.0) -> Shape:
@@ -54,7 +54,7 @@ def ellipse(x: float, y: float, radius_x: float, radius_y: float, degrees: float
     return polygon(np.stack([x + outline.real, y + outline.imag], axis=1))
 
 
-def _filled(corners: NDArray[np.float64], size: Size) -> Patch:
+def _fill_polygon(corners: NDArray[np.float64], size: Size) -> Patch:
     """Fill a polygon by scan lines. OpenCV and Pillow also fill the outline, which enlarges every region."""
     if len(corners) < 3:
         return Patch(np.zeros((0, 0), bool))

@@ -20,9 +20,9 @@ from crossfade.io.files import DAMAGED_ZIP
 from crossfade.io.text import decoded
 
 PICTURES = (".jpg", ".jpeg", ".png", ".bmp", ".tif", ".tiff", ".webp")
-SAMPLED = 20
+SAMPLED_FILES = 20
 """A folder's files of one suffix are passed over if none of this many is of the wanted format."""
-PEEKED = 1 << 16
+PEEKED_BYTES = 1 << 16
 """Number of bytes at each end of a file by which its format is recognized."""
 
 
@@ -82,8 +82,8 @@ class Tree:
         named = (name for name in self.names if name.lower().endswith(suffix))
         for _, group in groupby(named, key=lambda name: name.rpartition("/")[0]):
             files = list(group)
-            if any(re.search(pattern, self._ends(name)) for name in files[:: max(len(files) // SAMPLED, 1)]):
-                found += [name for name in files if re.search(pattern, self._ends(name))]
+            if any(re.search(pattern, self._read_ends(name)) for name in files[:: max(len(files) // SAMPLED_FILES, 1)]):
+                found += [name for name in files if re.search(pattern, self._read_ends(name))]
         return found
 
     def picture_at(self, path: str) -> str | None:
@@ -120,11 +120,11 @@ class Tree:
                 found.setdefault(stem, {}).setdefault(folder, name)
         return found
 
-    def _ends(self, name: str) -> bytes:
+    def _read_ends(self, name: str) -> bytes:
         with self._open(name) as file:
-            ends = file.read(PEEKED)
-            if len(ends) == PEEKED:
-                file.seek(max(file.seek(0, os.SEEK_END) - PEEKED, PEEKED))
+            ends = file.read(PEEKED_BYTES)
+            if len(ends) == PEEKED_BYTES:
+                file.seek(max(file.seek(0, os.SEEK_END) - PEEKED_BYTES, PEEKED_BYTES))
                 ends += file.read()
         return ends.replace(b"\0", b"").lstrip(b"\xef\xbb\xbf\xff\xfe")  # so that UTF-16 is recognized, too
 

@@ -59,10 +59,10 @@ def _read_labelmap(tree: Tree, file: str) -> Mapping[str, Color | None]:
                 if color:
                     red, green, blue = bytes(map(int, color.split(",")))
                     classes[name] = red, green, blue
-    return classes if any(classes.values()) else {name: _usual_color(k) for k, name in enumerate(classes)}
+    return classes if any(classes.values()) else {name: _voc_color(k) for k, name in enumerate(classes)}
 
 
-def _usual_color(index: int) -> Color:
+def _voc_color(index: int) -> Color:
     """Compute Pascal VOC's standard color for a class index, whose bits are spread over the three channels."""
     red, green, blue = (sum((index >> 3 * k + channel & 1) << 7 - k for k in range(3)) for channel in range(3))
     return red, green, blue
@@ -94,7 +94,7 @@ def _read_ids(tree: Tree, classes: Mapping[str, Color | None], file: str) -> NDA
                 f"'{first}' and '{second}' have the same color in {tree.where(file)}: give them different colors, or "
                 'export as "CVAT for images 1.1"'
             )
-        elif color != _usual_color(IGNORE):
+        elif color != _voc_color(IGNORE):
             raise UserError(f"{tree.where(file)} has the color {color}, which labelmap.txt lacks: add its class")
     return ids
 

@@ -17,7 +17,7 @@ from crossfade.errors import UserError
 from crossfade.io.text import read_text
 
 _FIRST_LINE = rb"\A\s*\d+(?:\.0*)?(?:[ \t]+-?[01](?:\.\d*)?(?:[eE]-?\d+)?(?=\s|\Z)){4}"
-_LISTS = ("classes.txt", "obj.names")
+_CLASS_FILES = ("classes.txt", "obj.names")
 
 
 def read(tree: Tree, names: Mapping[int, str | None] | None) -> Annotations | None:
@@ -30,9 +30,9 @@ def read(tree: Tree, names: Mapping[int, str | None] | None) -> Annotations | No
         file
         for file in tree.names
         if file.endswith(".txt") and file.rpartition("/")[0] in folders
-        if file in labels or tree.picture_at(_picture(file)) or _is_among_labels(file)
+        if file in labels or tree.picture_at(_image_path(file)) or _is_among_labels(file)
     ]
-    beside = list(_beside(tree))
+    beside = list(_read_metadata_files(tree))
     names = _class_names(beside) or names
     if not names:
         raise UserError(
@@ -43,7 +43,7 @@ def read(tree: Tree, names: Mapping[int, str | None] | None) -> Annotations | No
     for _, name in sorted(names.items()):
         if name is not None:
             found.add_class(name)
-    stated = [_picture(file) for file in files]
+    stated = [_image_path(file) for file in files]
     from_label_studio = any(name == "notes.json" and "Label Studio" in text for name, _, text in beside)
     for file, name, original in zip(
         files, stated, original_names(stated) if from_label_studio else stated, strict=True
@@ -52,14 +52,14 @@ def read(tree: Tree, names: Mapping[int, str | None] | None) -> Annotations | No
     return found.result()
 
 
-def _picture(file: str) -> str:
+def _image_path(file: str) -> str:
     """Return the path, without a suffix, at which YOLO expects the picture of a label file."""
     return "/".join("images" if part == "labels" else part for part in file.removesuffix(".txt").split("/"))
 
 
 def _is_among_labels(file: str) -> bool:
     *folders, name = file.split("/")
-    return "labels" in folders and name not in _LISTS
+    return "labels" in folders and name not in _CLASS_FILES
 
 
 def _regions(file: str, names: Mapping[int, str | None], found: Collector) -> Iterator[Region]:
@@ -81,25 +81,25 @@ def _regions(file: str, names: Mapping[int, str | None], found: Collector) -> It
                 yield Region(name, polygon(values[1:], relative=True))
 
 
-def _beside(tree: Tree) -> Iterator[tuple[str, str, str]]:
+def _read_metadata_files(tree: Tree) -> Iterator[tuple[str, str, str]]:
     """Yield (name, place, text) of the files that may describe the data set, the outermost of the export first.
 
     If the export is a data set's labels/, train/ or train/labels/, they are in the folders above it.
     """
     for file in sorted(tree.names, key=lambda file: file.count("/")):
-        if (name := file.rpartition("/")[2]) in (*_LISTS, "notes.json") or name.endswith((".yaml", ".yml")):
+        if (name := file.rpartition("/")[2]) in (*_CLASS_FILES, "notes.json") or name.endswith((".yaml", ".yml")):
             yield name, tree.where(file), tree.text(file)
     folder = tree.root.absolute()
     while not tree.is_archive and folder.name in ("labels", "train", "val", "valid", "test"):
         folder = folder.parent
-        for path in (folder / name for name in ("data.yaml", "dataset.yaml", *_LISTS, "notes.json")):
+        for path in (folder / name for name in ("data.yaml", "dataset.yaml", *_CLASS_FILES, "notes.json")):
             if path.is_file():
                 yield path.name, str(path), read_text(path)
 
 
 def _class_names(beside: Iterable[tuple[str, str, str]]) -> dict[int, str | None] | None:
     for file, where, text in beside:
-        if file in _LISTS:
+        if file in _CLASS_FILES:
             return {entry.get("id", k): entry["name"] or None for k, entry in enumerate(from_text(text, where))}
         with understanding(where, "YAML"):
             content = yaml.load(text, yaml.BaseLoader) if "names" in text else None  # a class "no" stays text

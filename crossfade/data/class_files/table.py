@@ -10,7 +10,7 @@ from crossfade.errors import UserError
 Entry = dict[str, Any]
 """One class: "name", and optionally "id", "color" and "also". Without the key "id", its position is its id."""
 
-NAMES = (
+NAME_HEADERS = (
     "name", "classname", "labelname", "categoryname", "class", "label", "names", "classnames", "classes", "labels",
     "category", "title",
 )  # fmt: skip
@@ -44,7 +44,7 @@ def parse_color(value: Any) -> list[int] | None:
 def is_title(cell: str) -> bool:
     """Return whether a cell is a common column header, such as "name", "id" or "color"."""
     key = plain(cell)
-    return key in (*NAMES, *_CHANNELS[0], *_CHANNELS[1]) or any(p.fullmatch(key) for p in (_ID, _NO_ID, _COLOR))
+    return key in (*NAME_HEADERS, *_CHANNELS[0], *_CHANNELS[1]) or any(p.fullmatch(key) for p in (_ID, _NO_ID, _COLOR))
 
 
 def from_table(rows: Sequence[Mapping[str, Any]], where: str) -> list[Entry]:
@@ -57,7 +57,7 @@ def from_table(rows: Sequence[Mapping[str, Any]], where: str) -> list[Entry]:
     columns = {key: [row.get(title) for row in rows] for key, title in titles.items()}
     filled = {key: [value for value in values if value not in (None, "")] for key, values in columns.items()}
     numeric = [key for key, values in filled.items() if values and None not in map(whole_number, values)]
-    name = next((key for key in NAMES if key in columns and key not in numeric), None)
+    name = next((key for key in NAME_HEADERS if key in columns and key not in numeric), None)
     if name is None or not all(isinstance(value, str) for value in filled[name]):
         raise UserError(f"{where} has no column or key with the names of the classes: call it `name`")
     entries: list[Entry] = [{"name": (value or "").strip()} for value in columns[name]]
@@ -71,9 +71,9 @@ def from_table(rows: Sequence[Mapping[str, Any]], where: str) -> list[Entry]:
             raise UserError(f"{where} gives '{entry['name']}' the color {value}: write it as #804080 or 128, 64, 128")
 
     for key in columns.keys() - numeric - {name}:
-        if _ID.fullmatch(key) and key not in NAMES and not _COLOR.fullmatch(key) and filled[key]:
+        if _ID.fullmatch(key) and key not in NAME_HEADERS and not _COLOR.fullmatch(key) and filled[key]:
             odd = next(value for value in filled[key] if whole_number(value) is None)
-            raise UserError(f"{where} has '{odd}' as `{titles[key]}`, which is no id: write a number from 0 to 255")
+            raise UserError(f"{where} has '{odd}' as `{titles[key]}`, which is not an id: write a number from 0 to 255")
     ids = _id_column({titles[key]: columns[key] for key in numeric if key not in channels}, where)
     for entry, value in zip(entries, ids, strict=False):
         entry["id"] = whole_number(value)

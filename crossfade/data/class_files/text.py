@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 from itertools import groupby, pairwise
 
-from crossfade.data.class_files.table import NAMES, Entry, from_table, is_title, parse_color, whole_number
+from crossfade.data.class_files.table import NAME_HEADERS, Entry, from_table, is_title, parse_color, whole_number
 from crossfade.data.label_space import VOID, plain
 from crossfade.errors import UserError
 
@@ -14,7 +14,7 @@ _TITLE = re.compile(r".*:|.*\b(classes|labels|categories)\b.*|(class|label)?[ _]
 _SKIPPED = re.compile(r"[\s,;|:+=\"-]*|\s*\"?(#(?![0-9a-f]{6}\b)|//|```|sep=).*", re.IGNORECASE)
 _CELL = re.compile(r'\s*"([^"]*)"|([^,;:\t|]+)')
 _NUMBER = r"[-+]?\d+(?:\.\d+)?(?:[eE][-+]\d+)?%?"
-_FORMS = "write each line as `road`, `7 road` or `road, 128, 64, 128`"
+_FORMAT_ADVICE = "write each line as `road`, `7 road` or `road, 128, 64, 128`"
 
 
 @dataclass
@@ -36,25 +36,25 @@ class _Line:
     is_enumerated: bool = False
     has_several_cells: bool = False
 
-    def error(self, where: str, problem: str, advice: str = _FORMS) -> UserError:
+    def error(self, where: str, problem: str, advice: str = _FORMAT_ADVICE) -> UserError:
         return UserError(f"line {self.number} of {where}, '{self.text.strip()[:80]}', {problem}: {advice}")
 
 
 def from_text(text: str, where: str) -> list[Entry]:
     """Parse a text file of classes; raises UserError if a line is not understood or is ambiguous."""
     lines = [(number, line) for number, line in enumerate(text.splitlines(), 1) if not _SKIPPED.fullmatch(line)]
-    table = _with_header([line for _, line in lines], where)
+    table = _parse_table([line for _, line in lines], where)
     if table is not None:
         return from_table(table, where) if table else []
     if len(lines) == 1 and "=" not in text:  # "road, sky, car"
         lines = [(lines[0][0], cell) for cell in re.split("[,;\t]", lines[0][1]) if cell.strip()]
-    parsed = [_take_apart(number, line, where) for number, line in lines]
+    parsed = [_parse_line(number, line, where) for number, line in lines]
     ignoring = [
         line for line in parsed if VOID.fullmatch(plain(line.name)) and (line.ids or line.also) and not line.runs
     ]
     classes = [line for line in parsed if line not in ignoring]
     _detach_last_numbers(classes)
-    classes = _without_titles(classes, where)
+    classes = _drop_titles(classes, where)
     _read_numbers(classes, where)
     has_ids = any(line.ids for line in classes)
     entries = []
@@ -67,7 +67,7 @@ def from_text(text: str, where: str) -> list[Entry]:
     return entries
 
 
-def _with_header(lines: Sequence[str], where: str) -> list[dict[str, str]] | None:
+def _parse_table(lines: Sequence[str], where: str) -> list[dict[str, str]] | None:
     """Parse the lines as a table and return its rows, or None if there is no header with a column of class names."""
     for start, header in enumerate(lines[:6]):  # a caption may stand above it
         delimiter = next((mark for mark in "\t;|, " if mark in header.strip(" ")), None)
@@ -77,18 +77,20 @@ def _with_header(lines: Sequence[str], where: str) -> list[dict[str, str]] | Non
         keys = [plain(title) for title in titles]
         if (
             (not rows and not all(map(is_title, titles)))
-            or not {*keys} & {*NAMES}
+            or not {*keys} & {*NAME_HEADERS}
             or any(re.search("[0-9]", key) for key in keys)
         ):
             continue
         rows = [row for row in rows if row != titles]
-        if delimiter == " " and (plain(header) in NAMES or not all(map(is_title, titles))):
+        if delimiter == " " and (plain(header) in NAME_HEADERS or not all(map(is_title, titles))):
             continue
         for row in rows:
             if any(row[len(titles) :]):
                 if delimiter == " " or len(row) - len(titles) >= 2:  # names with spaces, or colors without quotes
                     return None
-                raise UserError(f"{where} has more cells in the row '{delimiter.join(row)}' than titles: correct it")
+                raise UserError(
+                    f"{where} has more cells in the row '{delimiter.join(row)}' than in its header: correct it"
+                )
         repeated = next((title for title in titles if title and titles.count(title) > 1), None)
         if repeated:
             raise UserError(f"{where} has two columns that are called `{repeated}`: remove one of them")
@@ -101,7 +103,7 @@ def _cells(line: str, delimiter: str) -> list[str]:
     return [cell.strip().strip("'") for cell in row]
 
 
-def _take_apart(number: int, text: str, where: str) -> _Line:
+def _parse_line(number: int, text: str, where: str) -> _Line:
     """Parse a line into its class name, its numbers, a hex color, and the aliases or ids after an equals sign."""
     line = _Line(number, text)
     rest = re.sub(r"^\s*[-*•]\s+|\s+(#(?![0-9a-f]{6}\b)|//).*", "", text, flags=re.IGNORECASE).strip()
@@ -143,7 +145,7 @@ def _detach_last_numbers(lines: Sequence[_Line]) -> None:
             line.runs.append(found[2].split())
 
 
-def _without_titles(lines: list[_Line], where: str) -> list[_Line]:
+def _drop_titles(lines: list[_Line], where: str) -> list[_Line]:
     """Remove title lines above the first class; raises UserError if one could be a class, which would shift all ids."""
     first = next((k for k, line in enumerate(lines) if line.runs or line.ids or line.color), 0)
     has_ids = [line for line in lines if line.ids or any(len(run) != 3 for run in line.runs)]
@@ -170,7 +172,7 @@ def _read_numbers(lines: Sequence[_Line], where: str) -> None:
         for run in line.runs:
             numbers = [k for value in run if (k := whole_number(value)) is not None]
             if len(numbers) < len(run):
-                raise line.error(where, "has a number that is no id", "add a header such as `id,name,ratio`")
+                raise line.error(where, "has a number that is not an id", "add a header such as `id,name,ratio`")
             if len(run) == 4 and has_alpha and (len(line.runs) > 1 or not rising[0]):
                 numbers = numbers[:3]
             elif len(run) == 4 and rising[0] != rising[1]:
@@ -188,6 +190,6 @@ def _read_numbers(lines: Sequence[_Line], where: str) -> None:
         name = lines[0].name
         raise lines[0].error(
             where,
-            "may number the classes or give their ids",
+            "begins with a number that may be a list number or a class id",
             f"write `1 {name}` if its id is 1, or `{name}` if it is 0",
         )

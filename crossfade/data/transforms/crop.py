@@ -38,18 +38,18 @@ def draw_windows(clip: Clip, size: tuple[int, int], balanced: bool = False) -> W
     batch, (rows, columns), (height, width) = len(clip.names), clip.frames.shape[-2:], size
     if height > rows or width > columns:
         raise UserError(
-            f"the training's crop {list(size)} is larger than the frames {[rows, columns]}: choose a smaller one, or a "
-            "larger size for the domain pair"
+            f"the training crop {list(size)} is larger than the frames {[rows, columns]}: choose a smaller `crop`, or "
+            "a larger `size` for the domain pair"
         )
     if balanced and clip.labels is not None:
-        row, column = torch.tensor([_pixel_of_any_class(labels) for labels in clip.labels_now]).T
+        row, column = torch.tensor([_draw_class_balanced_pixel(labels) for labels in clip.labels_now]).T
         top, left = row - torch.randint(height, (batch,)), column - torch.randint(width, (batch,))
         return Windows(top.clamp(0, rows - height), left.clamp(0, columns - width), size)
     top = torch.randint(rows - height + 1, (batch,))
     return Windows(top, torch.randint(columns - width + 1, (batch,)), size)
 
 
-def _pixel_of_any_class(labels: Tensor) -> tuple[int, int]:
+def _draw_class_balanced_pixel(labels: Tensor) -> tuple[int, int]:
     """Draw the row and column of a pixel in `labels` (H, W), with all classes equally likely."""
     ids = labels[::GRID, ::GRID].cpu()
     weights = 1 / torch.bincount(ids.flatten(), minlength=IGNORE + 1).clamp(min=SPECK * ids.numel())

@@ -33,7 +33,7 @@ class GeometricConfig(BaseModel):
     scale: tuple[float, float] = (0.8, 1.5)
 
     @model_validator(mode="after")
-    def _ordered(self) -> "GeometricConfig":
+    def _check_scale(self) -> "GeometricConfig":
         if not 0.3 <= self.scale[0] <= self.scale[1] <= 4.0:
             raise ValueError(f"scale {self.scale} must be an increasing pair within [0.3, 4]")
         return self
@@ -56,7 +56,7 @@ def randomly_placed(clip: Clip, config: GeometricConfig) -> tuple[Clip, Placemen
     """Apply `geometric`, and also return the flips, zooms and shifts that were drawn."""
     placement = draw_placement(clip, config)
     if config.scale == (1, 1):
-        return _mirrored(clip, placement.mirror), placement
+        return _flip_clips(clip, placement.mirror), placement
     return transform(clip, *placement), placement
 
 
@@ -82,15 +82,15 @@ def transform(clip: Clip, mirror: Tensor, scale: Tensor, shift: Tensor) -> Clip:
     device = clip.frames.device
     mirror, scale, shift = mirror.to(device), scale.to(device), shift.to(device)
     if not may_be_any(scale != 1) and not may_be_any(shift != 0):
-        return _mirrored(clip, mirror)
+        return _flip_clips(clip, mirror)
     height, width = clip.frames.shape[-2:]
     sign = torch.where(mirror, -1.0, 1.0).to(scale)
     x = torch.arange(width, device=device, dtype=torch.float32) - (width - 1) / 2
     y = torch.arange(height, device=device, dtype=torch.float32) - (height - 1) / 2
     x = (sign / scale)[:, None] * x + shift[:, :1] + (width - 1) / 2
     y = (1 / scale)[:, None] * y + shift[:, 1:] + (height - 1) / 2
-    inside = _within(x, width, 0.5)[:, None, :] & _within(y, height, 0.5)[:, :, None]
-    covered = _within(x, width, 0.0)[:, None, :] & _within(y, height, 0.0)[:, :, None]
+    inside = _is_inside(x, width, 0.5)[:, None, :] & _is_inside(y, height, 0.5)[:, :, None]
+    covered = _is_inside(x, width, 0.0)[:, None, :] & _is_inside(y, height, 0.0)[:, :, None]
     across, down = (2 * x / (width - 1) - 1)[:, None, :], (2 * y / (height - 1) - 1)[:, :, None]
     grid = torch.stack(torch.broadcast_tensors(across, down), dim=-1)
     frames = _sample(clip.frames.flatten(1, 2), grid, "bilinear", "reflection").view_as(clip.frames)
@@ -109,7 +109,7 @@ def transform(clip: Clip, mirror: Tensor, scale: Tensor, shift: Tensor) -> Clip:
     return Clip(frames, labels, {pair: valid_inside(m, covered) for pair, m in optical_flow.items()}, clip.names)
 
 
-def _mirrored(clip: Clip, mirror: Tensor) -> Clip:
+def _flip_clips(clip: Clip, mirror: Tensor) -> Clip:
     """Flip the clips for which `mirror` is true, without interpolation."""
     if not may_be_any(mirror):
         return clip
@@ -131,7 +131,7 @@ def valid_inside(optical_flow: OpticalFlow, covered: Tensor | None = None) -> Op
     return OpticalFlow(optical_flow.flow, optical_flow.valid & within & (filled > 0.999))
 
 
-def _within(position: Tensor, size: int, margin: float) -> Tensor:
+def _is_inside(position: Tensor, size: int, margin: float) -> Tensor:
     return (position >= -margin) & (position <= size - 1 + margin)
 
 

@@ -69,7 +69,7 @@ def photometric_frames(frames: Tensor, config: PhotometricConfig) -> Tensor:
         return low + (high - low) * torch.rand(draws, device=device)
 
     with torch.autocast(device.type, enabled=False):
-        matrix, offset, gamma = _color_draws(uniform, config)
+        matrix, offset, gamma = _draw_color_jitter(uniform, config)
         sigma = uniform(*config.blur_sigma)
         sigma = torch.where(uniform(0, 1) < config.blur, sigma, 0.0)
         strength = uniform(0.0, config.noise)
@@ -77,15 +77,17 @@ def photometric_frames(frames: Tensor, config: PhotometricConfig) -> Tensor:
             matrix, offset, gamma, sigma, strength = (
                 value.repeat_interleave(length, 0) for value in (matrix, offset, gamma, sigma, strength)
             )
-        images = _recolored(images, matrix, offset, gamma)
+        images = _apply_color_jitter(images, matrix, offset, gamma)
         if config.blur > 0:
-            images = _blurred(images, sigma) if images.is_cpu else _blurred_at_once(images, sigma, config.blur_sigma)
+            images = _blur(images, sigma) if images.is_cpu else _blur_without_sync(images, sigma, config.blur_sigma)
         if config.noise > 0:
             images = (images + torch.randn(images.shape, device=device) * strength[:, None, None, None]).clamp(0, 1)
     return images.view_as(frames)
 
 
-def _color_draws(uniform: Callable[[float, float], Tensor], p: PhotometricConfig) -> tuple[Tensor, Tensor, Tensor]:
+def _draw_color_jitter(
+    uniform: Callable[[float, float], Tensor], p: PhotometricConfig
+) -> tuple[Tensor, Tensor, Tensor]:
     """Draw color matrices (N, 3, 3), offsets relative to the mean brightness (N,) and gamma exponents (N,)."""
     happens = uniform(0, 1) < p.probability
     brightness, contrast, saturation = (
@@ -112,7 +114,7 @@ def hue_saturation_matrix(angle: Tensor, saturation: Tensor) -> Tensor:
     return to_rgb @ turn @ to_yiq
 
 
-def _recolored(images: Tensor, matrix: Tensor, offset: Tensor, gamma: Tensor) -> Tensor:
+def _apply_color_jitter(images: Tensor, matrix: Tensor, offset: Tensor, gamma: Tensor) -> Tensor:
     mean = images.mean(dim=(1, 2, 3))
     changed = torch.einsum("bij,bjhw->bihw", matrix.to(images.dtype), images) + (offset * mean)[:, None, None, None]
     changed = changed.clamp(0, 1)
@@ -121,7 +123,7 @@ def _recolored(images: Tensor, matrix: Tensor, offset: Tensor, gamma: Tensor) ->
     return changed.clamp_min(1e-6).pow(gamma[:, None, None, None])
 
 
-def _blurred(images: Tensor, sigma: Tensor) -> Tensor:
+def _blur(images: Tensor, sigma: Tensor) -> Tensor:
     """Blur the images whose sigma (N,), in pixels, is above 0."""
     chosen = torch.nonzero(sigma > 0).flatten()
     if len(chosen) == 0:
@@ -133,8 +135,8 @@ def _blurred(images: Tensor, sigma: Tensor) -> Tensor:
     return images.index_copy(0, chosen, gaussian_blur2d(images[chosen], (size, size), spread))
 
 
-def _blurred_at_once(images: Tensor, sigma: Tensor, sigma_range: tuple[float, float]) -> Tensor:
-    """Compute the same as `_blurred` without reading `sigma` on the host, by filtering all images."""
+def _blur_without_sync(images: Tensor, sigma: Tensor, sigma_range: tuple[float, float]) -> Tensor:
+    """Compute the same as `_blur` without reading `sigma` on the host, by filtering all images."""
     from kornia.filters import filter2d_separable
 
     radius = math.ceil(2 * max(sigma_range))

@@ -30,7 +30,7 @@ class TargetStyleConfig(BaseModel):
     amplitude: tuple[float, float] = (0.005, 0.05)
 
     @model_validator(mode="after")
-    def _ordered(self) -> "TargetStyleConfig":
+    def _check_amplitude(self) -> "TargetStyleConfig":
         if not 0.0 <= self.amplitude[0] <= self.amplitude[1] <= 0.5:
             raise ValueError(f"amplitude {self.amplitude} must be an increasing pair within [0, 0.5]")
         return self
@@ -79,9 +79,9 @@ def match_histograms(frames: Tensor, template: Tensor) -> Tensor:
     Frames are (B, T, 3, H, W) and templates (B, 3, h, w) in [0, 1], read at 256 levels; the result has no gradient.
     """
     batch = frames.shape[0]
-    levels = _levels(frames).movedim(2, 1).reshape(batch * 3, -1)
-    target = _levels(template).reshape(batch * 3, -1)
-    table = matching_table(_counts(levels), _counts(target)) / (LEVELS - 1)
+    levels = _quantize(frames).movedim(2, 1).reshape(batch * 3, -1)
+    target = _quantize(template).reshape(batch * 3, -1)
+    table = matching_table(_histogram(levels), _histogram(target)) / (LEVELS - 1)
     changed = table.to(frames.dtype).gather(1, levels)
     return changed.view(batch, 3, *frames.shape[1:2], *frames.shape[3:]).movedim(1, 2).contiguous()
 
@@ -97,11 +97,11 @@ def transfer_color(frames: Tensor, template: Tensor, probability: float) -> Tens
     return torch.where(happens.view(-1, 1, 1, 1, 1), changed, frames)
 
 
-def _levels(image: Tensor) -> Tensor:
+def _quantize(image: Tensor) -> Tensor:
     return (image.clamp(0, 1) * (LEVELS - 1)).round().long()
 
 
-def _counts(levels: Tensor) -> Tensor:
+def _histogram(levels: Tensor) -> Tensor:
     counts = torch.zeros(len(levels), LEVELS, dtype=torch.long, device=levels.device)
     return counts.scatter_add_(1, levels, torch.ones_like(levels))
 

@@ -21,7 +21,7 @@ from crossfade.data.video.hdr import TRANSFERS, tone_map
 
 
 def main_stream(container: InputContainer, packets: int) -> int:
-    """Return the index of the largest video stream, ignoring cover images; reads up to so many `packets`."""
+    """Return the index of the largest video stream, ignoring cover images; reads at most `packets` packets."""
     streams = container.streams.video
     if len(streams) == 1:
         return 0
@@ -34,19 +34,19 @@ def decode(container: InputContainer, stream: VideoStream) -> Iterator[VideoFram
     graph: Graph | None = None
     with suppress(av.FFmpegError):  # callers tell from the frames whether the end came early
         for packet in container.demux(stream):
-            for frame in _frames(packet):
+            for frame in _decode_packet(packet):
                 frame.pts = frame.best_effort_timestamp
                 if graph is None and frame.interlaced_frame:
                     graph = Graph()
                     source = graph.add_buffer(stream)
                     graph.link_nodes(source, graph.add("bwdif", "send_frame:deint=interlaced"), graph.add("buffersink"))
                     graph.configure()
-                yield from [frame] if graph is None else _filtered(graph, frame)
+                yield from [frame] if graph is None else _run_filter(graph, frame)
     if graph is not None:
-        yield from _filtered(graph, None)
+        yield from _run_filter(graph, None)
 
 
-def _frames(packet: Packet) -> list[VideoFrame]:
+def _decode_packet(packet: Packet) -> list[VideoFrame]:
     """Decode a packet; a damaged one is skipped, as players do."""
     try:
         return packet.decode()
@@ -54,7 +54,7 @@ def _frames(packet: Packet) -> list[VideoFrame]:
         return []
 
 
-def _filtered(graph: Graph, frame: VideoFrame | None) -> Iterator[VideoFrame]:
+def _run_filter(graph: Graph, frame: VideoFrame | None) -> Iterator[VideoFrame]:
     """Push a frame (None at the end) into a filter, and yield the frames that are ready."""
     graph.push(frame)
     with suppress(av.BlockingIOError, av.EOFError):  # it waits for the next frame, or has ended

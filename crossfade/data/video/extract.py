@@ -75,7 +75,8 @@ def check_shift(
         )
     if best != 0 and difference.get(0, np.inf) > 1.2 * difference[best]:
         raise UserError(
-            f"{video}: its stills are nearest to the frames {best:+d} from those they belong to: {remedy(best)}"
+            f"{video}: its stills best match the frames at an offset of {best:+d} from the expected ones: "
+            f"{remedy(best)}"
         )
 
 

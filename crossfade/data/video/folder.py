@@ -22,7 +22,7 @@ _NO_PHOTO = re.compile(
     r"normals?|thumb\w*|preview\w*|overlay\w*|heatmap\w*)",
     re.IGNORECASE,
 )
-"""Words in the names of pictures that are no photos."""
+"""Words in the names of images that are not photos."""
 
 
 class _Kind(NamedTuple):
@@ -49,7 +49,7 @@ def frame_files(folder: Path) -> tuple[list[Path], list[Path]]:
     files = files_with_suffix(folder, IMAGE_SUFFIXES)
     shown: dict[_Kind, dict[str, Path]] = defaultdict(dict)
     kinds_of: dict[str, set[_Kind]] = defaultdict(set)
-    for file, (frame, kind) in zip(files, _split(files), strict=True):
+    for file, (frame, kind) in zip(files, _parse_names(files), strict=True):
         shown[kind][frame] = file
         kinds_of[frame].add(kind)
     rivals = sorted(
@@ -70,7 +70,7 @@ def frame_files(folder: Path) -> tuple[list[Path], list[Path]]:
     return in_order([file for file in files if file not in others]), sorted(others)
 
 
-def _split(files: Sequence[Path]) -> list[tuple[str, _Kind]]:
+def _parse_names(files: Sequence[Path]) -> list[tuple[str, _Kind]]:
     """Infer from the file names which frame each image shows, and which kind of image it is."""
     stems = {file.stem for file in files}
     owner: dict[str, str] = {}  # {"x_mask": "x"} where both exist

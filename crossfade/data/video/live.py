@@ -29,8 +29,8 @@ from crossfade.errors import UserError, unknown_name
 
 SCHEMES = ("rtsp", "rtsps", "rtmp", "rtmps", "http", "https", "tcp", "udp")
 """The protocols of the streams that can be read."""
-RECONNECT = 30.0
-"""Default for the seconds during which a broken stream is opened again."""
+DEFAULT_RECONNECT_SECONDS = 30.0
+"""Default time for which reconnecting to an interrupted stream is tried."""
 RETRY_INTERVAL = 0.5
 """Seconds between two attempts to open a stream."""
 OPEN_TIMEOUT, READ_TIMEOUT = 15.0, 5.0
@@ -71,7 +71,7 @@ class LiveVideo:
         source: an address, a camera's number or device file, or "-".
         drop_frames: whether to drop the frames that the consumer has no time for. None: yes, unless the source is a
             recording, such as an mp4 on a web server.
-        reconnect: seconds during which a stream or camera that broke off is opened again; may be infinite.
+        reconnect: seconds during which an interrupted stream or camera is reconnected; may be infinite.
 
     Attributes:
         title: the source without passwords, for messages.
@@ -88,7 +88,9 @@ class LiveVideo:
     size: tuple[int, int]
     rate: float | None
 
-    def __init__(self, source: str, drop_frames: bool | None = None, reconnect: float = RECONNECT) -> None:
+    def __init__(
+        self, source: str, drop_frames: bool | None = None, reconnect: float = DEFAULT_RECONNECT_SECONDS
+    ) -> None:
         if not reconnect >= 0:
             raise UserError(f"reconnect is {reconnect}: give a number of seconds, 0 or more")
         self.title = "standard input" if source == PIPE else f"camera {source}" if is_camera(source) else shown(source)
@@ -168,7 +170,7 @@ class LiveVideo:
         if not self._received:
             raise UserError(f"{self.title} cannot be read ({reason}): {self._advice()}")
         while self._reconnect and not self.recorded and not self._stopped:
-            _log.warning("%s broke off; trying to open it again for %g s", self.title, self._reconnect)
+            _log.warning("%s was interrupted; trying to reconnect for %g s", self.title, self._reconnect)
             received, deadline = self._received, time.monotonic() + self._reconnect
             while self._received == received:
                 with self._changed:
@@ -176,7 +178,7 @@ class LiveVideo:
                         return
                 reason = self._read_connection()
                 if self._received == received and time.monotonic() > deadline:
-                    _log.warning("%s did not come back (%s), so the video ends here", self.title, reason)
+                    _log.warning("%s could not be reconnected (%s), so the video ends here", self.title, reason)
                     return
 
     def _advice(self) -> str:
@@ -184,14 +186,14 @@ class LiveVideo:
         if self.title == "standard input":
             return "send a format that can be streamed, as with `ffmpeg … -f mpegts -`"
         if "format" in self._arguments:
-            return "check that it is connected, that you may use it, and that no other program does"
+            return "check that it is connected, that you have permission to use it, and that no other program uses it"
         return "check the address and the password, and that the stream is running"
 
     def _read_connection(self) -> str:
         """Open the source and read it to its end; return the reason in case no frame came."""
         try:
             container = av.open(**self._arguments)
-        except av.FFmpegError as error:  # it is not raised on, because it holds the address with its password
+        except av.FFmpegError as error:  # not re-raised, because it contains the address with its password
             return "no answer in time" if isinstance(error, av.ExitError) else str(error.strerror)
         with container:
             if not container.streams.video:
@@ -210,7 +212,7 @@ class LiveVideo:
         opened = time.monotonic()
         if self._received:
             self.reconnections += 1
-            _log.warning("%s is back after %.1f s", self.title, opened - self._last_received)
+            _log.warning("%s was reconnected after %.1f s", self.title, opened - self._last_received)
         else:
             self._first_received = self._last_received = opened
             self._describe(container, first, float(stream.guessed_rate or stream.average_rate or 0))
@@ -243,7 +245,7 @@ class LiveVideo:
             ended = f"{self.title} ended after {seconds:.1f} of its {stated:.1f} s"
             if own:
                 raise UserError(f"{ended}, so the results are incomplete: copy it to a file, and give that")
-            _log.warning("%s: the results are incomplete, unless the rest is sound only", ended)
+            _log.warning("%s: the results are incomplete, unless the rest is audio only", ended)
 
     def _describe(self, container: InputContainer, first: VideoFrame, rate: float) -> None:
         """Set the attributes from the first frame."""

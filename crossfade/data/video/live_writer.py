@@ -14,7 +14,7 @@ import numpy as np
 from av.video.stream import VideoStream
 
 from crossfade.data.video.addresses import PIPE, scheme, shown
-from crossfade.data.video.live import READ_TIMEOUT, RECONNECT, RETRY_INTERVAL
+from crossfade.data.video.live import DEFAULT_RECONNECT_SECONDS, READ_TIMEOUT, RETRY_INTERVAL
 from crossfade.data.video.writer import (
     ENCODERS,
     FAST_CODEC,
@@ -60,7 +60,7 @@ class _TimedVideo:
 class LiveFileWriter:
     """Records live video as a fragmented mp4; a context manager.
 
-    Live video cannot be made again, so the file is written in place and kept whatever happens. After a crash it plays
+    Live video cannot be replayed, so the file is written in place and kept whatever happens. After a crash it plays
     up to its last key frame. The arguments and errors are those of `VideoWriter`.
     """
 
@@ -105,9 +105,14 @@ class StreamWriter:
         UserError: the protocol is unknown, or standard output is a terminal.
     """
 
-    def __init__(self, address: str, rate: float, reconnect: float = RECONNECT, paced: bool = False) -> None:
+    def __init__(
+        self, address: str, rate: float, reconnect: float = DEFAULT_RECONNECT_SECONDS, paced: bool = False
+    ) -> None:
         if address == PIPE and sys.stdout.isatty():
-            raise UserError("'-' writes the video to standard output, which is a terminal: pipe it, as to `ffplay -`")
+            raise UserError(
+                "'-' writes the video to standard output, which is a terminal: pipe it into a program such as "
+                "`ffplay -`"
+            )
         if address != PIPE and scheme(address) not in CONTAINERS:
             raise unknown_name("protocol for writing", scheme(address), CONTAINERS)
         self._address, self._rate, self._reconnect = address, check_rate(rate), reconnect
@@ -135,12 +140,12 @@ class StreamWriter:
         now = time.monotonic()
         if reason is None:
             if self._broken_since is not None:
-                _log.warning("%s takes the video again after %.1f s", name, now - self._broken_since)
+                _log.warning("%s was reconnected after %.1f s", name, now - self._broken_since)
             self._origin, self._broken_since = self._origin or now - seconds, None
             return
         if self._origin is not None and self._broken_since is None:
             self._broken_since = now
-            _log.warning("%s broke off; trying to open it again for %g s", name, self._reconnect)
+            _log.warning("%s was interrupted; trying to reconnect for %g s", name, self._reconnect)
         if self._broken_since is None or now - self._broken_since >= self._reconnect:
             raise UserError(
                 f"{name} cannot be written ({reason}): check the address and the password, and that the receiver is "
@@ -153,7 +158,7 @@ class StreamWriter:
         try:
             self._video = self._video or _TimedVideo(self._open(frame), seconds)
             self._video.add(frame, seconds)
-        except av.FFmpegError as error:  # it is not raised on, because it holds the address with its password
+        except av.FFmpegError as error:  # not re-raised, because it contains the address with its password
             self._close()
             if self._address == PIPE:
                 raise OSError(error.errno, error.strerror) from None

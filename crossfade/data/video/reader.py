@@ -128,11 +128,14 @@ class FolderFrames(FrameSource):
                 "the folder to one size"
             )
         if others:
-            self.notes.append(f"left out {len(others)} other pictures of the same frames, first {others[0]}")
+            plural = "s" * (len(others) != 1)
+            self.notes.append(f"left out {len(others)} other picture{plural} of the same frames, first {others[0]}")
         if odd:
-            self.notes.append(f"left out {len(odd)} pictures of another size than the frames, first {odd[0]}")
+            plural = "s" * (len(odd) != 1)
+            self.notes.append(f"left out {len(odd)} picture{plural} of another size than the frames, first {odd[0]}")
         if damaged:
-            self.notes.append(f"left out {len(damaged)} damaged frames, first: {damaged[0]}")
+            plural = "s" * (len(damaged) != 1)
+            self.notes.append(f"left out {len(damaged)} damaged frame{plural}, first: {damaged[0]}")
         self._folder, self.files = folder, [file for file, size in sizes.items() if size == self.size]
         self.rate, self.count = None, len(self.files)
         self._stems = Counter(file.stem for file in self.files)
@@ -154,7 +157,7 @@ class FolderFrames(FrameSource):
                 try:
                     frame = read_image(self._folder, self.files[k].name)
                 except UserError as error:
-                    _log.warning("%s; the frame before is shown instead", error)
+                    _log.warning("%s; the previous frame is used instead", error)
                 yield k, None, frame
 
     def name(self, index: int) -> str:
@@ -199,7 +202,7 @@ class FileFrames(FrameSource):
         super().__init__()
         self._path, self._partly = path, partly
         if path.stat().st_size == 0:
-            raise UserError(f"{path} is empty: copy it again, if it should not be")
+            raise UserError(f"{path} is empty: copy it again")
         self._stream = 0
         self._conversions: list[str] = []
         container, _ = self._open()
@@ -219,7 +222,7 @@ class FileFrames(FrameSource):
             self._duration = (container.duration or 0) / av.time_base
             self.count = stream.frames or round(self._duration * (self.rate or 0)) or None
             self._stamp_unit = float(stream.time_base or 0)
-            self._to_rgb = RgbConverter(first, str(path), _spread_frames(container, stream))
+            self._to_rgb = RgbConverter(first, str(path), _sample_frames(container, stream))
             self.size, self._conversions = self._to_rgb.size, self._to_rgb.notes
             self.notes += self._conversions
             ratio = float(stream.sample_aspect_ratio or 0) or 1.0
@@ -229,15 +232,17 @@ class FileFrames(FrameSource):
         try:  # "file:" keeps FFmpeg from taking a colon in the name for the end of a protocol
             container = av.open(f"file:{self._path.absolute()}", options={"protocol_whitelist": "file"})
         except OSError as error:
-            raise UserError(f"{self._path} cannot be read ({error.strerror}): check its rights and the disk") from error
+            raise UserError(
+                f"{self._path} cannot be read ({error.strerror}): check its permissions and the disk"
+            ) from error
         except av.FFmpegError as error:
             raise UserError(
-                f"{self._path} holds no video that can be read: it is truncated, damaged or no video file; copy it "
+                f"{self._path} holds no video that can be read: it is truncated, damaged or not a video file; copy it "
                 "again, or convert it to mp4 if it plays elsewhere"
             ) from error
         if not container.streams.video:
             container.close()
-            raise UserError(f"{self._path} is sound only: give an mp4 or a folder of frames")
+            raise UserError(f"{self._path} contains only audio: give an mp4 or a folder of frames")
         stream = container.streams.video[self._stream]
         stream.thread_type = "AUTO"
         return container, stream
@@ -251,11 +256,11 @@ class FileFrames(FrameSource):
             return 0
         frames = list(stream.index_entries)
         if max((frame.pos + frame.size for frame in frames), default=0) > self._path.stat().st_size:
-            self._refuse(f"{self._path} is truncated")
+            self._report_damage(f"{self._path} is truncated")
         elif stream.codec_context.name != "rawvideo" and self._has_unwritten(
             [frames[k] for k in evenly_spaced(len(frames), PROBED)]
         ):
-            self._refuse(f"some frames of {self._path} were never written")
+            self._report_damage(f"some frames of {self._path} were never written")
         return sum(not frame.is_discard for frame in frames)
 
     def _has_unwritten(self, frames: Sequence[IndexEntry]) -> bool:
@@ -267,13 +272,13 @@ class FileFrames(FrameSource):
                     return True
         return False
 
-    def _refuse(self, damage: str) -> None:
+    def _report_damage(self, damage: str) -> None:
         if not self._partly:
-            raise UserError(f"{damage}: copy it again, or cut out the part that is whole")
+            raise UserError(f"{damage}: copy it again, or trim it to the undamaged part")
         self.notes = [damage, *self._conversions]
 
     def __iter__(self) -> Iterator[np.ndarray]:
-        for frame, _ in self._walk():
+        for frame, _ in self._decode_frames():
             yield self._to_rgb(frame)
 
     def sampled(self, rate: float) -> Iterator[tuple[int, float, np.ndarray]]:
@@ -281,7 +286,7 @@ class FileFrames(FrameSource):
         # Time stamps may be rounded to milliseconds, and to the file's own unit unless that is about a frame interval.
         rounding = max(1e-3, self._stamp_unit if 3 * self._stamp_unit * (self.rate or USUAL_RATE) < 1 else 0.0)
         due = 0.0
-        for k, (frame, seconds) in enumerate(self._walk()):
+        for k, (frame, seconds) in enumerate(self._decode_frames()):
             if seconds >= due - rounding:
                 yield k, seconds, self._to_rgb(frame)
                 due = (int((seconds + rounding) * rate) + 1) / rate
@@ -291,14 +296,14 @@ class FileFrames(FrameSource):
         left = {k for k in wanted if k >= 0}
         if not left:
             return
-        for k, (frame, seconds) in enumerate(self._walk()):
+        for k, (frame, seconds) in enumerate(self._decode_frames()):
             if k in left:
                 yield k, seconds, self._to_rgb(frame)
                 left.discard(k)
                 if not left:
                     return
 
-    def _walk(self) -> Iterator[tuple[VideoFrame, float]]:
+    def _decode_frames(self) -> Iterator[tuple[VideoFrame, float]]:
         """Yield each decoded frame with its time in seconds."""
         clock = Clock(self.rate)
         done, seconds = 0, 0.0
@@ -310,7 +315,7 @@ class FileFrames(FrameSource):
                 done += 1
                 yield frame, seconds
         if done < self._expected - 2:
-            self._refuse(f"{self._path} ends after {done} of its {self._expected} frames")
+            self._report_damage(f"{self._path} ends after {done} of its {self._expected} frames")
         elif not self._expected and self._duration > seconds + 1:  # no error, because the sound may be longer
             lasts = f"{self._path} should last {self._duration:.1f} s, and its last frame is at {seconds:.1f} s"
             self.notes = [f"{lasts}: copy it again if its end is missing", *self._conversions]
@@ -322,7 +327,7 @@ class FileFrames(FrameSource):
         return f"{index:06d}"
 
 
-def _spread_frames(container: InputContainer, stream: VideoStream) -> Iterator[VideoFrame]:
+def _sample_frames(container: InputContainer, stream: VideoStream) -> Iterator[VideoFrame]:
     """Yield up to eight frames from all over a file; none if its length is unknown or it cannot seek."""
     with suppress(av.FFmpegError):
         for k in range(1, 9 if container.duration else 0):
@@ -350,13 +355,11 @@ def open_frames(path: Path, partly: bool = False) -> FrameSource:
         raise UserError(f"{path} is neither a file nor a folder: save the video in a file first")
     elif is_address(address := str(path).replace(":/", "://", 1)):  # a Path drops the second slash
         raise UserError(
-            f"{shown(address)} is a stream, and a file is needed here: record it first. Only `predict` reads streams, "
-            "in Python from a str"
+            f"{shown(address)} is a stream, and a file is needed here: record it first. Only `predict` reads streams "
+            "(in Python, pass the address as a str)"
         )
     else:
-        raise UserError(
-            f"{path} does not exist, or is a link to nowhere: give a video file (mp4) or a folder of frames"
-        )
+        raise UserError(f"{path} does not exist, or is a broken link: give a video file (mp4) or a folder of frames")
     for note in [] if partly else source.notes:
         _log.warning("%s", note)
     return source

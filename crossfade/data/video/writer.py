@@ -29,7 +29,7 @@ ENCODERS = {
 LARGEST_FAST = 8191
 """Pixels of the longest side that `FAST_CODEC` stores."""
 LOWEST_RATE, HIGHEST_RATE = 0.01, 1000.0
-"""Frames per second."""
+"""The range of frame rates that can be written, in frames per second."""
 LARGEST_FRACTION = 65535
 """MPEG-4 stores a rate as a fraction of numbers up to this one."""
 
