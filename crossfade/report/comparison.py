@@ -13,7 +13,7 @@ from crossfade.io.files import read_json
 from crossfade.metrics.base import Number
 from crossfade.metrics.numbers import NUMBERS
 
-BASELINE, BOUND = "source_only", "oracle"
+BASELINE, ORACLE = "source_only", "oracle"
 """The names of the baseline recipe and of the upper bound, which is trained on the target's labels."""
 MIN_GAP = 0.01
 """The smallest mIoU gap between baseline and oracle of which a share is reported; dividing by less amplifies noise."""
@@ -110,13 +110,15 @@ class Comparison:
     @property
     def devices(self) -> str:
         """Name the devices on which speed was measured, with a warning if there are several."""
-        return _named({metrics["frames_per_second"]["device"] for metrics in self._metrics()})
+        names = {metrics["frames_per_second"]["device"] for metrics in self._metrics()}
+        # Stored metrics may spell one thread either way, and both mean the same device.
+        return _join_names({name.replace("(1 threads)", "(1 thread)") for name in names})
 
     @property
     def optical_flow(self) -> str | None:
         """Name the optical flow with which TC was measured, with a warning if there are several kinds."""
         known = {metrics["temporal_consistency"].get("optical_flow") for metrics in self._metrics()} - {None}
-        return _named({f"`{name}`" for name in known}) if known else None
+        return _join_names({f"`{name}`" for name in known}) if known else None
 
     def _metrics(self) -> list[Mapping[str, Any]]:
         return [metrics for recipe in self.recipes for metrics in recipe.runs.values()]
@@ -143,8 +145,8 @@ class Comparison:
 
         It is computed for each seed. It is unknown for the baseline and the oracle themselves, and without `has_gap`.
         """
-        base, bound = self.recipe(BASELINE), self.recipe(BOUND)
-        if base is None or bound is None or recipe.name in (BASELINE, BOUND) or not self.has_gap:
+        base, bound = self.recipe(BASELINE), self.recipe(ORACLE)
+        if base is None or bound is None or recipe.name in (BASELINE, ORACLE) or not self.has_gap:
             return Value.of([])
         fractions = []
         for seed in sorted(set(recipe.runs) & set(base.runs) & set(bound.runs)):
@@ -157,7 +159,7 @@ class Comparison:
     @property
     def has_gap(self) -> bool:
         """Return whether the oracle beats the baseline by at least `MIN_GAP` in every seed that both have."""
-        base, bound = self.recipe(BASELINE), self.recipe(BOUND)
+        base, bound = self.recipe(BASELINE), self.recipe(ORACLE)
         if base is None or bound is None:
             return False
         gaps = [gap for gap in _differences(bound, base, NUMBERS["miou"]) if gap is not None]
@@ -169,7 +171,7 @@ class Comparison:
         A recipe clearly beats another if it is better in every shared seed, of which there must be at least two, and
         the mean difference exceeds the sample standard deviation of the differences.
         """
-        return {a.name: [b.name for b in self.recipes if _clearly_better(a, b, number)] for a in self.recipes}
+        return {a.name: [b.name for b in self.recipes if _is_clearly_better(a, b, number)] for a in self.recipes}
 
     def best(self, number: Number) -> set[str]:
         """Return the names of the best recipes in a metric, excluding the oracle.
@@ -178,7 +180,7 @@ class Comparison:
         deviation is unknown, so only the best is returned.
         """
         sign = 1 if number.direction == "max" else -1
-        values = {r.name: r.value(number.name) for r in self.recipes if r.name != BOUND}
+        values = {r.name: r.value(number.name) for r in self.recipes if r.name != ORACLE}
         known = {name: value for name, value in values.items() if value.seeds}
         if not known:
             return set()
@@ -217,7 +219,7 @@ def read_results(
     if not metrics.is_dir():
         raise UserError(f"{metrics} is missing: evaluate a recipe of the pair '{pair}' first (dvc repro)")
     names = recipes if recipes is not None else sorted(f.name for f in metrics.iterdir() if f.is_dir())
-    ordered = sorted(names, key=lambda name: (name != BASELINE, name == BOUND))
+    ordered = sorted(names, key=lambda name: (name != BASELINE, name == ORACLE))
     rows = [_read_recipe(metrics / name, seeds) for name in ordered]
     if not rows:
         raise UserError(f"{metrics} has no metrics: evaluate a recipe of the pair '{pair}' first (dvc repro)")
@@ -237,7 +239,7 @@ def _read_recipe(folder: Path, seeds: Sequence[int] | None) -> Recipe:
     for file in sorted(folder.glob("seed-*.json")):
         number = file.stem.removeprefix("seed-")
         if not number.isdecimal():
-            raise UserError(f"{file} is not named seed-<number>.json: move it away")
+            raise UserError(f"{file} is not named seed-<number>.json: move it out of this folder")
         if seeds is not None and int(number) not in seeds:
             continue
         content = read_json(file)
@@ -304,7 +306,8 @@ def _smoothing_note(recipes: Sequence[Recipe]) -> list[str]:
     return [f"Evaluated with temporal smoothing along optical flow (steady): {', '.join(names)}."] if names else []
 
 
-def _named(names: set[str]) -> str:
+def _join_names(names: set[str]) -> str:
+    """Join the names of measurement conditions, with a warning if there is more than one."""
     return " and ".join(sorted(names)) + (", so rows are not comparable" if len(names) > 1 else "")
 
 
@@ -314,7 +317,7 @@ def _differences(a: Recipe, b: Recipe, number: Number) -> list[float | None]:
     return [_difference(number.read(a.runs[seed]), number.read(b.runs[seed])) for seed in seeds]
 
 
-def _clearly_better(a: Recipe, b: Recipe, number: Number) -> bool:
+def _is_clearly_better(a: Recipe, b: Recipe, number: Number) -> bool:
     sign = 1 if number.direction == "max" else -1
     known = [sign * difference for difference in _differences(a, b, number) if difference is not None]
     value = Value.of(known)

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from crossfade.metrics.numbers import NUMBERS
-from crossfade.report.comparison import BOUND, Comparison, Value
+from crossfade.report.comparison import ORACLE, Comparison, Value
 from crossfade.report.tables import Cell, Column, Row, Table, number_table
 
 GAP_FIGURE = "domain-gap.png"
@@ -26,39 +26,47 @@ SCORES = {
 
 def detail_tables(comparison: Comparison) -> list[Table]:
     """Build the detail tables, skipping those without data for this domain pair."""
-    makers = (_clear_differences, _temporal, _video, _key_frames, _gap, _rankings, _speed)
+    makers = (
+        _significance_table,
+        _temporal_consistency_table,
+        _video_consistency_table,
+        _key_frame_table,
+        _domain_gap_table,
+        _model_selection_table,
+        _speed_table,
+    )
     return [table for make in makers if (table := make(comparison)) is not None]
 
 
-def _clear_differences(comparison: Comparison) -> Table | None:
+def _significance_table(comparison: Comparison) -> Table | None:
     clear = {name: comparison.clearly_better(NUMBERS[name]) for name in COMPARED}
     if not any(worse for better in clear.values() for worse in better.values()):
         return None
     columns = [
         Column("recipe", words=True),
-        *(Column(f"clearly above in {title}", words=True) for title in COMPARED.values()),
+        *(Column(f"clearly beats in {title}", words=True) for title in COMPARED.values()),
     ]
     rows = [
-        Row([Cell(r.name), *(Cell(", ".join(clear[name][r.name]) or "–") for name in COMPARED)], r.name == BOUND)
+        Row([Cell(r.name), *(Cell(", ".join(clear[name][r.name]) or "–") for name in COMPARED)], r.name == ORACLE)
         for r in comparison.recipes
     ]
     notes = [
         "A recipe is listed if it is worse in every seed, and if the mean of the paired differences exceeds their "
-        "sample standard deviation. These seeds do not separate recipes that are not listed.",
+        "sample standard deviation. Otherwise these seeds show no clear difference.",
         "With three seeds this happens by chance in about one of ten comparisons: it is a hint, not a proof.",
     ]
-    caption = "Recipes that each recipe clearly exceeds"
+    caption = "The recipes that each recipe clearly beats"
     return Table("Clear differences between recipes", caption, columns, rows, notes)
 
 
-def _temporal(comparison: Comparison) -> Table | None:
+def _temporal_consistency_table(comparison: Comparison) -> Table | None:
     notes = [
-        "None of these measures whether the prediction is right: one class everywhere scores 100. Read them beside the "
-        "mIoU."
+        "None of these measures whether the prediction is correct: predicting one class everywhere scores 100. Read "
+        "them beside the mIoU."
     ]
     if comparison.optical_flow:
         notes.append(
-            f"Optical flow: {comparison.optical_flow}. TC: the previous prediction warped onto the "
+            f"Optical flow: {comparison.optical_flow}. TC: mIoU between the warped previous prediction and the "
             "current one, without occluded pixels. Agreement: the fraction of these pixels that keep their class. TC "
             "(VSPW) and TC (ETC): the published variants, which include occluded pixels and warp differently. The "
             "publications use other optical flow, so do not compare them with published numbers."
@@ -66,7 +74,7 @@ def _temporal(comparison: Comparison) -> Table | None:
     return number_table("Temporal consistency, %", comparison, "temporal", notes)
 
 
-def _video(comparison: Comparison) -> Table | None:
+def _video_consistency_table(comparison: Comparison) -> Table | None:
     notes = [
         "VC8, VC16: of the pixels whose true class stays the same over 8 or 16 frames, the fraction whose prediction "
         "stays the same, right or wrong: one class everywhere scores 100. (VSPW): as the published script computes it, "
@@ -79,7 +87,7 @@ def _video(comparison: Comparison) -> Table | None:
     return number_table("Video consistency over 8 and 16 frames, %", comparison, "video", notes)
 
 
-def _key_frames(comparison: Comparison) -> Table | None:
+def _key_frame_table(comparison: Comparison) -> Table | None:
     curves = {r.name: [run.get("miou_by_distance", {}) for run in r.runs.values()] for r in comparison.recipes}
     distances = sorted({distance for runs in curves.values() for run in runs for distance in run})  # below 10
     if not distances:
@@ -95,7 +103,7 @@ def _key_frames(comparison: Comparison) -> Table | None:
     return Table(title, "mIoU by the number of frames since the key frame", columns, rows, notes)
 
 
-def _gap(comparison: Comparison) -> Table | None:
+def _domain_gap_table(comparison: Comparison) -> Table | None:
     notes = [
         "Proxy A-distance between source and target: 0 if a linear classifier cannot separate the domains by the mean "
         "feature of a class in a frame, 2 if it always can. Classes come from the labels in the source and from the "
@@ -106,7 +114,7 @@ def _gap(comparison: Comparison) -> Table | None:
     return number_table("Domain gap", comparison, "gap", notes, figure=GAP_FIGURE)
 
 
-def _speed(comparison: Comparison) -> Table | None:
+def _speed_table(comparison: Comparison) -> Table | None:
     notes = [
         f"Frames per second on {comparison.devices}, one frame at a time; the parts are timed separately and added up. "
         "`crossfade predict` prepares frames while the network runs and may be faster. Other work on the machine slows "
@@ -124,17 +132,17 @@ def _speed(comparison: Comparison) -> Table | None:
     return number_table("Speed, frames/s", comparison, "speed", notes)
 
 
-def _rankings(comparison: Comparison) -> Table | None:
+def _model_selection_table(comparison: Comparison) -> Table | None:
     found = rankings(comparison)
     if not found:
         return None
     columns = [
-        Column("score", words=True),
+        Column("criterion", words=True),
         Column("ρ with mIoU"),
         Column("runs"),
         Column("selected run", words=True),
         Column("its mIoU %"),
-        Column("lost ↓"),
+        Column("regret ↓"),
     ]
     rows = []
     for r in found:
@@ -143,11 +151,11 @@ def _rankings(comparison: Comparison) -> Table | None:
         rows.append(Row([*map(Cell, texts)]))
     notes = [
         "Without target labels, one of these metrics has to select the model. ρ: Spearman's rank correlation with "
-        "mIoU; +1 = the same order, 0 = unrelated, −1 = reversed. Lost: mIoU points below the best run. "
-        f"`{BOUND}` is left out because it is trained on labels.",
-        "With few runs ρ is little more than chance.",
+        "mIoU; +1 = the same order, 0 = unrelated, −1 = reversed. Regret: mIoU points below the best run. "
+        f"`{ORACLE}` is left out because it is trained on labels.",
+        "With few runs, ρ is mostly noise.",
     ]
-    caption = "Label-free scores and the runs they would select"
+    caption = "Label-free metrics and the runs they would select"
     return Table("Model selection without labels", caption, columns, rows, notes)
 
 
@@ -178,7 +186,7 @@ def rankings(comparison: Comparison) -> list[Ranking]:
         [
             (f"{recipe.name} seed {seed}", metrics)
             for recipe in comparison.recipes
-            if recipe.name != BOUND
+            if recipe.name != ORACLE
             for seed, metrics in recipe.runs.items()
         ]
     )

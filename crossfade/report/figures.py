@@ -13,7 +13,7 @@ import numpy as np
 from crossfade.data.spacing import evenly_spaced
 from crossfade.io.files import atomic_path
 from crossfade.metrics.domain_gap import embed_in_plane
-from crossfade.report.comparison import BASELINE, BOUND, Comparison
+from crossfade.report.comparison import BASELINE, ORACLE, Comparison
 
 if TYPE_CHECKING:
     from matplotlib.figure import Figure
@@ -35,14 +35,14 @@ COLUMNS = 3
 """Number of panels per row in the figure of the domain gap."""
 SHOWN = 250
 """Number of feature vectors per domain in one t-SNE panel; more take longer and are no clearer."""
-SIDES = ("source", "target")
+DOMAINS = ("source", "target")
 
 
 def color_of(comparison: Comparison) -> dict[str, str]:
     """Assign each recipe the color that it has in all figures: gray for the baseline, dark for the oracle."""
-    contenders = [r.name for r in comparison.recipes if r.name not in (BASELINE, BOUND)]
+    contenders = [r.name for r in comparison.recipes if r.name not in (BASELINE, ORACLE)]
     colors = {name: PALETTE[k % len(PALETTE)] for k, name in enumerate(contenders)}
-    return {BASELINE: GRAY, BOUND: INK, **colors}
+    return {BASELINE: GRAY, ORACLE: INK, **colors}
 
 
 def miou_figure(comparison: Comparison) -> "Figure":
@@ -198,7 +198,7 @@ def read_clouds(comparison: Comparison, folders: Mapping[str, Path]) -> list[Clo
             continue
         metrics = recipe.runs[min(recipe.runs)]
         with np.load(path) as arrays:
-            first, adapted = (_cloud(arrays, metrics, when, recipe.name) for when in ("before", "after"))
+            first, adapted = (_read_cloud(arrays, metrics, when, recipe.name) for when in ("before", "after"))
         network = metrics.get("network") or first.target.tobytes()
         before.setdefault(network, ([], first))[0].append(recipe.name)
         if recipe.name != BASELINE:
@@ -210,8 +210,8 @@ def read_clouds(comparison: Comparison, folders: Mapping[str, Path]) -> list[Clo
     return [cloud for cloud in [*titled, *after] if cloud.can_be_shown]
 
 
-def _cloud(arrays: Mapping[str, np.ndarray], metrics: Mapping[str, Any], when: str, title: str) -> Cloud:
-    parts = (arrays[f"{when}_{side}_{part}"] for part in ("vectors", "classes") for side in SIDES)
+def _read_cloud(arrays: Mapping[str, np.ndarray], metrics: Mapping[str, Any], when: str, title: str) -> Cloud:
+    parts = (arrays[f"{when}_{side}_{part}"] for part in ("vectors", "classes") for side in DOMAINS)
     source, target, source_classes, target_classes = (part[evenly_spaced(len(part), SHOWN)] for part in parts)
     return Cloud(title, source, target, source_classes, target_classes, metrics.get("domain_gap", {}).get(when))
 

@@ -88,11 +88,11 @@ def environment() -> "Environment":
         trim_blocks=True,
         lstrip_blocks=True,
     )
-    environment.filters |= {"code": _code, "shade": shade, "data_uri": data_uri, "image_uri": image_uri}
+    environment.filters |= {"code": _mark_code, "shade": shade, "data_uri": data_uri, "image_uri": image_uri}
     return environment
 
 
-def _code(sentence: str) -> Markup:
+def _mark_code(sentence: str) -> Markup:
     """Escape a sentence for HTML and turn backtick spans into <code>; unmatched backticks stay as they are."""
     pieces = sentence.split("`")
     if len(pieces) % 2 == 0:

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 
 from crossfade.metrics.base import Number, TableName
 from crossfade.metrics.numbers import NUMBERS
-from crossfade.report.comparison import BASELINE, BOUND, MIN_GAP, Comparison, Recipe, Value
+from crossfade.report.comparison import BASELINE, MIN_GAP, ORACLE, Comparison, Recipe, Value
 
 
 @dataclass(frozen=True)
@@ -80,7 +80,7 @@ def results_table(comparison: Comparison) -> Table:
                 Cell(seeds_text(recipe.runs)),
                 Cell(checkpoint_text(recipe)),
             ],
-            bound=recipe.name == BOUND,
+            bound=recipe.name == ORACLE,
         )
         for recipe in comparison.recipes
     ]
@@ -157,7 +157,7 @@ def number_table(
     rows = []
     for recipe in comparison.recipes:
         values = [recipe.value(number.name).format(number.scale, number.digits) for number in numbers]
-        rows.append(Row([Cell(recipe.name), *map(Cell, values)], bound=recipe.name == BOUND))
+        rows.append(Row([Cell(recipe.name), *map(Cell, values)], bound=recipe.name == ORACLE))
     return Table(title, f"{title.split(', %')[0]} by recipe", columns, rows, notes, figure)
 
 
@@ -216,12 +216,12 @@ def checkpoint_text(recipe: Recipe) -> str:
 
 def result_sentence(comparison: Comparison) -> str:
     """Summarize the best recipe's gain in one sentence; the result is empty if there is nothing to compare."""
-    contenders = [r for r in comparison.recipes if r.name not in (BASELINE, BOUND) and r.miou.seeds]
+    contenders = [r for r in comparison.recipes if r.name not in (BASELINE, ORACLE) and r.miou.seeds]
     base = comparison.recipe(BASELINE)
     if comparison.recipes and not comparison.scored:
         return (
-            "The target has no labels, so accuracy is unknown; compare the label-free scores and watch the videos. To "
-            "measure it, label some frames, and name their folder as `labels` of the data set."
+            "The target has no labels, so accuracy is unknown; compare the label-free metrics and watch the videos. "
+            "To measure it, label some frames, and set `labels` of the data set to their folder."
         )
     if not contenders or base is None:
         return ""
@@ -234,7 +234,7 @@ def result_sentence(comparison: Comparison) -> str:
     sentence = f"{top.name} reaches {top.miou.format(100)} mIoU, {gain.format(100)} points above {BASELINE}"
     gap = comparison.gap_closed(top)
     if gap.seeds:
-        sentence += f", closing {gap.format(100, 0)} % of the gap to the {BOUND}"
+        sentence += f", closing {gap.format(100, 0)} % of the gap to the {ORACLE}"
     return sentence + "."
 
 
@@ -246,8 +246,8 @@ def results_notes(comparison: Comparison) -> list[str]:
     notes = [
         "± is the sample standard deviation over seeds. Bold marks the best value and those whose ± overlaps its own."
         if several
-        else "With one seed, differences of a few points may be chance; add seeds to measure the spread. Bold: the "
-        "best value."
+        else "With one seed, differences of a few points may be chance; add seeds to measure the spread. Bold marks "
+        "the best value."
     ]
     if not comparison.scored:
         notes.append(
@@ -258,14 +258,14 @@ def results_notes(comparison: Comparison) -> list[str]:
     elif comparison.recipe(BASELINE) is None:
         notes.append(f"No recipe is called `{BASELINE}`, so gains over it are unknown.")
     else:
-        notes.append(f"Gain: mIoU points above `{BASELINE}` of the same seed. Pixels: the pixel accuracy.")
+        notes.append(f"Gain: mIoU points above `{BASELINE}` of the same seed. Pixels: pixel accuracy.")
     if comparison.published:
         notes.append("Published: the mIoU stated by a paper or its code. All other numbers are measured here.")
-    if comparison.recipe(BOUND):
-        notes.append(f"`{BOUND}` is trained on the target's labels: an upper bound, not a competitor.")
+    if comparison.recipe(ORACLE):
+        notes.append(f"`{ORACLE}` is trained on the target's labels: an upper bound, not a competitor.")
         if comparison.scored and comparison.recipe(BASELINE) and not comparison.has_gap:
             notes.append(
-                f"`{BOUND}` is not at least {MIN_GAP * 100:g} mIoU point above `{BASELINE}` in every seed, so the "
+                f"`{ORACLE}` is not at least {MIN_GAP * 100:g} mIoU point above `{BASELINE}` in every seed, so the "
                 "share of the gap that a recipe closes is not shown."
             )
     if comparison.optical_flow:

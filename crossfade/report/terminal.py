@@ -29,15 +29,15 @@ def print_table(comparison: Comparison, console: Console | None = None) -> None:
     shown = list(range(len(table.columns)))
     optional = [k for k in shown if not table.columns[k].brief]
     unlimited = console.options.update(width=UNLIMITED)
-    while (width := console.measure(_draw(table, shown), options=unlimited).maximum) > console.width:
+    while (width := console.measure(_render_columns(table, shown), options=unlimited).maximum) > console.width:
         if not optional:
             console.width = width  # a narrow terminal wraps lines; no number is cut off
             break
         shown.remove(optional.pop())
     console.print(comparison.title, style="bold", highlight=False, markup=False)
-    console.print(_draw(table, shown))
+    console.print(_render_columns(table, shown))
     console.width = known
-    for line in _lines(comparison):
+    for line in _footer_lines(comparison):
         console.print(line, highlight=False, markup=False)
 
 
@@ -48,7 +48,7 @@ def table_text(comparison: Comparison) -> str:
     return "".join(f"{line.rstrip()}\n" for line in text.getvalue().splitlines())
 
 
-def _draw(table: Table, shown: list[int]) -> RichTable:
+def _render_columns(table: Table, shown: list[int]) -> RichTable:
     """Render the columns with the indices in `shown` as a rich table."""
     drawn = RichTable(box=box.SIMPLE_HEAD, pad_edge=False)
     for k in shown:
@@ -61,7 +61,7 @@ def _draw(table: Table, shown: list[int]) -> RichTable:
     return drawn
 
 
-def _lines(comparison: Comparison) -> list[str]:
+def _footer_lines(comparison: Comparison) -> list[str]:
     """Return the lines that follow the table: seeds, omitted recipes, notes and the summary."""
     seeds = sorted({seed for recipe in comparison.recipes for seed in recipe.runs})
     lines = [f"every recipe was trained with {seeds_text(seeds)}"] if len(seeds) == 1 else []

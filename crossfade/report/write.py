@@ -15,7 +15,7 @@ from crossfade.data.label_space import LabelSpace
 from crossfade.errors import UserError
 from crossfade.io.files import atomic_folder, read_json, write_png
 from crossfade.metrics.numbers import NUMBERS
-from crossfade.report.comparison import BASELINE, BOUND, Comparison, Recipe, Value
+from crossfade.report.comparison import BASELINE, ORACLE, Comparison, Recipe, Value
 from crossfade.report.details import GAP_FIGURE
 from crossfade.report.figures import gap_figure, read_clouds, save_figure, write_figures
 from crossfade.report.markdown import markdown
@@ -32,9 +32,9 @@ def write_report(comparison: Comparison, evaluations: Path, folder: Path, label_
     """
     shown = {r.name: evaluations / r.name / f"seed-{min(r.runs)}" for r in comparison.recipes}
     with atomic_folder(folder) as temporary:
-        confusions = {r.name: _confusion(evaluations / r.name, r) for r in comparison.recipes}
+        confusions = {r.name: _read_confusion(evaluations / r.name, r) for r in comparison.recipes}
         figures = write_figures(comparison, confusions, temporary / "figures") if comparison.recipes else []
-        rows = _rows(shown)
+        rows = _read_picture_rows(shown)
         strips = _write_strips(rows, temporary / "strips")
         videos = _copy_videos(comparison, shown, temporary / "videos")
         colors = {
@@ -42,7 +42,7 @@ def write_report(comparison: Comparison, evaluations: Path, folder: Path, label_
         }
         if clouds := read_clouds(comparison, shown):
             save_figure(gap_figure(clouds, list(label_space.classes), colors), temporary / "figures" / GAP_FIGURE)
-            figures.append((GAP_FIGURE, "Source and target in the networks' features"))
+            figures.append((GAP_FIGURE, "t-SNE of source and target features"))
         linked = [(f"figures/{name}", caption) for name, caption in figures if not name.startswith("confusion-")]
         (temporary / "comparison.md").write_text(markdown(comparison, [*linked, *strips]), encoding="utf-8")
         (temporary / "comparison.csv").write_text(csv_text(comparison), encoding="utf-8")
@@ -75,24 +75,24 @@ def _csv_row(comparison: Comparison, recipe: Recipe, seed: int) -> dict[str, obj
     return {
         "recipe": recipe.name,
         "seed": seed,
-        **{name: _number(number.read(metrics)) for name, number in NUMBERS.items()},
-        "published_miou": _mean(comparison.published_miou(recipe)),
-        "gap_closed": _mean(comparison.gap_closed(alone)),
+        **{name: _format_number(number.read(metrics)) for name, number in NUMBERS.items()},
+        "published_miou": _format_mean(comparison.published_miou(recipe)),
+        "gap_closed": _format_mean(comparison.gap_closed(alone)),
         "optical_flow": metrics["temporal_consistency"].get("optical_flow") or "",
         "checkpoint": checkpoint_text(alone),
-        **{f"iou_{name}": _number(metrics["iou"].get(name)) for name in comparison.classes},
+        **{f"iou_{name}": _format_number(metrics["iou"].get(name)) for name in comparison.classes},
     }
 
 
-def _mean(value: Value) -> str:
-    return _number(value.mean if value.seeds else None)
+def _format_mean(value: Value) -> str:
+    return _format_number(value.mean if value.seeds else None)
 
 
-def _number(value: float | None) -> str:
+def _format_number(value: float | None) -> str:
     return "" if value is None else f"{value:.6g}"
 
 
-def _confusion(folder: Path, recipe: Recipe) -> np.ndarray:
+def _read_confusion(folder: Path, recipe: Recipe) -> np.ndarray:
     """Read a recipe's confusion matrices and sum them over the seeds: (K, K) int64."""
     total: np.ndarray | None = None
     for seed in sorted(recipe.runs):
@@ -111,7 +111,7 @@ def _confusion(folder: Path, recipe: Recipe) -> np.ndarray:
     return total
 
 
-def _rows(folders: dict[str, Path]) -> list[PictureRow]:
+def _read_picture_rows(folders: dict[str, Path]) -> list[PictureRow]:
     """Collect the sample frames, each with its image, its label and every recipe's prediction (lowest seed)."""
     rows: dict[str, dict[str, np.ndarray]] = {}
     for recipe, folder in folders.items():
@@ -119,7 +119,7 @@ def _rows(folders: dict[str, Path]) -> list[PictureRow]:
             panels = rows.setdefault(strip["name"], {})
             for caption in ("frame", "truth", recipe):
                 if caption not in panels and caption in strip["panels"]:
-                    panels[caption] = _read(folder / strip["panels"][caption])
+                    panels[caption] = _read_image(folder / strip["panels"][caption])
     return [PictureRow(name, panels) for name, panels in rows.items()]
 
 
@@ -138,12 +138,12 @@ def _copy_videos(comparison: Comparison, folders: dict[str, Path], target: Path)
     ranked = sorted(comparison.recipes, key=lambda r: -(r.miou.mean if r.miou.seeds else 0.0))
     found = {r.name: folders[r.name] / "side_by_side.mp4" for r in ranked}
     found = {name: path for name, path in found.items() if path.is_file()}
-    wanted = [name for name in found if name not in (BASELINE, BOUND)] or list(found)
+    wanted = [name for name in found if name not in (BASELINE, ORACLE)] or list(found)
     target.mkdir()
     return {name: Path(shutil.copyfile(found[name], target / f"{name}.mp4")) for name in wanted}
 
 
-def _read(path: Path) -> np.ndarray:
+def _read_image(path: Path) -> np.ndarray:
     image = cv2.imread(str(path))
     if image is None:
         raise UserError(f"{path} is missing or damaged: evaluate the recipe again (dvc repro)")

@@ -280,9 +280,9 @@ def test_without_labels_the_report_shows_label_free_scores(tmp_path):
 def test_speeds_of_different_devices_are_noted_as_not_comparable():
     other = {**metrics(0.5), "frames_per_second": {"network": 300.0, "device": "NVIDIA H200"}}
     alike = Comparison("toy", [Recipe("a", {0: metrics(0.4), 1: metrics(0.5)})])
-    assert alike.devices == "toy (1 threads)"
+    assert alike.devices == "toy (1 thread)"
     apart = Comparison("toy", [Recipe("a", {0: metrics(0.4)}), Recipe("b", {0: other})])
-    assert apart.devices == "NVIDIA H200 and toy (1 threads), so rows are not comparable"
+    assert apart.devices == "NVIDIA H200 and toy (1 thread), so rows are not comparable"
 
 
 def test_temporal_consistency_by_different_optical_flow_is_noted_as_not_comparable(tmp_path):

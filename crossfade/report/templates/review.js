@@ -149,7 +149,7 @@ async function show(next, finished) {
 function fail(error) {
   const lost = error instanceof TypeError || error instanceof DOMException;
   $("error").textContent = lost
-    ? "The server does not answer. Your earlier answers are saved: run crossfade review again and open its new address."
+    ? "The server is not responding. Your earlier answers are saved: run crossfade review again and open its new address."
     : error.message;
   $("error").hidden = false;
 }
