@@ -23,7 +23,7 @@ from crossfade.cli.command import run
 from crossfade.data.clip import IGNORE
 from crossfade.data.images import read_label
 from crossfade.data.video.reader import open_frames
-from crossfade.review.estimate import FEWEST, GainEstimator
+from crossfade.review.estimate import MIN_ANSWERS, GainEstimator
 from crossfade.review.pictures import read_pictures
 from crossfade.review.predictions import PREDICTIONS, Predictions
 from crossfade.review.session import Review
@@ -135,10 +135,10 @@ def print_tables(found: dict[str, list[Paths]], truth: np.ndarray) -> None:
             signs = [_percent(right[abs(truth) >= least, :, n - 1]) for least in (5, 2)]
             error, margin = np.sqrt(((gains[..., n - 1] - true) ** 2).mean()), margins[..., n - 1].mean()
             fixed.append([name, str(n), *signs, f"{error:.1f}", f"± {margin:.1f}", _percent(holds[..., n - 1])])
-        sure = (abs(gains) > margins) & (np.arange(1, ANSWERS + 1) >= FEWEST)
+        sure = (abs(gains) > margins) & (np.arange(1, ANSWERS + 1) >= MIN_ANSWERS)
         last = np.where(sure.any(-1), sure.argmax(-1), ANSWERS - 1)[..., None]
         held, was_sure, was_right = (np.take_along_axis(each, last, -1) for each in (holds, sure, right))
-        shares = held, holds[..., FEWEST - 1 :].all(-1), was_sure & ~was_right
+        shares = held, holds[..., MIN_ANSWERS - 1 :].all(-1), was_sure & ~was_right
         stopping.append([name, *map(_percent, shares), f"{np.median(last[abs(truth) >= 5]) + 1:.0f}"])
     signs = ["right sign, gain ≥ 5", "gain ≥ 2"]
     print_table(["estimator", "answers", *signs, "RMS error", "90 % interval", "holds the truth"], fixed)

@@ -136,12 +136,12 @@ def _open_browser(address: str, private: Path) -> None:
 
 def _conclude(review: "Review") -> None:
     """Print the estimate, and record it in MLflow."""
-    from crossfade.review.estimate import FEWEST
+    from crossfade.review.estimate import MIN_ANSWERS
     from crossfade.tracking.reviews import record_review
 
     (model, baseline), frames = review.predictions.models, len(review.predictions.moments)
     if (estimate := review.estimate()) is None:
-        print(f"An estimate needs {FEWEST} answers with a class: the same command continues this review.")
+        print(f"An estimate needs {MIN_ANSWERS} answers with a class: the same command continues this review.")
     else:
         print(estimate.sentence(model.name, baseline.name))
     print(f"answers:       {len(review.answers())} on {frames} frames, in {review.file}")

@@ -1,1 +1,1 @@
-"""`crossfade review`: a person names the classes of a few points, which tells which of two models is better."""
+"""`crossfade review`: estimates which of two models is better from a few points that a person labels."""

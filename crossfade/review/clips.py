@@ -13,8 +13,8 @@ from crossfade.data.spacing import spread_evenly
 from crossfade.data.video.reader import FolderFrames, FrameSource, open_frames
 from crossfade.errors import UserError
 
-ROUNDING = 1e-4
-"""Times that differ by fewer seconds are the same."""
+TIME_TOLERANCE = 1e-4
+"""Timestamps that differ by less than this many seconds count as equal."""
 
 
 class Moment(NamedTuple):
@@ -42,12 +42,12 @@ class ClipAround:
 
 
 def spread_moments(videos: Sequence[tuple[Path, FrameSource]], count: int, rate: float) -> list[Moment]:
-    """Choose at most so many moments, evenly spaced over videos that are read at `rate` frames a second."""
+    """Choose at most `count` moments, evenly spaced over videos that are read at `rate` frames a second."""
     moments = []
     for path, source in videos:
         step = min(rate, source.rate or rate)
         seconds = ((source.count or sum(1 for _ in source)) - 1) / (source.rate or rate)
-        moments += [Moment(str(path.absolute()), k / step) for k in range(int(seconds * step + ROUNDING) + 1)]
+        moments += [Moment(str(path.absolute()), k / step) for k in range(int(seconds * step + TIME_TOLERANCE) + 1)]
     return spread_evenly(moments, count)
 
 
@@ -62,30 +62,32 @@ def read_clips(moments: Sequence[Moment], rate: float) -> Iterator[ClipAround]:
     reach = math.ceil(rate / 2)
     for video in dict.fromkeys(moment.video for moment in moments):
         if not Path(video).exists():
-            raise UserError(f"the review shows frames of {video}, which is not there: put it back, or link to it there")
+            raise UserError(f"the review needs {video}, which is missing: put it back, or create a link at that path")
         times = deque(sorted(moment.seconds for moment in moments if moment.video == video))
         window: deque[tuple[int, float, np.ndarray]] = deque(maxlen=2 * reach + 1)
-        for sampled in _sampled(open_frames(Path(video), partly=True), times, rate, reach):
+        for sampled in _sample_frames(open_frames(Path(video), partly=True), times, rate, reach):
             window.append(sampled)
-            if len(window) > reach and window[-1 - reach][1] >= times[0] - ROUNDING:
-                yield _take(video, window, times, reach)
+            if len(window) > reach and window[-1 - reach][1] >= times[0] - TIME_TOLERANCE:
+                yield _take_clip(video, window, times, reach)
                 if not times:
                     break
-        while times and window and window[-1][1] >= times[0] - ROUNDING:
-            yield _take(video, window, times, reach)
+        while times and window and window[-1][1] >= times[0] - TIME_TOLERANCE:
+            yield _take_clip(video, window, times, reach)
 
 
-def _take(video: str, window: Sequence[tuple[int, float, np.ndarray]], times: deque[float], reach: int) -> ClipAround:
-    """Cut the clip of the first of `times` out of the window, and remove all times that its frame stands for."""
-    center = next(k for k, (_, seconds, _) in enumerate(window) if seconds >= times[0] - ROUNDING)
+def _take_clip(
+    video: str, window: Sequence[tuple[int, float, np.ndarray]], times: deque[float], reach: int
+) -> ClipAround:
+    """Cut the clip of the first of `times` out of the window, and remove all times that fall on its frame."""
+    center = next(k for k, (_, seconds, _) in enumerate(window) if seconds >= times[0] - TIME_TOLERANCE)
     (index, seconds, _), first = window[center], max(0, center - reach)
-    while times and times[0] - ROUNDING <= seconds:
+    while times and times[0] - TIME_TOLERANCE <= seconds:
         times.popleft()
     frames = [frame for _, _, frame in window][first:]
     return ClipAround(Moment(video, round(seconds, 6)), index, frames, center - first)
 
 
-def _sampled(
+def _sample_frames(
     source: FrameSource, times: Sequence[float], rate: float, reach: int
 ) -> Iterator[tuple[int, float, np.ndarray]]:
     """Yield the frames as `FrameSource.sampled` does; of a folder, only those near the times are opened."""

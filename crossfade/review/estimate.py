@@ -21,15 +21,15 @@ from crossfade.evaluation.difference import in_words, sentence
 from crossfade.review.prior import NONE, OTHER, draw_truths
 from crossfade.review.strata import Strata
 
-MISSES = 0.1
-"""The share of reviews in which the interval may miss the true gain at some time."""
-FEWEST = 20
-"""The number of answers below which the estimate is mostly the prior's, and is neither shown nor used."""
-DRAWS, BATCH = 3000, 500
+ERROR_RATE = 0.1
+"""The probability α with which the confidence sequence may miss the true gain at any time in a review."""
+MIN_ANSWERS = 20
+"""The number of answers below which the prior dominates the estimate, which then is neither shown nor used."""
+PRIOR_DRAWS, DRAWS_PER_BATCH = 3000, 500
 """The number of draws from the prior, and of those that are in memory at once."""
-ASKED = 250
+MAX_SAMPLED_STRATA = 250
 """The largest number of strata that points are drawn from."""
-_SEEN = OTHER
+_OUTCOMES = OTHER
 """The number of outcomes that an answer is recorded as; the last one follows from these."""
 
 
@@ -39,8 +39,8 @@ class Estimate:
 
     Attributes:
         gain: in points of mIoU.
-        margin: the half width of the 90 % interval, which holds whenever the person stops.
-        answers: the number of answers that it rests on.
+        margin: half the width of the 90 % confidence interval, which is valid whenever the person stops.
+        answers: the number of answers that it is based on.
     """
 
     gain: float
@@ -49,7 +49,7 @@ class Estimate:
 
     @property
     def words(self) -> str:
-        """Say "better", "probably better", "no clear difference", "probably worse" or "worse"."""
+        """The conclusion: "better", "probably better", "no clear difference", "probably worse" or "worse"."""
         return in_words(self.gain, self.margin, self.is_clear)
 
     @property
@@ -74,39 +74,39 @@ class GainEstimator:
     def __init__(self, strata: Strata) -> None:
         """Compute the prior's mean and covariance, which takes about a second."""
         self._labels = strata.labels
-        self.asked = np.flatnonzero(strata.labels[:, 0] != strata.labels[:, 1])[:ASKED]
+        self.asked = np.flatnonzero(strata.labels[:, 0] != strata.labels[:, 1])[:MAX_SAMPLED_STRATA]
         rng, gains, parts = np.random.default_rng(0), [], []
-        for _ in range(DRAWS // BATCH):
-            draws = draw_truths(strata, BATCH, rng)
+        for _ in range(PRIOR_DRAWS // DRAWS_PER_BATCH):
+            draws = draw_truths(strata, DRAWS_PER_BATCH, rng)
             gains.append(draws.gains)
-            parts.append(draws.answers[:, self.asked, :_SEEN].reshape(BATCH, -1))
+            parts.append(draws.answers[:, self.asked, :_OUTCOMES].reshape(DRAWS_PER_BATCH, -1))
         gain, answers = np.concatenate(gains).astype(float), np.concatenate(parts).astype(float)
         self._gain, self._variance, self._mean = float(gain.mean()), float(gain.var()), answers.mean(0)
         answers -= self._mean
         self._covariance = answers.T @ answers / len(gain)
         self._with_gain = answers.T @ (gain - self._gain) / len(gain)
-        mean = self._mean.reshape(-1, _SEEN, 1)
+        mean = self._mean.reshape(-1, _OUTCOMES, 1)
         # The covariance of one answer around the probabilities of its stratum; 1e-6 is for outcomes that cannot occur.
-        self._noise = (mean + 1e-6) * np.eye(_SEEN) - mean * mean.mT - self._blocks()
+        self._noise = (mean + 1e-6) * np.eye(_OUTCOMES) - mean * mean.mT - self._covariance_blocks()
 
     def plan(self, count: int) -> np.ndarray:
-        """Choose the strata of so many points, each the one whose answer narrows the interval most.
+        """Choose the strata of `count` points, each the one whose answer narrows the interval most.
 
         There are none if the models agree everywhere.
         """
         if not len(self.asked):
             return self.asked
-        blocks, with_gain = self._blocks() + self._noise, self._with_gain.copy()
-        explained, chosen = np.zeros((count * _SEEN, len(with_gain))), []
+        blocks, with_gain = self._covariance_blocks() + self._noise, self._with_gain.copy()
+        explained, chosen = np.zeros((count * _OUTCOMES, len(with_gain))), []
         for k in range(count):
-            each = with_gain.reshape(-1, _SEEN, 1)
+            each = with_gain.reshape(-1, _OUTCOMES, 1)
             chosen.append(best := int((each * np.linalg.solve(blocks, each)).sum((1, 2)).argmax()))
-            own, earlier = slice(best * _SEEN, (best + 1) * _SEEN), explained[: k * _SEEN]
+            own, earlier = slice(best * _OUTCOMES, (best + 1) * _OUTCOMES), explained[: k * _OUTCOMES]
             whiten = np.linalg.inv(np.linalg.cholesky(blocks[best]))
             new = whiten @ (self._covariance[own] - earlier[:, own].T @ earlier)
-            explained[k * _SEEN : (k + 1) * _SEEN] = new
+            explained[k * _OUTCOMES : (k + 1) * _OUTCOMES] = new
             with_gain -= (whiten @ with_gain[own]) @ new
-            parts = new.T.reshape(-1, _SEEN, _SEEN)
+            parts = new.T.reshape(-1, _OUTCOMES, _OUTCOMES)
             blocks -= parts @ parts.mT
         return np.asarray(self.asked[chosen])
 
@@ -121,21 +121,21 @@ class GainEstimator:
             The gains (…, n) and their margins (n,) in points of mIoU.
         """
         asked, count = np.searchsorted(self.asked, strata), len(strata)
-        rows = (asked[:, None] * _SEEN + np.arange(_SEEN)).ravel()
+        rows = (asked[:, None] * _OUTCOMES + np.arange(_OUTCOMES)).ravel()
         covariance = self._covariance[np.ix_(rows, rows)]
-        covariance.reshape(count, _SEEN, count, _SEEN)[range(count), :, range(count)] += self._noise[asked]
+        covariance.reshape(count, _OUTCOMES, count, _OUTCOMES)[range(count), :, range(count)] += self._noise[asked]
         root = np.linalg.cholesky(covariance)
         matches = self._labels[strata] == answers[..., None]
         outcomes = np.where(answers == IGNORE, NONE, np.where(matches.any(-1), matches.argmax(-1), OTHER))
-        residuals = np.eye(OTHER + 1, _SEEN)[outcomes].reshape(-1, len(rows)) - self._mean[rows]
+        residuals = np.eye(OTHER + 1, _OUTCOMES)[outcomes].reshape(-1, len(rows)) - self._mean[rows]
         weights = solve_triangular(root, self._with_gain[rows], lower=True)
         moves = solve_triangular(root, residuals.T, lower=True).T * weights
-        gains = self._gain + moves.cumsum(1)[:, _SEEN - 1 :: _SEEN].reshape(answers.shape)
+        gains = self._gain + moves.cumsum(1)[:, _OUTCOMES - 1 :: _OUTCOMES].reshape(answers.shape)
         prior = max(self._variance, 1e-12)
-        variances = (prior - (weights**2).cumsum()[_SEEN - 1 :: _SEEN]).clip(1e-12)
-        return gains, np.sqrt(variances * (np.log(prior / variances) - 2 * math.log(MISSES)))
+        variances = (prior - (weights**2).cumsum()[_OUTCOMES - 1 :: _OUTCOMES]).clip(1e-12)
+        return gains, np.sqrt(variances * (np.log(prior / variances) - 2 * math.log(ERROR_RATE)))
 
-    def _blocks(self) -> np.ndarray:
+    def _covariance_blocks(self) -> np.ndarray:
         """Return the covariance of the outcomes' probabilities within each stratum, (S, 4, 4)."""
         count = len(self.asked)
-        return np.asarray(self._covariance.reshape(count, _SEEN, count, _SEEN)[range(count), :, range(count)])
+        return np.asarray(self._covariance.reshape(count, _OUTCOMES, count, _OUTCOMES)[range(count), :, range(count)])

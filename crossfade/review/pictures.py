@@ -16,9 +16,9 @@ from crossfade.review.clips import read_clips
 from crossfade.review.predictions import Predictions, thumbnail
 
 CACHE = ".clips.zip"
-STILL, MOVING = 1440, 540
-"""The largest heights of the frame that is asked about, which is enlarged, and of those around it."""
-CHANGED = 4.0
+MAX_STILL_HEIGHT, MAX_CLIP_HEIGHT = 1440, 540
+"""Maximum height in pixels of the frame to label, which the page magnifies, and of the frames around it."""
+MAX_THUMBNAIL_DIFFERENCE = 4.0
 """The mean difference of two thumbnails, in gray levels, above which they show different frames."""
 
 
@@ -38,13 +38,13 @@ def read_pictures(predictions: Predictions, folder: Path) -> list[Pictures]:
         UserError: a video is gone, or is not the one that was segmented.
     """
     try:
-        return _cached(folder / CACHE, predictions.id)
-    except DAMAGED_ZIP:  # or missing, or of other predictions
-        write_zip(folder / CACHE, _members(predictions))
-    return _cached(folder / CACHE, predictions.id)
+        return _read_cache(folder / CACHE, predictions.id)
+    except DAMAGED_ZIP:  # The cache may also be missing, or belong to other predictions.
+        write_zip(folder / CACHE, _encode_clips(predictions))
+    return _read_cache(folder / CACHE, predictions.id)
 
 
-def _cached(path: Path, name: str) -> list[Pictures]:
+def _read_cache(path: Path, name: str) -> list[Pictures]:
     with zipfile.ZipFile(path) as archive:
         return [
             Pictures(index, [archive.read(f"{k}-{n}.jpg") for n in range(count)], center)
@@ -52,15 +52,18 @@ def _cached(path: Path, name: str) -> list[Pictures]:
         ]
 
 
-def _members(predictions: Predictions) -> Iterator[tuple[str, bytes]]:
+def _encode_clips(predictions: Predictions) -> Iterator[tuple[str, bytes]]:
     positions, about = {moment: k for k, moment in enumerate(predictions.moments)}, {}
     with ProgressBar("reading the videos", len(positions)) as bar:
         for clip in read_clips(predictions.moments, predictions.rate):
             k, seen = positions.get(clip.moment), thumbnail(clip.frames[clip.center]).astype(float)
-            if k is None or np.abs(seen - predictions.thumbnails[k]).mean() > CHANGED:
+            if k is None or np.abs(seen - predictions.thumbnails[k]).mean() > MAX_THUMBNAIL_DIFFERENCE:
                 break
             for n, frame in enumerate(clip.frames):
-                yield f"{k}-{n}.jpg", jpeg_bytes(shrink(frame, STILL if n == clip.center else MOVING), 90)
+                yield (
+                    f"{k}-{n}.jpg",
+                    jpeg_bytes(shrink(frame, MAX_STILL_HEIGHT if n == clip.center else MAX_CLIP_HEIGHT), 90),
+                )
             about[k] = clip.index, len(clip.frames), clip.center
             bar.advance()
     if missing := [moment for moment, k in positions.items() if k not in about]:

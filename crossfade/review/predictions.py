@@ -25,12 +25,12 @@ from crossfade.review.clips import Moment, read_clips
 
 PREDICTIONS = "predictions.npz"
 """The name of the file in the folder of an adaptation or a review."""
-SIZE = (480, 640)
-"""About the height and width at which the predictions for other footage are compared."""
+COMPARISON_SIZE = (480, 640)
+"""The approximate height and width at which `predict_both` compares predictions."""
 
 
 class Reviewed(NamedTuple):
-    """One of the two models: what sentences call it, and its `fingerprint`."""
+    """One of the two models: its name in messages, and its `fingerprint`."""
 
     name: str
     fingerprint: str
@@ -46,9 +46,9 @@ class Predictions:
         colors: (K, 3) uint8 RGB.
         moments: where the frames are in the footage.
         rate: the frames per second at which the footage was read.
-        thumbnails: (N, 8, 8, 3) the frames, by which a video that has changed is noticed.
+        thumbnails: (N, 8, 8, 3) downscaled frames, to detect that a video has changed.
         labels: (2, N, H, W) uint8 class ids of the model and the baseline.
-        teacher: (N, H, W) those of a teacher, 255 where it has none; None without a teacher.
+        teacher: (N, H, W) the pseudo-labels of a teacher, 255 where it has none; None without a teacher.
     """
 
     models: tuple[Reviewed, Reviewed]
@@ -101,7 +101,7 @@ def thumbnail(frame: np.ndarray) -> np.ndarray:
 
 
 def last_labels(model: Model, frames: Sequence[np.ndarray], device: str | None) -> np.ndarray:
-    """Segment the last of some consecutive frames; only a model with a temporal module reads those before it."""
+    """Segment the last of some consecutive frames; only a model with a temporal module uses the earlier ones."""
     *_, last = segment(model.with_steady(False), frames[-1 - model.network.past :], device)
     return last.labels
 
@@ -119,13 +119,13 @@ def predict_both(
     with ProgressBar("segmenting the frames", len(moments)) as bar:
         for clip in read_clips(moments, rate):
             *_, frame = frames = clip.frames[: clip.center + 1]
-            size = size or fitted_size((frame.shape[0], frame.shape[1]), SIZE)
+            size = size or fitted_size((frame.shape[0], frame.shape[1]), COMPARISON_SIZE)
             labels.append([resize_labels(last_labels(each, frames, device), size) for each in models])
             found.append(clip.moment)
             thumbnails.append(thumbnail(frame))
             bar.advance()
     if not found:
-        raise UserError(f"{moments[0].video} ends before the frames that it should have: copy it again")
+        raise UserError(f"{moments[0].video} ends before the frames to review, so it may be truncated: copy it again")
     about = models[0].classes, models[0].colors, tuple(found), rate
     return Predictions((model, baseline), *about, np.stack(thumbnails), np.stack(labels, 1))
 

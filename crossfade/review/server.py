@@ -17,7 +17,7 @@ from pathlib import Path
 from typing import Any, final
 
 from crossfade.errors import UserError
-from crossfade.review.estimate import FEWEST
+from crossfade.review.estimate import MIN_ANSWERS
 from crossfade.review.pictures import Pictures
 from crossfade.review.session import Point, Review
 
@@ -34,7 +34,7 @@ HEADERS = {
     "X-Content-Type-Options": "nosniff",
     "Cache-Control": "no-store",
 }
-LONGEST = 1000
+MAX_BODY_BYTES = 1000
 """The largest number of bytes in the body of a request."""
 
 
@@ -71,16 +71,16 @@ class ReviewServer(ThreadingHTTPServer):
             "classes": predictions.classes,
             "colors": predictions.colors.tolist(),
             "rate": predictions.rate,
-            "point": self._shown(points[0]) if points else None,
-            "next": self._shown(points[1]) if points[1:] else None,
+            "point": self._describe_point(points[0]) if points else None,
+            "next": self._describe_point(points[1]) if points[1:] else None,
             "answers": len(answers),
             "last": answers[-1].label if answers else None,
-            "needed": max(0, FEWEST - sum(answer.label is not None for answer in answers)),
+            "needed": max(0, MIN_ANSWERS - sum(answer.label is not None for answer in answers)),
             "estimate": estimate and {**vars(estimate), "sentence": estimate.sentence(*names)},
         }
 
     def act(self, action: str, body: dict[str, Any]) -> None:
-        """Carry out "answer" or "undo", unless the page is behind, as a second tab is; it then only catches up."""
+        """Apply "answer" or "undo"; a request from an outdated page, such as a second tab, is ignored."""
         if body.get("answers") != len(self.review.answers()):
             return
         if action == "undo":
@@ -89,7 +89,7 @@ class ReviewServer(ThreadingHTTPServer):
             names = dict(enumerate(self.review.predictions.classes)) | {None: None}
             self.review.answer(points[0], self.pictures[points[0].frame].index, names[body["label"]])
 
-    def _shown(self, point: Point) -> dict[str, Any]:
+    def _describe_point(self, point: Point) -> dict[str, Any]:
         clip, (x, y) = self.pictures[point.frame], self.review.position(point)
         return {
             "id": self.review.points.index(point),
@@ -114,7 +114,7 @@ class _Handler(BaseHTTPRequestHandler):
             self._send((files("crossfade.report") / "templates" / name).read_bytes(), f"{kind}; charset=utf-8")
         elif route == "state":
             self._send_state()
-        elif (jpeg := self._jpeg(route)) is not None:
+        elif (jpeg := self._find_jpeg(route)) is not None:
             self._send(jpeg, "image/jpeg")
         else:
             self._refuse(HTTPStatus.NOT_FOUND, "There is no such page.")
@@ -125,7 +125,7 @@ class _Handler(BaseHTTPRequestHandler):
             return
         if route not in ("answer", "undo", "finish"):
             self._refuse(HTTPStatus.NOT_FOUND, "There is no such page.")
-        elif (body := self._body()) is None:
+        elif (body := self._read_body()) is None:
             self._refuse(HTTPStatus.BAD_REQUEST, "The request is not valid: reload the page.")
         elif route == "finish":
             self._send_state()
@@ -144,18 +144,18 @@ class _Handler(BaseHTTPRequestHandler):
         self._refuse(HTTPStatus.FORBIDDEN, "Open the whole address that crossfade review has printed.")
         return None
 
-    def _jpeg(self, route: str) -> bytes | None:
+    def _find_jpeg(self, route: str) -> bytes | None:
         match = re.fullmatch(r"clips/([0-9]{1,4})/([0-9]{1,4})\.jpg", route)
         try:
             return self.server.pictures[int(match[1])].jpegs[int(match[2])] if match else None
         except IndexError:
             return None
 
-    def _body(self) -> dict[str, Any] | None:
+    def _read_body(self) -> dict[str, Any] | None:
         """Read a JSON object whose `label` is the id of a class or null; None if the body is anything else."""
         try:
             length = int(self.headers.get("Content-Length", ""))
-            body = json.loads(self.rfile.read(length)) if 0 < length <= LONGEST else None
+            body = json.loads(self.rfile.read(length)) if 0 < length <= MAX_BODY_BYTES else None
         except (ValueError, RecursionError):
             return None
         labels = (None, *range(len(self.server.review.predictions.classes)))

@@ -1,4 +1,4 @@
-"""One review: the points to ask about, the answers so far, and what they say.
+"""One review: the points to ask about, the answers so far, and the estimate from them.
 
 The answers file is the only state. It is read and written at every answer, so a review resumes where it was left.
 """
@@ -14,11 +14,11 @@ from crossfade.data.answers import ANSWERS, Answer, read_answers, write_answers
 from crossfade.data.clip import IGNORE
 from crossfade.errors import unknown_name
 from crossfade.review.clips import Moment
-from crossfade.review.estimate import FEWEST, Estimate, GainEstimator
+from crossfade.review.estimate import MIN_ANSWERS, Estimate, GainEstimator
 from crossfade.review.predictions import Predictions
 from crossfade.review.strata import Strata
 
-POINTS = 300
+MAX_POINTS = 300
 """The largest number of points of a review; more would hardly narrow the interval."""
 
 
@@ -44,7 +44,7 @@ class Review:
     def points(self) -> list[Point]:
         """All points in the order in which they are asked; none if the models agree everywhere."""
         rng = np.random.default_rng(int(self.predictions.id, 16))
-        drawn = self._strata.draw(self._estimator.plan(POINTS), rng)
+        drawn = self._strata.draw(self._estimator.plan(MAX_POINTS), rng)
         return list(dict.fromkeys(Point(*place) for place in drawn.tolist()))
 
     def open_points(self) -> list[Point]:
@@ -63,26 +63,26 @@ class Review:
         write_answers(self.file, [*read_answers(self.file), new])
 
     def undo(self) -> None:
-        """Remove the last answer that judges this review, if there is one."""
+        """Remove the last answer that counts for this review, if there is one."""
         answers = read_answers(self.file)
-        if judging := self._judging(answers):
+        if judging := self._held_out(answers):
             write_answers(self.file, [answer for answer in answers if answer is not judging[-1]])
 
     def answers(self) -> list[Answer]:
-        """Return the answers that judge: those that were given for these predictions and have taught no model."""
-        return self._judging(read_answers(self.file))
+        """Return the held-out answers: those given for these predictions that no model was trained on."""
+        return self._held_out(read_answers(self.file))
 
     def estimate(self) -> Estimate | None:
-        """Estimate the gain of the model over the baseline; None while there are fewer than `FEWEST` answers."""
+        """Estimate the gain of the model over the baseline; None while there are fewer than `MIN_ANSWERS` answers."""
         answers = self.answers()
-        if sum(answer.label is not None for answer in answers) < FEWEST:
+        if sum(answer.label is not None for answer in answers) < MIN_ANSWERS:
             return None
         strata = np.array([self._stratum(answer) for answer in answers])
         gains, margins = self._estimator.follow(strata, np.array([self._ids[answer.label] for answer in answers]))
         # Rounding makes the same answers give the same estimate with any number of threads.
         return Estimate(round(float(gains[-1]), 3), round(float(margins[-1]), 3), len(answers))
 
-    def _judging(self, answers: Sequence[Answer]) -> list[Answer]:
+    def _held_out(self, answers: Sequence[Answer]) -> list[Answer]:
         own = [answer for answer in answers if answer.review == self.predictions.id and not answer.taught]
         for answer in own:
             if answer.label not in self._ids:

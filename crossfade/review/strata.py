@@ -12,15 +12,15 @@ import numpy as np
 
 from crossfade.data.clip import IGNORE
 
-PIXELS = 400_000
-"""About the largest number of pixels that are counted; a regular grid stands for more."""
-REACH = 0.02
+MAX_PIXELS = 400_000
+"""The approximate maximum number of counted pixels; larger predictions are subsampled on a regular grid."""
+NEIGHBOR_DISTANCE = 0.02
 """The distance of a pixel's neighbors, as a share of the frame's diagonal."""
-MAJORITY, LEAD = 0.6, 0.25
+MIN_MAJORITY, MIN_LEAD = 0.6, 0.25
 """The share of the neighbors that is a majority, and the difference of two shares that is a lead."""
-MOST = 1000
+MAX_STRATA = 1000
 """The largest number of strata; the least important ones are left out."""
-_KEY = (IGNORE + 1, IGNORE + 1, IGNORE + 1, 4)
+_KEY_SHAPE = (IGNORE + 1, IGNORE + 1, IGNORE + 1, 4)
 
 
 @dataclass(frozen=True)
@@ -45,17 +45,17 @@ class Strata:
 
     @classmethod
     def of(cls, model: np.ndarray, baseline: np.ndarray, teacher: np.ndarray | None, classes: int) -> Self:
-        """Build the strata of predictions (N, H, W), which are uint8 ids of so many classes."""
-        step = math.ceil(math.sqrt(model.size / PIXELS))
+        """Build the strata of predictions (N, H, W), which are uint8 ids below `classes`."""
+        step = math.ceil(math.sqrt(model.size / MAX_PIXELS))
         maps = np.stack([model, baseline, np.full_like(model, IGNORE) if teacher is None else teacher])
         maps = maps[:, :, step // 2 :: step, step // 2 :: step]
-        own, around = maps.reshape(3, -1), _around(maps[: 2 if teacher is None else 3])
-        keys = np.ravel_multi_index((*own, _leaning(own, around)), _KEY)
+        own, around = maps.reshape(3, -1), _neighbor_classes(maps[: 2 if teacher is None else 3])
+        keys = np.ravel_multi_index((*own, _classify_neighborhoods(own, around)), _KEY_SHAPE)
         keys, strata, counts = np.unique(keys, return_inverse=True, return_counts=True)
-        labels, shares = np.stack(np.unravel_index(keys, _KEY)[:3], 1), counts / counts.sum()
+        labels, shares = np.stack(np.unravel_index(keys, _KEY_SHAPE)[:3], 1), counts / counts.sum()
 
         areas = np.bincount(labels[:, 0], shares, classes) + np.bincount(labels[:, 1], shares, classes)
-        order = np.argsort(-shares * (1 / areas[labels[:, :2]]).sum(1), kind="stable")[:MOST]
+        order = np.argsort(-shares * (1 / areas[labels[:, :2]]).sum(1), kind="stable")[:MAX_STRATA]
         ranks = np.full(len(keys), len(order))
         ranks[order] = np.arange(len(order))
         strata, size = ranks[strata], (len(order) + 1) * (IGNORE + 1)
@@ -66,7 +66,7 @@ class Strata:
         return cls(labels[order], shares[order], seen / seen.sum(1, keepdims=True), members, grid, step)
 
     def at(self, frame: int, row: int, column: int) -> int:
-        """Return the stratum of the counted pixel that stands for a pixel of the predictions."""
+        """Return the stratum of the grid cell that contains a pixel of the predictions."""
         _, height, width = self.grid.shape
         return int(self.grid[frame, min(row // self.step, height - 1), min(column // self.step, width - 1)])
 
@@ -84,10 +84,10 @@ class Strata:
         return np.stack([frames, *(each * self.step + self.step // 2 for each in place)], 1)
 
 
-def _around(maps: np.ndarray) -> np.ndarray:
+def _neighbor_classes(maps: np.ndarray) -> np.ndarray:
     """Return the classes (8 M, P) that M maps (M, N, h, w) have in eight directions from each of their P pixels."""
     height, width = maps.shape[2:]
-    reach, found = max(1.0, REACH * math.hypot(height, width)), []
+    reach, found = max(1.0, NEIGHBOR_DISTANCE * math.hypot(height, width)), []
     for angle in np.arange(8) * math.pi / 4:
         rows = (np.arange(height) + round(reach * math.sin(angle))).clip(0, height - 1)
         columns = (np.arange(width) + round(reach * math.cos(angle))).clip(0, width - 1)
@@ -95,8 +95,8 @@ def _around(maps: np.ndarray) -> np.ndarray:
     return np.concatenate(found)
 
 
-def _leaning(own: np.ndarray, around: np.ndarray) -> np.ndarray:
-    """Say for each pixel whether its neighbors side with the baseline (0), both (1), the model (2) or neither (3)."""
+def _classify_neighborhoods(own: np.ndarray, around: np.ndarray) -> np.ndarray:
+    """Return whether each pixel's neighbors agree with the baseline (0), both (1), the model (2) or neither (3)."""
     model, baseline = ((around == ids).sum(0, dtype=np.int16) / len(around) for ids in own[:2])
     together = np.where(own[0] == own[1], model, model + baseline)
-    return np.where(together < MAJORITY, 3, np.digitize(model - baseline, (-LEAD, LEAD)))
+    return np.where(together < MIN_MAJORITY, 3, np.digitize(model - baseline, (-MIN_LEAD, MIN_LEAD)))

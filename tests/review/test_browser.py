@@ -6,7 +6,7 @@ import pytest
 from helpers.toy_review import CLASSES, served, toy_predictions
 
 from crossfade.data.answers import read_answers
-from crossfade.review.estimate import FEWEST
+from crossfade.review.estimate import MIN_ANSWERS
 from crossfade.review.session import Review
 
 playwright = pytest.importorskip("playwright.sync_api")
@@ -68,9 +68,9 @@ def test_a_review_by_keyboard(browser, tmp_path):
         press(page, "Backspace")
         assert (labels(review), page.evaluate(ZOOM)) == ([], first)
 
-        for point in review.points[: FEWEST + 5]:
+        for point in review.points[: MIN_ANSWERS + 5]:
             press(page, KEYS[truth[point]])
-        assert labels(review) == [CLASSES[truth[point]] for point in review.points[: FEWEST + 5]]
+        assert labels(review) == [CLASSES[truth[point]] for point in review.points[: MIN_ANSWERS + 5]]
         assert page.inner_text("#result") == review.estimate().sentence("<b>new</b>", "old")
         assert page.is_visible("#range")
 

@@ -41,7 +41,7 @@ def test_a_video_that_is_gone_or_replaced_is_noticed_unless_its_clips_are_cached
     (tmp_path / "drive.mp4").unlink()
     assert read_pictures(predictions, tmp_path) == pictures
     (tmp_path / CACHE).unlink()
-    with pytest.raises(UserError, match=r"drive\.mp4, which is not there"):
+    with pytest.raises(UserError, match=r"drive\.mp4, which is missing"):
         read_pictures(predictions, tmp_path)
     with VideoWriter(tmp_path / "drive.mp4", 12.0) as writer:
         for frame in reversed(frames):

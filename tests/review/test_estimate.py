@@ -8,7 +8,7 @@ from helpers.toy_review import scene
 from crossfade.data.clip import IGNORE
 from crossfade.metrics.confusion import ConfusionMatrix
 from crossfade.review import strata as strata_module
-from crossfade.review.estimate import FEWEST, GainEstimator
+from crossfade.review.estimate import MIN_ANSWERS, GainEstimator
 from crossfade.review.strata import Strata
 
 
@@ -34,8 +34,8 @@ def test_the_interval_narrows_and_holds_the_true_gain_at_all_times(errors):
     truth, model, baseline = scene(errors)
     gains, margins = simulate(truth, model, baseline)
     true = miou(model, truth) - miou(baseline, truth)
-    assert (np.diff(margins[FEWEST:]) < 0).all()
-    assert (abs(gains - true) <= margins)[:, FEWEST - 1 :].all(1).mean() >= 0.85
+    assert (np.diff(margins[MIN_ANSWERS:]) < 0).all()
+    assert (abs(gains - true) <= margins)[:, MIN_ANSWERS - 1 :].all(1).mean() >= 0.85
     assert errors[0] == errors[1] or (gains[:, -1] * true > 0).all()
 
 
@@ -64,8 +64,8 @@ def test_equal_models_leave_nothing_to_ask():
 
 
 def test_drawn_points_lie_in_their_strata_when_only_a_grid_is_counted(monkeypatch):
-    monkeypatch.setattr(strata_module, "PIXELS", 1200)
-    monkeypatch.setattr(strata_module, "MOST", 20)
+    monkeypatch.setattr(strata_module, "MAX_PIXELS", 1200)
+    monkeypatch.setattr(strata_module, "MAX_STRATA", 20)
     _, model, baseline, teacher = scene((0.4, 0.4, 0.2))
     strata = Strata.of(model, baseline, teacher, 4)
     assert (strata.step, len(strata.labels)) == (3, 20)

@@ -8,7 +8,7 @@ from helpers.toy_review import CLASSES, ask, served, toy_predictions
 
 from crossfade.data.answers import mark_taught, read_answers, write_answers
 from crossfade.errors import UserError
-from crossfade.review.estimate import FEWEST
+from crossfade.review.estimate import MIN_ANSWERS
 from crossfade.review.server import ReviewServer
 from crossfade.review.session import Review
 
@@ -35,7 +35,7 @@ def answer_truly(toy, count):
 
 def test_true_answers_find_the_better_model_and_survive_a_restart(toy, tmp_path):
     review, truth, _ = toy
-    assert answer_truly(toy, FEWEST - 1)["estimate"] is None
+    assert answer_truly(toy, MIN_ANSWERS - 1)["estimate"] is None
     estimate = answer_truly(toy, 11)["estimate"]
     assert estimate["sentence"].startswith("<b>new</b> is better than old: +")
     for saved, point in zip(read_answers(review.file), review.points[:30], strict=True):
@@ -57,12 +57,12 @@ def test_undo_asks_the_last_point_again_and_a_stale_tab_changes_nothing(toy):
 
 def test_answers_that_taught_or_belong_to_other_models_do_not_judge(toy, tmp_path):
     review, _, _ = toy
-    answer_truly(toy, FEWEST)
+    answer_truly(toy, MIN_ANSWERS)
     assert Review(replace(review.predictions, labels=review.predictions.labels[::-1]), tmp_path).answers() == []
     mark_taught(review.file, read_answers(review.file))
     review.undo()
-    assert (review.estimate(), review.answers(), len(read_answers(review.file))) == (None, [], FEWEST)
-    assert review.open_points() == review.points[FEWEST:]
+    assert (review.estimate(), review.answers(), len(read_answers(review.file))) == (None, [], MIN_ANSWERS)
+    assert review.open_points() == review.points[MIN_ANSWERS:]
 
 
 def test_a_point_comes_without_anything_that_the_models_predict(toy):
