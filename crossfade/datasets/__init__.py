@@ -98,12 +98,12 @@ def input_states(config: BaseModel) -> list[FileState]:
                 paths += find_videos([str(path)])
             except UserError:
                 return []
-        elif key not in ("archives", "fetch") or not _is_older(path, extracted):
+        elif key not in ("archives", "fetch") or not _is_unchanged_since_extraction(path, extracted):
             paths.append(path)
     return file_states(paths)
 
 
-def _is_older(archive: Path, extracted: Path) -> bool:
+def _is_unchanged_since_extraction(archive: Path, extracted: Path) -> bool:
     """Return whether an archive is unchanged since its members were extracted, or has been deleted since."""
     return extracted.is_file() and (not archive.is_file() or archive.stat().st_ctime <= extracted.stat().st_mtime)
 

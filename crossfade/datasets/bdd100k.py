@@ -91,21 +91,21 @@ def prepare(config: BddConfig, folder: Path, workers: int = 1) -> Manifest:
     if config.frame < config.before * config.stride:
         raise UserError(f"the video has no {config.before} frames before frame {config.frame}: lower `before`")
     root = existing_folder(config.root)
-    places = _videos(root / expanded(config.videos))
-    stills = [(split, *still) for split in config.splits for still in _stills(root, split, config).items()]
+    places = _find_videos(root / expanded(config.videos))
+    stills = [(split, *still) for split in config.splits for still in _find_stills(root, split, config).items()]
     known = [still for still in stills if still[1] in places]
     alone = len(stills) - len(known)
     if not known:
         raise UserError(f"none of {alone} stills has a video in {root / config.videos}: extract some videos there")
     with ThreadPoolExecutor(max(1, workers)) as pool:  # decoding releases the GIL
-        videos = list(pool.map(lambda it: _video(root, folder, config, places[it[1]], *it), known))
+        videos = list(pool.map(lambda it: _index_still(root, folder, config, places[it[1]], *it), known))
     bases = {"raw": root, "videos": root / expanded(config.videos)}
     manifest = Manifest(folder.name, "cityscapes19", folder, tuple(videos), bases=bases).save(folder)
     print(f"{folder.name}: indexed {len(videos)} stills with their videos, left out {alone} stills without a video")
     return manifest
 
 
-def _stills(root: Path, split: Split, config: BddConfig) -> dict[str, str]:
+def _find_stills(root: Path, split: Split, config: BddConfig) -> dict[str, str]:
     """Map the id of each labeled still of a split to the path of its label."""
     inside = config.folder_of(split)
     images = list_files(root / config.images / inside, ".jpg", "extract bdd100k_images_10k there")
@@ -132,7 +132,7 @@ def _listed_id(line: str, config: BddConfig) -> str:
     return PurePosixPath(listed_paths(line)[0]).stem.removesuffix(f"_{config.frame}")
 
 
-def _videos(folder: Path) -> dict[str, Path]:
+def _find_videos(folder: Path) -> dict[str, Path]:
     """Map each id to its video file, or to the folder that contains its extracted frames."""
     if not folder.is_dir():
         raise UserError(f"there is no folder {folder}: extract the videos there, or set `videos`")
@@ -146,7 +146,9 @@ def _videos(folder: Path) -> dict[str, Path]:
     return found
 
 
-def _video(root: Path, folder: Path, config: BddConfig, place: Path, split: Split, still: str, label: str) -> Video:
+def _index_still(
+    root: Path, folder: Path, config: BddConfig, place: Path, split: Split, still: str, label: str
+) -> Video:
     """Index a still and its neighboring frames as one short video; `place` is the video or a folder of frames."""
     inside = config.folder_of(split)
     image = root / config.images / inside / f"{still}.jpg"
@@ -176,7 +178,7 @@ def _extract_frames(video: Path, wanted: Sequence[int], shown: int, still: np.nd
     fitting = [turn for turn in ROTATIONS if _rotated_size(source.size, turn) == still.shape[:2]]
     if not fitting:
         own, stills = f"{source.size[1]}x{source.size[0]}", f"{still.shape[1]}x{still.shape[0]}"
-        raise UserError(f"{video} is {own}, but its still is {stills}: is it the original video?")
+        raise UserError(f"{video} is {own}, but its still is {stills}: use the original video")
     frames = {k: frame for k, _, frame in source.picked({*wanted, shown})}
     if not set(wanted) <= frames.keys():
         raise UserError(f"{video} ends before frame {max(wanted)}: copy it again, or remove its still")
@@ -193,13 +195,13 @@ def _rotated(frame: np.ndarray, turn: int | None) -> np.ndarray:
     return frame if turn is None else cv2.rotate(frame, turn)
 
 
-def _path_of(config: BddConfig, name: str) -> str | None:
+def _member_path(config: BddConfig, name: str) -> str | None:
     if PurePosixPath(name).name.startswith("."):
         return None
     return path_from(name, config.images, config.labels, config.videos)
 
 
-def _needed(config: BddConfig, paths: set[str], lines: ListReader) -> set[str]:
+def _select_members(config: BddConfig, paths: set[str], lines: ListReader) -> set[str]:
     """Select the archive members to extract: the splits' (or listed) stills, their labels, and their videos."""
     files: dict[str, set[str]] = {}  # by id
     for split in config.splits:
@@ -230,7 +232,9 @@ BDD100K = DatasetSpec(
     config=BddConfig,
     prepare=prepare,
     selection=ArchiveSelection(
-        _path_of, _needed, "images/10k/<split>/<id>.jpg and labels/sem_seg/masks/<split>/<id>.png of the same ids"
+        _member_path,
+        _select_members,
+        "images/10k/<split>/<id>.jpg and labels/sem_seg/masks/<split>/<id>.png of the same ids",
     ),
     instructions="""\
   1. Register at https://bdd-data.berkeley.edu/ (or http://bdd-data.berkeley.edu/portal.html) and agree to the terms.

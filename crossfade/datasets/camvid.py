@@ -109,11 +109,13 @@ class Still:
 def prepare(config: CamvidConfig, folder: Path, workers: int = 1) -> Manifest:
     """Index CamVid: write `folder`/manifest.parquet, and beside it extracted frames of videos and converted labels."""
     root = existing_folder(config.root)
-    manifest = _full(root, folder, config) if config.layout == "full" else _segnet(root, folder.name, config)
+    manifest = (
+        _index_full(root, folder, config) if config.layout == "full" else _index_segnet(root, folder.name, config)
+    )
     return manifest.save(folder)
 
 
-def _segnet(root: Path, name: str, config: CamvidConfig) -> Manifest:
+def _index_segnet(root: Path, name: str, config: CamvidConfig) -> Manifest:
     lists = [split for split in SPLITS if (root / f"{split}.txt").is_file()]
     if not lists:
         raise UserError(
@@ -153,18 +155,18 @@ def _last_parts(line: str) -> str:
     return str(PurePosixPath(*PurePosixPath(listed_paths(line)[-1]).parts[-2:]))
 
 
-def _full(root: Path, folder: Path, config: CamvidConfig) -> Manifest:
+def _index_full(root: Path, folder: Path, config: CamvidConfig) -> Manifest:
     """Index the 701 stills: as one video per sequence, or with neighboring frames as one video per still."""
-    stills = _stills(root, config)
-    labels = _labels(root, folder, stills, config)
-    division = _splits(root, stills, config)
+    stills = _find_stills(root, config)
+    labels = _prepare_labels(root, folder, stills, config)
+    division = _assign_splits(root, stills, config)
     size = read_image(root, stills[0].image).shape[:2]
     neighbors: dict[str, dict[int, str]] = {}
     bases = {"raw": root}
     if config.sequences is not None:
         bases["sequences"] = existing_folder(root / expanded(config.sequences), "`sequences`")
         listed = [still for group in division.values() for still in group]
-        neighbors = _neighbors(root, folder, bases["sequences"], listed, size, config)
+        neighbors = _find_neighbors(root, folder, bases["sequences"], listed, size, config)
     elif config.before or config.after:
         raise UserError("`before` and `after` need the sequences: set `sequences` to their folder")
     videos = []
@@ -173,13 +175,13 @@ def _full(root: Path, folder: Path, config: CamvidConfig) -> Manifest:
             own = sorted((s for s in group if s.sequence == sequence), key=lambda s: s.number)
             runs = [own] if config.sequences is None else [[still] for still in own]
             for run in runs:
-                frames = [frame for still in run for frame in _frames(root, still, labels, neighbors, config)]
+                frames = [frame for still in run for frame in _frames_around(root, still, labels, neighbors, config)]
                 title = sequence if config.sequences is None else run[0].name
                 videos.append(Video(title, split, (size[0], size[1]), tuple(frames)))
     return Manifest(folder.name, ID_TABLES[config.label_form], folder, tuple(videos), bases=bases)
 
 
-def _frames(
+def _frames_around(
     root: Path, still: Still, labels: dict[str, str], neighbors: dict[str, dict[int, str]], config: CamvidConfig
 ) -> Iterator[Frame]:
     """Yield a still and those of its neighboring frames that exist."""
@@ -192,7 +194,7 @@ def _frames(
             yield Frame(existing[number], None, time)
 
 
-def _stills(root: Path, config: CamvidConfig) -> list[Still]:
+def _find_stills(root: Path, config: CamvidConfig) -> list[Still]:
     """List all stills with their labels, sorted by name."""
     images = list_files(root / config.stills, ".png", "extract the stills there, or set `stills`")
     known = list_files(root / config.labels, ".png", "extract the labels there, or set `labels`")
@@ -211,7 +213,7 @@ def _stills(root: Path, config: CamvidConfig) -> list[Still]:
     ]  # fmt: skip
 
 
-def _labels(root: Path, folder: Path, stills: Sequence[Still], config: CamvidConfig) -> dict[str, str]:
+def _prepare_labels(root: Path, folder: Path, stills: Sequence[Still], config: CamvidConfig) -> dict[str, str]:
     """Map each still's name to its label; color labels are first converted to ids, in one zip file per sequence."""
     if config.label_form != "colors":
         return {still.name: str(root / still.label) for still in stills}
@@ -228,7 +230,7 @@ def _labels(root: Path, folder: Path, stills: Sequence[Still], config: CamvidCon
     return refs
 
 
-def _splits(root: Path, stills: Sequence[Still], config: CamvidConfig) -> dict[str, list[Still]]:
+def _assign_splits(root: Path, stills: Sequence[Still], config: CamvidConfig) -> dict[str, list[Still]]:
     """Group the stills by split, according to the user's lists or else the published splits."""
     division: dict[str, list[Still]] = defaultdict(list)
     if config.lists is None:
@@ -263,7 +265,7 @@ def _published_split(still: Still) -> str:
     return "val" if still.sequence == "0016E5" and 7959 <= still.number <= 8159 else "train"
 
 
-def _neighbors(
+def _find_neighbors(
     root: Path, folder: Path, sequences: Path, stills: Sequence[Still], size: Sequence[int], config: CamvidConfig
 ) -> dict[str, dict[int, str]]:
     """Find the existing neighboring frames of all stills, as {sequence: {frame number: image reference}}.
@@ -283,14 +285,14 @@ def _neighbors(
             if video is None:
                 hint = f"put {VIDEOS.get(sequence, sequence)} (.MXF or .avi) there"
                 raise UserError(f"{sequences} contains no video of the sequence {sequence}: {hint}")
-            found[sequence] = _from_video(root, folder, video, own, wanted, shift, size)
+            found[sequence] = _extract_neighbors(root, folder, video, own, wanted, shift, size)
         else:
-            found[sequence] = _from_folder(sequences, own, wanted, shift)
+            found[sequence] = _list_neighbors(sequences, own, wanted, shift)
         found[sequence] |= {still.number: str(root / still.image) for still in own}
     return found
 
 
-def _from_video(
+def _extract_neighbors(
     root: Path, folder: Path, video: Path, own: Sequence[Still], wanted: set[int], shift: int, size: Sequence[int]
 ) -> dict[int, str]:
     """Extract the wanted frames from a video, after checking that its frames line up with the stills."""
@@ -311,7 +313,7 @@ def _from_video(
     return {k - shift: f"{base}!{k:06d}.jpg" for k in sorted(extracted)}
 
 
-def _from_folder(folder: Path, own: Sequence[Still], wanted: set[int], shift: int) -> dict[int, str]:
+def _list_neighbors(folder: Path, own: Sequence[Still], wanted: set[int], shift: int) -> dict[int, str]:
     """Find frames that the user has extracted, named like the stills or by index in a folder per sequence."""
     sequence = own[0].sequence
     inside = folder / sequence if (folder / sequence).is_dir() else folder
@@ -328,7 +330,7 @@ def _from_folder(folder: Path, own: Sequence[Still], wanted: set[int], shift: in
     return found
 
 
-def _path_of(config: CamvidConfig, name: str) -> str | None:
+def _member_path(config: CamvidConfig, name: str) -> str | None:
     """Map an archive member to its path in the data set's folder, or to None if it is not part of CamVid."""
     if config.layout == "segnet":
         _, found, rest = f"/{name}".partition("/CamVid/")
@@ -342,7 +344,7 @@ def _path_of(config: CamvidConfig, name: str) -> str | None:
     return f"{config.labels if stem.endswith('_L') else config.stills}/{file}"
 
 
-def _needed(config: CamvidConfig, paths: set[str], _: ListReader) -> set[str]:
+def _select_members(config: CamvidConfig, paths: set[str], _: ListReader) -> set[str]:
     """Select the archive members to extract: labels, lists, sequences, and only those stills that have a label."""
     if config.layout == "segnet":
         return paths
@@ -355,6 +357,6 @@ CAMVID = DatasetSpec(
     config=CamvidConfig,
     prepare=prepare,
     selection=ArchiveSelection(
-        _path_of, _needed, "a folder CamVid/ as in SegNet-Tutorial, or with layout: full stills and labels"
+        _member_path, _select_members, "a folder CamVid/ as in SegNet-Tutorial, or with layout: full stills and labels"
     ),
 )

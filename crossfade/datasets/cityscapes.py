@@ -75,13 +75,13 @@ class CityscapesConfig(FolderConfig):
 def prepare(config: CityscapesConfig, folder: Path, workers: int = 1) -> Manifest:
     """Index Cityscapes: write `folder`/manifest.parquet. Nothing is copied."""
     root = existing_folder(config.root)
-    videos = [video for split in dict.fromkeys(config.splits) for video in _split(root, split, config)]
+    videos = [video for split in dict.fromkeys(config.splits) for video in _index_split(root, split, config)]
     return Manifest(folder.name, config.label_files.ids, root, tuple(videos)).save(folder)
 
 
-def _split(root: Path, split: Split, config: CityscapesConfig) -> list[Video]:
+def _index_split(root: Path, split: Split, config: CityscapesConfig) -> list[Video]:
     tree = config.label_files.folder
-    listed = _listed(root / config.lists[split]) if split in config.lists else None
+    listed = _read_list(root / config.lists[split]) if split in config.lists else None
     videos: list[Video] = []
     missing: list[Path] = []
     for city in list_folders(root / tree / split, f"extract gtFine_trainvaltest.zip there ({tree}/)"):
@@ -89,7 +89,7 @@ def _split(root: Path, split: Split, config: CityscapesConfig) -> list[Video]:
         # A folder without labels and without a matching image folder was created by another program, and is skipped.
         foreign = not labels and not (root / config.images / split / city).is_dir()
         if not foreign and (listed is None or any(stem.startswith(f"{city}_") for stem in listed)):
-            videos += _city(root, split, city, config, listed, missing)
+            videos += _index_city(root, split, city, config, listed, missing)
     if listed:
         stem, line = next(iter(listed.items()))
         raise UserError(
@@ -102,7 +102,7 @@ def _split(root: Path, split: Split, config: CityscapesConfig) -> list[Video]:
     return [replace(video, size=(height, width)) for video in videos]  # sizes are checked when a pair is indexed
 
 
-def _city(
+def _index_city(
     root: Path, split: Split, city: str, config: CityscapesConfig, listed: dict[str, int] | None, missing: list[Path]
 ) -> list[Video]:
     """Index one city's snippets; found frames are removed from `listed`, and missing images added to `missing`."""
@@ -133,7 +133,7 @@ def _city(
     return videos
 
 
-def _listed(path: Path) -> dict[str, int]:
+def _read_list(path: Path) -> dict[str, int]:
     """Read a list file as {<city>_<sequence>_<frame>: line number}."""
     found: dict[str, int] = {}
     for number, line in read_lines(path, "correct `lists`", lambda line: PurePosixPath(listed_paths(line)[0]).name):
@@ -152,12 +152,12 @@ def _listed(path: Path) -> dict[str, int]:
 _SNIPPET = r"(?P<snippet>.+_\d{6})_(?P<number>\d{6})"
 
 
-def _path_of(config: CityscapesConfig, name: str) -> str | None:
+def _member_path(config: CityscapesConfig, name: str) -> str | None:
     pattern = rf"(?:^|/)((?:{config.images}|{config.label_files.folder})/\w+/[\w-]+/[^/]+\.png)$"
     return matched_path(re.compile(pattern), name)
 
 
-def _needed(config: CityscapesConfig, paths: set[str], lines: ListReader) -> set[str]:
+def _select_members(config: CityscapesConfig, paths: set[str], lines: ListReader) -> set[str]:
     """Select the archive members to extract: the splits' (or listed) labels, and the frames around each."""
     tree, ending, _ = config.label_files
     label = re.compile(rf"{tree}/(?P<split>\w+)/(?P<city>[\w-]+)/{_SNIPPET}_gtFine_{ending}\.png")
@@ -185,8 +185,8 @@ CITYSCAPES = DatasetSpec(
     config=CityscapesConfig,
     prepare=prepare,
     selection=ArchiveSelection(
-        _path_of,
-        _needed,
+        _member_path,
+        _select_members,
         "both leftImg8bit_sequence_trainvaltest.zip and gtFine_trainvaltest.zip, whose labels decide which frames are "
         "needed",
     ),

@@ -39,10 +39,10 @@ def prepare(config: GTA5Config, folder: Path, workers: int = 1) -> Manifest:
     videos = still_videos(root, "images", "labels", "extract all archives of images and labels there", BLANK)
     fitting = tuple(video for video in videos if image_size(root / str(video.frames[0].label)) == video.size)
     if not fitting:
-        raise UserError(f"every label in {root} has another size than its image: use the original files of both")
+        raise UserError(f"every label in {root} differs in size from its image: use the original files of both")
     if len(fitting) < len(videos):
         _log.warning(
-            "%d of %d images of %s are not used, because their labels have another size",
+            "%d of %d images of %s are not used, because their labels differ in size",
             len(videos) - len(fitting), len(videos), folder.name,
         )  # fmt: skip
     return Manifest(folder.name, "gta5", root, fitting, reading=Reading(labels="palette")).save(folder)

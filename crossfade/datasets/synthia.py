@@ -41,12 +41,12 @@ class SynthiaConfig(FolderConfig):
 def prepare(config: SynthiaConfig, folder: Path, workers: int = 1) -> Manifest:
     """Index SYNTHIA: write `folder`/manifest.parquet, one video of split "train" per sequence. Nothing is copied."""
     root = existing_folder(config.root)
-    videos = tuple(_sequence(root, sequence, config) for sequence in dict.fromkeys(config.sequences))
+    videos = tuple(_index_sequence(root, sequence, config) for sequence in dict.fromkeys(config.sequences))
     reading = Reading(labels="red", crop_bottom=config.crop_bottom)
     return Manifest(folder.name, "synthia", root, videos, reading=reading).save(folder)
 
 
-def _sequence(root: Path, name: str, config: SynthiaConfig) -> Video:
+def _index_sequence(root: Path, name: str, config: SynthiaConfig) -> Video:
     sequence = next((s for s in (name, f"SYNTHIA-{name}") if (root / s).is_dir()), name)
     flat = (root / sequence / "rgb").is_dir()
     images, labels = ("rgb", "label") if flat else (f"RGB/{config.camera}", f"GT/LABELS/{config.camera}")
@@ -58,7 +58,7 @@ def _sequence(root: Path, name: str, config: SynthiaConfig) -> Video:
         raise UserError(f"{root / sequence / images / unnumbered[0]} is not named <number>.png: rename it")
     height, width = read_image(root, f"{sequence}/{images}/{listed[0]}").shape[:2]
     if height <= config.crop_bottom:
-        raise UserError(f"crop_bottom {config.crop_bottom} leaves no row of {height}: lower it")
+        raise UserError(f"crop_bottom {config.crop_bottom} removes all {height} rows of the frames: lower it")
     times = (round(int(Path(file).stem) / config.rate, 6) for file in listed)
     frames = tuple(
         Frame(f"{sequence}/{images}/{file}", f"{sequence}/{labels}/{matched[file]}", time)
@@ -67,7 +67,7 @@ def _sequence(root: Path, name: str, config: SynthiaConfig) -> Video:
     return Video(name, "train", (height - config.crop_bottom, width), frames)
 
 
-def _path_of(config: SynthiaConfig, name: str) -> str | None:
+def _member_path(config: SynthiaConfig, name: str) -> str | None:
     """Map an archive member to its path from <sequence>/ on, dropping the prefix "SYNTHIA-" of the sequence."""
     parts = PurePosixPath(name).parts
     for k, part in enumerate(parts[:-1]):
@@ -77,7 +77,7 @@ def _path_of(config: SynthiaConfig, name: str) -> str | None:
     return None
 
 
-def _needed(config: SynthiaConfig, paths: set[str], _: ListReader) -> set[str]:
+def _select_members(config: SynthiaConfig, paths: set[str], _: ListReader) -> set[str]:
     """Select the archive members to extract: the images and labels of the configured camera, without depth."""
     folders = ("rgb", "label", f"RGB/{config.camera}", f"GT/LABELS/{config.camera}")
     wanted = {f"{sequence}/{folder}" for sequence in config.sequences for folder in folders}
@@ -87,7 +87,9 @@ def _needed(config: SynthiaConfig, paths: set[str], _: ListReader) -> set[str]:
 SYNTHIA = DatasetSpec(
     config=SynthiaConfig,
     prepare=prepare,
-    selection=ArchiveSelection(_path_of, _needed, "<sequence>/RGB/<camera>/000000.png and <sequence>/GT/LABELS/…"),
+    selection=ArchiveSelection(
+        _member_path, _select_members, "<sequence>/RGB/<camera>/000000.png and <sequence>/GT/LABELS/…"
+    ),
     instructions="""\
   1. Go to https://synthia-dataset.net/downloads/ and agree to the terms.
   2. Download SYNTHIA-SEQS-04-DAWN.rar of the video sequences (850 frames from 8 cameras).

@@ -54,7 +54,7 @@ def prepare(config: ViperConfig, folder: Path, workers: int = 1) -> Manifest:
     missing: list[Path] = []
     for split in config.splits:
         for sequence in filter(str.isdecimal, list_folders(root / split / "cls", f"extract {split}_cls.zip there")):
-            videos += _sequence(root, split, sequence, config, missing)
+            videos += _index_sequence(root, split, sequence, config, missing)
     if not videos:
         raise UserError(f"no labeled frame in {root} has a number that is a multiple of {config.step}: lower `step`")
     hint = "extract the archives of in-between images (*[1-9]), or lower `before`"
@@ -65,7 +65,7 @@ def prepare(config: ViperConfig, folder: Path, workers: int = 1) -> Manifest:
     return Manifest(folder.name, "viper", root, sized, reading=reading).save(folder)
 
 
-def _sequence(root: Path, split: str, sequence: str, config: ViperConfig, missing: list[Path]) -> Iterator[Video]:
+def _index_sequence(root: Path, split: str, sequence: str, config: ViperConfig, missing: list[Path]) -> Iterator[Video]:
     """Yield the short videos of one sequence; missing images are appended to `missing`."""
     labels = set(list_files(root / split / "cls" / sequence, ".png", f"extract {split}_cls.zip there"))
     folder = root / split / "img" / sequence
@@ -91,7 +91,7 @@ _MEMBER = re.compile(r"(?:^|/)((?:train|val)/(?:img|cls)/\d+/\d+_\d+\.(?:jpg|png
 _LABEL = re.compile(r"(?P<split>\w+)/cls/(?P<sequence>\d+)/\d+_(?P<number>\d+)\.png")
 
 
-def _needed(config: ViperConfig, paths: set[str], _: ListReader) -> set[str]:
+def _select_members(config: ViperConfig, paths: set[str], _: ListReader) -> set[str]:
     """Select the archive members to extract: every `step`-th labeled frame, its predecessors and their labels."""
     needed: set[str] = set()
     for path in paths:
@@ -113,7 +113,7 @@ VIPER = DatasetSpec(
     prepare=prepare,
     selection=ArchiveSelection(
         lambda _, name: matched_path(_MEMBER, name),
-        _needed,
+        _select_members,
         "images (…/train/img/001/001_00010.jpg) and labels (…/train/cls/001/001_00010.png), which decide which images "
         "are needed",
     ),
@@ -123,5 +123,5 @@ VIPER = DatasetSpec(
      and *[1-9] for labels of the neighbors); the page states the size of each part.
   3. Do not extract them. Run
        crossfade use {name}=path/to/….zip {name}=path/to/….zip …
-     Every `step`-th frame and the `before` frames ahead of it are extracted.""",
+     Every `step`-th frame and the `before` frames that precede it are extracted.""",
 )

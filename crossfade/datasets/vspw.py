@@ -36,7 +36,7 @@ def prepare(config: VspwConfig, folder: Path, workers: int = 1) -> Manifest:
     for split in dict.fromkeys(config.splits):
         hint = f"it is part of the archive; is {root} the folder that contains data/?"
         listed = [_listed_video(line) for _, line in read_lines(root / f"{split}.txt", hint, _listed_video)]
-        videos += [_video(root, split, video, config.rate) for video in listed]
+        videos += [_index_video(root, split, video, config.rate) for video in listed]
     return Manifest(folder.name, "vspw", root, tuple(videos), reading=Reading(labels="palette")).save(folder)
 
 
@@ -44,7 +44,7 @@ def _listed_video(line: str) -> str:
     return listed_paths(line)[0]
 
 
-def _video(root: Path, split: str, video: str, rate: float) -> Video:
+def _index_video(root: Path, split: str, video: str, rate: float) -> Video:
     """Index one video; its timestamps come from the order of the frames, not from the numbers in their names."""
     base = f"data/{video}"
     hint = f"{split}.txt lists this video: extract it there, or remove the line"
@@ -64,7 +64,7 @@ def _video(root: Path, split: str, video: str, rate: float) -> Video:
 _MEMBER = re.compile(r"(?:^|/)(data/[^/]+/(?:origin|mask)/[^/.][^/]*\.(?:jpg|png)|(?:train|val|test)\.txt)$")
 
 
-def _needed(config: VspwConfig, paths: set[str], lines: ListReader) -> set[str]:
+def _select_members(config: VspwConfig, paths: set[str], lines: ListReader) -> set[str]:
     """Select the archive members to extract: the splits' lists, and the files of the videos that they name."""
     lists = {f"{split}.txt" for split in config.splits}
     videos = {video for path in sorted(lists) for video in map(_listed_video, lines(Path(path)))}
@@ -75,7 +75,9 @@ VSPW = DatasetSpec(
     config=VspwConfig,
     prepare=prepare,
     selection=ArchiveSelection(
-        lambda _, name: matched_path(_MEMBER, name), _needed, "data/<video>/origin/….jpg, …/mask/….png, train.txt"
+        lambda _, name: matched_path(_MEMBER, name),
+        _select_members,
+        "data/<video>/origin/….jpg, …/mask/….png, train.txt",
     ),
     instructions="""\
   1. Go to https://github.com/VIPSeg-Dataset/VSPW-Dataset-API, follow its link to the download and agree to the terms.

@@ -17,13 +17,13 @@ from crossfade.datasets.labeled.reader import LabelReader
 from crossfade.inference.stream import labels_at
 from crossfade.models.checkpoint_io import Model
 
-FREQUENT, RARE = 0.05, 0.002
-"""Fractions of the labeled pixels: an id above FREQUENT must be confirmed, and one below RARE is not examined."""
-CONFIRMED, MISSED = 0.25, 0.05
-"""Recall thresholds: an id is confirmed if the model's recall on it reaches CONFIRMED, and missed below MISSED."""
-SAME_REGION = 0.5
+MIN_FREQUENT_SHARE, MIN_EXAMINED_SHARE = 0.05, 0.002
+"""Fractions of the labeled pixels: an id above the first must be confirmed, and one below the second is skipped."""
+MIN_CONFIRMED_RECALL, MAX_MISSED_RECALL = 0.25, 0.05
+"""Recall thresholds: an id is confirmed if the model's recall on it reaches the first, and missed below the second."""
+MIN_REGION_IOU = 0.5
 """Minimum IoU at which a label id and a predicted class count as covering the same region."""
-CHANCE = 0.2
+MIN_MARGIN_OVER_CHANCE = 0.2
 """Margin by which an id's share of a predicted class has to exceed its share of all pixels. A model that predicts one
 class nearly everywhere is no evidence."""
 
@@ -62,20 +62,25 @@ def agreement(counts: np.ndarray, model: Model, space: LabelSpace, labels: str, 
     seen = np.stack([counts[:, classes == k].sum(1) for k in range(len(space.classes))], 1)
     pixels = counts.sum(1)
     total = max(1, pixels.sum() - (pixels[IGNORE] if table[IGNORE] == IGNORE else 0))
-    ids = [k for k in np.flatnonzero(pixels >= RARE * total).tolist() if k != IGNORE or table[k] != IGNORE]
+    ids = [
+        k for k in np.flatnonzero(pixels >= MIN_EXAMINED_SHARE * total).tolist() if k != IGNORE or table[k] != IGNORE
+    ]
     right = {k: seen[k, table[k]] / pixels[k] for k in ids if table[k] != IGNORE}
-    explained = {int(table[k]) for k, share in right.items() if share >= CONFIRMED}
+    explained = {int(table[k]) for k, share in right.items() if share >= MIN_CONFIRMED_RECALL}
     contradictions = []
     for k in ids:
         other = int(seen[k].argmax())
         both, predicted = seen[k, other], seen[:IGNORE, other].sum() + (k == IGNORE) * seen[IGNORE, other]
         is_same = (
-            both >= SAME_REGION * (pixels[k] + predicted - both) and both >= (pixels[k] / total + CHANCE) * predicted
+            both >= MIN_REGION_IOU * (pixels[k] + predicted - both)
+            and both >= (pixels[k] / total + MIN_MARGIN_OVER_CHANCE) * predicted
         )
-        if right.get(k, 0.0) < MISSED and is_same and other not in explained:
+        if right.get(k, 0.0) < MAX_MISSED_RECALL and is_same and other not in explained:
             meant = "ignored" if table[k] == IGNORE else space.classes[table[k]]
             contradictions.append(f"{reader.stored_as(k)} would be {meant}, but looks like {space.classes[other]}")
-    unconfirmed = [k for k, share in right.items() if share < CONFIRMED and pixels[k] >= FREQUENT * total]
+    unconfirmed = [
+        k for k, share in right.items() if share < MIN_CONFIRMED_RECALL and pixels[k] >= MIN_FREQUENT_SHARE * total
+    ]
     same = sum(share * pixels[k] for k, share in right.items())
     return Agreement(float(same / total), tuple(unconfirmed), tuple(contradictions))
 
@@ -85,7 +90,7 @@ def looks(counts: np.ndarray, model: Model, reader: LabelReader) -> str:
     pixels = counts[:IGNORE].sum(1)
     return ", ".join(
         f"{reader.stored_as(k)}: {model.classes[counts[k].argmax()]} ({counts[k].max() / pixels[k]:.0%})"
-        for k in np.flatnonzero(pixels >= max(1, FREQUENT * pixels.sum())).tolist()
+        for k in np.flatnonzero(pixels >= max(1, MIN_FREQUENT_SHARE * pixels.sum())).tolist()
     )
 
 

@@ -28,11 +28,11 @@ class EvaluationConfig(Section):
     every_class: bool = False
 
     @model_validator(mode="after")
-    def _every_pixel_is_read(self) -> Self:
+    def _check_stride(self) -> Self:
         if self.stride is not None and self.window is None:
             raise ValueError("stride applies only to sliding-window inference: set window, too")
         if self.stride is not None and self.window is not None and any(map(gt, self.stride, self.window)):
-            raise ValueError("stride is larger than window, so that no window would contain some pixels: lower it")
+            raise ValueError("stride is larger than window, so some pixels would be skipped: lower it")
         return self
 
     def stream(self, network: VideoNetwork) -> AnyStream:
@@ -50,13 +50,13 @@ class EvaluationConfig(Section):
         """Notes for the report on how this protocol differs from the default."""
         notes = []
         if self.window is not None:
-            notes.append(f"Networks read windows of {self.window[0]}x{self.window[1]} pixels, with averaged logits.")
+            notes.append(f"Sliding-window inference on {self.window[0]}x{self.window[1]} crops, with averaged logits.")
         if self.averaging != ONCE:
             sizes = ", ".join(f"{scale:g}" for scale in self.averaging.scales)
-            mirrored = " and mirrored" if self.averaging.flip else ""
-            notes.append(f"Probabilities are averaged over each frame at {sizes} times its size{mirrored}.")
+            flipped = " and horizontal flips" if self.averaging.flip else ""
+            notes.append(f"Test-time augmentation: probabilities are averaged over scales {sizes}{flipped}.")
         if self.every_class:
-            notes.append("The mean IoU is over all classes, also those that are usually left out.")
+            notes.append("The mean IoU is over all classes, including those that are usually excluded.")
         return notes
 
 

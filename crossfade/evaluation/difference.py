@@ -60,14 +60,14 @@ def difference(first: Evaluation, second: Evaluation) -> Difference:
 
     shown = [k for k, (_, pixels) in enumerate(first.by_frame) if pixels[1].any()]  # a label may ignore every pixel
     if len(shown) < 2:
-        raise UserError("one labeled frame does not tell how certain a difference is: label at least two")
+        raise UserError("one labeled frame gives no confidence interval for a difference: label at least two")
     videos, unit = [first.by_frame[k][0] for k in shown], "frames"
     counts = np.stack([[model.by_frame[k][1] for k in shown] for model in (first, second)])
     if len(set(videos)) >= ENOUGH_VIDEOS:
         unit, starts = "videos", np.unique(videos, return_index=True)[1]
         counts = np.add.reduceat(counts, np.sort(starts), axis=1)
     n = counts.shape[1]
-    without = _points(counts.sum(1, keepdims=True) - counts)
+    without = _miou_percent(counts.sum(1, keepdims=True) - counts)
     effects = without[0] - without[1]
     effects -= effects.mean()
     alike = max(0.0, float((effects[1:] * effects[:-1]).sum() / max((effects**2).sum(), 1e-12)))
@@ -76,7 +76,7 @@ def difference(first: Evaluation, second: Evaluation) -> Difference:
     return Difference(100 * (first.metrics["miou"] - second.metrics["miou"]), margin, n, unit)
 
 
-def _points(counts: np.ndarray) -> np.ndarray:
+def _miou_percent(counts: np.ndarray) -> np.ndarray:
     """Compute mIoU in percent from the (…, 3, K) counts of `Evaluation.by_frame`, over the classes in the labels."""
     right, labeled, predicted = np.moveaxis(counts.astype(float), -2, 0)
     iou = np.where(labeled > 0, right / np.maximum(labeled + predicted - right, 1), np.nan)

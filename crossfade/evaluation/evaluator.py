@@ -96,7 +96,7 @@ def evaluate(
     confusion, pictures = ConfusionMatrix(wanted), _sample_writer(domain, options, with_reference=reference is not None)
     by_frame: list[tuple[str, np.ndarray]] = []
     seconds: list[float] = []
-    for sample, elapsed in _samples(networks, domain, pictures, device, steady):
+    for sample, elapsed in _predict_samples(networks, domain, pictures, device, steady):
         seconds.append(elapsed)
         for metric in metrics.values():
             metric.observe(sample)
@@ -137,7 +137,7 @@ def _sample_writer(domain: Domain, options: Options, with_reference: bool) -> Sa
     )
 
 
-def _samples(
+def _predict_samples(
     networks: Sequence[VideoNetwork], domain: Domain, pictures: SampleWriter, device: torch.device | str, steady: bool
 ) -> Iterator[tuple[Sample, float]]:
     """Run the networks over every video; a second network is needed only for the visualizations.
@@ -150,7 +150,7 @@ def _samples(
         if steady:
             stream = SteadyStream(stream)
         previous: Tensor | None = None
-        frames = zip(frames_in_order(domain, video), _between_frames(domain, video, source), strict=True)
+        frames = zip(frames_in_order(domain, video), _read_optical_flow(domain, video, source), strict=True)
         for k, (frame, (backward, forward)) in enumerate(frames):
             if isinstance(stream, SteadyStream) and k and not are_neighbors(frame.time - video.frames[k - 1].time):
                 stream.forget()
@@ -203,7 +203,7 @@ def _optical_flow_source(domain: Domain) -> str | None:
     return None if domain.optical_flow is None else str(read_json(domain.optical_flow / "index.json")["estimator"])
 
 
-def _between_frames(domain: Domain, video: Video, source: str | None) -> Iterator[Between]:
+def _read_optical_flow(domain: Domain, video: Video, source: str | None) -> Iterator[Between]:
     """Yield the backward and forward optical flow between each frame and the previous one, at the domain's size."""
     archive: OpticalFlowArchive | None
     if source == EXACT and video.truth is not None:

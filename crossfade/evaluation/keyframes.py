@@ -61,11 +61,13 @@ def with_distances(
     sheets: dict[tuple[str, int], Sheet] = {place: {} for place in spread_evenly(labeled, SHEETS)}
     curve = accuracy_by_distance(network, domain, distances, device, sheets)
     found = {str(distance): None if math.isnan(miou) else round(miou, 6) for distance, miou in curve.items()}
-    strips = [Strip(f"{name}/{k}", _panels(sheet, domain.label_space.colors)) for (name, k), sheet in sheets.items()]
+    strips = [
+        Strip(f"{name}/{k}", _draw_panels(sheet, domain.label_space.colors)) for (name, k), sheet in sheets.items()
+    ]
     return replace(result, metrics=result.metrics | {"miou_by_distance": found}, key_frames=strips)
 
 
-def _panels(sheet: Sheet, colors: np.ndarray) -> dict[str, np.ndarray]:
+def _draw_panels(sheet: Sheet, colors: np.ndarray) -> dict[str, np.ndarray]:
     """Colorize the predictions at each distance and the ground truth, and return them as {caption: image}."""
     captions = {0: "key frame", TRUTH: "truth"}
     painted = {

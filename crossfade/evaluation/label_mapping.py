@@ -28,9 +28,9 @@ from crossfade.models.starting_weights import class_merging
 LEAST_ALIKE = 0.3
 """Minimum pixel accuracy of a model for a label mapping to count as plausible."""
 
-ASK = (
+MAPPING_ADVICE = (
     'say what the ids mean, with --table and a list of classes, such as a JSON file {"0": "road", "1": "car", "2": '
-    "null}, or the name of a built-in table (`crossfade labels NAME` shows them)"
+    "null}, or the name of a built-in mapping (`crossfade labels NAME` shows them)"
 )
 
 
@@ -43,7 +43,7 @@ def shared_spaces(models: Sequence[Model]) -> list[LabelSpace]:
         own = with_synonyms(first.classes, first.colors.tolist()).label_space(first.label_space)
         tables = {title: own.own_table(published_table(title), title) for space in spaces for title in space.tables}
         spaces.insert(0, replace(own, tables=tables | own.tables | {own.name: own.tables[OWN]}))
-    return [space for space in spaces if all(_knows(model, space) for model in models)]
+    return [space for space in spaces if all(_can_be_mapped(model, space) for model in models)]
 
 
 def scored_space(models: Sequence[Model], reader: LabelReader) -> LabelSpace:
@@ -59,7 +59,7 @@ def scored_space(models: Sequence[Model], reader: LabelReader) -> LabelSpace:
         with suppress(UserError):  # a list of one class is no label space
             listed = table.listed.label_space(table.where)
             joins = any(listed.also.get(plain(name), IGNORE) != IGNORE for model in models for name in model.classes)
-            if all(_knows(model, listed) for model in models):
+            if all(_can_be_mapped(model, listed) for model in models):
                 spaces.insert(0 if joins else len(spaces), listed)
     for space in spaces:
         if space.knows(reader.labels):
@@ -71,7 +71,7 @@ def scored_space(models: Sequence[Model], reader: LabelReader) -> LabelSpace:
         except UserError as error:
             raise UserError(
                 f"{str(error).partition('. Add such names')[0]}. In a list for --table, a line such as `plants = "
-                "vegetation, terrain` joins classes, and `ignored = pole` leaves one out"
+                "vegetation, terrain` merges classes, and `ignored = pole` leaves one out"
             ) from error
     names = " and ".join(f"'{model.label_space}'" for model in models)
     raise UserError(
@@ -88,7 +88,7 @@ def guess_table(
     `counts` are the `predictions_by_id` of each model.
 
     Raises:
-        UserError: there is no such table.
+        UserError: there is no such mapping.
     """
     spaces = shared_spaces(models)
     shares: dict[str, float] = {}
@@ -98,7 +98,7 @@ def guess_table(
     for name in dict.fromkeys([*first, *built_in]):
         labels = reader.labels_by(read_table(name))
         space = next((space for space in spaces if space.knows(labels)), None)
-        if space is None or not _lists(space, labels, present):
+        if space is None or not _has_all_ids(space, labels, present):
             continue
         for model, seen in zip(models, counts, strict=True):
             found = agreement(seen, model, space, labels, reader)
@@ -106,13 +106,15 @@ def guess_table(
                 shares[name] = max(found.share, shares.get(name, 0.0))
     if not shares:
         predicted = looks(counts[0], models[0], reader) or "no labeled pixel"
-        raise UserError(f"no built-in table fits the labels, at which the model mostly predicts {predicted}: {ASK}")
+        raise UserError(
+            f"no built-in label mapping fits the labels, where the model mostly predicts {predicted}: {MAPPING_ADVICE}"
+        )
     best = max(shares.values())
     # Equivalent mappings score slightly differently, so the first one near the best is chosen.
     return next(name for name, share in shares.items() if share >= best - 0.01)
 
 
-def _lists(space: LabelSpace, labels: str, ids: np.ndarray) -> bool:
+def _has_all_ids(space: LabelSpace, labels: str, ids: np.ndarray) -> bool:
     """Return whether the label mapping `labels` has an entry for each of `ids`."""
     try:
         space.map(ids, labels, "")
@@ -121,7 +123,7 @@ def _lists(space: LabelSpace, labels: str, ids: np.ndarray) -> bool:
     return True
 
 
-def _knows(model: Model, space: LabelSpace) -> bool:
+def _can_be_mapped(model: Model, space: LabelSpace) -> bool:
     """Return whether a model's classes can be mapped to all classes of a label space."""
     try:
         class_merging(model, space)

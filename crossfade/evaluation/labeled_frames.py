@@ -22,7 +22,7 @@ from crossfade.datasets.labeled.reader import LabelReader
 from crossfade.datasets.labeled.table import IdTable, binary_table, read_table
 from crossfade.errors import UserError
 from crossfade.evaluation.agreement import agreement, classes_in, predictions_by_id
-from crossfade.evaluation.label_mapping import ASK, LEAST_ALIKE, guess_table, scored_space
+from crossfade.evaluation.label_mapping import LEAST_ALIKE, MAPPING_ADVICE, guess_table, scored_space
 from crossfade.inference.predict import FOLDER_RATE
 from crossfade.io.files import expanded, write_png
 from crossfade.models.checkpoint_io import Model
@@ -47,7 +47,7 @@ class LabeledFrames:
         label_space: the classes that models are scored in.
         reader: reads the labels; None if they are label images of ids.
         examples: some of the frames with their labels.
-        sentences: what was understood and what was assumed, for the user.
+        sentences: notes for the user on how the labels were interpreted, and what was assumed.
     """
 
     sources: Sequence[FrameSource]
@@ -76,7 +76,9 @@ class LabeledFrames:
         """
         memory = MEMORY if model.network.past or model.steady or optical_flow else 0
         reader = self.reader or LabelReader([Label(path) for own in self.labels for path in own.values()], self.table)
-        videos = tuple(video for v in range(len(self.sources)) for video in self._videos(v, memory, reader, folder))
+        videos = tuple(
+            video for v in range(len(self.sources)) for video in self._write_videos(v, memory, reader, folder)
+        )
         manifest, archives = Manifest("labeled frames", reader.labels, folder, videos), None
         if model.network.uses_optical_flow or optical_flow:
             manifest, archives = manifest.save(folder), folder / "optical_flow"
@@ -85,7 +87,7 @@ class LabeledFrames:
         size = fitted_size(self.sources[0].size, model.size)
         return Domain(manifest, archives, self.label_space, size, (SPLIT,))
 
-    def _videos(self, v: int, memory: int, reader: LabelReader, folder: Path) -> list[Video]:
+    def _write_videos(self, v: int, memory: int, reader: LabelReader, folder: Path) -> list[Video]:
         """Write the labeled frames of a source, each after up to `memory` others; a gap or a cut begins a new video."""
         source, labels = self.sources[v], self.labels[v]
         videos: list[list[Frame]] = []
@@ -104,7 +106,9 @@ class LabeledFrames:
             videos[-1].append(Frame(f"{name}.png", label, k / FOLDER_RATE if seconds is None else seconds))
             last, before = k, small
         if last < max(labels, default=-1):
-            raise UserError(f"{labels[max(labels)]} labels frame {max(labels)}, which its video lacks: rename it")
+            raise UserError(
+                f"{labels[max(labels)]} labels frame {max(labels)}, which its video does not have: rename it"
+            )
         return [Video(Path(frames[0].image).stem, SPLIT, source.size, tuple(frames)) for frames in videos]
 
 
@@ -124,27 +128,25 @@ def find_labeled_frames(
         UserError: a file cannot be read, or labels and frames do not fit; the predictions contradict the assumed
             table; or there are no classes that the labels and all models know.
     """
-    listed = None if table else _class_list(expanded(frames[0]), labels)
+    listed = None if table else _find_class_list(expanded(frames[0]), labels)
     name = table or str(listed or OWN)
     opened = open_labeled(frames, labels, name)
     if len(models) > 1 and len(opened.labels) < 2:
-        raise UserError(
-            f"{labels or frames[0]} has one label image, which cannot tell two models apart: label more frames"
-        )
+        raise UserError(f"{labels or frames[0]} has one label image, too few to compare two models: label more frames")
     reader = LabelReader(opened.labels, read_table(name))
     examples = read_examples(opened.labels, reader)
     tried = spread_evenly(examples, TRIED)
     counts = [] if reader.exports else [predictions_by_id(model, tried) for model in models]
-    origin = f"the labels are read by {reader.table.where}"
+    origin = f"the label mapping is {reader.table.where}"
     if listed is not None:
-        origin = f"assumed: the labels are read by {listed}; --table corrects it"
+        origin = f"assumed: the label mapping is {listed}; --table corrects it"
     elif table is None and len(models[0].classes) == 2 and is_black_and_white(examples, reader):
         reader.table = binary_table(*models[0].classes)
-        origin = f"assumed: the labels are read by {reader.table.where}; --table corrects it"
+        origin = f"assumed: the label mapping is {reader.table.where}; --table corrects it"
     elif table is None and not reader.exports:
         reader.table = read_table(guess_table(models, counts, examples, reader))
-        guess = "the model's own classes" if reader.table.labels == OWN else reader.table.where
-        origin = f"assumed: the labels are read by {guess}, which the predictions confirm; --table corrects it"
+        guess = "the model's own class list" if reader.table.labels == OWN else reader.table.where
+        origin = f"assumed: the label mapping is {guess}, which the predictions confirm; --table corrects it"
     space = scored_space(models, reader)
     said = [*opened.notes, *reader.sentences(), *([] if reader.exports else [origin])]
     said += mapping_lines(examples, reader, space)
@@ -153,7 +155,7 @@ def find_labeled_frames(
     if doubts and all(doubt.contradictions for doubt in doubts):
         problem = f"by {reader.table.where}, {'; '.join(doubts[0].contradictions)}"
         if table is None:
-            raise UserError(f"{problem}: {ASK}")
+            raise UserError(f"{problem}: {MAPPING_ADVICE}")
         said.append(f"warning: {problem}")
     first = opened.sources[0].size
     if any(stretch(source.size, first) > STRETCHED for source in opened.sources):
@@ -162,11 +164,11 @@ def find_labeled_frames(
     if lacking := [
         name for name, k in zip(models[0].classes, classes_in(space, models[0]), strict=True) if k == IGNORE
     ]:
-        said.append(f"these lack {', '.join(lacking)}: where the model predicts such a class, its next best one counts")
+        said.append(f"this label space lacks {', '.join(lacking)}: the model's next best class is scored instead")
     return LabeledFrames(opened.sources, opened.by_source, reader.table, space, reader, examples, said)
 
 
-def _class_list(frames: Path, labels: Path | None) -> Path | None:
+def _find_class_list(frames: Path, labels: Path | None) -> Path | None:
     """Find a list of classes in the folder of the labels, in that of the frames, or in the one that holds both."""
     folders = [frames] if labels is None else [labels, frames]
     if labels is not None and labels.absolute().parent == frames.absolute().parent:

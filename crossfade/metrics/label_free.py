@@ -44,7 +44,7 @@ class LabelFreeScores(Metric):
         assert sample.logits is not None
         for probabilities in sample.logits.float().softmax(1):
             self._entropy += float(torch.special.entr(probabilities).sum(0).mean()) / math.log(len(probabilities))
-            self._density += neighborhood_density(_grid(probabilities), TEMPERATURE)
+            self._density += neighborhood_density(_sample_grid(probabilities), TEMPERATURE)
             self.frames += 1
 
     def compute(self) -> dict[str, Result]:
@@ -83,7 +83,7 @@ def neighborhood_density(probabilities: Tensor, temperature: float) -> float:
     return float(torch.special.entr(similar.softmax(1)).sum(1).mean())
 
 
-def _grid(probabilities: Tensor) -> Tensor:
+def _sample_grid(probabilities: Tensor) -> Tensor:
     """Sample probabilities (K, h, w) on a regular grid, giving (SIDE², K)."""
     height, width = (max(n, SIDE) for n in probabilities.shape[1:])
     if (height, width) != probabilities.shape[1:]:

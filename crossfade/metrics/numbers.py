@@ -5,7 +5,7 @@ from crossfade.metrics.base import Number, TableName
 from crossfade.metrics.domain_gap import GAP_NUMBERS
 
 
-def _speed(name: str, title: str, *tables: TableName, brief: bool = False) -> Number:
+def _speed_column(name: str, title: str, *tables: TableName, brief: bool = False) -> Number:
     return Number(
         f"frames_per_second_{name}",
         f"frames_per_second.{name}",
@@ -18,10 +18,10 @@ def _speed(name: str, title: str, *tables: TableName, brief: bool = False) -> Nu
 
 
 SPEED_NUMBERS = (
-    _speed("with_both", "live fps", "results", brief=True),
-    _speed("network", "network fps", "results"),
-    _speed("with_decoding", "with decoding"),
-    _speed("with_optical_flow", "with optical flow"),
+    _speed_column("with_both", "live fps", "results", brief=True),
+    _speed_column("network", "network fps", "results"),
+    _speed_column("with_decoding", "with decoding"),
+    _speed_column("with_optical_flow", "with optical flow"),
 )
 """The columns for frame rates. The first, live speed, includes decoding and optical flow."""
 

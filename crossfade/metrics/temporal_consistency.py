@@ -114,7 +114,7 @@ def warp_vspw(labels: Tensor, flow: Tensor) -> Tensor:
     class 0, so even zero optical flow moves the outermost pixels. Kept to compare with published numbers.
     """
     image = labels[:, None].to(flow.dtype)
-    points = _corner_aligned(flow)
+    points = _sampling_grid(flow)
     return F.grid_sample(image, points, mode="nearest", padding_mode="zeros", align_corners=False)[:, 0].long()
 
 
@@ -124,12 +124,12 @@ def warp_etc(labels: Tensor, flow: Tensor) -> Tensor:
     Points outside take the nearest border pixel. Between class 0 and class 13 there may thus appear a 6 that was never
     predicted. Kept to compare with published numbers.
     """
-    points = _corner_aligned(flow.double())
+    points = _sampling_grid(flow.double())
     warped = F.grid_sample(labels[:, None].double(), points, padding_mode="border", align_corners=True)
     return (warped[:, 0] + ROUNDING).long()
 
 
-def _corner_aligned(flow: Tensor) -> Tensor:
+def _sampling_grid(flow: Tensor) -> Tensor:
     """Convert optical flow to a sampling grid (B, H, W, 2) for `grid_sample` with `align_corners=True`."""
     _, _, height, width = flow.shape
     x = torch.arange(width, dtype=flow.dtype, device=flow.device) + flow[:, 0]

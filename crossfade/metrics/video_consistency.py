@@ -71,7 +71,7 @@ class VideoConsistency(Metric):
         self._run.extend(prediction, truth)
         for window in self.windows:
             if self._run.frames >= window:
-                self._count(window, prediction, truth)
+                self._add_window(window, prediction, truth)
 
     def compute(self) -> dict[str, Result]:
         """Return every variant at every window length, in [0, 1]; nan if there was no full window.
@@ -99,14 +99,14 @@ class VideoConsistency(Metric):
             for c in cls.windows
         )
 
-    def _count(self, window: int, prediction: Tensor, truth: Tensor) -> None:
+    def _add_window(self, window: int, prediction: Tensor, truth: Tensor) -> None:
         """Add the window that ends with this frame."""
         truth_stays, prediction_stays, known = (run >= window for run in self._run.lengths)
         g, p = truth_stays & known, prediction_stays & known
         sums = self._sums[window]
-        sums.vc.add(_share(g & prediction_stays, g))
+        sums.vc.add(_fraction(g & prediction_stays, g))
         sums.vc_vspw.add(self._last_of_video[window])
-        self._last_of_video[window] = _share(truth_stays & prediction_stays, truth_stays)
+        self._last_of_video[window] = _fraction(truth_stays & prediction_stays, truth_stays)
 
         k = self.num_classes
         true, predicted = torch.bincount(truth[g], minlength=k).cpu(), torch.bincount(prediction[p], minlength=k).cpu()
@@ -172,7 +172,7 @@ class _Sums:
         self.hits, self.true, self.predicted = torch.zeros(3, num_classes, dtype=torch.int64)
 
 
-def _share(part: Tensor, whole: Tensor) -> float:
+def _fraction(part: Tensor, whole: Tensor) -> float:
     total = int(whole.sum())
     return int(part.sum()) / total if total else math.nan
 

@@ -116,4 +116,4 @@ def test_user_errors(tmp_path):
     assert "none of 3 stills has a video" in refusal(raw | {"videos": str(tmp_path / "empty")}, tmp_path)
     with VideoWriter(tmp_path / "raw/videos/train/0004a4c0-d4dff0ad.mp4", 30) as writer:
         writer.add(np.zeros((20, 20, 3), np.uint8))
-    assert "is 20x20, but its still is 64x40: is it the original video?" in refusal(raw, tmp_path)
+    assert "is 20x20, but its still is 64x40: use the original video" in refusal(raw, tmp_path)

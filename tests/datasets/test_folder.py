@@ -103,7 +103,7 @@ def test_scored_images_are_no_source(tmp_path, stored):
 
 def test_two_labels_of_an_image_are_refused(tmp_path):
     write(tmp_path / "mine", ["images/a.png", "images/b.png"], [f"labels_{k}/{n}.png" for k in (1, 2) for n in "ab"])
-    with pytest.raises(UserError, match=r"labels_1/a\.png and labels_2/a\.png may both be the label of an image: name"):
+    with pytest.raises(UserError, match=r"labels_1/a\.png and labels_2/a\.png may both be the label of an image: give"):
         prepared(tmp_path / "mine")
     assert matched(prepared(tmp_path / "mine", labels="labels_2"))["val"] == {"images/b.png": "labels_2/b.png"}
 

@@ -173,9 +173,9 @@ def test_videos_are_found_by_suffix_and_hidden_files_are_not(tmp_path, capsys):
     assert [video.name for video in find_videos([f"{tmp_path}/[[]2023] dri*/?.mp*"])] == ["a.mp4"]
     prepare(FootageConfig(videos=str(folder), clip_frames=6), tmp_path / "footage")
     printed = capsys.readouterr().out
-    assert f"left out 1 files that are not known as videos, first {folder / 'notes.txt'}" in printed
+    assert f"left out 1 file that is not known as a video, first {folder / 'notes.txt'}" in printed
     assert f"left out 2 hidden files, first {folder / '._a.mp4'}" in printed
-    assert f"left out 1 folders within the named one, first {folder / 'older'}" in printed
+    assert f"left out 1 folder within the named one, first {folder / 'older'}" in printed
 
 
 def test_link_to_itself_is_refused(tmp_path):

@@ -285,7 +285,7 @@ def test_no_clip_contains_a_cut_between_two_sampled_frames(tmp_path, capsys):
     manifest = prepare(given, tmp_path / "footage")
     indices = {v.name: [round(f.time * 12) for f in v.frames] for v in manifest.videos if "labeled" in v.name}
     assert indices == {"000-labeled-000031": [31, 33, 35], "000-labeled-000040": [40, 42, 44, 46, 48, 50]}
-    assert "left out 1 labeled frames, first" in capsys.readouterr().out
+    assert "left out 1 labeled frame, first" in capsys.readouterr().out
 
 
 def slow_down(path: Path, first: int, factor: int) -> Path:
@@ -342,7 +342,7 @@ def test_user_errors(tmp_path):
     cv2.imwrite(str(tmp_path / "labels/drive_a_000005.png"), label(CITY)[:, :90])
     assert "is 90x72, its frame 96x72" in message(footage(tmp_path, (30,)))
     cv2.imwrite(str(tmp_path / "labels/drive_a_000005.png"), label(CITY).T)
-    assert "is 72x96, its frame 96x72: turn it" in message(footage(tmp_path, (30,)))
+    assert "is 72x96, its frame 96x72: rotate it" in message(footage(tmp_path, (30,)))
     (tmp_path / "labels/drive_a_000005.png").rename(tmp_path / "labels/drive_b_000005.png")
     assert "fits no frame" in message(footage(tmp_path, (30,)))
     (tmp_path / "labels/drive_b_000005.png").rename(tmp_path / "labels/drive_a_30.png")

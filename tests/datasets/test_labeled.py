@@ -150,10 +150,10 @@ def test_what_is_left_out_is_counted(space):
         save(f"d/labels/{name}.png", LABEL)
     assert read(space)[1].splitlines() == [
         "4 images in d/images; 2 labels in d/labels",
-        "left out 1 picture, first d/labels/1_color.png: the frame has another label",
+        "left out 1 file, first d/labels/1_color.png: the frame has another label",
         "left out 2 labels, first d/labels/2_drivable_id.png: no frame has its name",
-        "left out 4 pictures, first d/ego/0.png: it consists of a few flat colors, like a label",
-        "left out 4 pictures, first d/depth/0.png: its name says that it is no photo and no label",
+        "left out 4 files, first d/ego/0.png: it consists of a few flat colors, like a label",
+        "left out 4 files, first d/depth/0.png: by its name, it is neither a photo nor a label",
         "classes in 2 labels: 1 = road (65%), 3 = car (7%), 11 = sky (28%)",
     ]
 
@@ -190,8 +190,8 @@ def test_labels_are_turned_with_their_photos_if_they_follow_the_stored_pixels(sp
         save(f"d/labels/{k}.png", stored(LABEL) if follows == "stored" else LABEL[:, :width])
     labels, said = read(space)
     assert np.array_equal([*labels, *folder(space)], [CLASSES[:, :width]] * 4)
-    assert "the EXIF orientation turns 2 of 2 labeled photos" in said
-    assert ("had to be turned, too" in said) == (follows == "stored")
+    assert "the EXIF orientation rotates 2 of 2 labeled photos" in said
+    assert ("had to be rotated, too" in said) == (follows == "stored")
 
 
 def test_a_turn_that_edges_do_not_tell_is_called_an_assumption(space):

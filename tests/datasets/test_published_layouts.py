@@ -227,7 +227,7 @@ def test_missing_files_are_errors(tmp_path):
         return raw
 
     assert "1 of 4 files are missing" in broken(tmp_path / "b", without_label)
-    assert "crop_bottom 48 leaves no row" in broken(tmp_path / "c", lambda root: synthia(root) | {"crop_bottom": 48})
+    assert "crop_bottom 48 removes all" in broken(tmp_path / "c", lambda root: synthia(root) | {"crop_bottom": 48})
     assert "multiple of 7" in broken(tmp_path / "d", lambda root: viper(root) | {"step": 7})
     assert "in-between images" in broken(tmp_path / "e", lambda root: viper(root, numbers=(10, 19, 20)))
 

@@ -48,7 +48,7 @@ def labeled(ids, table=None, model=None):
 @pytest.mark.parametrize(
     "ids, origin",
     [
-        (SHOWN, "the model's own classes|the table 'cityscapes19'"),
+        (SHOWN, "the model's own class list|the table 'cityscapes19'"),
         ([7, 8, 11, 23, 21], "the table 'cityscapes_ids'"),
         ([3, 4, 1, 0, 5], "the table 'camvid11'"),
         (load_label_space("camvid11").colors[[3, 4, 1, 0, 5]], "the table 'camvid11'"),
@@ -56,7 +56,7 @@ def labeled(ids, table=None, model=None):
 )
 def test_a_table_that_the_predictions_confirm_is_called_an_assumption(ids, origin):
     said, miou = labeled(ids)
-    assert any(f"assumed: the labels are read by {each}," in said for each in origin.split("|"))
+    assert any(f"assumed: the label mapping is {each}," in said for each in origin.split("|"))
     assert miou == 1.0
 
 
@@ -69,7 +69,7 @@ def test_labels_that_share_only_large_classes_with_a_table_are_refused(ids):
 def test_a_list_beside_the_labels_is_read_unless_the_predictions_contradict_it():
     Path("classes.txt").write_text("road\nsidewalk\nbuilding\nsky\nvegetation\n")
     said, miou = labeled(range(5))
-    assert "assumed: the labels are read by classes.txt" in said
+    assert "assumed: the label mapping is classes.txt" in said
     assert miou == 1.0
     with pytest.raises(UserError, match=r"by classes\.txt, 3 would be sky, but looks like vegetation"):
         labeled([0, 1, 2, 4, 3])
@@ -80,7 +80,7 @@ def test_a_list_joins_classes_of_the_model():
     Path("list.txt").write_text("ground = road, sidewalk\nbuilding\nsky\nplants = vegetation, terrain\n")
     said, miou = labeled([0, 0, 1, 2, 3], "list.txt")
     assert "0 = ground (50%)" in said
-    assert "these lack wall, fence, pole," in said
+    assert "this label space lacks wall, fence, pole," in said
     assert miou == 1.0
     Path("list.txt").write_text("road = sidewalk\nbuilding\nsky\nvegetation\n")
     assert labeled([0, 0, 1, 2, 3], "list.txt")[1] == 1.0
@@ -103,7 +103,7 @@ def test_white_is_the_second_class_of_a_binary_model(white):
         )
     model, black = perfect(["background", "sky"], CITY.colors[[0, 10]]), 0 * np.array(white)
     said, miou = labeled([black, *[white] * 4], model=model)
-    assert "assumed: the labels are read by the rule that black is background and white is sky" in said
+    assert "assumed: the label mapping is the rule that black is background and white is sky" in said
     assert miou == 1.0
     with pytest.raises(UserError, match="would be sky, but looks like background"):
         labeled([white, *[black] * 4], model=model)

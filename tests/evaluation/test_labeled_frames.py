@@ -64,7 +64,7 @@ def test_the_better_of_two_models_is_named(frames, tmp_path, monkeypatch, capsys
     margin = found["difference"]["margin"]
     assert f"first is better than second: {gain:+.1f} ± {margin:.1f} points of mIoU, from {COUNT} frames\n" in printed
     assert f"\nmIoU                     100.0 %    {100 * found['beside']['miou']:6.1f} %\n" in printed
-    assert "8 images in photos; 8 labels in labels\nassumed: the labels are read by the table 'camvid11'," in printed
+    assert "8 images in photos; 8 labels in labels\nassumed: the label mapping is the table 'camvid11'," in printed
     assert (tmp_path / "o/labels_preview.png").is_file()
     strip = json.loads((tmp_path / "o/index.json").read_text())["strips"][0]
     assert list(strip["panels"]) == ["frame", "truth", "prediction", "beside"]
@@ -105,10 +105,10 @@ def test_a_model_is_scored_in_classes_of_its_own(frames, tmp_path, monkeypatch, 
     save_model(tmp_path / "own", first.network, first.config, own, SIZE)
     given = ["--frames", "photos", "--labels", "labels"]
     assert evaluate(tmp_path / "own", *given) == 0  # labels as the model itself writes them
-    assert "assumed: the labels are read by the model's own classes" in capsys.readouterr().out
+    assert "assumed: the label mapping is the model's own class list" in capsys.readouterr().out
     assert evaluate(tmp_path / "own", *given, "--table", "camvid11") == 0
     lines = capsys.readouterr().out.splitlines()
-    assert {"the labels are read by the table 'camvid11'", "scored in the 11 classes of 'own'"} <= {*lines}
+    assert {"the label mapping is the table 'camvid11'", "scored in the 11 classes of 'own'"} <= {*lines}
     assert "mIoU                     100.0 %" in lines
     assert "IoU Person               100.0 %" in lines
     assert "IoU lane marking             –" in lines
@@ -141,7 +141,7 @@ def test_two_models_need_two_labeled_frames(frames, tmp_path, monkeypatch, capsy
     write_png(tmp_path / "p0.png", cv2.imread("labels/p0.png", cv2.IMREAD_UNCHANGED))
     assert evaluate("first", "--beside", "second", "--frames", "photos", "--labels", tmp_path) == 2
     captured = capsys.readouterr()
-    assert "has one label image, which cannot tell two models apart: label more frames" in captured.err
+    assert "has one label image, too few to compare two models: label more frames" in captured.err
     assert "mIoU" not in captured.out
 
 
@@ -150,7 +150,7 @@ def test_options_that_do_not_fit_are_one_sentence(frames, monkeypatch, capsys):
     for words, sentence in (
         ([], "say what to score on: --frames DIR --labels DIR, or --pair"),
         (["--frames", "photos", "--pair", "street"], "say what to score on"),
-        (["--frames", "photos"], "there are no labels in photos: name their folder or export by --labels"),
+        (["--frames", "photos"], "there are no labels in photos: give their folder or export file with --labels"),
         (["--pair", "street", "--table", "camvid11"], "belong together"),
         (["--frames", "photos", "--labels", "photoz"], "no folder"),
         (

@@ -61,24 +61,22 @@ def find_files(config: OwnFolderConfig) -> Files:
         images += [known[path] for path in in_order([*known])]
     if not images:
         return Files(root, [], {})
-    matches = _matches(config, root, place, found)
+    matches = _match_labels(config, root, place, found)
     matched = {label.path: replace(label, photo=root / image) for image, label in matches.labels.items()}
     photos = [root / image.path for image in images]
     notes = [f"{counted(len(images), 'image')} in {places(photos)}; {label_count(matched.values())}", *matches.notes]
-    notes += left_out(
-        [root / p.path for p in found.others], "picture", "its name says that it is no photo and no label"
-    )
+    notes += left_out([root / p.path for p in found.others], "file", "by its name, it is neither a photo nor a label")
     if found.are_flat:
         notes.append("the images consist of a few flat colors, like labels; assumed: they are frames nevertheless")
     labels = {image: label.path for image, label in matches.labels.items()}
     return Files(root, images, labels, matched, [*notes, *range_notes(photos[0])])
 
 
-def _matches(config: OwnFolderConfig, root: Path, place: Path, found: Sorted) -> Matches[str]:
+def _match_labels(config: OwnFolderConfig, root: Path, place: Path, found: Sorted) -> Matches[str]:
     """Match the images with the labels at the user's `labels` path or, by default, with those found below `root`."""
 
     def unused(pictures: Sequence[Picture], reason: str) -> list[str]:
-        return left_out([root / p.path for p in pictures], "picture", reason)
+        return left_out([root / p.path for p in pictures], "file", reason)
 
     flat = "it consists of a few flat colors, like a label"
     if config.labels is False:
@@ -91,7 +89,7 @@ def _matches(config: OwnFolderConfig, root: Path, place: Path, found: Sorted) ->
     else:
         pictures = label_pictures(place, [root / p.path for p in found.images])
         matches = match_at(place, [p for p in pictures if p.kind != "other"], assign, table)
-        notes = unused([*found.labels, *found.masks] if not root.is_relative_to(place) else (), "it is no photo")
+        notes = unused([*found.labels, *found.masks] if not root.is_relative_to(place) else (), "it is not a photo")
     if config.labels and not matches.labels:
         raise UserError(f"there are no PNGs in {place}, and no export of a labeling tool: correct the path")
     return Matches(matches.labels, [*matches.notes, *notes])
@@ -105,7 +103,7 @@ def as_footage(config: OwnFolderConfig) -> FootageConfig:
         raise UserError(f"there are no images and no videos in {root}: name another folder")
     share = config.splits.get("val", SHARES["val"])
     if config.images is not None or isinstance(share, str):
-        raise UserError(f"{root} holds videos, which have no `images`, and a share as `val` in `splits`: correct both")
+        raise UserError(f"{root} holds videos: remove `images`, and give `val` in `splits` as a fraction")
     others = {path.name for path in root.iterdir()} - {video.partition("/")[0] for video in videos}
     inside = [root / name for name in sorted(others) if describe(f"{name}/0").kind == "label"]
     folder = root / expanded(config.labels) if config.labels else next(iter(inside), None)

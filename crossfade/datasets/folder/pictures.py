@@ -50,8 +50,8 @@ class Picture:
 def describe(path: str) -> Picture:
     """Infer the split, the frame name and the kind of an image file from its path."""
     above, _, file = unicodedata.normalize("NFC", path).rpartition("/")  # macOS stores é as two characters
-    split, folder, words = _place(above)
-    before, name, behind = _parts(PurePosixPath(file).stem)
+    split, folder, words = _parse_folders(above)
+    before, name, behind = _split_name(PurePosixPath(file).stem)
     known = [word.lower() for word in re.split(r"[_\-. ]+", f"{words} {before} {behind}")]
     kind = "other" if any(map(_IS_OTHER, known)) else "label" if any(map(_IS_LABEL, known)) else "image"
     return Picture(path, split, folder, name, kind, any(word.startswith("colo") for word in known))
@@ -64,7 +64,7 @@ def is_named_by_chance(path: str) -> bool:
 
 
 @cache
-def _place(above: str) -> tuple[str | None, str, str]:
+def _parse_folders(above: str) -> tuple[str | None, str, str]:
     """Split a folder path into the split's name, the remaining folders, and words such as "images" or "masks"."""
     split, folders, words = None, [], ""
     for part in PurePosixPath(above).parts:
@@ -73,7 +73,7 @@ def _place(above: str) -> tuple[str | None, str, str]:
         elif _ONLY_WORDS.fullmatch(part):
             words += f" {part}"
         else:
-            before, rest, behind = _parts(part)
+            before, rest, behind = _split_name(part)
             words += f" {before} {behind}"
             folders.append(rest)
     return split, "/".join(folders), words
@@ -146,8 +146,8 @@ def match(images: Sequence[Picture], labels: Sequence[Picture]) -> dict[str, str
         for label in labels:
             if key(label) in owners and keys[0](label) != keys[0](same := known[key(label)]):
                 raise UserError(
-                    f"{same.path} and {label.path} may both be the label of an image: name the folder of the right "
-                    "one, as `labels` of the data set or by --labels, --source-labels or --target-labels"
+                    f"{same.path} and {label.path} may both be the label of an image: give the folder of the right "
+                    "one as `labels` of the data set, or with --labels, --source-labels or --target-labels"
                 )
         if owners:
             return {image.path: known[each].path for each, image in owners.items()}
@@ -157,6 +157,6 @@ def match(images: Sequence[Picture], labels: Sequence[Picture]) -> dict[str, str
     )
 
 
-def _parts(text: str) -> tuple[str, str, str]:
+def _split_name(text: str) -> tuple[str, str, str]:
     found = _NAME.fullmatch(text)
     return (found[1], found[2], found[3]) if found else ("", text, "")

@@ -61,9 +61,9 @@ def find_videos(config: OwnFolderConfig, files: Files) -> list[tuple[str, Sequen
     """
     sequences = _is_video(files) if config.sequences is None else config.sequences
     found: list[tuple[str, Sequence[Picture]]] = []
-    for split, images in _splits(config, files).items():
+    for split, images in _assign_splits(config, files).items():
         length = 1 if not sequences else CLIP if config.frames else len(images)
-        runs = [[*group] for _, group in groupby(images, _sequence)]
+        runs = [[*group] for _, group in groupby(images, _sequence_of)]
         clips = [run[k : k + length] for run in runs for k in range(0, len(run), length)]
         if config.frames is not None:
             count = max(1, round(config.frames * len(clips) / len(images)))
@@ -75,7 +75,7 @@ def find_videos(config: OwnFolderConfig, files: Files) -> list[tuple[str, Sequen
     return found
 
 
-def _splits(config: OwnFolderConfig, files: Files) -> dict[str, Sequence[Picture]]:
+def _assign_splits(config: OwnFolderConfig, files: Files) -> dict[str, Sequence[Picture]]:
     """Assign the images to splits by `config.splits`, by folder names, by list files, or else by `SHARES`."""
     found: dict[str, Sequence[Picture]] = {}
     named = {picture.split for picture in files.images if picture.split}
@@ -86,25 +86,25 @@ def _splits(config: OwnFolderConfig, files: Files) -> dict[str, Sequence[Picture
     given: Mapping[str, float | str] = config.splits or usual
     for split, value in given.items():
         if isinstance(value, str):
-            found[split] = _listed(files, value)
+            found[split] = _select_listed(files, value)
     taken = {picture for pictures in found.values() for picture in pictures}
     left = [picture for picture in files.images if picture not in taken]
     shares = {split: value for split, value in given.items() if not isinstance(value, str)}
-    found |= zip(shares, _divided(left, [*shares.values()], files), strict=True)
+    found |= zip(shares, _divide(left, [*shares.values()], files), strict=True)
     for split in given:
         if not found[split]:
             raise UserError(f"the split '{split}' of {files.root} has no image: change `splits`, or add images")
     return found
 
 
-def _divided(images: Sequence[Picture], shares: Sequence[float], files: Files) -> list[Sequence[Picture]]:
+def _divide(images: Sequence[Picture], shares: Sequence[float], files: Files) -> list[Sequence[Picture]]:
     """Divide the images into consecutive parts, each of which gets its fraction of the labeled images.
 
     A boundary moves to the end of a sequence if one is nearby, so that two splits do not show the same scene.
     """
     labeled = [k for k, image in enumerate(images) if image.path in files.labels]
     labeled = labeled if len(labeled) >= len(shares) else [*range(len(images))]
-    starts = [k for k, (a, b) in enumerate(pairwise(images), 1) if _sequence(a) != _sequence(b)]
+    starts = [k for k, (a, b) in enumerate(pairwise(images), 1) if _sequence_of(a) != _sequence_of(b)]
     parts, first = [], 0
     for k, total in enumerate(accumulate(shares), 1):
         end = min(max(k, round(total * len(labeled))), len(labeled) - len(shares) + k)
@@ -117,7 +117,7 @@ def _divided(images: Sequence[Picture], shares: Sequence[float], files: Files) -
     return parts
 
 
-def _listed(files: Files, value: str) -> Sequence[Picture]:
+def _select_listed(files: Files, value: str) -> Sequence[Picture]:
     """Return the images that a list, a pattern or a single path names."""
     if Path(value).suffix.lower() in IMAGE_SUFFIXES or not (files.root / value).is_file():
         return sort_out([picture.path for picture in files.images], value)[0]
@@ -143,7 +143,7 @@ def _listed(files: Files, value: str) -> Sequence[Picture]:
 
 def _is_video(files: Files) -> bool:
     """Return whether the images are video frames, that is, neighboring ones are much more alike than distant ones."""
-    pairs = spread_evenly([(a, b) for a, b in pairwise(files.images) if _sequence(a) == _sequence(b)], COMPARED)
+    pairs = spread_evenly([(a, b) for a, b in pairwise(files.images) if _sequence_of(a) == _sequence_of(b)], COMPARED)
     if len(pairs) < 3:
         return False
 
@@ -157,6 +157,6 @@ def _is_video(files: Files) -> bool:
     return bool(near < ALIKE * far)
 
 
-def _sequence(picture: Picture) -> str:
+def _sequence_of(picture: Picture) -> str:
     """Return the sequence that an image belongs to: its folder and its name without the trailing frame number."""
     return re.sub(r"\d+$", "", f"{picture.path.rpartition('/')[0]}/{picture.name}")

@@ -70,7 +70,7 @@ class FootageConfig(BaseModel):
     train_labels: FootageLabels | None = None
 
     @model_validator(mode="after")
-    def _one_table(self) -> Self:
+    def _check_same_mapping(self) -> Self:
         if self.labels and self.train_labels and self.labels.table != self.train_labels.table:
             raise ValueError("labels and train_labels have different tables: use the same ids in both folders")
         return self

@@ -19,7 +19,7 @@ from crossfade.io.files import expanded
 def find_videos(patterns: Sequence[str]) -> list[Path]:
     """List the videos and frame folders that the patterns match, each once; raises UserError if one matches nothing."""
     found: dict[Path, Path] = {}
-    for path in (path for pattern in patterns for path in _matches(pattern)):
+    for path in (path for pattern in patterns for path in _expand_pattern(pattern)):
         found.setdefault(real_path(path), path)
     return list(found.values())
 
@@ -70,7 +70,7 @@ def left_out(patterns: Sequence[str]) -> dict[str, list[Path]]:
     return found
 
 
-def _matches(pattern: str) -> list[Path]:
+def _expand_pattern(pattern: str) -> list[Path]:
     """List the videos that one pattern matches, in order; a folder without videos counts as a folder of frames."""
     path = expanded(pattern)
     if not path.exists() and is_address(address := re.sub(":/+", "://", pattern, count=1)):  # a Path drops a slash

@@ -34,7 +34,7 @@ from crossfade.datasets.footage.labels import (
     read_table,
 )
 from crossfade.datasets.footage.survey import Stretch, Survey, find_stretches, shot_starts, survey_video
-from crossfade.datasets.labeled.matching import Matches
+from crossfade.datasets.labeled.matching import Matches, counted
 from crossfade.datasets.labeled.reader import LabelReader
 from crossfade.datasets.spec import DatasetSpec
 from crossfade.errors import UserError
@@ -68,10 +68,10 @@ def prepare(config: FootageConfig, folder: Path, workers: int = 1) -> Manifest:
     footage, sentences = open_videos(config.patterns)
     sources = [*footage.values()]
     unread = left_out(config.patterns).items()
-    sentences += [f"left out {len(members)} {kind}, first {members[0]}" for kind, members in unread]
+    sentences += [_describe_unread(kind, members) for kind, members in unread]
     # The duration is known only for files that state their frame count.
     seconds = sum((s.count or 0) / (s.rate or config.rate) for s in sources) or None
-    with ProgressBar(f"surveying {folder.name}", seconds, "percent") as bar:
+    with ProgressBar(f"scanning {folder.name}", seconds, "percent") as bar:
         surveys = [survey_video(source, config.rate, bar.advance) for source in sources]
     sentences += [note for source in sources for note in source.notes]
     for sentence in sentences:
@@ -80,17 +80,17 @@ def prepare(config: FootageConfig, folder: Path, workers: int = 1) -> Manifest:
     ids = UNLABELED
     some = config.labels or config.train_labels
     if some is not None:
-        labeled, ids = _keep_labeled(folder, config, read_table(some.table), footage, surveys)
+        labeled, ids = _write_labeled_clips(folder, config, read_table(some.table), footage, surveys)
     least = 1 if any(clip.video.split == "val" for clip in labeled) else 2
-    found = _unlabeled(config, surveys, labeled)
+    found = _find_unlabeled_clips(config, surveys, labeled)
     while len(found) < least and config.clip_frames > FEWEST:  # a few seconds of video make a few short clips
         config = config.model_copy(update={"clip_frames": max(FEWEST, config.clip_frames // 2)})
-        found = _unlabeled(config, surveys, labeled)
+        found = _find_unlabeled_clips(config, surveys, labeled)
     if len(found) < least:
-        raise _too_little(config, surveys, labeled, least)
+        raise _too_few_clips_error(config, surveys, labeled, least)
     selected = [found[k] for k in evenly_spaced(len(found), config.clips)]
     held_out = min(max(least - 1, round(config.validation * len(selected))), len(selected) - 1)
-    splits = _splits([stretch.video if config.validation_of_each else 0 for stretch in selected], held_out)
+    splits = _assign_splits([stretch.video if config.validation_of_each else 0 for stretch in selected], held_out)
     kept = [clip.video for clip in labeled]
     with ProgressBar(f"writing clips of {folder.name}", len(selected)) as bar:
         for v, source in enumerate(sources):
@@ -100,18 +100,26 @@ def prepare(config: FootageConfig, folder: Path, workers: int = 1) -> Manifest:
                 bar.advance()
     known = sum(frame.label is not None for clip in labeled for frame in clip.video.frames)
     moving, sampled = sum(s.count for s in found), sum(len(s.times) for s in surveys)
-    videos = "1 video" if len(sources) == 1 else f"{len(sources)} videos"
+    videos, clips = counted(len(sources), "video"), counted(len(found), "moving clip")
     summary = (
-        f"read {sampled} frames of {videos}, found {len(found)} moving clips ({moving} frames), kept "
+        f"read {sampled} frames of {videos}, found {clips} ({moving} frames), kept "
         f"{len(selected)} of them ({held_out} for validation)"
-        + (f", and {len(labeled)} clips around {known} labeled frames" if labeled else "")
+        + (f", and {counted(len(labeled), 'clip')} around {counted(known, 'labeled frame')}" if labeled else "")
     )
     print(f"{folder.name}: {summary}")
     write_json(folder / SELECTION, {"sentences": [summary, *sentences]})
     return Manifest(folder.name, ids, folder, tuple(kept)).save(folder)
 
 
-def _splits(groups: Sequence[int], held_out: int) -> list[str]:
+def _describe_unread(kind: str, paths: Sequence[Path]) -> str:
+    """Return the note on entries of a folder that are not read; `kind` is their plural name from `left_out`."""
+    if len(paths) == 1:
+        kind = kind.replace("files", "file").replace("folders", "folder").replace(" are ", " is ")
+        kind = kind.replace("videos", "a video")
+    return f"left out {len(paths)} {kind}, first {paths[0]}"
+
+
+def _assign_splits(groups: Sequence[int], held_out: int) -> list[str]:
     """Assign `held_out` clips to "val": the last ones of each group, in proportion to its size; others to "train"."""
     wanted, splits = Counter(spread_evenly(groups, held_out)), []
     for group in reversed(groups):
@@ -120,24 +128,28 @@ def _splits(groups: Sequence[int], held_out: int) -> list[str]:
     return splits[::-1]
 
 
-def _unlabeled(config: FootageConfig, surveys: Sequence[Survey], labeled: Sequence[Labeled]) -> list[Stretch]:
+def _find_unlabeled_clips(
+    config: FootageConfig, surveys: Sequence[Survey], labeled: Sequence[Labeled]
+) -> list[Stretch]:
     """List all candidate clips that do not overlap a clip around labeled frames."""
     found = [stretch for v, survey in enumerate(surveys) for stretch in find_stretches(v, survey, config)]
     return [stretch for stretch in found if not any(clip.overlaps(stretch, surveys) for clip in labeled)]
 
 
-def _too_little(config: FootageConfig, surveys: Sequence[Survey], labeled: Sequence[Labeled], least: int) -> UserError:
+def _too_few_clips_error(
+    config: FootageConfig, surveys: Sequence[Survey], labeled: Sequence[Labeled], least: int
+) -> UserError:
     """Build the error for footage with fewer than `least` clips, which is either static or too short."""
     first, *others = config.patterns
     footage = first + (f" and {len(others)} more" if others else "")
-    if len(_unlabeled(config.model_copy(update={"still": 0.0}), surveys, labeled)) >= least:
+    if len(_find_unlabeled_clips(config.model_copy(update={"still": 0.0}), surveys, labeled)) >= least:
         return UserError(
             f"nothing moves in {footage}, or only for a moment: add footage in which something does; a project keeps "
             "still footage, too, if its data set has `still: 0` (docs/own-footage.md)"
         )
     longest = max(len(survey.times) for survey in surveys)
     return UserError(
-        f"{footage} is too short: {least * FEWEST} frames without a cut are needed, {config.rate:g} of them a second, "
+        f"{footage} is too short: {least * FEWEST} frames without a cut are needed at {config.rate:g} frames a second, "
         f"and the longest video has {longest}: add footage"
     )
 
@@ -162,7 +174,7 @@ def _write_stretches(
             current, images = next(pending, None), []
 
 
-def _keep_labeled(
+def _write_labeled_clips(
     folder: Path, config: FootageConfig, table: IdTable, footage: Mapping[Path, FrameSource], surveys: Sequence[Survey]
 ) -> tuple[list[Labeled], str]:
     """Write the clips around labeled frames, and return them with their label mapping.
@@ -222,8 +234,8 @@ def _plan_labeled(
         alone += [known[k] for k in sorted(known.keys() - {k for plan in own for k in plan.labels})]
     if alone:
         print(
-            f"left out {len(alone)} labeled frames, first {alone[0]}: they are so close to a cut that "
-            f"fewer than {FEWEST} frames certainly belong to their shot"
+            f"left out {counted(len(alone), 'labeled frame')}, first {alone[0]}: so close to a cut, "
+            f"fewer than {FEWEST} frames certainly belong to the same shot"
         )
     return plans
 

@@ -85,7 +85,9 @@ def match_footage(labels: FootageLabels, paths: Sequence[Path], sources: Sequenc
     photos = {(v, k): file for v, source in folders.items() for k, file in enumerate(source.files)}
     videos = {v: path for v, path in enumerate(paths) if v not in folders}
     table = read_table(labels.table) if labels.table else None
-    found = match_at(place, label_pictures(place, [*photos.values()]), partial(_assign, place, photos, videos), table)
+    found = match_at(
+        place, label_pictures(place, [*photos.values()]), partial(_assign_labels, place, photos, videos), table
+    )
     if not found.labels:
         raise UserError(
             f"there is no folder with PNGs at {place}, and no export of a labeling tool: correct the path of the labels"
@@ -110,7 +112,7 @@ def find_labels(labels: FootageLabels, paths: Sequence[Path], sources: Sequence[
     return by_video(match_footage(labels, paths, sources), len(sources))
 
 
-def _assign(
+def _assign_labels(
     place: Path, photos: Mapping[Place, Path], videos: Mapping[int, Path], pictures: Sequence[Picture]
 ) -> dict[Place, str]:
     """Match label files to the frames of videos and of frame folders by name, and return {frame: label path}."""
@@ -133,7 +135,7 @@ def _assign(
         stems, left = {file.stem for file in photos.values()}, unknown if videos else pictures
         left = [p for p in left if p.kind != "other" or PurePosixPath(p.path).stem in stems]
         flat = {name: frame for name, frame in _flat_names(photos).items() if name not in stems}
-        own = {flat[stem]: p.path for p in left if (stem := PurePosixPath(_composed(p.path)).stem) in flat}
+        own = {flat[stem]: p.path for p in left if (stem := PurePosixPath(_normalize_unicode(p.path)).stem) in flat}
         matched = match([*map(describe, frames_of)], left) if left and not own else {}
         found |= own | {frames_of[image]: label for image, label in matched.items()}
     used = {*found.values()}
@@ -149,7 +151,7 @@ def _assign(
 def _joined_names(folder: Path, name: str) -> list[str]:
     """Return a name prefixed with more and more parent folders, as `crossfade pick` does: "0", "day_0", "a_day_0"."""
     parts = [*folder.absolute().parts[1:], name]
-    return [_composed("_".join(parts[k:])) for k in reversed(range(len(parts)))]
+    return [_normalize_unicode("_".join(parts[k:])) for k in reversed(range(len(parts)))]
 
 
 def _flat_names(photos: Mapping[Place, Path]) -> dict[str, Place]:
@@ -173,7 +175,7 @@ def _video_names(videos: Mapping[int, Path]) -> dict[str, list[int]]:
 
 def _video_frames(picture: Picture, names: Mapping[str, Sequence[int]], videos: Sequence[int]) -> list[Place]:
     """List the (video, frame) pairs that the path of a label file could refer to."""
-    *folders, stem = PurePosixPath(_composed(picture.path)).with_suffix("").parts
+    *folders, stem = PurePosixPath(_normalize_unicode(picture.path)).with_suffix("").parts
     if (found := re.fullmatch(r"(.*\d)(\D+)", stem)) and is_label_ending(found[2]):
         stem = found[1]
 
@@ -189,7 +191,7 @@ def _video_frames(picture: Picture, names: Mapping[str, Sequence[int]], videos: 
     return [(v, int(alone[1])) for v in dict.fromkeys(own)]
 
 
-def _composed(name: str) -> str:
+def _normalize_unicode(name: str) -> str:
     """Normalize a name to Unicode NFC, because macOS stores é as two characters."""
     return unicodedata.normalize("NFC", name)
 
@@ -266,14 +268,14 @@ def read_clips(
     for k, seconds, frame in source.picked({k for plan in plans for k in plan.indices}):
         held[k] = (k / rate if seconds is None else seconds, transform(frame))
         while waiting and waiting[0].indices[-1] <= k:
-            yield _complete(waiting.pop(0), held)
+            yield _collect_frames(waiting.pop(0), held)
         needed = min((plan.indices[0] for plan in waiting), default=k + 1)
         held = {i: kept for i, kept in held.items() if i >= needed}
     for plan in waiting:
-        yield _complete(plan, held)
+        yield _collect_frames(plan, held)
 
 
-def _complete(
+def _collect_frames(
     plan: LabeledClip, held: Mapping[int, tuple[float, np.ndarray]]
 ) -> tuple[LabeledClip, list[int], list[float], list[np.ndarray]]:
     """Collect the decoded frames of a planned clip; raises UserError if a labeled frame is missing."""

@@ -27,8 +27,8 @@ class Survey:
         indices: (n,) positions of the sampled frames in the video, counted from 0; `times`: (n,) their seconds.
         change: (n,) mean absolute difference of each thumbnail from the one before, gray levels; the first frame has
             the value of the second.
-        motion: (n,) the same, but at least the change of the spot that changes most, divided by `SMALL_THINGS`: from a
-            fixed camera, a car far away is all that moves, and the mean over the picture does not show it.
+        motion: (n,) the maximum of `change` and the largest local change divided by `SMALL_THINGS`. With a fixed
+            camera, a distant car may be all that moves, which the mean over the frame does not show.
     """
 
     indices: np.ndarray
@@ -74,7 +74,9 @@ def survey_video(source: FrameSource, rate: float, progress: Callable[[float], N
 
 def find_stretches(video: int, survey: Survey, config: FootageConfig) -> list[Stretch]:
     """Divide a video into clips of `clip_frames` frames that contain motion and no cut."""
-    moving = _median(survey.motion, round(config.rate) | 1) >= config.still  # one repeated frame does not end a clip
+    moving = (
+        _running_median(survey.motion, round(config.rate) | 1) >= config.still
+    )  # one repeated frame does not end a clip
     cut = shot_starts(survey, config)
     found: list[Stretch] = []
     first = 0
@@ -89,7 +91,7 @@ def find_stretches(video: int, survey: Survey, config: FootageConfig) -> list[St
 
 def shot_starts(survey: Survey, config: FootageConfig) -> np.ndarray:
     """Return an (n,) bool mask of the frames that begin a shot: after a sudden change, or a gap of over two frames."""
-    around = _median(survey.change, 2 * round(config.rate) | 1)
+    around = _running_median(survey.change, 2 * round(config.rate) | 1)
     sudden = survey.change > np.maximum(SMALLEST_CUT, config.cut * around)
     steps = np.diff(survey.times, prepend=survey.times[:1])
     usual = max(1.0 / config.rate, float(np.median(steps[1:])) if len(steps) > 1 else 0.0)
@@ -97,7 +99,7 @@ def shot_starts(survey: Survey, config: FootageConfig) -> np.ndarray:
     return np.asarray(sudden | gap)
 
 
-def _median(values: np.ndarray, width: int) -> np.ndarray:
+def _running_median(values: np.ndarray, width: int) -> np.ndarray:
     """Compute the running median of (n,) values over an odd `width`, repeating the values at both ends."""
     half = width // 2
     padded = np.pad(values, half, mode="edge")

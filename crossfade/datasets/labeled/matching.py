@@ -63,7 +63,7 @@ def match_at(
         try:
             assigned = assign(pictures)
             labels = {key: Label(place / path) for key, path in assigned.items()}
-            return Matches(labels, _unused(place, pictures, {*assigned.values()}))
+            return Matches(labels, _describe_unused(place, pictures, {*assigned.values()}))
         except UserError as error:
             problem = error
     try:
@@ -73,7 +73,7 @@ def match_at(
             pictures = [describe(name) for name in entries]
             assigned = assign(pictures)
             labels = {key: Label(place / path, annotation=(export, entries[path])) for key, path in assigned.items()}
-            return Matches(labels, _unused(place, pictures, {*assigned.values()}))
+            return Matches(labels, _describe_unused(place, pictures, {*assigned.values()}))
     except UserError as error:
         problem = error
     if problem is not None and required:
@@ -118,11 +118,9 @@ def range_notes(photo: Path) -> list[str]:
     return [] if values is None else [f"the frames in {short(photo.parent)} have more than 8 bits: {values}"]
 
 
-def _unused(place: Path, pictures: Sequence[Picture], used: Collection[str]) -> list[str]:
+def _describe_unused(place: Path, pictures: Sequence[Picture], used: Collection[str]) -> list[str]:
     frames = {(p.split, p.folder, p.name) for p in pictures if p.path in used}
     unused = [p for p in pictures if p.path not in used]
     doubles = [place / p.path for p in unused if (p.split, p.folder, p.name) in frames]
     strays = [place / p.path for p in unused if (p.split, p.folder, p.name) not in frames]
-    return left_out(doubles, "picture", "the frame has another label") + left_out(
-        strays, "label", "no frame has its name"
-    )
+    return left_out(doubles, "file", "the frame has another label") + left_out(strays, "label", "no frame has its name")

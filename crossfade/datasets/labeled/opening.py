@@ -55,14 +55,14 @@ def open_labeled(frames: Sequence[str], labels: Path | None, table: str) -> Open
         )
         files = None if files_with_suffix(root, VIDEO_SUFFIXES) else find_files(config)
         if files is not None and files.labels:
-            return _of_images(files)
+            return _open_images(files)
         if files is not None and files.images:
             reasons = "".join(f" ({note})" for note in files.notes[1:])
-            raise UserError(f"there are no labels in {root}{reasons}: name their folder or export by --labels")
+            raise UserError(f"there are no labels in {root}{reasons}: give their folder or export file with --labels")
         footage = as_footage(config)
         frames, labels = footage.patterns, None if footage.labels is None else footage.labels.folder
     if labels is None:
-        raise UserError(f"there are no labels in {frames[0]}: name their folder or export by --labels")
+        raise UserError(f"there are no labels in {frames[0]}: give their folder or export file with --labels")
     return open_footage(frames, FootageLabels(folder=labels, table=table))
 
 
@@ -80,7 +80,7 @@ def open_footage(patterns: Sequence[str], labels: FootageLabels | None) -> Opene
     return Opened(sources, by_video(matches, len(sources)), [*matches.labels.values()], notes)
 
 
-def _of_images(files: Files) -> Opened:
+def _open_images(files: Files) -> Opened:
     """Group the images by folder and size, and open each group that has a label as a frame source."""
     labels = {files.root / image: label for image, label in files.labels.items()}
     folders = {photo.parent for photo in labels}

@@ -17,15 +17,15 @@ from crossfade.datasets.labeled.matching import Label, counted
 from crossfade.datasets.labeled.reader import LabelReader
 from crossfade.errors import UserError
 
-SAMPLE = 24
+CHECKED_LABELS = 24
 """Number of labels that are read and checked up front."""
-HEIGHT = 720
+MAX_EXAMPLE_HEIGHT = 720
 """Height in pixels to which larger examples are downscaled."""
-LISTED = 32
+MAX_LISTED_IDS = 32
 """Maximum number of ids in the printed label mapping."""
 SHEET = "labels_preview.png"
 """The default file name of the preview image."""
-SHOWN, SHOWN_HEIGHT = 4, 240
+SHOWN, PREVIEW_HEIGHT = 4, 240
 """Number of frames in a row of the preview image, and their height in pixels."""
 
 
@@ -49,13 +49,13 @@ class Example:
 
     @classmethod
     def of(cls, name: str, image: np.ndarray, path: Path | None = None, ids: np.ndarray | None = None) -> "Example":
-        """Create an example, downscaled to at most `HEIGHT` rows. Without `ids`, all pixels are ignored."""
+        """Create an example, downscaled to at most `MAX_EXAMPLE_HEIGHT` rows. Without `ids`, all pixels are ignored."""
         ids = np.full(image.shape[:2], IGNORE, np.uint8) if ids is None else ids
-        height, counts = min(HEIGHT, len(image)), np.bincount(ids.ravel(), minlength=256)
+        height, counts = min(MAX_EXAMPLE_HEIGHT, len(image)), np.bincount(ids.ravel(), minlength=256)
         return cls(name, path, visualization.fit(image, height), visualization.fit(ids, height, nearest=True), counts)
 
 
-def read_examples(labels: Sequence[Label], reader: LabelReader, count: int = SAMPLE) -> list[Example]:
+def read_examples(labels: Sequence[Label], reader: LabelReader, count: int = CHECKED_LABELS) -> list[Example]:
     """Read `count` evenly spaced labels with their frames; raises UserError if one of them cannot be used."""
     examples = []
     for label, image in _with_frames(spread_evenly(labels, count)):
@@ -103,12 +103,12 @@ def mapping_lines(examples: Sequence[Example], reader: LabelReader, space: Label
     counts, table = np.sum([example.counts for example in examples], 0), space.table(reader.labels)
     present = np.flatnonzero(counts)
     entries = []
-    for k in sorted(present[np.argsort(-counts[present], kind="stable")[:LISTED]].tolist()):
+    for k in sorted(present[np.argsort(-counts[present], kind="stable")[:MAX_LISTED_IDS]].tolist()):
         stored, name = reader.stored_as(k), "ignored" if table[k] == IGNORE else space.classes[table[k]]
         share = 100 * counts[k] / counts.sum()
         meaning = name if plain(stored) == plain(name) else f"{stored} = {name}"
         entries.append(f"{meaning} ({f'{share:.0f}' if share >= 1 else '<1'}%)")
-    more = f", and {len(present) - LISTED} more" if len(present) > LISTED else ""
+    more = f", and {len(present) - MAX_LISTED_IDS} more" if len(present) > MAX_LISTED_IDS else ""
     has_background = space.names.get("background", IGNORE) != IGNORE
     said = [sentence for export in reader.exports for sentence in export.sentences(has_background)]
     said.append(f"classes in {counted(len(examples), 'label')}: {', '.join(entries)}{more}")
@@ -138,18 +138,18 @@ def _check_palette(reader: LabelReader, space: LabelSpace) -> None:
 def sheet_rows(title: str, examples: Sequence[Example], reader: LabelReader | None, space: LabelSpace) -> np.ndarray:
     """Draw the preview: a row of frames and, unless `reader` is None, a row with label overlays and a legend."""
     shown = spread_evenly(examples, SHOWN)
-    images = [visualization.fit(example.image, SHOWN_HEIGHT) for example in shown]
+    images = [visualization.fit(example.image, PREVIEW_HEIGHT) for example in shown]
     rows = [visualization.strip(images, [f"{title}: {example.name}" for example in shown])]
     if reader is not None:
-        labels = [visualization.fit(classes_of(e, reader, space), SHOWN_HEIGHT, nearest=True) for e in shown]
+        labels = [visualization.fit(classes_of(e, reader, space), PREVIEW_HEIGHT, nearest=True) for e in shown]
         painted = [visualization.overlay(*both, space.colors, 0.6) for both in zip(images, labels, strict=True)]
         rows.append(visualization.strip(painted, ["with its label; ignored pixels have no color"] * len(shown)))
         present = sorted({k for label in labels for k in np.unique(label).tolist()} - {IGNORE})
-        rows += _legend([space.classes[k] for k in present], space.colors[present], rows[0].shape[1])
+        rows += _draw_legend([space.classes[k] for k in present], space.colors[present], rows[0].shape[1])
     return visualization.stacked(rows, gap=4)
 
 
-def _legend(names: Sequence[str], colors: np.ndarray, width: int) -> list[np.ndarray]:
+def _draw_legend(names: Sequence[str], colors: np.ndarray, width: int) -> list[np.ndarray]:
     """Draw rows of color swatches under the names of their classes."""
     swatches = [np.full((12, 120, 3), color, np.uint8) for color in colors]
     columns = max(1, width // 124)

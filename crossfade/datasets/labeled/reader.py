@@ -83,10 +83,10 @@ class LabelReader:
             UserError: the label is damaged, has another size than its frame, or has an id that the table lacks.
         """
         label = self._labels[path]
-        ids = self._decoded(label, size)
+        ids = self._decode(label, size)
         if not self.is_named:
             ids = self.table.translate(ids, path)
-        ids = upright(ids, self._turn(label, (ids.shape[0], ids.shape[1]), size))
+        ids = upright(ids, self._orientation_for(label, (ids.shape[0], ids.shape[1]), size))
         _check_size(path, (ids.shape[0], ids.shape[1]), size)
         return ids
 
@@ -95,8 +95,8 @@ class LabelReader:
         label = self._labels[path]
         if self.is_named:
             return False
-        format_, mode, shape = _header(path)
-        if format_ != "PNG" or mode not in _ONE_CHANNEL or self._turn(label, shape, size) != UPRIGHT:
+        format_, mode, shape = _read_header(path)
+        if format_ != "PNG" or mode not in _ONE_CHANNEL or self._orientation_for(label, shape, size) != UPRIGHT:
             return False
         _check_size(path, shape, size)
         return True
@@ -109,14 +109,14 @@ class LabelReader:
         elif self._colors is not None:
             is_gray = bool((self._colors == self._colors[:, :1]).all())
             said += [] if is_gray else [f"the labels store ids in their {_CHANNELS[self._channel]} channel"]
-        if not self._of_turned_photos:
+        if not self._exif_orientations:
             return said
-        turned = sum(self._turn(label, *self._shapes(label)) != UPRIGHT for label in self._of_turned_photos)
-        photos = f"the EXIF orientation turns {len(self._of_turned_photos)} of {len(self._labels)} labeled photos"
+        turned = sum(self._orientation_for(label, *self._shapes(label)) != UPRIGHT for label in self._exif_orientations)
+        photos = f"the EXIF orientation rotates {len(self._exif_orientations)} of {len(self._labels)} labeled photos"
         if turned:
-            said.append(f"{photos}; {counted(turned, 'label')} of the stored pixels had to be turned, too")
+            said.append(f"{photos}; {counted(turned, 'label')} drawn on the unrotated photos had to be rotated, too")
         elif self._ambiguous and self._follow_stored_pixels is None:
-            said.append(f"{photos}; assumed: the labels show them upright; if they do not, turn the label images")
+            said.append(f"{photos}; assumed: the labels show them upright; if they do not, rotate the label images")
         else:
             said.append(f"{photos}, and the labels show them upright")
         return said
@@ -125,7 +125,7 @@ class LabelReader:
     def _colors(self) -> np.ndarray | None:
         """The distinct colors in a sample of the label images, (N, 3); None if these have only one channel."""
         files = [] if self.exports else spread_evenly([*self._labels], COMPARED)
-        colored = [_distinct(_pixels(file))[0] for file in files if _header(file)[1] not in _ONE_CHANNEL]
+        colored = [_unique_colors(_read_pixels(file))[0] for file in files if _read_header(file)[1] not in _ONE_CHANNEL]
         return np.concatenate(colored) if colored else None
 
     @cached_property
@@ -144,7 +144,7 @@ class LabelReader:
         is_one_value = len(used) <= 1 or bool((seen == seen[:, :1]).all())
         return 0 if is_one_value and (values[-1] < 255 or (len(values) > 2 and values[1] < DARK)) else None
 
-    def _decoded(self, label: Label, size: tuple[int, int]) -> np.ndarray:
+    def _decode(self, label: Label, size: tuple[int, int]) -> np.ndarray:
         """Read a label's ids as they are stored, before any rotation."""
         if label.annotation is not None:
             export, image = label.annotation
@@ -153,10 +153,12 @@ class LabelReader:
             lookup = np.full(256, IGNORE, np.uint8)
             lookup[: len(names)] = [known.get(plain(name), IGNORE) for name in names]
             return np.asarray(lookup[export.draw(image, image.size or size, background=True)])
-        format_, mode, _ = _header(label.path)
+        format_, mode, _ = _read_header(label.path)
         if self._channel is not None and mode in _ONE_CHANNEL:
-            return read_label(label.path.parent, label.path.name, "palette") if format_ == "PNG" else _ids(label.path)
-        colors, places = _distinct(_pixels(label.path))
+            return (
+                read_label(label.path.parent, label.path.name, "palette") if format_ == "PNG" else _read_ids(label.path)
+            )
+        colors, places = _unique_colors(_read_pixels(label.path))
         if self._channel is not None:
             others = np.delete(colors, self._channel, 1)
             if others.any() and (colors != colors[:, :1]).any():
@@ -172,7 +174,7 @@ class LabelReader:
             )
         return np.asarray(np.array(ids, np.uint8)[places])
 
-    def _turn(self, label: Label, shape: tuple[int, int], size: tuple[int, int]) -> int:
+    def _orientation_for(self, label: Label, shape: tuple[int, int], size: tuple[int, int]) -> int:
         """Return the EXIF orientation to apply to a label of `shape` so that it matches its frame of `size`."""
         orientation = UPRIGHT if label.photo is None else image_orientation(label.photo)
         if orientation == UPRIGHT:
@@ -185,21 +187,21 @@ class LabelReader:
         """Return the (H, W) of a label as stored, and the (H, W) of its photo after EXIF rotation."""
         assert label.photo is not None
         size = image_size(label.photo)
-        return _header(label.path)[2] if label.annotation is None else label.annotation[1].size or size, size
+        return _read_header(label.path)[2] if label.annotation is None else label.annotation[1].size or size, size
 
     @cached_property
-    def _of_turned_photos(self) -> dict[Label, int]:
+    def _exif_orientations(self) -> dict[Label, int]:
         orientations = {label: image_orientation(label.photo) for label in self._labels.values() if label.photo}
         return {label: orientation for label, orientation in orientations.items() if orientation != UPRIGHT}
 
     @cached_property
     def _ambiguous(self) -> list[Label]:
         """The labels of rotated photos whose size does not reveal whether they must be rotated, too."""
-        shapes = {label: self._shapes(label) for label in self._of_turned_photos}
+        shapes = {label: self._shapes(label) for label in self._exif_orientations}
         return [
             label
             for label, (shape, size) in shapes.items()
-            if shape == size and (size[0] == size[1] or not is_sideways(self._of_turned_photos[label]))
+            if shape == size and (size[0] == size[1] or not is_sideways(self._exif_orientations[label]))
         ]
 
     @cached_property
@@ -207,18 +209,18 @@ class LabelReader:
         def pair(label: Label) -> tuple[np.ndarray, np.ndarray, int]:
             assert label.photo is not None
             photo = read_image(label.photo.parent, label.photo.name)
-            return photo, self._decoded(label, (photo.shape[0], photo.shape[1])), self._of_turned_photos[label]
+            return photo, self._decode(label, (photo.shape[0], photo.shape[1])), self._exif_orientations[label]
 
         return follow_stored_pixels(map(pair, spread_evenly(self._ambiguous, COMPARED)))
 
 
 def _check_size(path: Path, shape: tuple[int, int], size: tuple[int, int]) -> None:
     if shape != tuple(size):
-        advice = "turn it as the frame is shown" if shape == size[::-1] else "resize it to the frame's size"
+        advice = "rotate it to match the frame" if shape == size[::-1] else "resize it to the frame's size"
         raise UserError(f"label image {path} is {shape[1]}x{shape[0]}, its frame {size[1]}x{size[0]}: {advice}")
 
 
-def _header(path: Path) -> tuple[str, str, tuple[int, int]]:
+def _read_header(path: Path) -> tuple[str, str, tuple[int, int]]:
     """Return the format, Pillow mode and (H, W) of a label image; raises UserError for a lossy format."""
     try:
         with Image.open(path) as image:
@@ -227,38 +229,38 @@ def _header(path: Path) -> tuple[str, str, tuple[int, int]]:
         raise UserError(f"{path} is not an image that can be decoded: replace it") from error
     if format_ not in _LOSSLESS:
         raise UserError(
-            f"label image {path} is not a PNG but a {format_}, which changes ids and colors: export the labels as PNG"
+            f"label image {path} is not a PNG but a {format_}, which may alter ids and colors: export the labels as PNG"
         )
     return format_, mode, shape
 
 
-def _ids(path: Path) -> np.ndarray:
+def _read_ids(path: Path) -> np.ndarray:
     """Read the gray values or palette indices of a BMP or a TIFF."""
     try:
         with Image.open(path) as image:
-            return _small(np.array(image), path)
+            return _to_uint8_ids(np.array(image), path)
     except (OSError, SyntaxError, ValueError) as error:
         raise UserError(f"{path} is not an image that can be decoded: replace it") from error
 
 
-def _small(ids: np.ndarray, path: Path) -> np.ndarray:
+def _to_uint8_ids(ids: np.ndarray, path: Path) -> np.ndarray:
     odd = ids[(ids < 0) | (ids > IGNORE) | (ids != np.round(ids.astype(np.float32)))]
     if odd.size:
         raise UserError(f"label image {path} has id {odd[0]}, but ids are whole numbers from 0 to 255: convert it")
     return ids.astype(np.uint8)
 
 
-def _pixels(path: Path) -> np.ndarray:
+def _read_pixels(path: Path) -> np.ndarray:
     """Read a label image as (H, W, 3) uint8; with more than 8 bits, the first channel holds the ids, as in SYNTHIA."""
     pixels = np.atleast_3d(read_stored(path))
     if pixels.shape[2] == 4 and np.ptp(pixels[..., 3]) and not np.ptp(pixels[..., :3], axis=(0, 1)).any():
         raise UserError(f"label image {path} has its mask in the alpha channel alone: save that channel as gray values")
     if pixels.dtype != np.uint8 or pixels.shape[2] == 1:
-        return np.repeat(_small(pixels[..., :1], path), 3, 2)
+        return np.repeat(_to_uint8_ids(pixels[..., :1], path), 3, 2)
     return pixels[..., :3]
 
 
-def _distinct(pixels: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
+def _unique_colors(pixels: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
     """Return the colors of an image, (N, 3) uint8, and the position of each pixel's color among them, (H, W)."""
     codes = pixels[..., 0].astype(np.int32) << 16 | pixels[..., 1].astype(np.int32) << 8 | pixels[..., 2]
     flat = codes.ravel()

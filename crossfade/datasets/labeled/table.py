@@ -68,7 +68,7 @@ def read_table(table: str) -> IdTable:
     """Load a label mapping: a class list file, a built-in name or "own"; raises UserError if that fails."""
     path = expanded(table)
     if path.suffix.lower() in LISTS:
-        return _of_list(read_classes(path), str(path))
+        return _from_class_list(read_classes(path), str(path))
     if table == OWN:  # only the label space knows these ids, and it checks them when it maps a label
         return IdTable(table, {k: k for k in range(256)}, "the label space")
     return IdTable(table, {int(k): int(k) for k in published_table(table)}, f"the table '{table}'")
@@ -77,9 +77,9 @@ def read_table(table: str) -> IdTable:
 def binary_table(black: str, white: str) -> IdTable:
     """Create the label mapping for black-and-white masks, given the names of their two classes."""
     classes = [{"name": name, "id": value, "color": [value] * 3} for name, value in ((black, 0), (white, 255))]
-    return _of_list(ClassList.model_validate(classes), f"the rule that black is {black} and white is {white}")
+    return _from_class_list(ClassList.model_validate(classes), f"the rule that black is {black} and white is {white}")
 
 
-def _of_list(listed: ClassList, where: str) -> IdTable:
+def _from_class_list(listed: ClassList, where: str) -> IdTable:
     named = dict(listed.ids())
     return IdTable(json.dumps({str(k): name for k, name in named.items()}), {k: k for k in named}, where, listed=listed)

@@ -23,17 +23,17 @@ def follow_stored_pixels(pairs: Iterable[tuple[np.ndarray, np.ndarray, int]]) ->
         scale = min(1.0, SIDE / max(label.shape))
         size = [max(1, round(side * scale)) for side in label.shape[::-1]]
         small = cv2.resize(photo, size, interpolation=cv2.INTER_AREA)
-        edges = np.atleast_3d(_spread(small)).max(2).astype(np.float32)
-        as_they_are += _strength(edges, label)
-        turned += _strength(edges, upright(label, orientation))
+        edges = np.atleast_3d(_morphological_gradient(small)).max(2).astype(np.float32)
+        as_they_are += _boundary_strength(edges, label)
+        turned += _boundary_strength(edges, upright(label, orientation))
     return True if turned > CLEAR * as_they_are else False if as_they_are > CLEAR * turned else None
 
 
-def _strength(edges: np.ndarray, label: np.ndarray) -> float:
+def _boundary_strength(edges: np.ndarray, label: np.ndarray) -> float:
     """Return the mean edge strength on the label's class boundaries, relative to the mean over the whole photo."""
-    borders = _spread(cv2.resize(label, edges.shape[::-1], interpolation=cv2.INTER_NEAREST_EXACT)) > 0
+    borders = _morphological_gradient(cv2.resize(label, edges.shape[::-1], interpolation=cv2.INTER_NEAREST_EXACT)) > 0
     return float(edges[borders].mean() / edges.mean()) if borders.any() and edges.any() else 0.0
 
 
-def _spread(image: np.ndarray) -> np.ndarray:
+def _morphological_gradient(image: np.ndarray) -> np.ndarray:
     return cv2.morphologyEx(image, cv2.MORPH_GRADIENT, np.ones((3, 3), np.uint8))

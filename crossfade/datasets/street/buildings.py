@@ -100,7 +100,7 @@ BACK = (0.3, 0.3, 0.3)
 """Color of the backs of signs."""
 
 
-def _faced(plate: Mesh, center: ArrayLike) -> Mesh:
+def _center_texture(plate: Mesh, center: ArrayLike) -> Mesh:
     """Give a sign's plate texture coordinates that are relative to its `center`."""
     return replace(plate, texture=(plate.corners - np.asarray(center)).astype(np.float32))
 
@@ -151,18 +151,18 @@ def road_sign(rng: np.random.Generator, color: ArrayLike) -> Mesh:
     if sides == 3:  # stand it on its base
         x, y, z = np.moveaxis(plate.corners - center, -1, 0)
         plate = replace(plate, corners=(np.stack([x, z, -y], -1) + center).astype(np.float32))
-    parts.append(_faced(plate, center))
+    parts.append(_center_texture(plate, center))
     if rng.random() < 0.45:
         low = height - size - 0.45
         board = box((-0.1, -0.38, low - 0.22), (-0.07, 0.38, low + 0.2), c.SIGN_FACE, BACK, c.SIGN, seed - kind + 4)
-        parts.append(_faced(board, np.array((-0.085, 0, low))))
+        parts.append(_center_texture(board, np.array((-0.085, 0, low))))
     return merge(parts)
 
 
 def board(rng: np.random.Generator, color: ArrayLike) -> Mesh:
     """Build a board with text on short legs, such as an advertisement or a timetable."""
     width, low, tall = rng.uniform(0.5, 1.4), rng.uniform(0.1, 1.2), rng.uniform(0.6, 2.2)
-    front = _written((-0.08, -width / 2, low), (0.0, width / 2, low + tall), rng)
+    front = _text_plate((-0.08, -width / 2, low), (0.0, width / 2, low + tall), rng)
     back = box((0.0, -width / 2, low), (0.06, width / 2, low + tall), c.PLASTER, rng.uniform(0.02, 0.6, 3), c.SIGN)
     legs = [_pole((0, y, 0), (0, y, low + 0.1), (0.04, 0.04), color, 4) for y in (-0.4 * width, 0.4 * width)]
     return merge([front, back, *legs])
@@ -175,16 +175,16 @@ def shop_sign(rng: np.random.Generator, x: float) -> Mesh:
     if rng.random() < 0.5:
         paint = np.clip(rng.uniform(0.02, 0.9) * np.exp(rng.normal(0, 0.6, 3)), 0.01, 0.9)
         return box(near, far, c.CLOTH, paint, c.SIGN, int(rng.integers(1 << 10)))
-    plate = _written(near, far, rng)
+    plate = _text_plate(near, far, rng)
     texture = plate.texture.copy()
     texture[..., 0] = -0.05  # both faces are written on
     return replace(plate, texture=texture)
 
 
-def _written(low: ArrayLike, high: ArrayLike, rng: np.random.Generator) -> Mesh:
+def _text_plate(low: ArrayLike, high: ArrayLike, rng: np.random.Generator) -> Mesh:
     """Build a sign plate between two corners, with text on the face that points along −x."""
     plate = box(low, high, c.SIGN_FACE, BACK, c.SIGN, 8 * int(rng.integers(64)) + 5)
-    return _faced(plate, (np.asarray(low) + np.asarray(high)) / 2)
+    return _center_texture(plate, (np.asarray(low) + np.asarray(high)) / 2)
 
 
 def direction_sign(rng: np.random.Generator, color: ArrayLike) -> Mesh:
@@ -192,12 +192,12 @@ def direction_sign(rng: np.random.Generator, color: ArrayLike) -> Mesh:
     width, height, low = rng.uniform(1.6, 2.6), rng.uniform(0.9, 1.4), rng.uniform(2.0, 2.4)
     seed = 8 * int(rng.integers(64)) + 5
     board = box((-0.12, -width / 2, low), (-0.06, width / 2, low + height), c.SIGN_FACE, BACK, c.SIGN, seed)
-    board = _faced(board, np.array((-0.09, 0, low + height / 2)))
+    board = _center_texture(board, np.array((-0.09, 0, low + height / 2)))
     posts = [_pole((0, y, 0), (0, y, low + height), (0.07, 0.07), color) for y in (-width / 3, width / 3)]
     return merge([board, *posts])
 
 
-def _head(y: float, z: float, phase: int, color: ArrayLike, size: float) -> list[Mesh]:
+def _traffic_light_head(y: float, z: float, phase: int, color: ArrayLike, size: float) -> list[Mesh]:
     """Build the housing and lamps of a traffic light; `phase` is the lit lamp: 0 green, 1 amber, 2 red."""
     half, tall = 0.2 * size, 0.52 * size
     parts = [box((-0.16, y - half, z - tall), (0.12, y + half, z + tall), c.PLASTER, color, c.LIGHT)]
@@ -210,9 +210,12 @@ def _head(y: float, z: float, phase: int, color: ArrayLike, size: float) -> list
 def traffic_light(rng: np.random.Generator, color: ArrayLike, housing: ArrayLike, phase: int, overhead: bool) -> Mesh:
     """Build a traffic light on a post, and if `overhead` a second one over the road."""
     size = rng.uniform(1.25, 1.6)
-    parts = [_pole((0, 0, 0), (0, 0, 3.0), (0.09, 0.08), color, 6), *_head(-0.3, 2.7, phase, housing, size)]
+    parts = [
+        _pole((0, 0, 0), (0, 0, 3.0), (0.09, 0.08), color, 6),
+        *_traffic_light_head(-0.3, 2.7, phase, housing, size),
+    ]
     if overhead:
         parts.append(_pole((0, 0, 3.0), (0, 0, 5.6), (0.08, 0.08), color, 6))
         parts.append(_pole((0, 0, 5.5), (0, -4.2, 5.7), (0.07, 0.06), color))
-        parts += _head(-3.6, 5.2, phase, housing, size * 1.1)
+        parts += _traffic_light_head(-3.6, 5.2, phase, housing, size * 1.1)
     return merge(parts)

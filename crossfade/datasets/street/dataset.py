@@ -27,7 +27,7 @@ LABELS = "cityscapes19"
 """The label mapping of rendered labels."""
 PNG_LEVEL = 3
 """The zlib compression level of the images."""
-THREADS = ("OMP_NUM_THREADS", "OPENBLAS_NUM_THREADS", "MKL_NUM_THREADS")
+THREAD_VARIABLES = ("OMP_NUM_THREADS", "OPENBLAS_NUM_THREADS", "MKL_NUM_THREADS")
 
 
 class SplitConfig(BaseModel):
@@ -76,7 +76,7 @@ def prepare(config: StreetConfig, folder: Path, workers: int) -> Manifest:
     continues where it stopped, because both archives of a video are written completely or not at all.
     """
     jobs = [(split, k, amount.frames) for split, amount in config.splits.items() for k in range(amount.videos)]
-    missing = [job for job in jobs if not _whole(config, folder, *job)]
+    missing = [job for job in jobs if not _is_up_to_date(config, folder, *job)]
     with ProgressBar(f"rendering {folder.name}", len(jobs), completed=len(jobs) - len(missing)) as bar:
         for _ in _render_all(config, folder, missing, workers):
             bar.advance()
@@ -91,8 +91,8 @@ def _render_all(config: StreetConfig, folder: Path, jobs: list[Job], workers: in
     if workers <= 1 or len(jobs) <= 1:
         yield from starmap(render, jobs)
         return
-    before = {name: os.environ[name] for name in THREADS if name in os.environ}
-    os.environ.update(dict.fromkeys(THREADS, "1"))
+    before = {name: os.environ[name] for name in THREAD_VARIABLES if name in os.environ}
+    os.environ.update(dict.fromkeys(THREAD_VARIABLES, "1"))
     try:
         context = multiprocessing.get_context("spawn")
         with ProcessPoolExecutor(min(workers, len(jobs)), mp_context=context) as pool:
@@ -102,7 +102,7 @@ def _render_all(config: StreetConfig, folder: Path, jobs: list[Job], workers: in
             finally:
                 pool.shutdown(cancel_futures=True)
     finally:
-        for name in THREADS:
+        for name in THREAD_VARIABLES:
             del os.environ[name]
         os.environ.update(before)
 
@@ -124,7 +124,7 @@ def _video(config: StreetConfig, split: str, number: int, frames: int) -> Video:
     return Video(_name(number), split, config.size, shown, f"{base}.truth")
 
 
-def _origin(config: StreetConfig, split: str, number: int, frames: int) -> dict[str, Any]:
+def _render_parameters(config: StreetConfig, split: str, number: int, frames: int) -> dict[str, Any]:
     """Collect all parameters that determine a video's content; its archives store them to detect stale files."""
     town = {"town": list(config.town_seed)} if config.town_seed else {}
     return town | {
@@ -143,14 +143,14 @@ def video_seed(seed: int, split: str, number: int) -> tuple[int, ...]:
     return (seed, *split.encode(), 1 << 16, number)
 
 
-def _whole(config: StreetConfig, folder: Path, split: str, number: int, frames: int) -> bool:
+def _is_up_to_date(config: StreetConfig, folder: Path, split: str, number: int, frames: int) -> bool:
     """Return whether both archives of a video exist, are complete, and were made with these parameters."""
     pictures, truth = _paths(folder, split, number)
     if not (pictures.exists() and truth.exists()):
         return False
     try:
         with zipfile.ZipFile(pictures) as archive, OpticalFlowArchive(truth) as optical_flow:
-            origin = _origin(config, split, number, frames)
+            origin = _render_parameters(config, split, number, frames)
             return json.loads(archive.read("video.json")) == origin and optical_flow.origin == origin
     except (UserError, OSError, KeyError, ValueError, zipfile.BadZipFile):
         return False
@@ -160,7 +160,7 @@ def _render(config: StreetConfig, folder: Path, split: str, number: int, frames:
     """Render one video into its two archives; the one with the images is written last, when the other is complete."""
     cv2.setNumThreads(1)
     pictures, truth = _paths(folder, split, number)
-    origin = _origin(config, split, number, frames)
+    origin = _render_parameters(config, split, number, frames)
     members = {"video.json": json.dumps(origin).encode()}
     with OpticalFlowWriter(truth, config.size, video=_name(number), frames=frames, origin=origin) as optical_flow:
         seed = video_seed(config.seed, split, number)

@@ -26,7 +26,7 @@ def asphalt(p: Surface) -> None:
     p.gloss += 0.04
 
 
-def _worn(p: Surface, cover: Floats) -> None:
+def _apply_road_paint(p: Surface, cover: Floats) -> None:
     """Apply road paint where it covers the ground (`cover`, in [0, 1]), unevenly worn."""
     wear = np.clip(1 - 0.22 * p.contrast * (1 + noise(GRAIN, p.u, p.v, p.footprint)), 0.25, 1)
     a = (cover * wear)[:, None]
@@ -70,7 +70,7 @@ def lane(p: Surface) -> None:
         cover = np.maximum(cover, p.line(d - p.lane / 2, 0.12) * (np.mod(p.u + 2, 8) < 3))
     if p.rich:
         cover = np.maximum(cover * _painted_stretches(p), _strokes(p))
-    _worn(p, cover)
+    _apply_road_paint(p, cover)
     gutter = np.clip((d - p.half + 0.22) / 0.2, 0, 1)
     p.tint(1 - 0.3 * p.contrast * gutter)
 
@@ -78,7 +78,7 @@ def lane(p: Surface) -> None:
 def zebra(p: Surface) -> None:
     """Texture the surface as asphalt with the stripes of a crosswalk."""
     asphalt(p)
-    _worn(p, (np.mod(p.v, 1.1) < 0.55).astype(np.float32))
+    _apply_road_paint(p, (np.mod(p.v, 1.1) < 0.55).astype(np.float32))
 
 
 def paving(p: Surface) -> None:
@@ -120,7 +120,7 @@ def roof(p: Surface) -> None:
     p.gloss += 0.03
 
 
-def _dress(p: Surface, shop: Mask, glass: Mask, fascia: Mask) -> None:
+def _decorate_facade(p: Surface, shop: Mask, glass: Mask, fascia: Mask) -> None:
     """Add details to a facade: goods, posts and lettering on shop fronts, and pipes and ledges on walls."""
     look = character(p.seed + 517)
     below = np.flatnonzero(shop & ~fascia)
@@ -146,7 +146,7 @@ def _dress(p: Surface, shop: Mask, glass: Mask, fascia: Mask) -> None:
     p.color[ledge] *= np.where(look[:, 4] < 0.4, 0.6, 1.4)[ledge, None].astype(np.float32)
 
 
-def _windowed(seed: NDArray[np.int32], column: Floats, floor: Floats) -> Mask:
+def _has_window(seed: NDArray[np.int32], column: Floats, floor: Floats) -> Mask:
     """Return which cells of a facade have a window; some houses have none, and others have one in every cell."""
     share = 1.4 * character(seed + 91)[:, 0] - np.float32(0.2)
     return hashed(column.astype(np.int32), floor.astype(np.int32), seed + 92) < np.minimum(3 * share, 1)
@@ -172,7 +172,7 @@ def facade(p: Surface) -> None:
     fu, fv = u / pitch - column, (v - 0.25) / floor_height - floor
     margin = 0.16 + 0.16 * look[:, 2]
     sill = 0.24 + 0.1 * look[:, 3]
-    windowed = wall & _windowed(p.seed, column, floor) if p.rich else wall
+    windowed = wall & _has_window(p.seed, column, floor) if p.rich else wall
     opening = windowed & (fu > margin) & (fu < 1 - margin) & (fv > sill) & (fv < 0.84) & (v > 0.3)
     trim = windowed & (fu > margin - 0.05) & (fu < 1.05 - margin) & (fv > sill - 0.05) & (fv < 0.88) & ~opening
     shop = wall & (v < 3.1) & (look[:, 4] < 0.5)
@@ -191,7 +191,7 @@ def facade(p: Surface) -> None:
     p.color[curtain] = np.array((0.45, 0.43, 0.38), np.float32)
     p.gloss[pane] = 0.75
     if p.rich:
-        _dress(p, shop, glass, fascia)
+        _decorate_facade(p, shop, glass, fascia)
     flat = ~wall
     p.color[flat] = 0.6 * p.color[flat]
 

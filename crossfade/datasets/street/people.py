@@ -138,7 +138,7 @@ def walking(limbs: Limbs, phase: float, stride: float = 1.0) -> tuple[Array, Arr
     return _pose(limbs, angles, np.array((0, 0, HIP - drop), np.float32), 0.04)
 
 
-def _reach(hip: Array, foot: Array) -> tuple[float, float]:
+def _solve_leg_angles(hip: Array, foot: Array) -> tuple[float, float]:
     """Solve the leg's inverse kinematics: return the thigh and shin angles that put the ankle at `foot`, knee first."""
     x, z = float(foot[0] - hip[0]), float(foot[2] - hip[2])
     distance = min(float(np.hypot(x, z)), THIGH + SHIN - 1e-3)
@@ -153,7 +153,7 @@ def pedaling(limbs: Limbs, phase: float) -> tuple[Array, Array]:
     angles = []
     for turn in (phase, phase + np.pi):
         foot = np.array((-0.02 + 0.17 * np.cos(turn), 0, 0.38 - 0.17 * np.sin(turn)), np.float32)
-        angles.append((_reach(hip, foot), (-0.95, -1.25)))
+        angles.append((_solve_leg_angles(hip, foot), (-0.95, -1.25)))
     return _pose(limbs, angles, hip, 0.45)
 
 

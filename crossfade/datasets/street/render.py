@@ -45,7 +45,7 @@ class RenderedFrame:
     optical_flow: dict[tuple[int, int], Flow] = field(default_factory=dict)
 
 
-def _around(values: Array) -> tuple[Array, ...]:
+def _pixels_around(values: Array) -> tuple[Array, ...]:
     """Return four arrays (H + 1, W + 1, ...) with the values of the four pixels around each pixel corner."""
     padded = np.asarray(cv2.copyMakeBorder(values, 1, 1, 1, 1, cv2.BORDER_REPLICATE), np.float32)
     return padded[:-1, :-1], padded[1:, :-1], padded[:-1, 1:], padded[1:, 1:]
@@ -53,19 +53,19 @@ def _around(values: Array) -> tuple[Array, ...]:
 
 def _mean_around(light: Array) -> Array:
     """Average the light of the four pixels around each pixel corner, giving (H + 1, W + 1, 3)."""
-    a, b, c, d = _around(light)
+    a, b, c, d = _pixels_around(light)
     return np.float32(0.25) * (a + b + c + d)
 
 
 def _contrast_around(light: Array) -> Array:
     """Compute the relative brightness range of the four pixels around each pixel corner, (H + 1, W + 1)."""
-    a, b, c, d = _around(light[..., 0] + light[..., 1] + light[..., 2])
+    a, b, c, d = _pixels_around(light[..., 0] + light[..., 1] + light[..., 2])
     brightest = np.maximum(np.maximum(a, b), np.maximum(c, d))
     darkest = np.minimum(np.minimum(a, b), np.minimum(c, d))
     return np.divide(brightest - darkest, brightest + np.float32(1e-6))
 
 
-def _picture(
+def _render_image(
     scene: Scene, view: View, flow: Array | None, shadows: ShadowMap | None, outlines: Array | None, index: int
 ) -> NDArray[np.uint8]:
     """Shade a view, anti-alias it with extra samples at the pixel corners (quincunx), and apply the camera model."""
@@ -128,7 +128,9 @@ def render_video(
         yield RenderedFrame(
             i,
             i / rate,
-            _picture(scene, view, ahead, shadows, scene.outlines(i / rate) if appearance.town.variety else None, i),
+            _render_image(
+                scene, view, ahead, shadows, scene.outlines(i / rate) if appearance.town.variety else None, i
+            ),
             view.labels(scene),
             view.depth.reshape(size).astype(np.float32),
             {(a, b): exact_optical_flow(views[a], views[b]) for a, b in pairs},

@@ -67,16 +67,16 @@ def smear(image: Image, flow: Array, shutter: float, taps: int = TAPS) -> Image:
     return total / np.float32(taps)
 
 
-def _blocks(plane: Image) -> Image:
+def _split_blocks(plane: Image) -> Image:
     """Cut an (H, W) plane into (H/8, W/8, 8, 8) blocks, padding it by repeating the last row and column."""
     height, width = plane.shape
     plane = np.pad(plane, ((0, -height % 8), (0, -width % 8)), mode="edge")
     return plane.reshape(plane.shape[0] // 8, 8, plane.shape[1] // 8, 8).swapaxes(1, 2)
 
 
-def _coded(plane: Image, table: Image) -> Image:
+def _quantize_dct(plane: Image, table: Image) -> Image:
     """Quantize the 8x8 DCT coefficients of a plane (0 … 255) by `table`, as JPEG does, and return the decoded plane."""
-    coefficients = COSINES @ _blocks(plane - 128) @ COSINES.T
+    coefficients = COSINES @ _split_blocks(plane - 128) @ COSINES.T
     coarse = COSINES.T @ (np.rint(coefficients / table) * table) @ COSINES
     rows, columns = coarse.shape[:2]
     return coarse.swapaxes(1, 2).reshape(rows * 8, columns * 8)[: plane.shape[0], : plane.shape[1]] + 128
@@ -89,11 +89,11 @@ def block_code(image: Image, step: float) -> Image:
     height, width = image.shape[:2]
     r, g, b = np.moveaxis(image * np.float32(255), -1, 0)
     gray, chroma = 0.299 * r + 0.587 * g + 0.114 * b, []
-    luma = _coded(gray, QUANTIZATION_LUMA * np.float32(step))
+    luma = _quantize_dct(gray, QUANTIZATION_LUMA * np.float32(step))
     for plane in (128 + 0.564 * (b - gray), 128 + 0.713 * (r - gray)):
         even = np.pad(plane, ((0, height % 2), (0, width % 2)), mode="edge")
         half = (even[::2, ::2] + even[1::2, ::2] + even[::2, 1::2] + even[1::2, 1::2]) / 4
-        full = _coded(half, QUANTIZATION_CHROMA * np.float32(step)).repeat(2, 0).repeat(2, 1)
+        full = _quantize_dct(half, QUANTIZATION_CHROMA * np.float32(step)).repeat(2, 0).repeat(2, 1)
         chroma.append(full[:height, :width] - 128)
     cb, cr = chroma
     out = np.stack([luma + 1.402 * cr, luma - 0.344 * cb - 0.714 * cr, luma + 1.772 * cb], -1) / np.float32(255)

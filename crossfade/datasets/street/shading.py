@@ -131,7 +131,7 @@ def sky_light(scene: Scene, directions: Array) -> Array:
     return color.astype(np.float32)
 
 
-def _textured(
+def _apply_textures(
     scene: Scene, face: Indices, weights: Doubles, upright: Mask, footprint: Array
 ) -> tuple[Array, Array, Array]:
     """Compute the albedo (3, n), gloss (n,) and glow (n,) of points on the triangles `face`, sorted by material."""
@@ -163,7 +163,7 @@ def _textured(
     return color, gloss, glow
 
 
-def _soak(wet: float, ground: Mask, place: Floats, color: Array, gloss: Array) -> None:
+def _wet_ground(wet: float, ground: Mask, place: Floats, color: Array, gloss: Array) -> None:
     """Wet the `ground` (n,) among the points `place` (3, n): darker, and mirroring the sky, most of all in puddles."""
     flat = np.flatnonzero(ground)
     x, y = place[:2, flat].astype(np.float32)
@@ -189,7 +189,7 @@ def _ambient(
     return ambient
 
 
-def _mirror(
+def _add_reflections(
     scene: Scene, face: Indices, towards: Array, normal: Array, gloss: Array, sunlit: Array, slant: Array, seen: Array
 ) -> None:
     """Add the reflections of glossy surfaces (of the sky, dark houses and the sun) to the light `seen` (3, n)."""
@@ -244,7 +244,7 @@ def shade(
     place, normal = blend(corners, weights), _normals(corners, towards)
     slant = np.maximum(-(normal * towards).sum(0), 0.12)
     footprint = distance / np.float32(view.focal) / np.sqrt(slant)
-    color, gloss, glow = _textured(scene, face, weights, np.abs(normal[2]) < 0.6, footprint)
+    color, gloss, glow = _apply_textures(scene, face, weights, np.abs(normal[2]) < 0.6, footprint)
     facing = light.sun.astype(np.float32) @ normal
     leafy = scene.cutout[face]
     facing = np.where(leafy, 0.25 + 0.5 * np.abs(facing), np.clip(facing, 0, 1)).astype(np.float32)
@@ -253,9 +253,9 @@ def shade(
         sunlit = facing * shadows.lit(place.T, facing)
     ambient = _ambient(scene, view.camera, place, normal[2], distance, outlines)
     if light.wet > 0:
-        _soak(light.wet, (normal[2] > 0.95) & np.isin(mesh.label[face], (ROAD, SIDEWALK)), place, color, gloss)
+        _wet_ground(light.wet, (normal[2] > 0.95) & np.isin(mesh.label[face], (ROAD, SIDEWALK)), place, color, gloss)
     seen = color * (ambient + _column(light.sun_color) * sunlit) + color * glow
-    _mirror(scene, face, towards, normal, gloss, sunlit, slant, seen)
+    _add_reflections(scene, face, towards, normal, gloss, sunlit, slant, seen)
     air = np.exp(-distance / np.float32(light.haze))
     red[solid], green[solid], blue[solid] = seen * air + _column(light.haze_color) * (1 - air)
     rows = np.ascontiguousarray(out.T)

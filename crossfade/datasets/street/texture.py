@@ -22,7 +22,7 @@ OCTAVES = {
 }
 
 
-def _smooth(values: Array, factor: int) -> Array:
+def _upsample(values: Array, factor: int) -> Array:
     """Upsample a periodic grid by `factor` with bilinear interpolation."""
     for _ in range(2):  # along the rows, then along the columns
         following = np.roll(values, -1, 0)
@@ -40,7 +40,7 @@ def tiles() -> Array:
         tile = np.zeros((SIZE, SIZE), np.float32)
         for factor, weight in octaves:
             grid = rng.standard_normal((SIZE // factor, SIZE // factor), dtype=np.float32)
-            tile += np.float32(weight) * _smooth(grid, factor)
+            tile += np.float32(weight) * _upsample(grid, factor)
         tile = (tile - tile.mean()) / tile.std()
         levels = []
         for _ in range(LEVELS):
@@ -67,13 +67,13 @@ def clumps(u: Floats, v: Floats) -> Array:
 
 
 @cache
-def _characters() -> Array:
+def _instance_randoms() -> Array:
     return np.random.default_rng(7).random((1024, 8), dtype=np.float32)
 
 
 def character(seed: NDArray[np.int32]) -> Array:
     """Look up eight fixed uniform random numbers, (n, 8), for each instance `seed` (n,), to vary its appearance."""
-    return _characters().take(seed & 1023, axis=0)
+    return _instance_randoms().take(seed & 1023, axis=0)
 
 
 def hashed(a: NDArray[np.integer], b: NDArray[np.integer], c: NDArray[np.integer] | int) -> Array:

@@ -15,7 +15,7 @@ SIZE = (384, 512)
 
 def street_classes(space: LabelSpace) -> list[tuple[int, ...]]:
     """List, for each class of a label space, the ids of the renderer's classes that map to it; there may be none."""
-    table = _table(space)
+    table = _map_classes(space)
     parts = [tuple(old for old, new in enumerate(table) if new == k) for k in range(len(space.classes))]
     named = any(ids and not REST.fullmatch(plain(name)) for name, ids in zip(space.classes, parts, strict=True))
     return parts if named else [()] * len(parts)  # a street that is all "background" teaches nothing
@@ -38,10 +38,10 @@ def street_synonyms(space: LabelSpace) -> dict[str, str]:
 
 def with_street_table(space: LabelSpace) -> LabelSpace:
     """Return the label space with an added label mapping for rendered labels."""
-    return replace(space, tables=space.tables | {LABELS: dict(enumerate(_table(space)))})
+    return replace(space, tables=space.tables | {LABELS: dict(enumerate(_map_classes(space)))})
 
 
-def _table(space: LabelSpace) -> list[int]:
+def _map_classes(space: LabelSpace) -> list[int]:
     """Map each renderer class to its id in a label space, by the space's mapping or by name; 255 if it has none."""
     names = load_label_space(LABELS).classes
     if LABELS in space.tables:

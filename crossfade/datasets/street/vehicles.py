@@ -357,7 +357,7 @@ def liveried_bus(rng: np.random.Generator, color: ArrayLike) -> Mesh:
     decks = 2 if rng.random() < 0.3 else 1
     n, half = rng.uniform(4.5, 6.0), 1.25
     roof = rng.uniform(4.1, 4.4) if decks == 2 else rng.uniform(2.9, 3.2)
-    tones = [np.asarray(color), *(_tone(rng) for _ in range(2))]
+    tones = [np.asarray(color), *(_draw_livery_color(rng) for _ in range(2))]
     belt = rng.uniform(1.0, 1.35)
     parts = [
         box((-n, -half, 0.35), (n, half, belt), c.PAINT, tones[rng.integers(3)], c.BUS),
@@ -378,7 +378,7 @@ def liveried_bus(rng: np.random.Generator, color: ArrayLike) -> Mesh:
     return merge(parts)
 
 
-def _tone(rng: np.random.Generator) -> np.ndarray:
+def _draw_livery_color(rng: np.random.Generator) -> np.ndarray:
     """Draw a second color for a bus livery: cream or white half of the time, otherwise a saturated one."""
     if rng.random() < 0.5:
         return rng.uniform(0.4, 0.85) * np.array((1.0, 0.97, 0.85))

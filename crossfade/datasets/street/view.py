@@ -192,7 +192,7 @@ TOLERANCE = (0.004, 0.02)
 """The depth tolerance of the occlusion test: (relative, absolute in meters)."""
 
 
-def _places(view: View, camera: Camera, corners: Array) -> tuple[Doubles, Doubles]:
+def _reproject(view: View, camera: Camera, corners: Array) -> tuple[Doubles, Doubles]:
     """Reproject the points that a view sees into another camera: pixel coordinates (2, H·W) and depth (H·W,).
 
     A point keeps its barycentric coordinates on its triangle, which has moved to `corners`; the sky is infinitely far
@@ -205,7 +205,7 @@ def _places(view: View, camera: Camera, corners: Array) -> tuple[Doubles, Double
     return place, depth
 
 
-def _shift(place: Doubles, size: tuple[int, int]) -> Array:
+def _to_optical_flow(place: Doubles, size: tuple[int, int]) -> Array:
     """Convert the target coordinates `place` (2, H·W) of all pixels to optical flow (2, H, W)."""
     height, width = size
     x, y = place.reshape(2, height, width)
@@ -215,7 +215,7 @@ def _shift(place: Doubles, size: tuple[int, int]) -> Array:
 
 def image_motion(view: View, camera: Camera, corners: Array) -> Array:
     """Compute the optical flow (2, H, W), in pixels, from a view to another moment, ignoring occlusion."""
-    return _shift(_places(view, camera, corners)[0], view.size)
+    return _to_optical_flow(_reproject(view, camera, corners)[0], view.size)
 
 
 def exact_optical_flow(first: View, second: View) -> tuple[Array, Mask]:
@@ -225,7 +225,7 @@ def exact_optical_flow(first: View, second: View) -> tuple[Array, Mask]:
     the nearest pixel sees, evaluated at the exact position, must have the point's own depth.
     """
     height, width = first.size
-    place, depth = _places(first, second.camera, second.corners)
+    place, depth = _reproject(first, second.camera, second.corners)
     column, row = np.rint(place)
     valid = (column >= 0) & (column < width) & (row >= 0) & (row < height) & (depth > 0)
     target = np.where(valid, row * width + column, 0).astype(np.int64)
@@ -236,4 +236,4 @@ def exact_optical_flow(first: View, second: View) -> tuple[Array, Mask]:
     with np.errstate(divide="ignore", invalid="ignore"):
         seen = np.abs(depth - 1 / np.maximum(nearness, 1e-9)) <= depth * share + meters
     valid &= np.where(first.face < 0, there < 0, (there >= 0) & seen)
-    return _shift(place, first.size), valid.reshape(height, width)
+    return _to_optical_flow(place, first.size), valid.reshape(height, width)
