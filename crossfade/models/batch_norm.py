@@ -13,7 +13,7 @@ from crossfade.errors import UserError
 Item = TypeVar("Item")
 
 Statistics = list[tuple[Tensor, Tensor]]
-"""Running mean and variance (C,) of every batch-norm layer of a network, in order."""
+"""Running mean and variance (C,) of every BatchNorm layer of a network, in order."""
 
 
 def batch_norms(module: nn.Module) -> list[_BatchNorm]:
@@ -32,12 +32,12 @@ def reestimate_statistics(network: nn.Module, forward: Callable[[Item], object],
         The number of batches.
 
     Raises:
-        UserError: The network has no batch-norm layers.
+        UserError: The network has no BatchNorm layers.
         ValueError: There are no batches.
     """
     layers = batch_norms(network)
     if not layers:
-        raise UserError("the network has no batch-norm layers, so it has no statistics to adapt: choose another recipe")
+        raise UserError("the network has no BatchNorm layers, so it has no statistics to adapt: choose another recipe")
     before = statistics_of(network)
     modes = {module: module.training for module in network.modules()}
     momenta = [layer.momentum for layer in layers]
@@ -54,24 +54,24 @@ def reestimate_statistics(network: nn.Module, forward: Callable[[Item], object],
         for layer, momentum, (mean, variance) in zip(layers, momenta, before, strict=True):
             layer.momentum = momentum
             if layer.num_batches_tracked == 0:
-                _set(layer, mean, variance)
+                _set_running_statistics(layer, mean, variance)
     for module, mode in modes.items():
         module.training = mode
     if seen == 0:
-        raise ValueError("no frames to estimate batch-norm statistics from")
+        raise ValueError("there are no frames to estimate BatchNorm statistics from")
     return seen
 
 
 def statistics_of(module: nn.Module) -> Statistics:
     """Return a copy of the running mean and variance of every BatchNorm layer."""
-    return [(mean.clone(), variance.clone()) for mean, variance in map(_running, batch_norms(module))]
+    return [(mean.clone(), variance.clone()) for mean, variance in map(_running_statistics, batch_norms(module))]
 
 
 @torch.no_grad()
 def set_statistics(module: nn.Module, statistics: Statistics) -> None:
     """Replace the running mean and variance of every BatchNorm layer by the given ones."""
     for layer, (mean, variance) in zip(batch_norms(module), statistics, strict=True):
-        _set(layer, mean, variance)
+        _set_running_statistics(layer, mean, variance)
 
 
 @torch.no_grad()
@@ -82,24 +82,24 @@ def blend_statistics(module: nn.Module, other: Statistics, share: float) -> None
     (Schneider et al., NeurIPS 2020, equation 3, share = N / (N + n)).
     """
     for layer, (mean, variance) in zip(batch_norms(module), other, strict=True):
-        own_mean, own_variance = _running(layer)
+        own_mean, own_variance = _running_statistics(layer)
         own_mean.lerp_(mean, share)
         own_variance.lerp_(variance, share)
 
 
 def copy_statistics(to: nn.Module, source: nn.Module) -> None:
     """Copy the running statistics of one network into another one of the same structure."""
-    set_statistics(to, [_running(layer) for layer in batch_norms(source)])
+    set_statistics(to, [_running_statistics(layer) for layer in batch_norms(source)])
 
 
-def _running(layer: _BatchNorm) -> tuple[Tensor, Tensor]:
+def _running_statistics(layer: _BatchNorm) -> tuple[Tensor, Tensor]:
     assert layer.running_mean is not None
     assert layer.running_var is not None
     return layer.running_mean, layer.running_var
 
 
-def _set(layer: _BatchNorm, mean: Tensor, variance: Tensor) -> None:
-    for own, given in zip(_running(layer), (mean, variance), strict=True):
+def _set_running_statistics(layer: _BatchNorm, mean: Tensor, variance: Tensor) -> None:
+    for own, given in zip(_running_statistics(layer), (mean, variance), strict=True):
         own.copy_(given)
 
 
@@ -122,7 +122,7 @@ def following_statistics(
 
     def follow(layer: nn.Module, inputs: tuple[Tensor, ...]) -> None:
         assert isinstance(layer, _BatchNorm)
-        mean, variance = _running(layer)
+        mean, variance = _running_statistics(layer)
         if inputs[0].numel() == inputs[0].shape[1]:
             raise UserError(
                 "this network pools each frame to a single value, so BatchNorm has no statistics at batch size 1: "
@@ -139,7 +139,7 @@ def following_statistics(
     @torch.no_grad()
     def hold(layer: nn.Module, _inputs: object, _output: object) -> None:
         assert isinstance(layer, _BatchNorm)
-        for own, source in zip(_running(layer), held[layer], strict=True):
+        for own, source in zip(_running_statistics(layer), held[layer], strict=True):
             own.lerp_(source, back)
 
     following = [layer for layer in layers if not layer.training]

@@ -100,7 +100,7 @@ def save_model(
         label_space: the meaning of its classes.
         size: (H, W) in pixels to which frames are resized.
         notes: further entries of model.json; `crossfade.models.model_card` lists those that the card shows. With
-            `steady=True` the model is steady on video by default.
+            `steady=True`, the model's predictions for a video are temporally smoothed by default.
 
     Raises:
         UserError: weights are not finite, the folder cannot be written, or the disk is full.
@@ -135,7 +135,7 @@ def _save(
     with_encoder: bool,
 ) -> None:
     tensors = {
-        name: value.detach().cpu().clone(memory_format=torch.contiguous_format)  # two names may have the same tensor
+        name: value.detach().cpu().clone(memory_format=torch.contiguous_format)  # two names may share a tensor
         for name, value in network.state_dict().items()
         if with_encoder or not name.startswith(ENCODER)
     }
@@ -178,15 +178,18 @@ def halve_model(folder: Path, out: Path, with_encoder: bool = True) -> None:
     """
     check_model_folder(out)
     description = read_description(folder) | {"format": FORMAT}
-    config, published = _config(folder, description), description["weights"].get("encoder")
+    config, published = _parse_config(folder, description), description["weights"].get("encoder")
     if not with_encoder and not _has_published_encoder(config):
-        raise UserError(f"the encoder of {folder} is not one that can be downloaded: use --format half")
+        raise UserError(
+            f"the encoder of {folder} is not a frozen pretrained one that can be downloaded, so it cannot be left out: "
+            "use --format half"
+        )
     tensors = {
         name: value.half() if value.is_floating_point() else value
         for name, value in _read_weights(folder, description).items()
         if with_encoder or not name.startswith(ENCODER)
     }
-    check_finite(tensors, f"{out} is not written")  # 65504 is the greatest number of 16 bits
+    check_finite(tensors, f"{out} is not written")  # float16 overflows above 65504
     with atomic_path(out / WEIGHTS) as temporary:
         temporary.write_bytes(save(tensors))
     description["weights"] = {"file": WEIGHTS, "sha256": sha256(out / WEIGHTS)}
@@ -245,9 +248,10 @@ def load_model(folder: Path, label_space: LabelSpace | None = None) -> Model:
     if label_space is not None and tuple(raw["classes"]) != label_space.classes:
         raise UserError(
             f"the model in {folder} was trained for label space '{raw['label_space']}', not '{label_space.name}': "
-            "choose a model of this pair, or start a network of params.yaml from it, which converts its classes"
+            "choose a model that was trained for this domain pair, or give this one as `start` of a network in "
+            "params.yaml, which maps its classes"
         )
-    config, has_encoder = _config(folder, raw), "encoder" not in raw["weights"]
+    config, has_encoder = _parse_config(folder, raw), "encoder" not in raw["weights"]
     with WithoutInitialization():
         built = build_video_network(config.untrained() if has_encoder else config, len(raw["classes"]))
     try:
@@ -258,8 +262,8 @@ def load_model(folder: Path, label_space: LabelSpace | None = None) -> Model:
         built.load_state_dict(tensors, strict=True)
     except (SafetensorError, RuntimeError) as error:
         raise UserError(
-            f"{folder / WEIGHTS} holds the weights of another network than the one in {DESCRIPTION}: copy or train the "
-            "model again"
+            f"{folder / WEIGHTS} holds weights that do not match the network in {DESCRIPTION}: copy or train the model "
+            "again"
         ) from error
     size = (int(raw["size"][0]), int(raw["size"][1]))
     if raw.get("resizing") is not None:
@@ -282,7 +286,7 @@ def _read_weights(folder: Path, description: Mapping[str, Any]) -> dict[str, tor
 def read_description(folder: Path) -> dict[str, Any]:
     """Read a folder's model.json and translate the keys of earlier versions; raise a UserError if it is invalid."""
     if not (folder / DESCRIPTION).is_file():
-        raise UserError(_no_model_folder(folder))
+        raise UserError(_explain_missing_model(folder))
     content = read_json(folder / DESCRIPTION)
     raw = upgraded_description(content) if isinstance(content, dict) else {}
     if isinstance(raw.get("format"), int) and raw["format"] > FORMAT:
@@ -302,12 +306,12 @@ def read_description(folder: Path) -> dict[str, Any]:
     return raw
 
 
-def _no_model_folder(path: Path) -> str:
-    """Explain what works in place of a file, or of a folder that holds no model."""
+def _explain_missing_model(path: Path) -> str:
+    """Return the error message for a path that is a file, or a folder without a model."""
     weights_alone = (
-        "weights alone do not say which network they belong to, so build the network with your own code and load them; "
-        "then call save_pretrained(FOLDER) for a model of transformers or segmentation_models_pytorch, or pass the "
-        "module to crossfade.load_model; `crossfade import-weights` converts the checkpoints of published methods"
+        "weights alone do not define the architecture, so build the network with your own code and load them; then "
+        "call save_pretrained(FOLDER) for a model of transformers or segmentation_models_pytorch, or pass the module "
+        "to crossfade.load_model; `crossfade import-weights` converts the checkpoints of published methods"
     )
     if path.is_file():
         if any((path.parent / name).is_file() for name in (DESCRIPTION, "config.json")):
@@ -352,7 +356,7 @@ class _Description(BaseModel):
         return self
 
 
-def _config(folder: Path, raw: Mapping[str, Any]) -> VideoNetworkConfig:
+def _parse_config(folder: Path, raw: Mapping[str, Any]) -> VideoNetworkConfig:
     try:
         return validated(VideoNetworkConfig, raw["model"], "model")
     except UserError as error:

@@ -57,17 +57,25 @@ class WithoutInitialization(TorchFunctionMode):
     For networks whose weights are all loaded afterwards, or that have none (`torch.device("meta")`).
     """
 
-    DRAWN = (nn.init.kaiming_uniform_, nn.init.uniform_, nn.init.normal_)
-    IN_PLACE = (Tensor.uniform_, Tensor.normal_, Tensor.erfinv_, Tensor.mul_, Tensor.add_, Tensor.clamp_, Tensor.fill_)
+    RANDOM_INITIALIZERS = (nn.init.kaiming_uniform_, nn.init.uniform_, nn.init.normal_)
+    IN_PLACE_OPERATIONS = (
+        Tensor.uniform_,
+        Tensor.normal_,
+        Tensor.erfinv_,
+        Tensor.mul_,
+        Tensor.add_,
+        Tensor.clamp_,
+        Tensor.fill_,
+    )
 
     def __torch_function__(
         self, func: Callable[..., Any], types: Any, args: tuple[Any, ...] = (), kwargs: dict[str, Any] | None = None
     ) -> Any:
         """Skip a random initializer and return its tensor; call any other function as usual."""
         given = kwargs or {}
-        if func in self.DRAWN:
+        if func in self.RANDOM_INITIALIZERS:
             return given["tensor"]
-        if func in self.IN_PLACE and args[0].is_meta:
+        if func in self.IN_PLACE_OPERATIONS and args[0].is_meta:
             return args[0]
         if func in (Tensor.uniform_, Tensor.normal_):  # `nn.init.trunc_normal_` repeats them until values are in bounds
             return args[0].zero_()

@@ -7,8 +7,8 @@ from crossfade.io.markdown import escape
 
 UNKNOWN = "not recorded"
 OWN = "own"
-"""The label space of a model whose classes are those of no label space."""
-STEADY = "steady: probabilities are blended along optical flow (`--no-steady` turns that off)"
+"""The label space name of a model whose classes match no built-in label space."""
+STEADY_NOTE = "steady: probabilities are blended along optical flow (`--no-steady` turns that off)"
 
 
 def model_card(description: Mapping[str, Any]) -> str:
@@ -26,15 +26,15 @@ def model_card(description: Mapping[str, Any]) -> str:
         "",
         "## Training",
         "",
-        *_table(_training(description)),
+        *_table(_training_rows(description)),
         "",
         "## Input and output",
         "",
-        *_table(_interface(description)),
+        *_table(_interface_rows(description)),
         "",
         "## Classes",
         "",
-        *_classes(description),
+        *_class_lines(description),
         "",
         "## Results",
         "",
@@ -42,7 +42,7 @@ def model_card(description: Mapping[str, Any]) -> str:
         "",
         "## License of the data",
         "",
-        *_licenses(description),
+        *_license_lines(description),
         "",
         "## Use",
         "",
@@ -71,16 +71,16 @@ def _title(description: Mapping[str, Any]) -> str:
     return f"{' + '.join(parts)} for {own if description['label_space'] == OWN else description['label_space']}"
 
 
-def _training(description: Mapping[str, Any]) -> dict[str, str]:
+def _training_rows(description: Mapping[str, Any]) -> dict[str, str]:
     if "imported" in description:
         imported = description["imported"]
         return {
-            "Origin": f"published weights of {imported['system']}, file {_text(imported['file'])}",
+            "Origin": f"published weights of {imported['system']}, file {_escape_inline(imported['file'])}",
             "SHA-256 of that file": f"`{imported['sha256']}`",
             "Training data": "see the publication of these weights",
         }
     facts = {
-        _text(key.replace("_", " ").capitalize()): _text(value)
+        _escape_inline(key.replace("_", " ").capitalize()): _escape_inline(value)
         for key, value in (description.get("trained_on") or {}).items()
     }
     checkpoint = description.get("checkpoint", {})
@@ -89,16 +89,16 @@ def _training(description: Mapping[str, Any]) -> dict[str, str]:
     return facts or {"Training data": UNKNOWN}
 
 
-def _interface(description: Mapping[str, Any]) -> dict[str, str]:
+def _interface_rows(description: Mapping[str, Any]) -> dict[str, str]:
     height, width = description["size"]
     parameters, space = description.get("parameters"), description["label_space"]
     return {
         "Input": f"RGB frames, resized to {height} x {width} pixels (height x width)",
         "Output": f"one of {len(description['classes'])} classes for every pixel",
         "Label space": "its own" if space == OWN else f"`{space}` (`crossfade labels {space}` shows it)",
-        "Frame model": f"`{_call(description['model']['frame'])}`",
-        "Temporal module": f"`{_call(_temporal(description))}`",
-        **({"Video": STEADY} if description.get("steady") else {}),
+        "Frame model": f"`{_format_component(description['model']['frame'])}`",
+        "Temporal module": f"`{_format_component(_temporal(description))}`",
+        **({"Video": STEADY_NOTE} if description.get("steady") else {}),
         "Parameters": f"{parameters:,}" if isinstance(parameters, int) else UNKNOWN,
     }
 
@@ -109,16 +109,16 @@ def _temporal(description: Mapping[str, Any]) -> Mapping[str, Any]:
     return found
 
 
-def _call(component: Mapping[str, Any]) -> str:
+def _format_component(component: Mapping[str, Any]) -> str:
     """Format a component with its arguments: "deeplab(channels=96)"."""
     shown = {key: "…" if key == "config" else value for key, value in component.items() if key != "kind"}
     arguments = ", ".join(f"{key}={value}" for key, value in shown.items())
     return f"{component['kind']}({arguments})"
 
 
-def _classes(description: Mapping[str, Any]) -> Iterable[str]:
+def _class_lines(description: Mapping[str, Any]) -> Iterable[str]:
     pixels = description.get("class_pixels")
-    names = ", ".join(f"{k} {_text(name)}" for k, name in enumerate(description["classes"]))
+    names = ", ".join(f"{k} {_escape_inline(name)}" for k, name in enumerate(description["classes"]))
     yield names
     yield ""
     if pixels is None:
@@ -126,20 +126,20 @@ def _classes(description: Mapping[str, Any]) -> Iterable[str]:
         return
     unseen = [name for name in description["classes"] if not pixels.get(name)]
     if unseen:
-        yield f"**Never labeled in training, so do not rely on them: {_text(', '.join(unseen))}.**"
+        yield f"**Never labeled in training, so do not rely on them: {_escape_inline(', '.join(unseen))}.**"
     else:
         yield "Every class occurs in the training labels."
 
 
-def _licenses(description: Mapping[str, Any]) -> Iterable[str]:
+def _license_lines(description: Mapping[str, Any]) -> Iterable[str]:
     licenses = description.get("licenses")
     if not licenses:
         yield f"The license of the training data is {UNKNOWN}; check it before you share or sell this model."
         return
-    yield from _table({_text(name): _text(license) for name, license in licenses.items()})
+    yield from _table({_escape_inline(name): _escape_inline(license) for name, license in licenses.items()})
 
 
-def _text(value: object) -> str:
+def _escape_inline(value: object) -> str:
     """Escape a user's text for use inside a line of Markdown."""
     return escape(str(value), line_start=False)
 

@@ -31,7 +31,7 @@ def network_with_weights(
             `class_merging` of both.
 
     Raises:
-        UserError: that model has another frame network than the recipe's, or a temporal module that does not fit.
+        UserError: that model's frame model differs from the recipe's, or its temporal module is incompatible.
     """
     known = start.config
     _check_start(config, known)
@@ -67,8 +67,8 @@ def _check_start(config: VideoNetworkConfig, known: VideoNetworkConfig) -> None:
         old, new = known.frame.model_dump(), config.frame.model_dump()
         keys = ", ".join(key for key in {**old, **new} if old.get(key) != new.get(key))
         raise UserError(
-            f"the model that this recipe starts from has other values of {keys} than params.yaml: set those of the "
-            "model, or train it again"
+            f"the model that this recipe starts from differs from params.yaml in {keys}: set the model's values in "
+            "params.yaml, or train it again"
         )
     kind, module = config.temporal.kind, TEMPORAL_MODULES[config.temporal.kind]
     if known.temporal.kind == kind:
@@ -93,12 +93,12 @@ def class_merging(start: Model, label_space: LabelSpace, partly: bool = False) -
     With `partly`, the model needs to cover only some of the label space's classes; the others become `unknown`.
 
     Raises:
-        UserError: there is no mapping between the two label spaces, or the model knows no part of a class.
+        UserError: there is no mapping between the two label spaces, or no class of the model maps to some class.
     """
     merging = start.config.merging
     if start.classes == label_space.classes:
         return merging
-    table = _ids_in(label_space, start)
+    table = _map_classes(label_space, start)
     merged: list[tuple[int, ...]] = [()] * len(label_space.classes)
     for old in range(len(start.classes)):
         if table[old] != IGNORE:
@@ -106,20 +106,20 @@ def class_merging(start: Model, label_space: LabelSpace, partly: bool = False) -
     lacking = [name for name, parts in zip(label_space.classes, merged, strict=True) if not parts]
     if lacking and not (partly and any(merged)):
         raise UserError(
-            f"a model for the classes of '{start.label_space}' cannot be used for those of '{label_space.name}': it "
-            f"has nothing that corresponds to {', '.join(lacking)}"
+            f"a model for the classes of '{start.label_space}' cannot be used for those of '{label_space.name}': none "
+            f"of its classes maps to {', '.join(lacking)}; choose another model"
         )
     return ClassMerging(classes=len(start.classes) if merging is None else merging.classes, merged=tuple(merged))
 
 
-def _ids_in(label_space: LabelSpace, start: Model) -> Sequence[int]:
+def _map_classes(label_space: LabelSpace, start: Model) -> Sequence[int]:
     """Map each class of a model to its id in a label space: by a built-in mapping, or by name for custom classes."""
     if OWN in label_space.tables or start.label_space not in label_space_names():
         return [label_space.names.get(plain(name), IGNORE) for name in start.classes]
     if start.label_space not in label_space.tables:
         raise UserError(
-            f"a model for the classes of '{start.label_space}' cannot be used for those of '{label_space.name}': "
-            f"that label space has no table '{start.label_space}'; choose another model"
+            f"a model for the classes of '{start.label_space}' cannot be used for those of '{label_space.name}': that "
+            f"label space has no label mapping from '{start.label_space}'; choose another model"
         )
     return label_space.table(start.label_space).tolist()
 
@@ -138,7 +138,7 @@ def converted_weights(start: Model, label_space: LabelSpace) -> dict[str, Tensor
     weights = {
         inner + name.removeprefix("frame.") if name.startswith("frame.") else name: state[name] for name in state
     }
-    mixture = _mixture(start, label_space)
+    mixture = _merging_matrix(start, label_space)
     back = torch.linalg.pinv(mixture)
     for name, repeated in _class_dimensions(config, len(start.classes)).items():
         if name.startswith("temporal."):
@@ -149,10 +149,10 @@ def converted_weights(start: Model, label_space: LabelSpace) -> dict[str, Tensor
     return weights
 
 
-def _mixture(start: Model, label_space: LabelSpace) -> Tensor:
+def _merging_matrix(start: Model, label_space: LabelSpace) -> Tensor:
     """Return the (K new, K old) matrix of each old class's pixel fraction within each new class; rows sum to 1."""
     known: Mapping[str, int] = start.description.get("class_pixels") or {}
-    table = _ids_in(label_space, start)
+    table = _map_classes(label_space, start)
     mixture = torch.zeros(len(label_space.classes), len(start.classes))
     for old, name in enumerate(start.classes):
         if table[old] != IGNORE:

@@ -1,4 +1,4 @@
-"""Say in a few lines how a model is fed and read, where that comes from, and what is only assumed."""
+"""Summarize a model's preprocessing and output, the origin of each setting, and which settings are only assumed."""
 
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
@@ -9,8 +9,8 @@ from crossfade.models.checkpoint_io import Model
 from crossfade.models.frame.own import OwnModel, OwnModelConfig
 from crossfade.models.frame.own_outputs import key_text
 
-LISTED = 8
-"""How many classes are listed by name."""
+MAX_LISTED_CLASSES = 8
+"""The largest number of classes that the summary lists by name."""
 
 _PYTHON_ONLY = ("output", "activation")
 """Facts without a command-line option. They are only assumed for modules, which are passed in Python."""
@@ -51,14 +51,14 @@ def understood(model: Model, name: str = "", option: str = "--{}") -> str:
         size = f"made for height {model.size[0]}, width {model.size[1]}"
         size = str(model.size.resizing) if isinstance(model.size, InputSize) else size
         return f"{title}: {millions}, {len(model.classes)} classes ({model.label_space}), {size}"
-    lines = [f"  {topic + ':':<9}{text}" for topic, text, _ in _lines(model, frame, option)]
+    lines = [f"  {topic + ':':<9}{text}" for topic, text, _ in _summary_lines(model, frame, option)]
     return "\n".join([f"{title}: {type(frame.module).__name__}, {millions}", *lines])
 
 
 def assumptions(model: Model, option: str = "{}=") -> list[str]:
     """Return the lines of `understood` that rest on an assumption."""
     frame = _own_frame(model)
-    lines = () if frame is None else _lines(model, frame, option)
+    lines = () if frame is None else _summary_lines(model, frame, option)
     return [f"{topic}: {text}" for topic, text, assumed in lines if assumed]
 
 
@@ -66,14 +66,14 @@ def _own_frame(model: Model) -> OwnModel | None:
     return next((part for part in model.network.modules() if isinstance(part, OwnModel)), None)
 
 
-def _lines(model: Model, frame: OwnModel, option: str) -> Iterator[tuple[str, str, bool]]:
+def _summary_lines(model: Model, frame: OwnModel, option: str) -> Iterator[tuple[str, str, bool]]:
     """Yield the topic and the text of each line, and whether something in it is assumed."""
     origins = origins_of(model)
     for topic, text, facts in (
-        ("size", _size(model.size, frame.config), ("size",)),
-        ("colors", _colors(frame.config), ("mean", "std")),
-        ("output", _output(frame), _PYTHON_ONLY),
-        ("classes", _classes(model.classes), ("classes",)),
+        ("size", _describe_size(model.size, frame.config), ("size",)),
+        ("colors", _describe_colors(frame.config), ("mean", "std")),
+        ("output", _describe_output(frame), _PYTHON_ONLY),
+        ("classes", _describe_classes(model.classes), ("classes",)),
     ):
         groups: dict[Origin, list[str]] = {}
         for fact in filter(origins.__contains__, facts):
@@ -86,7 +86,7 @@ def _lines(model: Model, frame: OwnModel, option: str) -> Iterator[tuple[str, st
         yield topic, text + "".join(f" ({note})" for note in notes), any(origin.assumed for origin in groups)
 
 
-def _size(size: tuple[int, int], config: OwnModelConfig) -> str:
+def _describe_size(size: tuple[int, int], config: OwnModelConfig) -> str:
     if not isinstance(size, InputSize):
         return f"frames are resized to height {size[0]}, width {size[1]}, or to as many pixels in their aspect ratio"
     rule = size.resizing
@@ -96,7 +96,7 @@ def _size(size: tuple[int, int], config: OwnModelConfig) -> str:
     return str(rule) + ("" if fits else f", and then to the multiples of {config.multiple} that the model needs")
 
 
-def _colors(config: OwnModelConfig) -> str:
+def _describe_colors(config: OwnModelConfig) -> str:
     def numbers(values: Sequence[float]) -> str:
         shown = [sum(values) / 3] if config.gray or len({*values}) == 1 else values
         return " ".join(f"{value:.3g}" for value in shown)
@@ -105,18 +105,18 @@ def _colors(config: OwnModelConfig) -> str:
     return f"{channels} from 0 to 1, normalized with mean {numbers(config.mean)} and std {numbers(config.std)}"
 
 
-def _output(frame: OwnModel) -> str:
+def _describe_output(frame: OwnModel) -> str:
     config, text = frame.config, _OUTPUTS[frame.config.activation]
     if config.output not in (None, (), ("logits",)):
         text = f"{key_text(config.output or ())} holds {text}"
     if frame.final_activation() is not None:
         text += ", taken before the model's last activation"
-    return text + ("; the one map tells the second class from the first" if config.binary else "")
+    return text + ("; its single channel scores the second class against the first" if config.binary else "")
 
 
-def _classes(names: Sequence[str]) -> str:
-    text = ", ".join(f"{k} {name}" for k, name in enumerate(names[:LISTED]))
-    text += f", … {len(names) - 1} {names[-1]}" if len(names) > LISTED else ""
+def _describe_classes(names: Sequence[str]) -> str:
+    text = ", ".join(f"{k} {name}" for k, name in enumerate(names[:MAX_LISTED_CLASSES]))
+    text += f", … {len(names) - 1} {names[-1]}" if len(names) > MAX_LISTED_CLASSES else ""
     keys = [*map(plain, names)]
     repeated = [*dict.fromkeys(names[keys.index(key)] for key in keys if keys.count(key) > 1)]
-    return text + (f"; ids of one name count as one class: {', '.join(repeated)}" if repeated else "")
+    return text + (f"; ids with the same name count as one class: {', '.join(repeated)}" if repeated else "")

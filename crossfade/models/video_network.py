@@ -57,12 +57,12 @@ class VideoNetwork(nn.Module):
 
     @property
     def align_corners(self) -> bool:
-        """How logits are resized to the image (`torch.nn.functional.interpolate`), at every frame alike."""
+        """The `align_corners` setting with which the logits of every frame are upsampled to the image size."""
         own = self.temporal.align_corners
         return self.frame.align_corners if own is None else own
 
     def enlarged(self, logits: Tensor, size: tuple[int, int]) -> Tensor:
-        """Resize logits (B, K, h, w) to (B, K, *size), in the way of `align_corners`."""
+        """Upsample logits (B, K, h, w) to (B, K, *size) bilinearly, with the network's `align_corners`."""
         return upsample(logits, size, self.align_corners)
 
     @property
@@ -107,7 +107,7 @@ class VideoNetwork(nn.Module):
             optical_flow: (i, i - 1) → optical flow from frame i to frame i - 1, by positions in `frames`; missing
                 entries are unknown.
             edits: functions that replace encoder features of the newest frame, by stride.
-            offsets: the frames to read in place of those of the schedule.
+            offsets: the offsets of the earlier frames to use instead of the schedule's.
         """
         last = frames.shape[1] - 1
         if offsets is None:

@@ -1,4 +1,4 @@
-"""Read files of weights that others published; no code of a file is executed."""
+"""Read third-party checkpoints without executing any code that they contain."""
 
 import hashlib
 import pickle
@@ -31,9 +31,9 @@ def read_weights(file: Path, prefixes: tuple[str, ...] = ("module.",)) -> Weight
     These are in the file, as mmsegmentation writes them, or in the config.json beside it, as transformers does.
     Arguments and errors as in `read_state`.
     """
-    content, config = _content(file), expanded(file).with_name("config.json")
+    content, config = _load_checkpoint(file), expanded(file).with_name("config.json")
     classes = class_names(content) or (class_names(read_json(config)) if config.is_file() else None)
-    return Weights(_tensors(content, file, prefixes), classes)
+    return Weights(_extract_state_dict(content, file, prefixes), classes)
 
 
 def read_state(file: Path, prefixes: tuple[str, ...] = ("module.",)) -> dict[str, Tensor]:
@@ -45,10 +45,10 @@ def read_state(file: Path, prefixes: tuple[str, ...] = ("module.",)) -> dict[str
     Raises:
         UserError: the file is missing, truncated, no checkpoint, or holds other Python objects.
     """
-    return _tensors(_content(file), file, prefixes)
+    return _extract_state_dict(_load_checkpoint(file), file, prefixes)
 
 
-def _content(file: Path) -> Any:
+def _load_checkpoint(file: Path) -> Any:
     file = expanded(file)
     _check_exists(file)
     try:
@@ -65,14 +65,14 @@ def _content(file: Path) -> Any:
         raise UserError(f"{file} is not a complete checkpoint, perhaps truncated: download it again") from error
 
 
-def _tensors(content: Any, file: Path, prefixes: tuple[str, ...]) -> dict[str, Tensor]:
+def _extract_state_dict(content: Any, file: Path, prefixes: tuple[str, ...]) -> dict[str, Tensor]:
     for wrapper in ("state_dict", "model"):
         if isinstance(content, dict) and isinstance(content.get(wrapper), dict):
             content = content[wrapper]
     entries = content.items() if isinstance(content, dict) else ()
     state = {key: value for key, value in entries if isinstance(key, str) and isinstance(value, Tensor)}
     if not state:
-        raise UserError(f"{file} holds no named weights: it is not a checkpoint of a network")
+        raise UserError(f"{file} holds no named weights: give a checkpoint that contains a state dict")
     beginnings = re.compile(f"^(?:{'|'.join(map(re.escape, prefixes))})+")
     return {beginnings.sub("", key): value for key, value in state.items()}
 

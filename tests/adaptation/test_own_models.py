@@ -61,7 +61,7 @@ def test_a_model_of_smp_stays_as_it_is_and_keeps_its_library(place, capsys):
     assert main([*ADAPT, "mine"]) == 2
     assert "nothing in a street is called like one of the model's classes (class 0, " in capsys.readouterr().err
     assert main([*ADAPT, "mine", "--classes", "road"]) == 2
-    assert "the model has 4 classes, and 1 names are given: road" in capsys.readouterr().err
+    assert "the model has 4 classes, and 1 name is given: road" in capsys.readouterr().err
     assert main([*ADAPT[:-1], "--classes", "road"]) == 2
     assert "--classes names those of a model of your own: name it, too, by --model" in capsys.readouterr().err
     assert main(["adapt", "drive.mp4", "--out", "mine", "--model", "mine", "--classes", *names]) == 2

@@ -21,8 +21,8 @@ FEWER = {
 
 def shorten_resnet(patch: pytest.MonkeyPatch, blocks: int = 2) -> None:
     """Until the patch ends, DeepLab-v2 has so many blocks a layer, not 3, 4, 23 and 3, and so have its checkpoints."""
-    whole = deeplab_v2._layer
-    patch.setattr(deeplab_v2, "_layer", lambda inputs, width, _, *rest: whole(inputs, width, blocks, *rest))
+    whole = deeplab_v2._build_stage
+    patch.setattr(deeplab_v2, "_build_stage", lambda inputs, width, _, *rest: whole(inputs, width, blocks, *rest))
     stages = {layer: (width, blocks, *rest) for layer, (width, _, *rest) in published_forward.STAGES.items()}
     patch.setattr(published_forward, "STAGES", stages)
 

@@ -52,7 +52,7 @@ def test_following_moves_statistics_but_not_the_prediction():
 
 def test_adabn_without_batch_norm_is_an_error():
     adabn = build_method("adabn", toy_video(norm=False), CLASSES)
-    with pytest.raises(UserError, match="no batch-norm"):
+    with pytest.raises(UserError, match="no BatchNorm"):
         adabn.prepare(None, iter([toy_clip(adabn.target_needs)]))
 
 

@@ -73,7 +73,7 @@ def test_weights_of_another_network(saved):
     raw = read_json(description)
     raw["model"]["frame"]["channels"] = 24
     description.write_text(json.dumps(raw))
-    with pytest.raises(UserError, match="another network"):
+    with pytest.raises(UserError, match="do not match the network"):
         load_model(saved[0])
 
 

@@ -61,7 +61,7 @@ def hub(dinov2, monkeypatch):
     """A hub with random weights for DINOv2, which are returned with timm's names."""
     file, state = dinov2
     shorten_encoders(monkeypatch)
-    monkeypatch.setattr(encoder_weights, "_downloaded", lambda *_, **__: file)
+    monkeypatch.setattr(encoder_weights, "_download_weights", lambda *_, **__: file)
     monkeypatch.setitem(
         encoder_weights.HUB, ENCODER, encoder_weights.Published("facebook/dinov2-small", weights_hash(file))
     )
@@ -116,14 +116,14 @@ def test_a_connection_that_breaks_off_is_a_download_that_failed(monkeypatch):
     """Libraries of the network raise errors of their own, which no common class describes."""
     failing = Mock(side_effect=[LocalEntryNotFoundError("not there"), Exception("reset by peer")])
     monkeypatch.setattr("huggingface_hub.hf_hub_download", failing)
-    with pytest.raises(DownloadError, match="run this once where there is a connection"):
+    with pytest.raises(DownloadError, match="run this once on a machine with an internet connection"):
         encoder_weights.hub_weights(ENCODER)
 
 
 def test_without_a_connection_it_says_what_to_do(tmp_path, monkeypatch):
     monkeypatch.setattr("huggingface_hub.constants.HF_HUB_OFFLINE", True)
     monkeypatch.setattr("huggingface_hub.constants.HF_HUB_CACHE", str(tmp_path))
-    with pytest.raises(DownloadError, match="run this once where there is a connection"):
+    with pytest.raises(DownloadError, match="run this once on a machine with an internet connection"):
         build_video_network(config(ENCODER), 5)
 
 
@@ -160,5 +160,5 @@ def test_an_encoder_that_learned_is_not_left_out(tmp_path):
     frame = FrameModelConfig(kind="deeplab", pretrained=False, channels=8, skip_channels=4)
     trained = VideoNetworkConfig(frame=frame)
     save_model(tmp_path / "a", build_video_network(trained, 11), trained, load_label_space("camvid11"), (64, 96))
-    with pytest.raises(UserError, match="is not one that can be downloaded: use --format half"):
+    with pytest.raises(UserError, match="can be downloaded, so it cannot be left out: use --format half"):
         halve_model(tmp_path / "a", tmp_path / "b", with_encoder=False)

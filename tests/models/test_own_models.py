@@ -166,15 +166,18 @@ def elsewhere():
     ("module", "words"),
     [
         (lambda: Bare(classes=4), "the model has 4 classes, and 5 names are given: road"),
-        (lambda: Bare(lambda logits: logits.mean((2, 3))), r"returns \(1, 5\) for one image: return logits"),
+        (lambda: Bare(lambda logits: logits.mean((2, 3))), r"returns \(1, 5\) for one image: make it return"),
         (lambda: Bare(lambda logits: logits[:, :1]), "the model has 2 classes, and 5 names are given"),
         (lambda: Bare(classes=256), "of up to 255 classes"),
-        (lambda: Bare(lambda logits: logits.argmax(1, keepdim=True)), "of up to 255 classes, as floats"),
-        (lambda: Bare(lambda logits: None), "returns NoneType: return logits"),
+        (lambda: Bare(lambda logits: logits.argmax(1, keepdim=True)), "floating-point logits .* 255 classes"),
+        (lambda: Bare(lambda logits: None), "returns NoneType: make it return logits"),
         (broken, r"returns NaN or infinity for a test image: its weights are broken \(layer.weight\)"),
         (elsewhere, "weights are on cpu and meta: move all of them to one device"),
-        (lambda: Bare(lambda logits: logits + torch.zeros(1, device="meta")), "cannot read an image of 64x96 pixels"),
-        (lambda: Picky(lambda h, w: False), "cannot read an image .*: Wrong input shape height=64, width=96$"),
+        (
+            lambda: Bare(lambda logits: logits + torch.zeros(1, device="meta")),
+            "fails on an input image of 64x96 pixels",
+        ),
+        (lambda: Picky(lambda h, w: False), "fails on an input image .*: Wrong input shape height=64, width=96$"),
     ],
 )
 def test_a_module_that_cannot_be_used_is_refused_in_one_sentence(module, words):
@@ -190,7 +193,7 @@ def test_arguments_are_taken_as_other_code_has_them():
     for wrong, words in (
         ({"classes": "roads"}, "classes are 'roads': give a list"),
         ({"size": 64}, "size is 64: give the height"),
-        ({"mean": (123.7, 116.3, 103.5)}, "are for colors from 0 to 1: divide both by 255"),
+        ({"mean": (123.7, 116.3, 103.5)}, "must be for pixel values from 0 to 1: divide both by 255"),
     ):
         with pytest.raises(UserError, match=words):
             own_model(Bare(), **{"classes": NAMES, "size": SIZE} | wrong)
@@ -234,7 +237,7 @@ def test_every_method_that_needs_logits_alone_trains_such_a_model(name):
     options = {"width": 8} if name in ("advent", "da_vsn") else {}
     if name in needs:
         option, off = needs[name]
-        with pytest.raises(UserError, match=f"^{option}: a model of your own has logits and no features"):
+        with pytest.raises(UserError, match=f"^{option}: this needs the encoder's feature maps"):
             build_method(name, network, CLASSES)
         options = {option: off}
     method = build_method(name, network, CLASSES, **options)
@@ -252,7 +255,7 @@ def test_every_method_that_needs_logits_alone_trains_such_a_model(name):
 )  # fmt: skip
 def test_options_that_read_features_are_refused_before_the_training(name, options):
     """The embedding of such a model has no channels, and the prototypes of the classes were empty."""
-    with pytest.raises(UserError, match="a model of your own has logits and no features"):
+    with pytest.raises(UserError, match="this needs the encoder's feature maps"):
         build_method(name, own_model(Bare(), CLASSES, SIZE, MEAN, STD).network, CLASSES, **options)
 
 
@@ -287,7 +290,7 @@ def test_without_its_library_a_model_says_what_to_install(tmp_path, monkeypatch,
 
 def test_names_that_are_no_repository_are_refused(monkeypatch):
     monkeypatch.setattr("huggingface_hub.hf_hub_download", lambda *_: 1 / 0)
-    with pytest.raises(UserError, match=r"lab/street is no folder, .* and no model at huggingface\.co"):
+    with pytest.raises(UserError, match=r"lab/street is not a folder, .* or a reachable model at huggingface\.co"):
         crossfade.load_model("lab/street")
 
 

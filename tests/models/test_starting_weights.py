@@ -53,11 +53,11 @@ def test_merged_classes_are_merged_again():
 
 
 def test_label_spaces_without_a_table_or_a_class_are_refused():
-    with pytest.raises(UserError, match="has no table 'vspw124'"):
+    with pytest.raises(UserError, match="has no label mapping from 'vspw124'"):
         class_merging(model("vspw124"), load_label_space("camvid11"))
     space = load_label_space("camvid11")
     roads = replace(space, tables={"cityscapes19": {0: space.classes.index("road")}})
-    with pytest.raises(UserError, match="nothing that corresponds to sky, building, pole"):
+    with pytest.raises(UserError, match="none of its classes maps to sky, building, pole"):
         class_merging(model(), roads)
     partly, image, road = with_classes(model(), roads, partly=True).frame, torch.rand(1, 3, 32, 64), 3
     assert partly.unknown == (0, 1, 2, *range(4, 11))
@@ -65,7 +65,7 @@ def test_label_spaces_without_a_table_or_a_class_are_refused():
     found = partly(image).logits.softmax(1)
     torch.testing.assert_close(found[:, road], expected)
     torch.testing.assert_close(found[:, 0], 1 - expected)  # everything else
-    with pytest.raises(UserError, match="nothing that corresponds to"):
+    with pytest.raises(UserError, match="none of its classes maps to"):
         class_merging(model(), replace(space, tables={"cityscapes19": {}}), partly=True)
 
 

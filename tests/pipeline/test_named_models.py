@@ -63,7 +63,7 @@ def test_the_tiny_model_is_the_same_every_time_and_leaves_the_generator_alone():
 
 
 def test_a_model_for_other_classes_says_how_they_are_converted(workspace):
-    with pytest.raises(UserError, match="or start a network of"):
+    with pytest.raises(UserError, match="as `start` of a network in"):
         load_model(workspace.model("street", "stcl", 0), load_label_space("cityscapes19"))
 
 

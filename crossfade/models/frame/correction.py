@@ -42,7 +42,7 @@ def cropped(maps: Tensor, like: Tensor) -> Tensor:
 
 
 CHANNELS = (32, 64, 128, 128, 256, 256, 256, 256, 512, 512)
-DECODED = {32: 256, 16: 128, 8: 64, 4: 32}
+DECODER_CHANNELS = {32: 256, 16: 128, 8: 64, 4: 32}
 
 
 class CorrectionConfig(Arguments):
@@ -72,7 +72,7 @@ class Correction(FrameModel):
         for name, stride in STRIDES.items():
             self.add_module(name, convolution(inputs, self.widths[name], 3, stride, norm=True))
             inputs = self.widths[name]
-        for level, (stride, channels) in zip((5, 4, 3, 2), DECODED.items(), strict=True):
+        for level, (stride, channels) in zip((5, 4, 3, 2), DECODER_CHANNELS.items(), strict=True):
             outputs = scaled(channels, config.width)
             self.add_module(f"deconv{level}", deconvolution(inputs, outputs))
             inputs = self.widths[STAGES[stride]] + outputs
@@ -104,7 +104,7 @@ class Correction(FrameModel):
     def decode(self, features: dict[int, Tensor]) -> FrameOutput:
         """Upsample through the skip connections, and predict logits at stride 4."""
         x = features[64]
-        for level, stride in zip((5, 4, 3, 2), DECODED, strict=True):
+        for level, stride in zip((5, 4, 3, 2), DECODER_CHANNELS, strict=True):
             up = self.get_submodule(f"deconv{level}")(x)
             x = torch.cat([features[stride], cropped(up, features[stride])], 1)
         return FrameOutput(self.predict_cc(x), features, x)
@@ -115,8 +115,8 @@ class Correction(FrameModel):
 
 
 FLOW_CHANNELS = (24, 48, 96, 96, 192, 192, 192, 192, 384, 384)
-FLOW_DECODED = {32: 192, 16: 96, 8: 48, 4: 24}
-FLOW_SIZES = {"conv1": 7, "conv2": 5, "conv3": 5}
+FLOW_DECODER_CHANNELS = {32: 192, 16: 96, 8: 48, 4: 24}
+FLOW_KERNEL_SIZES = {"conv1": 7, "conv2": 5, "conv3": 5}
 
 
 @final
@@ -128,10 +128,10 @@ class FlowNetS(nn.Module):
         widths = dict(zip(STRIDES, (scaled(channels, width) for channels in FLOW_CHANNELS), strict=True))
         inputs = 6
         for name, stride in STRIDES.items():
-            self.add_module(name, convolution(inputs, widths[name], FLOW_SIZES.get(name, 3), stride, norm=False))
+            self.add_module(name, convolution(inputs, widths[name], FLOW_KERNEL_SIZES.get(name, 3), stride, norm=False))
             inputs = widths[name]
         self.predict_flow6 = nn.Conv2d(inputs, 2, 3, padding=1)
-        for level, (stride, channels) in zip((5, 4, 3, 2), FLOW_DECODED.items(), strict=True):
+        for level, (stride, channels) in zip((5, 4, 3, 2), FLOW_DECODER_CHANNELS.items(), strict=True):
             outputs = scaled(channels, width)
             self.add_module(f"deconv{level}", deconvolution(inputs, outputs))
             self.add_module(f"upsample_flow{level + 1}to{level}", doubling(2, 2))
@@ -148,7 +148,7 @@ class FlowNetS(nn.Module):
             x = self.get_submodule(name)(x)
             skips[name] = x
         optical_flows = [self.predict_flow6(x)]
-        for level, stride in zip((5, 4, 3, 2), FLOW_DECODED, strict=True):
+        for level, stride in zip((5, 4, 3, 2), FLOW_DECODER_CHANNELS, strict=True):
             skip = skips[STAGES[stride]]
             up = cropped(self.get_submodule(f"deconv{level}")(x), skip)
             coarse = cropped(self.get_submodule(f"upsample_flow{level + 1}to{level}")(optical_flows[-1]), skip)

@@ -99,10 +99,10 @@ class DeepLabV2(FrameModel):
         self.bn1 = nn.BatchNorm2d(64)
         self.relu = nn.ReLU(inplace=True)
         self.maxpool = nn.MaxPool2d(3, 2, padding=1, ceil_mode=True)
-        self.layer1 = _layer(64, 64, 3, 1, 1)
-        self.layer2 = _layer(256, 128, 4, 2, 1)
-        self.layer3 = _layer(512, 256, 23, 1, 2)
-        self.layer4 = _layer(1024, 512, 3, 1, 4)
+        self.layer1 = _build_stage(64, 64, 3, 1, 1)
+        self.layer2 = _build_stage(256, 128, 4, 2, 1)
+        self.layer3 = _build_stage(512, 256, 23, 1, 2)
+        self.layer4 = _build_stage(1024, 512, 3, 1, 4)
         self.layer5 = DilatedSum(1024, num_classes, config.dilations)
         if config.head == "layer6":
             self.layer6 = DilatedSum(2048, num_classes, config.dilations)
@@ -133,7 +133,11 @@ class DeepLabV2(FrameModel):
                 state.setdefault(key, torch.zeros_like(value))
         other = [key for key, value in encoder.items() if key not in state or state[key].shape != value.shape]
         if "fc.weight" in state or other:
-            found = "is for RGB, as the classifier fc shows" if "fc.weight" in state else f"has no fitting {other[0]}"
+            found = (
+                "is for RGB, as the classifier fc shows"
+                if "fc.weight" in state
+                else f"has no {other[0]} of the expected shape"
+            )
             raise UserError(
                 f"{file} does not hold Caffe's weights of ResNet-101 (it {found}): give the file from which ADVENT, "
                 "DA-VSN and TPS start, or set pretrained: true for torchvision's weights"
@@ -177,7 +181,7 @@ class DeepLabV2(FrameModel):
         return encoder_groups(self, [p for name, p in self.named_parameters() if not name.startswith(heads)])
 
 
-def _layer(inputs: int, width: int, blocks: int, stride: int, dilation: int) -> nn.Sequential:
+def _build_stage(inputs: int, width: int, blocks: int, stride: int, dilation: int) -> nn.Sequential:
     first = Bottleneck(inputs, width, stride, dilation, project=True)
     return nn.Sequential(first, *(Bottleneck(4 * width, width, 1, dilation, project=False) for _ in range(blocks - 1)))
 

@@ -11,7 +11,7 @@ from crossfade.models.frame.base import Edits, FrameModel, FrameOutput, check_ed
 from crossfade.models.frame.encoders import create_body, encoder_groups
 from crossfade.models.frame.layers import check_statistics, conv_bn_relu, separable_conv_bn_relu
 
-LOW, DEEP = 256, 2048
+LOW_LEVEL_CHANNELS, DEEP_CHANNELS = 256, 2048
 """Numbers of channels of the low-level and of the last feature map."""
 
 
@@ -40,7 +40,7 @@ class XceptionDeepLab(FrameModel):
     """
 
     config_class = XceptionDeepLabConfig
-    channels: ClassVar[dict[int, int]] = {4: LOW, 16: DEEP}
+    channels: ClassVar[dict[int, int]] = {4: LOW_LEVEL_CHANNELS, 16: DEEP_CHANNELS}
 
     def __init__(self, config: XceptionDeepLabConfig, num_classes: int) -> None:
         super().__init__()
@@ -48,12 +48,12 @@ class XceptionDeepLab(FrameModel):
         self.align_corners = config.align_corners
         self.body = create_body("xception65", 16, config.pretrained, config.encoder_weights, num_classes=0)
         self.body.blocks[1].stack.act3.inplace = False  # it would overwrite the skip
-        self.plain = conv_bn_relu(DEEP, 256)
-        self.dilated = nn.ModuleList([separable_conv_bn_relu(DEEP, 256, dilation) for dilation in (6, 12, 18)])
-        self.pool = conv_bn_relu(DEEP, 256)
+        self.plain = conv_bn_relu(DEEP_CHANNELS, 256)
+        self.dilated = nn.ModuleList([separable_conv_bn_relu(DEEP_CHANNELS, 256, dilation) for dilation in (6, 12, 18)])
+        self.pool = conv_bn_relu(DEEP_CHANNELS, 256)
         self.project = conv_bn_relu(5 * 256, 256)
         self.dropout = nn.Dropout2d(config.dropout)
-        self.lateral = conv_bn_relu(LOW, 48, eps=1e-3)
+        self.lateral = conv_bn_relu(LOW_LEVEL_CHANNELS, 48, eps=1e-3)
         self.refine = nn.Sequential(separable_conv_bn_relu(256 + 48, 256), separable_conv_bn_relu(256, 256))
         self.classifier = nn.Conv2d(256, num_classes, 1)
 

@@ -26,7 +26,7 @@ class FrozenViTConfig(Arguments):
 
     Attributes:
         encoder: timm name of a plain transformer.
-        pretrained: load its published weights; without them it is random and stays so.
+        pretrained: load its published weights; without them it is frozen at a random initialization.
         encoder_weights: a file with weights for the encoder, which are used instead; relative to the project's folder.
         channels: width of the head.
         dropout: probability of dropping a channel of the features in training.

@@ -80,14 +80,14 @@ class HRDA(FrameModel):
     def encode(self, image: Tensor, edits: Edits | None = None) -> dict[int, Tensor]:
         """Encode the context, which is the frame at half resolution."""
         halved = {stride // 2: edit for stride, edit in check_edits(edits, self.channels).items()}
-        features = self.inner.encode(_halved(_resize_to_multiple(image, self.unit)), halved)
+        features = self.inner.encode(_halve_resolution(_resize_to_multiple(image, self.unit)), halved)
         return {2 * stride: maps for stride, maps in features.items()}
 
     def decode(self, features: dict[int, Tensor]) -> FrameOutput:
         """Predict the detail crops from the frame under key 1, and fuse them with the context prediction."""
         image = _resize_to_multiple(features[1], self.unit)
         halved = {stride // 2: maps for stride, maps in features.items() if stride != 1}
-        context = self.inner.decode({1: _halved(image), **halved})
+        context = self.inner.decode({1: _halve_resolution(image), **halved})
         attention = self.attention(context.embedding).sigmoid()
         corners, size = self._detail_crops(image.shape[-2], image.shape[-1])
         crops = [image[:, :, y : y + size[0], x : x + size[1]] for y, x in corners]
@@ -145,7 +145,8 @@ class _ContextEncoder(nn.Module):
     def forward(self, image: Tensor) -> dict[int, Tensor]:
         """Encode images (B, 3, H, W) at half resolution, and return the features by stride."""
         return {
-            2 * stride: maps for stride, maps in self.encoder(_halved(_resize_to_multiple(image, self.unit))).items()
+            2 * stride: maps
+            for stride, maps in self.encoder(_halve_resolution(_resize_to_multiple(image, self.unit))).items()
         }
 
 
@@ -155,7 +156,7 @@ def _resize_to_multiple(image: Tensor, unit: int) -> Tensor:
     return upsample(image, (size[0], size[1]))
 
 
-def _halved(image: Tensor) -> Tensor:
+def _halve_resolution(image: Tensor) -> Tensor:
     """Halve the frame's resolution by averaging areas."""
     return F.avg_pool2d(image, 2)
 

@@ -1,4 +1,4 @@
-"""The frame model around a module from elsewhere: it preprocesses images for it, and converts its output to logits."""
+"""The frame model that wraps a third-party module: it preprocesses the images, and converts the output to logits."""
 
 import copy
 from collections.abc import Callable, Mapping
@@ -37,19 +37,19 @@ LOADED: WeakValueDictionary[str, nn.Module] = WeakValueDictionary()
 """The modules that no library can build, by the name in their configuration, as long as the program holds them."""
 
 _NO_FEATURES = (
-    "a model of your own has logits and no features by stride, which this needs: turn it off, or choose a method or a "
-    "temporal module that reads logits alone, such as self_training or fusion"
+    "this needs the encoder's feature maps, and a model of your own exposes only logits: turn it off, or choose a "
+    "method or a temporal module that uses only logits, such as self_training or fusion"
 )
 
 
 class OwnModelConfig(Arguments):
-    """The arguments of `OwnModel`, which `crossfade.models.own` finds out.
+    """The arguments of `OwnModel`, which `crossfade.models.own` detects.
 
     Attributes:
         library: what builds the module: a key of `PACKAGES`, or "module" for one that this program has loaded.
         config: the module's configuration as its library stores it; {"name": a key of `LOADED`} for "module".
-        mean: subtracted from colors in [0, 1], in the module's order of channels.
-        std: the result is divided by it.
+        mean: subtracted from pixel values in [0, 1], in the module's channel order.
+        std: the divisor of that normalization.
         bgr: whether the module expects blue first.
         size: (H, W) of the only images that it accepts; None if it accepts any.
         multiple: the height and the width of its images have to be multiples of this.
@@ -57,8 +57,8 @@ class OwnModelConfig(Arguments):
         channels_last: whether its code works in that memory layout, which is faster.
         output: the key of its result among what it returns; None for the one that `logits_of` takes.
         training_output: the same in training mode, where that differs.
-        activation: what the result has gone through, or "masks" for a mask classification model.
-        binary: whether the result is one map for two classes.
+        activation: the activation that the module applies to its result, or "masks" for a mask classification model.
+        binary: whether the result has a single channel for two classes.
     """
 
     library: Literal["transformers", "smp", "module"]
@@ -107,12 +107,12 @@ class OwnModel(FrameModel):
         self.std: Tensor
 
     def convert_weights(self) -> None:
-        """Store the weights in the layout of the images, which is faster. Never do that to a module of the user's."""
+        """Convert the weights to the faster channels-last layout, in place. Never call this on the user's module."""
         if self.config.channels_last:
             self.module.to(memory_format=torch.channels_last)  # type: ignore[call-overload]
 
     def remember(self, first: bool = False) -> None:
-        """Register a module that no library can build in `LOADED`; with `first`, also in place of one like it."""
+        """Register a module that no library can build in `LOADED`; `first` replaces one of the same name."""
         name = self.config.config.get("name")
         if self.config.library == "module" and (first or name not in LOADED):
             LOADED[str(name)] = self.module
@@ -169,7 +169,7 @@ class OwnModel(FrameModel):
         return last if is_of_smp and not isinstance(getattr(last, "activation", None), nn.Identity) else None
 
     def parameter_groups(self) -> dict[str, list[nn.Parameter]]:
-        """See FrameModel. A module without a part of a usual name counts as an encoder as a whole."""
+        """See FrameModel. If no submodule has a usual encoder name, the whole module counts as the encoder."""
         parts = dict(self.module.named_modules())
         name = next((name for name in (*_ENCODERS, getattr(self.module, "base_model_prefix", "")) if name in parts), "")
         return encoder_groups(self, list(parts[name].parameters()))
@@ -185,7 +185,9 @@ def logits_of(output: Any) -> Tensor:
         found = found[0]
     if not isinstance(found, Tensor):
         form = f"a mapping with {', '.join(map(str, output))}" if isinstance(output, Mapping) else type(output).__name__
-        raise UserError(f"the model returns {form}: return logits (B, K, h, w), a tensor or an entry `logits`")
+        raise UserError(
+            f"the model returns {form}: make it return logits (B, K, h, w), as a tensor or as an entry `logits`"
+        )
     return found
 
 
@@ -204,27 +206,27 @@ def transformers_class(config: Mapping[str, Any]) -> Any:
     return getattr(library("transformers"), MASK_MODELS.get(config["model_type"], "AutoModelForSemanticSegmentation"))
 
 
-def _transformers(config: Mapping[str, Any]) -> nn.Module:
+def _build_transformers(config: Mapping[str, Any]) -> nn.Module:
     built, kind = library("transformers").AutoConfig.for_model(**config), transformers_class(config)
     return (kind(built) if config["model_type"] in MASK_MODELS else kind.from_config(built)).float()
 
 
-def _smp(config: Mapping[str, Any]) -> nn.Module:
+def _build_smp(config: Mapping[str, Any]) -> nn.Module:
     options = {key: value for key, value in config.items() if not key.startswith("_")}
     return getattr(library("smp"), config["_model_class"])(**options | {"encoder_weights": None})
 
 
-def _loaded(config: Mapping[str, Any]) -> nn.Module:
+def _copy_loaded(config: Mapping[str, Any]) -> nn.Module:
     if config["name"] not in LOADED:
         raise UserError(
-            f"no library can build your own module {config['name']}: give one of the same structure to "
+            f"no library can build your own module {config['name']}: pass a module of the same architecture to "
             "crossfade.load_model first, in the same program"
         )
     return copy.deepcopy(LOADED[config["name"]]).cpu()
 
 
 _BUILDERS: dict[str, Callable[[Mapping[str, Any]], nn.Module]] = {
-    "transformers": _transformers,
-    "smp": _smp,
-    "module": _loaded,
+    "transformers": _build_transformers,
+    "smp": _build_smp,
+    "module": _copy_loaded,
 }

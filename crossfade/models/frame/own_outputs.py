@@ -1,4 +1,4 @@
-"""Convert what a module from elsewhere returns to logits: pick one of several outputs, and undo its activation."""
+"""Convert a third-party module's output to logits: pick one of several outputs, and undo its activation."""
 
 from collections.abc import Mapping
 from dataclasses import fields, is_dataclass

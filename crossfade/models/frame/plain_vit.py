@@ -18,7 +18,7 @@ STRIDES = (4, 8, 16, 32)
 
 
 def is_plain_vit(name: str) -> bool:
-    """Whether a timm model is a transformer all of whose blocks have one stride."""
+    """Check whether a timm model is a plain ViT, whose blocks all work at the same stride."""
     return bool(
         load_timm().models.is_model_in_modules(name, ("vision_transformer", "vision_transformer_hybrid", "deit", "eva"))
     )
@@ -42,7 +42,7 @@ class PlainViT(nn.Module):
     """A timm transformer with the interface of timm's encoders: image → one feature map for each stride."""
 
     def __init__(self, vit: Any, output_stride: int) -> None:
-        """Choose the blocks that are read, up to the stride `output_stride`."""
+        """Choose one block for each stride up to `output_stride`."""
         from timm.models import FeatureInfo
 
         super().__init__()
@@ -59,7 +59,7 @@ class PlainViT(nn.Module):
         self.default_cfg = vit.default_cfg
 
     def forward(self, image: Tensor) -> list[Tensor]:
-        """(B, 3, H, W) → (B, C, H / stride, W / stride) by stride, rounded up."""
+        """Encode images (B, 3, H, W) to one feature map (B, C, ⌈H / stride⌉, ⌈W / stride⌉) per stride."""
         size = (image.shape[-2], image.shape[-1])
         maps = block_outputs(self.vit, image, self.blocks)
         return [
@@ -69,20 +69,20 @@ class PlainViT(nn.Module):
 
 
 def patch_stride(vit: Any) -> int:
-    """The stride of a transformer's blocks in the frame: the power of two that is closest to the patch's side."""
+    """Return the stride of a transformer's blocks: the power of two that is closest to its patch size."""
     return int(2 ** round(math.log2(vit.patch_embed.feat_ratio())))
 
 
 def evenly_spaced_blocks(vit: Any, number: int) -> list[int]:
-    """Positions of blocks that divide a transformer into equal parts; the last one is its last block."""
+    """Return the indices of `number` evenly spaced blocks of a transformer, ending with its last block."""
     return [len(vit.blocks) * (k + 1) // number - 1 for k in range(number)]
 
 
 def block_outputs(vit: Any, image: Tensor, blocks: list[int]) -> list[Tensor]:
-    """The normalized outputs (B, C, ⌈H / stride⌉, ⌈W / stride⌉) of some blocks, see `patch_stride`, for any frames.
+    """Compute the normalized outputs (B, C, ⌈H / stride⌉, ⌈W / stride⌉) of the given blocks; see `patch_stride`.
 
-    Frames are resized so that a patch of 14 pixels covers 16 of the frame. They have the colors that the transformer
-    expects.
+    The images may have any size, and must already be normalized. They are resized so that a 14-pixel patch covers 16
+    pixels of the frame.
     """
     stride, patch = patch_stride(vit), int(vit.patch_embed.feat_ratio())
     rows, columns = (math.ceil(length / stride) * patch for length in image.shape[-2:])

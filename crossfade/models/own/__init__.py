@@ -1,4 +1,4 @@
-"""Models from elsewhere: of transformers, of segmentation_models_pytorch (smp), or any PyTorch segmentation module.
+"""Third-party models: from transformers or segmentation_models_pytorch (smp), or any PyTorch segmentation module.
 
 They are read together with their preprocessing, and written back in the format of their library.
 """

@@ -1,4 +1,4 @@
-"""What is known about a model from elsewhere, and where each fact comes from."""
+"""The known settings ("facts") of a third-party model, such as its input size, and the origin of each."""
 
 import math
 from collections.abc import Mapping
@@ -23,7 +23,7 @@ MEAN, STD = (0.485, 0.456, 0.406), (0.229, 0.224, 0.225)
 """The normalization of ImageNet, which most models use."""
 
 SIZE = (512, 1024)
-"""(H, W) with the most pixels that a model of unknown input size gets."""
+"""The default (H, W) for a model of unknown input size; frames with more pixels are downscaled."""
 
 GIVEN = "as given"
 """The origin of what the user passed as an option or argument."""
@@ -91,9 +91,11 @@ def checked_facts(
         raise UserError(f'classes are {classes!r}: give a list of their names, as in ["road", "car"]')
     mean, std = (None if value is None else as_color(value) for value in (mean, std))
     if (mean is not None and max(mean) > 1) or (std is not None and max(std) > 10):
-        raise UserError("mean and std are for colors from 0 to 1: divide both by 255")
+        raise UserError("mean and std must be for pixel values from 0 to 1: divide both by 255")
     if std is not None and min(std) <= 0:
-        raise UserError(f"std is {min(std):g}, and colors are divided by it: give numbers above 0, or 1 for none")
+        raise UserError(
+            f"std is {min(std):g}, and pixel values are divided by it: give numbers above 0, or 1 for no scaling"
+        )
     if not isinstance(bgr, bool | None):
         raise UserError(f"bgr is {bgr!r}: give true or false")
     if activation not in (None, "none", "softmax", "sigmoid"):
@@ -125,6 +127,6 @@ def as_color(values: Any, factor: float = 1.0) -> tuple[float, float, float]:
     except (TypeError, ValueError):
         numbers = []
     if len(numbers) not in (1, 3) or not all(map(math.isfinite, numbers)):
-        raise UserError(f"mean and std are one number, or one each for red, green and blue, not {values!r}")
+        raise UserError(f"mean and std must each be one number, or one each for red, green and blue, not {values!r}")
     first, second, third = numbers * (3 // len(numbers))
     return first, second, third

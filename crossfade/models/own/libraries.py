@@ -50,12 +50,12 @@ def model_file(source: str, name: str) -> Path | None:
 
     try:
         return Path(hub.hf_hub_download(source, name))
-    except Exception as error:  # of the name, of the server or of the connection: they have no common base
+    except Exception as error:  # errors of the name, the server and the connection have no common base class
         if name != CONFIG and isinstance(error, hub.errors.EntryNotFoundError):
             return None
         raise DownloadError(
-            f"{source} is no folder, no name that `crossfade models` lists, and no model at huggingface.co that can be "
-            "reached: correct the name, or load it once where there is a connection"
+            f"{source} is not a folder, a name that `crossfade models` lists, or a reachable model at huggingface.co: "
+            "correct the name, or load it once with an internet connection"
         ) from error
 
 
@@ -63,12 +63,15 @@ def load_module(source: str) -> nn.Module:
     """Load the module in a folder or repository, with float32 weights."""
     file = model_file(source, CONFIG)
     if file is None:
-        raise UserError(f"{source} has no {CONFIG}, as folders of transformers and smp have: give another folder")
+        raise UserError(
+            f"{source} has no {CONFIG}: give a folder that save_pretrained of transformers or "
+            "segmentation_models_pytorch wrote"
+        )
     config = read_json(file)
     if isinstance(config, dict) and "_model_class" in config:
-        return _smp_module(source, config)
+        return _load_smp_module(source, config)
     if isinstance(config, dict) and "model_type" in config:
-        return _transformers_module(source, config)
+        return _load_transformers_module(source, config)
     raise UserError(
         f"{source} is neither a model of transformers nor of segmentation_models_pytorch, because its {CONFIG} has no "
         "model_type and no _model_class: write it with save_pretrained"
@@ -95,7 +98,7 @@ def load_processor(source: str) -> tuple[Any, str]:
     return None, PROCESSOR
 
 
-def _transformers_module(source: str, config: Mapping[str, Any]) -> nn.Module:
+def _load_transformers_module(source: str, config: Mapping[str, Any]) -> nn.Module:
     def load(**changes: Any) -> tuple[Any, Mapping[str, Any]]:
         options = {"output_loading_info": True, "ignore_mismatched_sizes": True, "trust_remote_code": False}
         try:
@@ -115,27 +118,29 @@ def _transformers_module(source: str, config: Mapping[str, Any]) -> nn.Module:
             "images: choose a model for semantic segmentation"
         )
     if other := sorted(key for key, *_ in report["mismatched_keys"]):
-        raise UserError(f"{other[0]} of {source} has another shape than its {CONFIG} implies: {_LOAD_IT_YOURSELF}")
+        raise UserError(f"{other[0]} of {source} has a different shape than its {CONFIG} implies: {_LOAD_IT_YOURSELF}")
     for name in config.get("architectures") or ():
         if not hasattr(library("transformers"), name):
-            raise UserError(f"{source} holds a {name}, which is no class of transformers: {_LOAD_IT_YOURSELF}")
+            raise UserError(f"{source} holds a {name}, which is not a class of transformers: {_LOAD_IT_YOURSELF}")
     return module
 
 
 _LOAD_IT_YOURSELF = "load it with your own code, and pass the module to crossfade.load_model or crossfade.adapt"
 
 
-def _smp_module(source: str, config: Mapping[str, Any]) -> nn.Module:
+def _load_smp_module(source: str, config: Mapping[str, Any]) -> nn.Module:
     package, name = library("smp"), str(config["_model_class"])
     if not hasattr(package, name):
-        raise UserError(f"{source} holds a {name}, which is no class of smp: {_LOAD_IT_YOURSELF}")
-    changes: dict[str, Any] = {"encoder_weights": None}  # they are among its own weights
+        raise UserError(
+            f"{source} holds a {name}, which is not a class of segmentation_models_pytorch: {_LOAD_IT_YOURSELF}"
+        )
+    changes: dict[str, Any] = {"encoder_weights": None}  # the checkpoint includes the encoder's weights
     try:
         if (weights := model_file(source, WEIGHTS)) is not None:
             with safe_open(weights, "pt") as file:  # the last layer may have been replaced by one for other classes
                 if (last := "segmentation_head.0.weight") in {*file.keys()}:
                     changes["classes"] = file.get_slice(last).get_shape()[0]
-        with redirect_stdout(StringIO()):  # in which it says where it reads
+        with redirect_stdout(StringIO()):  # smp prints where it loads the weights from
             module: Any = package.from_pretrained(source, **changes)
     except (AttributeError, TypeError, KeyError, ValueError, OSError, RuntimeError, SafetensorError) as error:
         raise UserError(
@@ -155,7 +160,7 @@ def library_of(module: nn.Module) -> str:
 
 
 def inspect_module(module: Any) -> Found:
-    """Collect what a module's configuration says, on top of the usual assumptions."""
+    """Collect the facts that a module's configuration states, on top of the default assumptions."""
     name, source = library_of(module), f"from {CONFIG}"
     if name == "transformers":
         config = json.loads(module.config.to_json_string(use_diff=False))
@@ -196,7 +201,7 @@ def registered(found: Found, module: nn.Module) -> Found:
         {key: value for key, value in vars(part).items() if isinstance(value, int | float | str) and key != "training"}
         for part in module.modules()
     ]
-    structure = re.sub(" at 0x[0-9a-f]+", "", f"{module} {shapes} {plain}")  # without places in memory, which change
+    structure = re.sub(" at 0x[0-9a-f]+", "", f"{module} {shapes} {plain}")  # memory addresses vary between runs
     name = f"{type(module).__name__}-{hashlib.sha256(structure.encode()).hexdigest()[:8]}"
     LOADED[name] = module
     return replace(found, library="module", config={"name": name})

@@ -1,4 +1,4 @@
-"""Make a `Model` of a module, a folder or a repository: collect the facts, try the module, and record their origins."""
+"""Build a `Model` from a module, a folder or a repository: collect its settings, probe it, and record the origins."""
 
 import copy
 import hashlib
@@ -25,13 +25,13 @@ from crossfade.models.own import libraries
 from crossfade.models.own.found import GIVEN, SETTINGS, SIZE, Found, checked_facts
 from crossfade.models.own.preprocessing import TRANSFORMS, with_processor, with_transforms
 from crossfade.models.own.probe import is_rebuilt, probe
-from crossfade.models.own.save import RECORDED, write_start
+from crossfade.models.own.save import SETTINGS_KEYS, write_start
 from crossfade.models.temporal.base import NoMemory
 from crossfade.models.understood import assumptions
 from crossfade.models.video_network import VideoNetwork
 
-READER = 2
-"""The version of this reader; a higher one converts the models again that `own_model_folder` has converted."""
+CONVERTER_VERSION = 2
+"""The version of this converter; raising it invalidates the folders that `own_model_folder` has cached."""
 
 _log = logging.getLogger(__name__)
 
@@ -56,7 +56,7 @@ def load_own_model(source: str, **given: Any) -> Model:
     with error_context(source):
         found = with_transforms(found, files)
         found = _with_settings(found if stored is None else with_processor(found, stored.to_dict(), name), settings)
-    model = _model(module, _with_given(found, processor, facts), processor or stored, files, unchanged=True)
+    model = _wrap_module(module, _with_given(found, processor, facts), processor or stored, files, unchanged=True)
     return model.with_steady(settings.get("steady"))
 
 
@@ -72,18 +72,18 @@ def own_model(
     output: int | str | Sequence[int | str] | None = None,
     activation: str | None = None,
 ) -> Model:
-    """Make a model of a module that maps images (B, 3 or 1, H, W) to maps of classes (B, K, h, w).
+    """Wrap a module that maps images (B, 3 or 1, H, W) to logits or probabilities (B, K, h, w) as a model.
 
     The arguments are those of `crossfade.load_model`. The module is put into eval mode and otherwise left as it is. It
     is copied only if its weights have to be converted to float32.
 
     Raises:
-        UserError: the module does not return finite maps of classes, or not as many as there are names.
+        UserError: the module does not return finite logits or probabilities, or not one channel per class name.
     """
     facts = checked_facts(classes, size, mean, std, bgr, output, activation)
     if any(value.is_floating_point() and value.dtype != torch.float32 for value in module.parameters()):
         module = copy.deepcopy(module).float()
-    return _model(module, _with_given(libraries.inspect_module(module), processor, facts), processor, {})
+    return _wrap_module(module, _with_given(libraries.inspect_module(module), processor, facts), processor, {})
 
 
 def own_model_folder(source: str, place: Path) -> Path:
@@ -92,7 +92,7 @@ def own_model_folder(source: str, place: Path) -> Path:
     A folder whose files have changed is converted again. Every assumption is logged as a warning.
     """
     files = sorted((file.name, file.stat()) for file in Path(source).glob("*.*"))
-    state = repr([READER, *((name, found.st_size, found.st_mtime_ns) for name, found in files)])
+    state = repr([CONVERTER_VERSION, *((name, found.st_size, found.st_mtime_ns) for name, found in files)])
     name = re.sub(r"\W+", "-", source)[-40:].strip("-")
     folder = place / f"{name}-{hashlib.sha256(f'{source} {state}'.encode()).hexdigest()[:8]}"
     if not (folder / DESCRIPTION).is_file():
@@ -112,21 +112,23 @@ def _with_given(found: Found, processor: Any, facts: Mapping[str, Any]) -> Found
 
 def _with_settings(found: Found, settings: Any) -> Found:
     """Add what `SETTINGS` records."""
-    known = ("steady", "assumed", *RECORDED)
+    known = ("steady", "assumed", *SETTINGS_KEYS)
     if not isinstance(settings, dict) or not isinstance(settings.get("steady"), bool | None):
         raise UserError(f'{SETTINGS} is damaged: write {{"steady": true}} into it, or delete it')
     if unknown := [key for key in settings if key not in known]:
         raise UserError(f"{SETTINGS} has the unknown key '{unknown[0]}': use {', '.join(known)}")
     with error_context(SETTINGS):
-        facts = checked_facts(**{key: settings.get(key) for key in RECORDED})
+        facts = checked_facts(**{key: settings.get(key) for key in SETTINGS_KEYS})
     for name, value in facts.items():
         earlier = ", assumed when it was written" if name in str(settings.get("assumed")) else ""
         found = found.stated(f"from {SETTINGS}{earlier}", **{name: value})
     return found
 
 
-def _model(module: nn.Module, found: Found, processor: Any, files: Mapping[str, Any], unchanged: bool = False) -> Model:
-    """Try a module and wrap it; `unchanged` says that its library has just built it, so that it is not the user's."""
+def _wrap_module(
+    module: nn.Module, found: Found, processor: Any, files: Mapping[str, Any], unchanged: bool = False
+) -> Model:
+    """Probe a module and wrap it; `unchanged` means that its library has just built it, so it may be modified."""
     fixed = [size for size in (found.size or SIZE, libraries.configured_size(found.config)) if size is not None]
     frame, origins = probe(module.eval(), found, fixed)
     config, number = frame.config, frame.num_classes
@@ -149,12 +151,12 @@ def _model(module: nn.Module, found: Found, processor: Any, files: Mapping[str, 
         "checkpoint": {"which": type(module).__name__, "rule": "as it was loaded"},
         "origins": {name: asdict(origin) for name, origin in {**found.origins, **origins}.items()},
     }
-    space, names, colors = _meaning(found.classes or ())
+    space, names, colors = _match_label_space(found.classes or ())
     return Model(VideoNetwork(frame, NoMemory()).eval(), found.size or SIZE, space, names, colors, description)
 
 
 def _with_names(found: Found, number: int, binary: bool) -> Found:
-    """Make sure that there is a name for each of `number` classes."""
+    """Ensure that each of `number` classes has a name."""
     names = found.classes or ()
     if binary and len(names) == 1:
         rest = "other" if plain(names[0]) == "background" else "background"
@@ -162,16 +164,17 @@ def _with_names(found: Found, number: int, binary: bool) -> Found:
     if len(names) == number:
         return found
     if names and found.origins["classes"].source == GIVEN:
-        raise UserError(f"the model has {number} classes, and {len(names)} names are given: {', '.join(names)}")
+        given = "1 name is" if len(names) == 1 else f"{len(names)} names are"
+        raise UserError(f"the model has {number} classes, and {given} given: {', '.join(names)}")
     reason = f"the model does not name its {number} classes" + (f", but {len(names)} others" if names else "")
     numbered = ("background", "foreground") if binary else tuple(f"class {k}" for k in range(number))
     return found.assumed(reason, classes=numbered)
 
 
-def _meaning(names: tuple[str, ...]) -> tuple[str, tuple[str, ...], np.ndarray]:
+def _match_label_space(names: tuple[str, ...]) -> tuple[str, tuple[str, ...], np.ndarray]:
     """Find the label space that has these classes in this order, or `OWN`; return its name, classes and colors."""
     for space in map(load_label_space, label_space_names()):
         if [*map(plain, names)] == [*map(plain, space.classes)]:
             return space.name, space.classes, space.colors
     colors, keys = usual_colors(names), [*map(plain, names)]
-    return OWN, names, colors[[keys.index(key) for key in keys]]  # outputs of one name are one class, of one color
+    return OWN, names, colors[[keys.index(key) for key in keys]]  # outputs with the same name share a color

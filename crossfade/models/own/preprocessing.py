@@ -18,16 +18,16 @@ TRANSFORMS = ("albumentations_config_eval.json", "albumentations_config.json", "
 
 PREPROCESSING_FILES = (PROCESSOR, *TRANSFORMS)
 
-_HALF = ((0.5,) * 3, (0.5,) * 3)
-_ENCODER_COLORS = {
-    "inception": _HALF,
-    "xception": _HALF,
-    "timm-tf_efficientnet_lite": _HALF,
+_HALF_MEAN_AND_STD = ((0.5,) * 3, (0.5,) * 3)
+_ENCODER_NORMALIZATIONS = {
+    "inception": _HALF_MEAN_AND_STD,
+    "xception": _HALF_MEAN_AND_STD,
+    "timm-tf_efficientnet_lite": _HALF_MEAN_AND_STD,
     "dpn": ((124 / 255, 117 / 255, 104 / 255), (1 / (0.0167 * 255),) * 3),
 }
-"""The beginning of the name of an smp encoder → its mean and std, for those that differ from ImageNet's.
+"""The mean and std of the smp encoders that differ from ImageNet's, by the prefix of the encoder's name.
 
-smp would download these numbers, and a model's colors must not depend on the connection.
+smp would download these values, and a model's normalization must not depend on an internet connection.
 """
 
 
@@ -143,9 +143,11 @@ def with_encoder_colors(found: Found, options: Mapping[str, Any]) -> Found:
     name = str(options.get("encoder_name", ""))
     mean: tuple[float, ...]
     std: tuple[float, ...]
-    mean, std = next((colors for start, colors in _ENCODER_COLORS.items() if name.startswith(start)), (MEAN, STD))
+    mean, std = next(
+        (colors for start, colors in _ENCODER_NORMALIZATIONS.items() if name.startswith(start)), (MEAN, STD)
+    )
     if options.get("encoder_weights") == "advprop":
-        mean, std = _HALF
+        mean, std = _HALF_MEAN_AND_STD
     if name.startswith("tu-"):
         import timm  # imported here because it takes a while to load
 

@@ -1,4 +1,4 @@
-"""Find out by trial runs which images a module accepts, which of its outputs is the result, and what that holds."""
+"""Probe a module with test images: which sizes it accepts, which output is the prediction, and its activation."""
 
 import copy
 import math
@@ -18,7 +18,7 @@ from crossfade.models.own.found import Found
 from crossfade.models.understood import Origin
 
 TRIED = ((101, 163), (104, 168), (112, 176), (96, 160), (128, 192), (98, 154))
-"""Sizes that tell which images a module accepts: any, or multiples of 8, 16, 32, 64 or 14."""
+"""Test sizes (H, W) that show whether a module accepts any size, or only multiples of 8, 16, 32, 64 or 14."""
 
 
 def probe(module: nn.Module, found: Found, fixed: Sequence[tuple[int, int]]) -> tuple[OwnModel, dict[str, Origin]]:
@@ -30,7 +30,7 @@ def probe(module: nn.Module, found: Found, fixed: Sequence[tuple[int, int]]) -> 
         fixed: sizes (H, W) to try if it accepts none of `TRIED`, as a module with a fixed input size does.
 
     Raises:
-        UserError: it accepts none of these images, or does not return finite maps of classes.
+        UserError: it accepts none of these images, or does not return finite logits or probabilities.
     """
     config = OwnModelConfig(
         library=found.library,  # type: ignore[arg-type]
@@ -41,18 +41,18 @@ def probe(module: nn.Module, found: Found, fixed: Sequence[tuple[int, int]]) -> 
         channels_last=False,
     )
     with torch.no_grad(), torch.random.fork_rng(devices=[]):
-        config, image, output = _accepted(module, config, _channels(found), fixed)
+        config, image, output = _find_accepted_input(module, config, _channel_counts(found), fixed)
         origins = {}
         if has_masks(output):
             config = config.model_copy(update={"activation": "masks"})
         else:
-            key, origins["output"] = _chosen_output(output, found)
-            result = _checked(output_at(output, key), module)
+            key, origins["output"] = _choose_output(output, found)
+            result = _check_logits(output_at(output, key), module)
             config = config.model_copy(update={"output": key, "binary": result.shape[1] == 1})
-            activation, origins["activation"] = _activation(OwnModel(config, 0, module), image, found)
-            in_training = _training_output(OwnModel(config, 0, module), image, result)
+            activation, origins["activation"] = _detect_activation(OwnModel(config, 0, module), image, found)
+            in_training = _find_training_output(OwnModel(config, 0, module), image, result)
             config = config.model_copy(update={"activation": activation, "training_output": in_training})
-        logits = _checked(OwnModel(config, 0, module)(image).logits, module)
+        logits = _check_logits(OwnModel(config, 0, module)(image).logits, module)
         config = config.model_copy(update={"channels_last": _works_channels_last(config, module, image)})
     return OwnModel(config, logits.shape[1], module), {name: origin for name, origin in origins.items() if origin}
 
@@ -75,7 +75,7 @@ def is_rebuilt(frame: OwnModel) -> bool:
             return False
 
 
-def _channels(found: Found) -> tuple[int, ...]:
+def _channel_counts(found: Found) -> tuple[int, ...]:
     """List the numbers of input channels to try."""
     stated = found.config.get("in_channels") or found.config.get("num_channels")
     if stated not in (None, 1, 3):
@@ -89,7 +89,7 @@ def _trial_image(size: tuple[int, int], device: torch.device | str | None) -> Te
     return nn.functional.interpolate(blocks, size).to(device)
 
 
-def _accepted(
+def _find_accepted_input(
     module: nn.Module, config: OwnModelConfig, channels: Sequence[int], fixed: Sequence[tuple[int, int]]
 ) -> tuple[OwnModelConfig, Tensor, Any]:
     """Find images that a module accepts; return the configuration that says so, an image, and the output for it."""
@@ -109,11 +109,11 @@ def _accepted(
                 errors.append(error)
     (height, width), refused = fixed[0], errors[len(TRIED)]
     raise UserError(
-        f"the model cannot read an image of {height}x{width} pixels, (1, {channels[0]}, H, W): {first_line(refused)}"
+        f"the model fails on an input image of {height}x{width} pixels, (1, {channels[0]}, H, W): {first_line(refused)}"
     ) from refused
 
 
-def _chosen_output(output: Any, found: Found) -> tuple[Key, Origin | None]:
+def _choose_output(output: Any, found: Found) -> tuple[Key, Origin | None]:
     """Choose the result among the tensors that a module returns; the origin is None if there is nothing to choose."""
     maps = maps_in(output)
     listed = ", ".join(f"{key_text(key)} {tuple(value.shape[1:])}" for key, value in maps.items())
@@ -124,7 +124,7 @@ def _chosen_output(output: Any, found: Found) -> tuple[Key, Origin | None]:
             raise UserError(f"the model has no {key_text(found.output)}: choose one of {listed}") from error
         return found.output, found.origins["output"]
     if not maps:
-        raise UserError(f"the model returns {type(output).__name__}: return logits (B, K, h, w)")
+        raise UserError(f"the model returns {type(output).__name__}: make it return logits (B, K, h, w)")
     named = [key for key in maps if key[-1:] in (("logits",), ("out",)) and maps[key].ndim == 4]
     keys = named[:1] or [key for key in maps if maps[key].ndim == 4] or [*maps][:1]
     if found.classes is not None:
@@ -135,22 +135,22 @@ def _chosen_output(output: Any, found: Found) -> tuple[Key, Origin | None]:
     return key, Origin(f"the first one of the highest resolution; a test image gives {listed}", assumed=True)
 
 
-def _checked(logits: Tensor, module: nn.Module) -> Tensor:
-    """Return the maps for one image if they are finite, and one for each class."""
+def _check_logits(logits: Tensor, module: nn.Module) -> Tensor:
+    """Return the output for one image after checking that it is finite and has the shape (1, K, h, w)."""
     if logits.ndim != 4 or len(logits) != 1 or not 1 <= logits.shape[1] <= IGNORE or not logits.is_floating_point():
         raise UserError(
-            f"the model returns {tuple(logits.shape)} for one image: return logits (1, K, h, w) of up to {IGNORE} "
-            "classes, as floats"
+            f"the model returns {tuple(logits.shape)} for one image: make it return floating-point logits (1, K, h, w) "
+            f"of up to {IGNORE} classes"
         )
     if not torch.isfinite(logits).all():
         state = module.state_dict().items()
         broken = [name for name, value in state if value.is_floating_point() and not torch.isfinite(value).all()]
-        cause = f"its weights are broken ({broken[0]})" if broken else "give mean and std as in its training"
+        cause = f"its weights are broken ({broken[0]})" if broken else "give the mean and std that it was trained with"
         raise UserError(f"the model returns NaN or infinity for a test image: {cause}")
     return logits
 
 
-def _activation(frame: OwnModel, image: Tensor, found: Found) -> tuple[str, Origin | None]:
+def _detect_activation(frame: OwnModel, image: Tensor, found: Found) -> tuple[str, Origin | None]:
     """Find out whether a module ends in a softmax or a sigmoid; the origin is None for plain logits."""
     if found.activation is not None:
         return found.activation, found.origins["activation"]
@@ -170,7 +170,7 @@ def _activation(frame: OwnModel, image: Tensor, found: Found) -> tuple[str, Orig
 
 @contextmanager
 def _training_branches(module: nn.Module) -> Iterator[None]:
-    """Let a module take the branches of its training, while its layers (dropout, batch norm) stay in eval mode."""
+    """Make a module take its training code paths, while its leaf layers (dropout, BatchNorm) stay in eval mode."""
     parents = [part for part in module.modules() if next(part.children(), None) is not None]
     buffers = [(buffer, buffer.clone()) for buffer in module.buffers()]
     try:
@@ -184,7 +184,7 @@ def _training_branches(module: nn.Module) -> Iterator[None]:
             buffer.copy_(before)
 
 
-def _training_output(frame: OwnModel, image: Tensor, result: Tensor) -> Key | None:
+def _find_training_output(frame: OwnModel, image: Tensor, result: Tensor) -> Key | None:
     """Find the result among the outputs in training mode, where many modules add auxiliary heads; None: no change."""
     try:
         with _training_branches(frame.module):

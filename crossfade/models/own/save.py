@@ -1,4 +1,4 @@
-"""Write a model from elsewhere: in the format of its library with its preprocessing, or as a crossfade model folder."""
+"""Write a third-party model: in the format of its library with its preprocessing, or as a crossfade model folder."""
 
 import copy
 from contextlib import redirect_stdout
@@ -26,7 +26,7 @@ from crossfade.models.weight_files import class_names
 NOTES = ("checkpoint", "class_pixels", "imported", "licenses", "origins", "steady", "trained_on")
 """The entries of model.json that tell where a model comes from and how it is used."""
 
-RECORDED = ("classes", "size", "mean", "std", "bgr", "output", "activation")
+SETTINGS_KEYS = ("classes", "size", "mean", "std", "bgr", "output", "activation")
 """The arguments of `crossfade.load_model` that `SETTINGS` can hold."""
 
 _PROCESSORS = {"mask2former": "Mask2FormerImageProcessor", "maskformer": "MaskFormerImageProcessor"}
@@ -34,7 +34,7 @@ _PROCESSORS = {"mask2former": "Mask2FormerImageProcessor", "maskformer": "MaskFo
 
 
 def with_distinct_classes(model: Model) -> Model:
-    """Merge the outputs of one name into one class, for a training; `trained_own_model` takes the weights back.
+    """Merge outputs with the same name into one class for training; `trained_own_model` copies the weights back.
 
     The result shares the model's weights. A model without such outputs is returned as it is.
     """
@@ -55,7 +55,7 @@ def with_distinct_classes(model: Model) -> Model:
 
 
 def trained_own_model(model: Model, network: VideoNetwork) -> Model:
-    """Copy a model from elsewhere, and give the copy the weights of a network that was trained from it."""
+    """Copy a third-party model, and give the copy the weights of a network that was trained from it."""
     trained = network.frame.inner if isinstance(network.frame, MergedClasses) else network.frame
     copied = copy.deepcopy(model.network)
     copied.frame.load_state_dict(trained.state_dict())
@@ -73,23 +73,23 @@ def write_start(folder: Path, model: Model) -> None:
 
 
 def save_own_model(folder: Path, model: Model) -> None:
-    """Write a model from elsewhere so that its library and crossfade load it with the same preprocessing.
+    """Write a third-party model so that its library and crossfade load it with the same preprocessing.
 
     A module that no library can build is written as its state dict. An existing folder is replaced.
     """
     frame = model.network.frame
     assert isinstance(frame, OwnModel), "only models that `crossfade.models.own` made have such a format"
     module: Any = copy.deepcopy(frame.module).cpu().to(memory_format=torch.contiguous_format)  # type: ignore[call-overload]
-    config, origins, name = frame.config, origins_of(model), _format(frame)
+    config, origins, name = frame.config, origins_of(model), _choose_format(frame)
     used = Found(name, config.config, model.classes, model.size, config.mean, config.std, config.bgr)
     given = any(origin.source == GIVEN or SETTINGS in origin.source for origin in origins.values())
-    # What is merely assumed is not passed off as the library's preprocessing, unless the model was adapted with it.
+    # Assumed settings are written as the library's preprocessing only if the model was adapted with them.
     known = model.steady or not all(origins[key].assumed for key in ("size", "mean", "std") if key in origins)
     with atomic_folder(folder) as temporary, redirect_stdout(StringIO()):
         if model.steady or (given and name != "module"):
-            write_json(temporary / SETTINGS, _settings(model, frame))
+            write_json(temporary / SETTINGS, _collect_settings(model, frame))
         if name == "module":
-            state = module.state_dict().items()  # in which two names may have the same tensor
+            state = module.state_dict().items()  # two names may share a tensor, which safetensors refuses
             save_file({key: value.clone() for key, value in state}, temporary / WEIGHTS)
         elif name == "smp":
             _save_smp(temporary, module, frame, used, known, named=not _is_assumed(model, "classes"))
@@ -102,7 +102,7 @@ def _is_assumed(model: Model, fact: str) -> bool:
     return fact in origins and origins[fact].assumed
 
 
-def _format(frame: OwnModel) -> str:
+def _choose_format(frame: OwnModel) -> str:
     """Name the library whose `save_pretrained` writes a folder from which the module's class loads it again."""
     name = library_of(frame.module)
     if frame.config.library != "module" or name == "module":
@@ -111,7 +111,7 @@ def _format(frame: OwnModel) -> str:
     return name if is_subclass and frame.module.config else "module"
 
 
-def _settings(model: Model, frame: OwnModel) -> dict[str, Any]:
+def _collect_settings(model: Model, frame: OwnModel) -> dict[str, Any]:
     """Collect the content of `SETTINGS`."""
     config, size, origins = frame.config, model.size, origins_of(model)
     settings: dict[str, Any] = {"steady": model.steady, "mean": config.mean, "std": config.std, "bgr": config.bgr}

@@ -7,19 +7,19 @@ from crossfade.models.own import is_own, own_model_folder
 
 FOLDER = Path(__file__).parent
 SMALLER = {"street-dinov2-base": "street-dinov2"}
-"""A teacher → the one that takes its place where it cannot be downloaded."""
+"""The smaller fallback for a teacher whose encoder cannot be downloaded, by the teacher's name."""
 
 
 def shipped_models() -> dict[str, Path]:
-    """Name → folder of every model that comes with crossfade."""
+    """Return the folder of every model that comes with crossfade, by name."""
     return {path.parent.name: path.parent for path in sorted(FOLDER.glob("*/model.json"))}
 
 
 def model_path(model: str, root: Path = Path()) -> Path:
-    """The folder of a model that `start` in params.yaml names, relative to the project's folder `root`.
+    """Return the folder of a model that `start` in params.yaml names, relative to the project's folder `root`.
 
-    `model` is the name of a model that comes with crossfade, or a model folder; also one that transformers or
-    segmentation_models_pytorch wrote, for which there is one in `root`/artifacts/own then.
+    `model` is the name of a model that comes with crossfade, or a model folder. A folder that transformers or
+    segmentation_models_pytorch wrote is converted to a model folder in `root`/artifacts/own first.
     """
     folder = shipped_models().get(model, root / expanded(model))
     return own_model_folder(str(folder), root / "artifacts/own") if is_own(folder) else folder

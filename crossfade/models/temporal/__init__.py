@@ -27,11 +27,11 @@ class TemporalModuleConfig(ComponentConfig):
     kind: str = "none"
 
     def checked(self) -> Arguments:
-        """All arguments, those that were left out at their defaults; `kind` has to be registered."""
+        """Validate the arguments and fill in their defaults; `kind` has to be registered."""
         return validated(TEMPORAL_MODULES[self.kind].config_class, self.arguments)
 
     def differs_in(self, other: "TemporalModuleConfig") -> list[str]:
-        """Names of the arguments that make two modules of one kind incompatible.
+        """List the arguments that make two modules of one kind incompatible.
 
         Those that can be changed without training the module again do not count.
         """

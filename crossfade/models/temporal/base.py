@@ -75,7 +75,7 @@ class TemporalModule(nn.Module, ABC):
 
     @abstractmethod
     def encode(self, output: FrameOutput) -> Slot:
-        """Make the slot of a frame from the frame model's output for it alone."""
+        """Build the slot of a frame from the frame model's output for that frame."""
 
     def advance(self, slot: Slot, image: Tensor, optical_flow: OpticalFlow | None) -> Slot:
         """Align the slot of the previous frame with the next one, an image (B, 3, H, W); by default it stays unchanged.
@@ -108,7 +108,7 @@ class NoMemory(TemporalModule):
         self.schedule = SlidingMemory(())
 
     def encode(self, output: FrameOutput) -> Slot:
-        """Remember nothing."""
+        """Return an empty slot."""
         return {}
 
     def read(self, output: FrameOutput, slots: list[Slot]) -> Reading:

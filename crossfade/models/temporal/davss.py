@@ -24,9 +24,9 @@ class DAVSSModuleConfig(Arguments):
         reach: frames between the key frame and the current one when a method other than `davss` unrolls a clip, limited
             to `interval` - 1.
         threshold: a frame whose mean distortion, in [0, 1], exceeds this also becomes a key frame.
-        width: factor of the numbers of channels of the optical flow and correction networks; 1 as published.
+        width: the channel multiplier of the optical flow and correction networks; 1 as published.
         optical_flow: "own": estimated by a network of this module; "clip": the optical flow of the clip.
-        stride: of the grid on which logits are warped; 4 as published. At 1 they blur less from frame to frame.
+        stride: the stride at which logits are warped; 4 as published. At 1 they blur less from frame to frame.
         align_corners: how maps, also the logits of key frames, are resized; True as published; None: as in the frame
             model.
     """
@@ -71,15 +71,15 @@ class DAVSS(TemporalModule):
         return self.correction
 
     def encode(self, output: FrameOutput) -> Slot:
-        """Remember logits, a small copy of the image, and the image itself."""
+        """Store the logits, a downscaled copy of the image, and the image itself."""
         image = output.features[1]
         logits = self.resized(output.logits, _size(image, self.stride))
         return {"logits": logits, "small": self.quarter(image), "image": image}
 
     def advance(self, slot: Slot, image: Tensor, optical_flow: OpticalFlow | None) -> Slot:
-        """Warp logits and small image.
+        """Warp the logits and the downscaled image to the next frame.
 
-        With unknown optical flow of the clip they stay in place; the distortion then shows where they no longer fit.
+        If the clip's optical flow is unknown, they stay in place; the distortion then shows where they no longer fit.
         """
         if self.optical_flow is not None:
             flow = self.optical_flow(image, slot["image"])
@@ -91,7 +91,7 @@ class DAVSS(TemporalModule):
         return {"logits": logits, "small": small, "image": image}
 
     def read(self, output: FrameOutput, slots: list[Slot]) -> Reading:
-        """Blend at the input's size; `maps` holds the parts before they are resized to it."""
+        """Blend the propagated and the corrected logits at the input size; `maps` holds the parts before upsampling."""
         if not slots:
             return Reading(output.logits)
         slot, image = slots[-1], output.features[1]
@@ -99,11 +99,11 @@ class DAVSS(TemporalModule):
         return Reading(self.blend(**maps, size=_size(image)), maps=maps)
 
     def mismatch(self, slot: Slot, image: Tensor) -> Tensor:
-        """The mean distortion."""
+        """Return the mean distortion."""
         return self.distorted(slot, image).mean()
 
     def distorted(self, slot: Slot, image: Tensor) -> Tensor:
-        """Distortion between the slot's image and this one, (B, 1, h, w) in [0, 1]."""
+        """Predict the distortion between the slot's image and this one, (B, 1, h, w) in [0, 1]."""
         return self.distortion(self.quarter(image), slot["small"])
 
     def blend(self, propagated: Tensor, distortion: Tensor, correction: Tensor, size: tuple[int, int]) -> Tensor:
@@ -121,12 +121,12 @@ class DAVSS(TemporalModule):
 
 
 def _size(maps: Tensor, stride: int = 1) -> tuple[int, int]:
-    """(⌈H / stride⌉, ⌈W / stride⌉) of maps (B, C, H, W)."""
+    """Return (⌈H / stride⌉, ⌈W / stride⌉) of maps (B, C, H, W)."""
     return -(-maps.shape[-2] // stride), -(-maps.shape[-1] // stride)
 
 
 def _block(inputs: int, outputs: int) -> nn.Sequential:
-    """A separable 3x3 convolution, BatchNorm and ReLU after each half, and both once more at the end."""
+    """Build a separable 3x3 convolution, BatchNorm and ReLU after each half, and both once more at the end."""
     return nn.Sequential(
         nn.Conv2d(inputs, inputs, 3, padding=1, groups=inputs),
         nn.BatchNorm2d(inputs),
@@ -149,7 +149,7 @@ class Distortion(nn.Module):
 
     def forward(self, real: Tensor, propagated: Tensor) -> Tensor:
         """Compare images (B, 3, h, w), RGB in [0, 1]; return (B, 1, h, w) in [0, 1], 0 where they look alike."""
-        if self.training:  # each image has batch-norm statistics of its own
+        if self.training:  # each image has BatchNorm statistics of its own
             features = self.layers(real), self.layers(propagated)
         else:
             features = self.layers(torch.cat([real, propagated])).chunk(2)

@@ -1,4 +1,4 @@
-"""DTERN: remembers every previous frame as two small sets of exemplars."""
+"""DTERN: stores every previous frame as two small sets of exemplars."""
 
 import math
 from collections.abc import Sequence
@@ -24,8 +24,8 @@ class DTERNConfig(Arguments):
 
     Attributes:
         exemplars: number of exemplars E of a frame and layer; published: 250, 200, 150, 124 with MiT-B0, B1, B2, B5.
-        channels: C.
-        offsets: of the frames that are read, relative to the current one, oldest first.
+        channels: the number of channels C of the features and exemplars.
+        offsets: the offsets of the earlier frames that are used, relative to the current one, oldest first.
         heads: attention heads of each of the two layers.
         kernels: odd side lengths of the context's kernels; published: 13, 11, 9, 7 with MiT-B0 and for Cityscapes.
         dropout: probability of dropping a channel before the classifier.
@@ -59,7 +59,9 @@ class DTERN(TemporalModule):
         widths = frame.channels
         self.levels = [s for s in sorted(widths) if s >= 4] if sum(s >= 4 for s in widths) >= 2 else sorted(widths)
         if len(self.levels) < 2:
-            raise ValueError(f"it needs features at two strides at least, and the frame model has {sorted(widths)}")
+            raise ValueError(
+                f"it needs features at two or more strides, and the frame model has the strides {sorted(widths)}"
+            )
         if any(config.channels % h for h in config.heads):
             raise ValueError(
                 f"heads must be two numbers that divide channels ({config.channels}), not {list(config.heads)}"
@@ -74,7 +76,7 @@ class DTERN(TemporalModule):
         self.classifier = nn.Conv2d(frame.embedding_channels + config.channels, num_classes, 1)
 
     def encode(self, output: FrameOutput) -> Slot:
-        """Remember the exemplars of both layers, (B, E, C) each, computed from the frame's trunk."""
+        """Store the exemplars of both layers, (B, E, C) each, computed from the frame's trunk."""
         trunk = self._trunk(output)
         first = self.first.assign(trunk)
         second = self.second.assign(trunk, first)
@@ -99,7 +101,7 @@ class DTERN(TemporalModule):
         )
 
     def _trunk(self, output: FrameOutput) -> Tensor:
-        """The trunk X, (B, C, H, W), at the size of the pyramid's second level."""
+        """Compute the trunk X, (B, C, H, W), at the size of the pyramid's second level."""
         size = output.features[self.levels[1]].shape[-2:]
         maps = [embed(output.features[s]) for embed, s in zip(self.embed, self.levels, strict=True)]
         maps = [F.interpolate(x, size, mode="bilinear", align_corners=False) for x in maps]
@@ -130,7 +132,7 @@ class Context(nn.Module):
         self.out = _conv_bn_gelu(channels)
 
     def forward(self, x: Tensor) -> Tensor:
-        """(B, C, H, W) → (B, C, H, W)."""
+        """Compute the context of features (B, C, H, W), in the same shape."""
         plain, smooth = F.gelu(self.plain(x)), self.smooth(x)
         local = self.local(torch.stack([plain, *(conv(plain) for conv in self.around)]).sum(0))
         # (B, C, 1, W) + (B, C, H, 1): one row and one column, broadcast to the whole map.
@@ -149,7 +151,7 @@ class Gate(nn.Module):
         self.transform = nn.Parameter(torch.eye(exemplars))
 
     def forward(self, assignment: Tensor) -> Tensor:
-        """(B, K, N) → (B, K, N)."""
+        """Gate an assignment (B, K, N) of N pixels to K exemplars."""
         likeness = F.cosine_similarity(assignment, self.prompt[None, :, None], dim=1).clamp(0, 1)
         return self.transform.T @ (assignment * likeness[:, None])
 
@@ -178,14 +180,14 @@ class LocalExemplarLayer(nn.Module):
         self.narrow = nn.Conv2d(4 * channels, channels, 1)
 
     def assign(self, x: Tensor, below: Tensor | None = None) -> Tensor:
-        """How much each pixel of a frame belongs to each exemplar: (B, C, H, W) → (B, K, H·W) before the softmax."""
+        """Compute the logits (B, K, H·W) that assign the pixels of features (B, C, H, W) to K exemplars."""
         own = self.assignment(self.context(x)).flatten(2)
         if self.below is None or self.own is None or below is None:
             return own
         return (self.below(below) + self.own(own)) / 2
 
     def forward(self, x: Tensor, own: Tensor, past: Sequence[Tensor]) -> Tensor:
-        """Steps 5 to 7 on (B, C, H, W), with its exemplars (B, K, C) and those of the frames before."""
+        """Refine features (B, C, H, W) with their exemplars (B, K, C) and those of earlier frames (steps 5 to 7)."""
         merged = own
         for other in past:
             likeness = F.cosine_similarity(own, other, dim=-1)
@@ -193,14 +195,16 @@ class LocalExemplarLayer(nn.Module):
         exemplars = self.norm(merged)
         tokens = x.flatten(2).transpose(1, 2)
         query, key, value = self.query(tokens), self.key(exemplars), self.value(exemplars)
-        attended = F.scaled_dot_product_attention(self._split(query), self._split(key), self._split(value))
+        attended = F.scaled_dot_product_attention(
+            self._split_heads(query), self._split_heads(key), self._split_heads(value)
+        )
         attended = self.project(attended.transpose(1, 2).flatten(2))
-        x = x + _map(self.norm(attended), x)
+        x = x + _tokens_to_map(self.norm(attended), x)
         wide = self.narrow(F.gelu(self.mix(self.widen(x))))
         return x + self.norm(wide.permute(0, 2, 3, 1)).permute(0, 3, 1, 2)
 
-    def _split(self, tokens: Tensor) -> Tensor:
-        """(B, N, C) → (B, heads, N, C / heads)."""
+    def _split_heads(self, tokens: Tensor) -> Tensor:
+        """Split tokens into heads: (B, N, C) → (B, heads, N, C / heads)."""
         return tokens.unflatten(2, (self.heads, -1)).transpose(1, 2)
 
 
@@ -235,16 +239,16 @@ class GlobalExemplarModule(nn.Module):
         """Add context to (B, C, H, W); also return the logits of the class keys, (B, num_classes, H, W)."""
         tokens = x.flatten(2).transpose(1, 2)
         scores = self.query(tokens) @ self.key(self.class_keys).T / math.sqrt(x.shape[1])
-        context = _map(scores.softmax(2) @ self.class_values, x)
+        context = _tokens_to_map(scores.softmax(2) @ self.class_values, x)
         query, key, value = (
             part.flatten(2).transpose(1, 2)[:, None]
             for part in (self.pixel_query(x), self.pixel_key(context), self.pixel_value(context))
         )
         attended = F.scaled_dot_product_attention(query, key, value)
-        return x + self.out(_map(attended[:, 0], x)), _map(scores, x)
+        return x + self.out(_tokens_to_map(attended[:, 0], x)), _tokens_to_map(scores, x)
 
 
-def _map(tokens: Tensor, like: Tensor) -> Tensor:
+def _tokens_to_map(tokens: Tensor, like: Tensor) -> Tensor:
     """Reshape tokens (B, H·W, C) to a map (B, C, H, W) with the height and width of `like`."""
     return tokens.transpose(1, 2).unflatten(2, like.shape[-2:])
 

@@ -1,4 +1,4 @@
-"""Schedules: which frames are remembered, which of them are read, and which are key frames.
+"""Schedules: which frames are stored, which of them are read, and which are key frames.
 
 Training unrolls over a clip the same schedule that inference applies to a video. Frames are counted from the start of
 the video, from 0.
@@ -35,7 +35,7 @@ class Schedule(ABC):
 
 @final
 class SlidingMemory(Schedule):
-    """Every frame is encoded once, and those at fixed offsets are read. Without offsets nothing is remembered."""
+    """Every frame is encoded once, and those at fixed offsets are read. Without offsets nothing is stored."""
 
     def __init__(self, offsets: Sequence[int], start: Literal["present", "spread"] = "present") -> None:
         """Set the offsets, negative and oldest first, as in (-9, -6, -3).
@@ -65,7 +65,7 @@ class KeyFrames(Schedule):
     """A key frame reads nothing; all frames until the next key frame read its slot."""
 
     def __init__(self, interval: int, reach: int = 2, threshold: float | None = None) -> None:
-        """Set the rule.
+        """Set the rule by which key frames are chosen.
 
         Args:
             interval: frames from one key frame to the next; 1: every frame is one, and nothing is read.

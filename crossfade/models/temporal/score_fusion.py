@@ -50,11 +50,11 @@ class ScoreFusion(TemporalModule):
             self.sf_layer.weight[:, :num_classes, 0, 0] = torch.eye(num_classes)
 
     def encode(self, output: FrameOutput) -> Slot:
-        """Remember the frame's logits."""
+        """Store the frame's logits."""
         return {"logits": output.logits, "valid": torch.ones_like(output.logits[:, :1], dtype=torch.bool)}
 
     def advance(self, slot: Slot, image: Tensor, optical_flow: OpticalFlow | None) -> Slot:
-        """Move the logits to the next frame, together with a mask of where they are valid."""
+        """Warp the logits to the next frame, together with a mask of where they are valid."""
         logits = slot["logits"]
         if optical_flow is None:
             return {"logits": logits, "valid": torch.zeros_like(slot["valid"])}

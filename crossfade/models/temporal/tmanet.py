@@ -62,7 +62,7 @@ class TMANet(TemporalModule):
         draw_head(self, classifier=self.classifier)
 
     def encode(self, output: FrameOutput) -> Slot:
-        """Remember the deepest features."""
+        """Store the deepest features."""
         return {"features": output.features[self.stride]}
 
     def read(self, output: FrameOutput, slots: list[Slot]) -> Reading:
@@ -91,5 +91,5 @@ def _encoder(inputs: int, outputs: int) -> nn.Sequential:
 
 
 def _tokens(x: Tensor) -> Tensor:
-    """(B, C, H, W) → (B, 1, H·W, C)."""
+    """Flatten a feature map to tokens: (B, C, H, W) → (B, 1, H·W, C)."""
     return x.flatten(2).transpose(1, 2)[:, None]
