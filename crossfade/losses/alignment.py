@@ -20,7 +20,7 @@ def class_centroids(
     Args:
         features: (B, C, h, w).
         labels: (B, h, w) int64 class ids, 255 = ignore.
-        num_classes: K.
+        num_classes: The number of classes, K.
         weights: (B, h, w), at least 0; None: 1 everywhere.
         min_pixels: A class with fewer pixels is absent.
 

@@ -31,7 +31,7 @@ def cross_entropy(
     """
     if logits.shape[-2:] != labels.shape[-2:]:
         logits = F.interpolate(logits, labels.shape[-2:], mode="bilinear", align_corners=align_corners)
-    pixels = logits.float().permute(0, 2, 3, 1).flatten(0, 2)  # a list, because maps take a third longer on a CPU
+    pixels = logits.float().permute(0, 2, 3, 1).flatten(0, 2)  # flattened, which is faster on a CPU
     losses = F.cross_entropy(pixels, labels.flatten(), ignore_index=IGNORE, reduction="none").view(labels.shape)
     if weights is not None:
         losses = losses * weights

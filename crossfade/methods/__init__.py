@@ -70,7 +70,10 @@ def build_method(
     """
     if isinstance(method, MethodConfig):
         if options:
-            raise TypeError(f"the options {sorted(options)} belong into the {type(method).__name__} that is passed")
+            raise TypeError(
+                f"the options {sorted(options)} must be set in the {type(method).__name__} that is passed, not as "
+                "keyword arguments"
+            )
         config = method
     else:
         config = method_config({"name": method, **options})

@@ -26,9 +26,9 @@ class AdaBNConfig(MethodConfig):
 
     @field_validator("batch_norm")
     @classmethod
-    def _estimates(cls, batch_norm: BatchNormConfig) -> BatchNormConfig:
+    def _check_estimated(cls, batch_norm: BatchNormConfig) -> BatchNormConfig:
         if not batch_norm.estimated:
-            raise ValueError("adabn estimates statistics on the target: set statistics to target or blend")
+            raise ValueError("adabn estimates BatchNorm statistics on the target: set statistics to target or blend")
         return batch_norm
 
 

@@ -171,7 +171,7 @@ class Method(ABC):
 
         A method is not an `nn.Module`, because its `state_dict` holds only what resuming needs, not all its weights.
         """
-        vars(self).update(_moved(vars(self), device))
+        vars(self).update(_move_to_device(vars(self), device))
         return self
 
     @property
@@ -239,12 +239,12 @@ class Method(ABC):
         return "last step"
 
 
-def _moved(value: Any, device: torch.device | str) -> Any:
+def _move_to_device(value: Any, device: torch.device | str) -> Any:
     """Move all modules and tensors in a value to a device, including those inside lists, tuples and dictionaries."""
     if isinstance(value, nn.Module | Tensor):
         return value.to(device)
     if type(value) in (list, tuple):
-        return type(value)(_moved(item, device) for item in value)
+        return type(value)(_move_to_device(item, device) for item in value)
     if type(value) is dict:
-        return {key: _moved(item, device) for key, item in value.items()}
+        return {key: _move_to_device(item, device) for key, item in value.items()}
     return value

@@ -101,7 +101,7 @@ class DAVSN(AdversarialMethod):
                 terms["intra_domain_aux"] = p.weight * confident_consistency(output.now.aux, aux)
         if self.discriminators is not None:
             pairs = (source_output.now, frame_before(self.network, source_output, shown.frames)), (output.now, before)
-            more, losses = self._across(self.discriminators, *pairs, discriminator_size(target.frames))
+            more, losses = self._cross_domain_terms(self.discriminators, *pairs, discriminator_size(target.frames))
             terms |= more
             scalars |= losses
         return StepOutput(terms, scalars)
@@ -118,7 +118,7 @@ class DAVSN(AdversarialMethod):
         warped, inside = warp(probabilities, optical_flow.flow)
         return torch.where(optical_flow.valid & inside, warped, 0.0)
 
-    def _across(
+    def _cross_domain_terms(
         self,
         discriminators: Discriminators,
         source: tuple[FrameOutput, FrameOutput],

@@ -75,7 +75,8 @@ class TrainDAVSS(Method):
         self.temporal = network.temporal
         if config.stage == "optical_flow" and self.temporal.optical_flow is None:
             raise UserError(
-                "stage 'optical_flow' has nothing to train where davss has `optical_flow: clip`: choose stage both"
+                "stage 'optical_flow' has nothing to train, because davss with `optical_flow: clip` has no flow "
+                "network: choose stage both"
             )
         learns_optical_flow = config.stage in ("optical_flow", "all") and self.temporal.optical_flow is not None
         labels = config.domain == "source" and config.stage in ("correction", "both", "all")
@@ -147,8 +148,8 @@ class TrainDAVSS(Method):
             slot = temporal.encode(start)
         terms: dict[str, list[Tensor]] = {}
         distortions = []
-        # an optical flow network reads both frames and can skip some; the clips' optical flow is known from each frame
-        # to the next only
+        # A flow network takes any two frames as input, so it can skip frames. The clips' optical flow only links
+        # consecutive frames.
         for k in range(key + 1, last + 1) if temporal.uses_optical_flow else (between, last):
             image = clip.frames[:, k]
             slot = temporal.advance(slot, image, clip.optical_flow.get((k, k - 1)))

@@ -149,11 +149,11 @@ class ETC(Method):
             torch.manual_seed(0)
             self.memory = ConvLSTM().requires_grad_(False)
         self.steps = distillation.frames if distillation.on else 1
-        self._check(network)
+        self._check_features(network)
 
     def set_teacher(self, network: VideoNetwork) -> None:
         """Use a frozen copy of a separate network as the distillation teacher."""
-        self._check(network)
+        self._check_features(network)
         self.teacher = frozen_copy(network).to(next(self.network.parameters()).device)
 
     @property
@@ -184,11 +184,11 @@ class ETC(Method):
         weights = self.true_weight(source.labels_now)
         output, terms = supervised_terms(self.network, shown, "source", p.aux_weight, weights)
         if p.clips != "target":
-            terms |= self._over_time("source", source, shown, output)
+            terms |= self._temporal_terms("source", source, shown, output)
         if target is not None and p.clips != "source":
             target = geometric(target, p.geometric)
             shown = photometric(target, p.photometric)
-            terms |= self._over_time("target", target, shown, None)
+            terms |= self._temporal_terms("target", target, shown, None)
         return StepOutput(terms)
 
     def after_step(self, step: int) -> None:
@@ -209,7 +209,7 @@ class ETC(Method):
         if self.teacher is not None and "teacher" in state:
             self.teacher.load_state_dict(state["teacher"])
 
-    def _check(self, network: VideoNetwork) -> None:
+    def _check_features(self, network: VideoNetwork) -> None:
         """Check that the student or a teacher exposes the features that the distillation compares."""
         d = self.config.distillation
         if d.pair + d.own + d.sequence > 0:
@@ -222,7 +222,7 @@ class ETC(Method):
         pair = (past, past - self.config.span)
         return ClipNeeds(own.offsets, (*own.optical_flow, *({pair} - set(own.optical_flow))), labels)
 
-    def _over_time(self, side: str, clip: Clip, shown: Clip, output: VideoOutput | None) -> dict[str, Tensor]:
+    def _temporal_terms(self, side: str, clip: Clip, shown: Clip, output: VideoOutput | None) -> dict[str, Tensor]:
         """Compute the temporal loss and the distillation on one domain.
 
         The network gets the color-augmented `shown`, and occlusion weights are computed on the clean `clip`. `output`
@@ -245,10 +245,10 @@ class ETC(Method):
             seen = clip if p.distillation.teacher.is_another else shown
             with torch.no_grad():
                 wanted = read_at(self.teacher, seen.frames, seen.optical_flow, positions)
-            terms |= {f"{side}_{name}": value for name, value in self._distilled(readings, wanted).items()}
+            terms |= {f"{side}_{name}": value for name, value in self._distillation_terms(readings, wanted).items()}
         return terms
 
-    def _distilled(self, student: list[FrameReading], teacher: list[FrameReading]) -> dict[str, Tensor]:
+    def _distillation_terms(self, student: list[FrameReading], teacher: list[FrameReading]) -> dict[str, Tensor]:
         """Compute the enabled distillation terms; both lists start with the newest frame."""
         d = self.config.distillation
         teacher = [o.resized(mine) for o, mine in zip(teacher, student, strict=True)]

@@ -55,7 +55,7 @@ class PixMatchConfig(PseudoLabelMethodConfig):
 
     @field_validator("labels")
     @classmethod
-    def _not_frozen(cls, labels: LabelConfig) -> LabelConfig:
+    def _check_labeler(cls, labels: LabelConfig) -> LabelConfig:
         return labels.without_frozen("pixmatch")
 
 
@@ -96,9 +96,9 @@ class PixMatch(PseudoLabelMethod):
         elif p.perturbation == "photometric":
             frames = photometric_frames(frames, p.target_photometric)
         clip = with_now_labels(replace(target, frames=frames), labels)
-        return compose(whole(clip, weight), [self._box(clip, weight)] if p.perturbation.endswith("cutmix") else [])
+        return compose(whole(clip, weight), [self._cut_box(clip, weight)] if p.perturbation.endswith("cutmix") else [])
 
-    def _box(self, clip: Clip, weight: Tensor) -> Layer:
+    def _cut_box(self, clip: Clip, weight: Tensor) -> Layer:
         """Cut a CutMix box out of each sample's neighbor in the batch, at the same place in all frames."""
         if len(weight) < 2:
             raise UserError("perturbation: cutmix needs a batch of at least 2 clips: choose fourier, or a larger batch")

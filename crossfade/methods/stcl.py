@@ -106,7 +106,7 @@ class STCLConfig(PseudoLabelMethodConfig, MICPartsConfig):
     dice_weight: NonNegativeFloat = 0.0
 
     @model_validator(mode="after")
-    def _single_frames_suffice(self) -> Self:
+    def _check_clips_every(self) -> Self:
         if self.clips_every > 1 and (self.mixing.templates != "batch" or self.labels.over_optical_flow != "now"):
             raise ValueError(
                 "with clips_every above 1, most steps train on single frames: set mixing.templates: batch and "
@@ -115,7 +115,7 @@ class STCLConfig(PseudoLabelMethodConfig, MICPartsConfig):
         return self
 
     @model_validator(mode="after")
-    def _source_is_read(self) -> Self:
+    def _check_source_is_used(self) -> Self:
         read = self.has_source_fused and self.mixing.templates == "batch" and self.feature_distance is None
         if self.source_weight == 0 and not read:
             raise ValueError(
@@ -126,9 +126,12 @@ class STCLConfig(PseudoLabelMethodConfig, MICPartsConfig):
         return self
 
     @model_validator(mode="after")
-    def _blend_has_both(self) -> Self:
+    def _check_feature_blend(self) -> Self:
         if self.alternate and self.feature_blend.begun(1, 1):
-            raise ValueError("features are blended between S~ and T~ of one step: set feature_blend.level: 'off'")
+            raise ValueError(
+                "feature blending needs both mixed domains, S~ and T~, in the same step, and `alternate` trains on "
+                "one at a time: set feature_blend.level: 'off'"
+            )
         return self
 
     @property
@@ -214,7 +217,7 @@ class STCL(PseudoLabelMethod):
         recolored = transfer_color(source.frames, batch.target.now, p.color_transfer_probability)
         source = replace(source, frames=recolored)
         terms: Terms = {}
-        seen: dict[str, tuple[VideoOutput, Clip]] = {}  # what the alignment reads of either side
+        seen: dict[str, tuple[VideoOutput, Clip]] = {}  # the alignment's input from each domain
         pictures: dict[str, tuple[Tensor, Tensor]] = {}
 
         if p.source_weight > 0:
@@ -222,18 +225,18 @@ class STCL(PseudoLabelMethod):
             terms = {name: p.source_weight * term for name, term in supervised.items()}
             seen["source"] = output, shown
 
-        patches, edits = self._patches(Templates(source, target, batch.pseudo.confidence)), None
+        patches, edits = self._cut_patches(Templates(source, target, batch.pseudo.confidence)), None
         on_source, on_target = p.fused_domains(batch.step)
         if patches is not None and on_source:
             weight = self.true_weight(source.labels_now)
-            loss, output, mixed = self._learned(patches, "S", source, weight)
+            loss, output, mixed = self._mixed_domain_loss(patches, "S", source, weight)
             terms["source_fused"], pictures["source_fused"] = p.source_fused * loss, (mixed.frames, mixed.labels)
             seen.setdefault("source", (output, own_pixels(source, mixed)))
             if p.feature_blend.begun(batch.step, batch.total):
                 edits = blend_edits(p.feature_blend, output.now.features, patches, batch.pseudo)
         if patches is not None and on_target:
             base = target if p.augment in ("mix", "by_domain") else replace(target, frames=self.strong(target.frames))
-            loss, output, mixed = self._learned(patches, "T", base, batch.weight, edits)
+            loss, output, mixed = self._mixed_domain_loss(patches, "T", base, batch.weight, edits)
             terms["target_fused"] = p.target_fused * p.target_weight * loss
             pictures["target_fused"] = mixed.frames, mixed.labels
             seen["target"] = output, own_pixels(target, mixed)
@@ -253,7 +256,7 @@ class STCL(PseudoLabelMethod):
             terms |= self.aligner.terms(self.aligner.source(*seen["source"]), view)
         return terms, self.figures(batch, "mixed", pictures)
 
-    def _patches(self, now: Templates) -> Patches | None:
+    def _cut_patches(self, now: Templates) -> Patches | None:
         """Cut patches from other clips; None if there are no such clips yet, or no mixed domain is in use."""
         p = self.config
         if p.mixing.templates == "batch":
@@ -266,7 +269,7 @@ class STCL(PseudoLabelMethod):
         drawn = self.bank.draw(len(now.confidence), p.mixing.long_tail)
         return choose_patches(others, p.mixing, self.bank.tail(), drawn).weighted(self.true_weight)
 
-    def _learned(
+    def _mixed_domain_loss(
         self, patches: Patches, domain: Literal["S", "T"], clip: Clip, weight: Tensor | None, edits: Edits | None = None
     ) -> tuple[Tensor, VideoOutput, Mixed]:
         """Paste the patches onto a clip and run the student; returns the loss, the output and the mixed clip."""

@@ -50,7 +50,7 @@ class SupervisedConfig(MethodConfig):
 
     @field_validator("batch_norm")
     @classmethod
-    def _reads_one_domain(cls, batch_norm: BatchNormConfig) -> BatchNormConfig:
+    def _check_not_estimated(cls, batch_norm: BatchNormConfig) -> BatchNormConfig:
         if batch_norm.estimated:
             raise ValueError(
                 "supervised uses a single domain: set statistics to moving or source, and estimate statistics of the "
@@ -59,7 +59,7 @@ class SupervisedConfig(MethodConfig):
         return batch_norm
 
     @model_validator(mode="after")
-    def _style_is_of_the_other_domain(self) -> Self:
+    def _check_target_style(self) -> Self:
         if self.target_style is not None and self.domain == "target":
             raise ValueError("target_style changes source frames: remove it, or set domain: source")
         return self

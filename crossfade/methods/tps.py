@@ -48,7 +48,7 @@ class TPSConfig(PseudoLabelMethodConfig):
 
     @field_validator("labels")
     @classmethod
-    def _not_frozen(cls, labels: LabelConfig) -> LabelConfig:
+    def _check_labeler(cls, labels: LabelConfig) -> LabelConfig:
         return labels.without_frozen("tps")
 
 

@@ -45,7 +45,7 @@ def test_fused_domains_take_turns_and_classes_are_aligned_where_the_source_is_re
     options = {"self_training": 1.0, "source_weight": 0.0, "feature_blend": {"level": "off"}, "aux_weight": 0.0}
     terms = [set(steps(stcl(alternate=True, **options), count).terms) for count in (1, 2)]
     assert terms == [{"source_fused", "self_training", "alignment_mmd"}, {"target_fused", "self_training"}]
-    with pytest.raises((UserError, ValidationError), match="features are blended between S~ and T~ of one step"):
+    with pytest.raises((UserError, ValidationError), match="feature blending needs both mixed domains"):
         stcl(alternate=True)
 
 

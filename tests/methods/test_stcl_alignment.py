@@ -9,7 +9,7 @@ from helpers.unchanged import NO_GEOMETRIC
 from crossfade.data.clip import Clip
 from crossfade.data.transforms.photometric import NO_PHOTOMETRIC
 from crossfade.methods import build_method
-from crossfade.methods.components.category_alignment import _by_prediction
+from crossfade.methods.components.category_alignment import _assign_by_prediction
 from crossfade.methods.components.forward import run
 from crossfade.models.temporal.schedule import SlidingMemory
 from crossfade.optical_flow.field import OpticalFlow
@@ -95,5 +95,5 @@ def test_source_alignment_reads_the_previous_frame_for_any_schedule():
 def test_centroids_exclude_pixels_whose_true_label_differs_from_the_prediction():
     labels = torch.tensor([[[0, 1], [1, 255]]])
     scores = torch.eye(5)[torch.tensor([[[0, 1], [2, 2]]])].movedim(-1, 1)
-    assert _by_prediction(labels, scores, trusted=True).tolist() == [[[0, 1], [255, 255]]]
-    assert _by_prediction(labels, scores, trusted=False).tolist() == [[[0, 1], [2, 255]]]
+    assert _assign_by_prediction(labels, scores, trusted=True).tolist() == [[[0, 1], [255, 255]]]
+    assert _assign_by_prediction(labels, scores, trusted=False).tolist() == [[[0, 1], [2, 255]]]

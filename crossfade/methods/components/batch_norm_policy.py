@@ -56,7 +56,7 @@ class BatchNormConfig(Section):
     momentum: float = Field(default=0.05, gt=0.0, le=1.0)
 
     @model_validator(mode="after")
-    def _share_is_used(self) -> Self:
+    def _check_source_share(self) -> Self:
         if self.source_share != SOURCE_SHARE and self.statistics != "blend":
             raise ValueError(f"source_share has no effect with statistics: {self.statistics}; set statistics: blend")
         return self
@@ -156,5 +156,5 @@ def estimate_between(
 
 
 def statistics_needs(network: VideoNetwork) -> ClipNeeds:
-    """Say what `estimate_statistics` reads: single unlabeled frames, or clips if the temporal module has BatchNorm."""
+    """Describe the input of `estimate_statistics`: unlabeled frames, or clips if the temporal module has BatchNorm."""
     return needs_of(network, labels=False) if batch_norms(network.temporal) else ClipNeeds()

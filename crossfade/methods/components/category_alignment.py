@@ -66,7 +66,7 @@ class Pair:
     Attributes:
         labels: (B, H, W) int64, true or pseudo-labels of the frame; 255 = ignore.
         now: Per-frame output of the frame.
-        neighbor: Per-frame output of the neighbor; None: the frame is read alone.
+        neighbor: Per-frame output of the neighbor; None: the frame is segmented alone.
         optical_flow: Optical flow from the frame to its neighbor.
     """
 
@@ -130,8 +130,8 @@ class CategoryAlignment:
         if p.kind == "mmd":
             both = s_present & t_present if p.absent == "skip" else None
             return {"alignment_mmd": p.weight * mmd(s, t, present=both)}
-        s, s_present = self._remembered("source", s, s_present)
-        t, t_present = self._remembered("target", t, t_present)
+        s, s_present = self._fill_from_memory("source", s, s_present)
+        t, t_present = self._fill_from_memory("target", t, t_present)
         attraction, separation = attraction_separation(s, s_present, t, t_present, MARGIN)
         return {
             "alignment_attraction": p.weight * attraction,
@@ -145,16 +145,16 @@ class CategoryAlignment:
             labels = resized_labels(pair.labels, scores.shape[-2:])
             if self.config.kind == "mmd":
                 features, weights = scores, None
-                here = _by_prediction(labels, scores, view.trusted)
+                here = _assign_by_prediction(labels, scores, view.trusted)
             else:
-                features, weights = _embedding(pair), certainty(scores)
+                features, weights = _average_embedding(pair), certainty(scores)
                 here = resized_labels(labels, features.shape[-2:])
                 weights = F.interpolate(weights[:, None], features.shape[-2:], mode="nearest-exact")[:, 0]
             centroids.append(class_centroids(features, here, self.num_classes, weights))
         weights = span_weights(logits, self.config.centroid_weights)
         return combine_spans(centroids, weights, skip_absent=self.config.absent == "skip")
 
-    def _remembered(self, side: str, centroids: Tensor, present: Tensor) -> tuple[Tensor, Tensor]:
+    def _fill_from_memory(self, side: str, centroids: Tensor, present: Tensor) -> tuple[Tensor, Tensor]:
         """Fill in absent classes from the stored centroids, then update those with the present classes."""
         memory = self.memory.get(f"{side}_centroids", torch.zeros_like(centroids)).to(centroids.device)
         known = self.memory.get(f"{side}_known", torch.zeros_like(present)).to(present.device)
@@ -165,14 +165,14 @@ class CategoryAlignment:
         return filled, known | present
 
 
-def _by_prediction(labels: Tensor, scores: Tensor, trusted: bool) -> Tensor:
+def _assign_by_prediction(labels: Tensor, scores: Tensor, trusted: bool) -> Tensor:
     """Assign each pixel to its predicted class; on the source, ignore pixels where the label disagrees."""
     predicted = best_classes(scores.detach())
     keep = labels == predicted if trusted else labels != IGNORE
     return torch.where(keep, predicted, IGNORE)
 
 
-def _embedding(pair: Pair) -> Tensor:
+def _average_embedding(pair: Pair) -> Tensor:
     """Average each pixel's embedding with its warped neighbor's, where the optical flow is valid."""
     own = pair.now.embedding
     if pair.neighbor is None or pair.optical_flow is None:

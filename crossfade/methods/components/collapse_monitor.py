@@ -86,7 +86,7 @@ class CollapseMonitor:
                 counts += torch.bincount(predicted.flatten().cpu(), minlength=len(counts))
         counts = summed_over_processes(counts)
         self.reference = counts / counts.sum()
-        self.good = (_copied(student), _copied(teacher))
+        self.good = (_copy_weights(student), _copy_weights(teacher))
 
     @property
     def rule(self) -> str:
@@ -107,15 +107,15 @@ class CollapseMonitor:
             return
         if (step + 1) % self.config.every:
             return
-        collapsed = self._collapsed()
+        collapsed = self._find_collapsed()
         if not collapsed:
-            self.good_step, self.good = step + 1, (_copied(student), _copied(teacher))
+            self.good_step, self.good = step + 1, (_copy_weights(student), _copy_weights(teacher))
             return
         self._restore(student, teacher)
         self.stopped = self.config.action == "stop"
         _log.warning(
-            "step %d: %s fell below %g of the share that the source model predicts for them; restoring the weights "
-            "of step %d%s",
+            "step %d: class collapse: the pseudo-label share of %s fell below %g times the share that the source "
+            "model predicts; restoring the weights of step %d%s",
             step + 1,
             ", ".join(collapsed),
             self.config.drop,
@@ -123,7 +123,7 @@ class CollapseMonitor:
             ", where the run ends" if self.stopped else "",
         )
 
-    def _collapsed(self) -> list[str]:
+    def _find_collapsed(self) -> list[str]:
         """Return the names of the collapsed classes, and reset the counts."""
         counts = summed_over_processes(self.counts.cpu())
         self.counts = torch.zeros_like(self.counts)
@@ -170,5 +170,5 @@ def summed_over_processes(values: Tensor) -> Tensor:
     return summed.cpu()
 
 
-def _copied(network: VideoNetwork) -> Weights:
+def _copy_weights(network: VideoNetwork) -> Weights:
     return {name: value.detach().clone() for name, value in network.state_dict().items()}

@@ -243,12 +243,12 @@ def check_fusion(config: MixingConfig, temporal: TemporalModule) -> None:
     """Raise a UserError if the temporal module would propagate pixels hidden by a patch, or cannot use `tail_mask`."""
     fusion = temporal if isinstance(temporal, ScoreFusion) else None
     if config.tail_mask == "sum" and temporal.schedule.past > 0 and fusion is None:
-        raise UserError("method stcl: tail_mask: sum works with temporal: fusion alone: set tail_mask: clip01")
+        raise UserError("method stcl: tail_mask: sum works only with temporal: fusion: set tail_mask: clip01")
     hides = config.check_origin or (config.long_tail > 0 and config.tail_mask != "sum")
     if fusion is not None and not fusion.validity and hides:
         raise UserError(
-            "method stcl: the network's fusion has validity: false, so it would fuse pixels that patches hide: "
-            "set mixing: {check_origin: false, tail_mask: sum} (as published)"
+            "method stcl: the network's fusion has validity: false, so it would fuse pixels that pasted patches "
+            "occlude: set mixing: {check_origin: false, tail_mask: sum} (as published)"
         )
 
 
@@ -291,7 +291,7 @@ class LongTailBank:
         """Create an empty bank.
 
         Args:
-            num_classes: K.
+            num_classes: The number of classes, K.
             listed: Ids of the rare classes; empty: those with a share of the pixels under `below`.
             min_pixels: Pixels of a class that a frame needs to be kept for it.
             class_pixels: The same for single classes, by id.

@@ -24,8 +24,8 @@ NetworkT = TypeVar("NetworkT", bound=nn.Module)
 def missing_teacher(source: TeacherSource) -> UserError:
     """Return the error for a method that was not given the separate teacher that its options name."""
     return UserError(
-        f"the teacher of kind '{source.kind}' is missing: train with params.yaml, or pass a network with `set_teacher` "
-        "and label images as the labels of the target's clips"
+        f"the teacher of kind '{source.kind}' is missing: train with params.yaml, or pass a teacher network with "
+        "`set_teacher`, or offline pseudo-labels as the labels of the target's clips"
     )
 
 
@@ -52,7 +52,7 @@ class TeacherConfig(TeacherSource):
     deploy: Literal["teacher", "student"] = "teacher"
 
     @model_validator(mode="after")
-    def _offline_where_it_stays(self) -> Self:
+    def _check_offline(self) -> Self:
         if self.offline is None and self.kind == "frozen":
             raise ValueError("the source model can only pseudo-label the target before training: add `offline: {}`")
         if self.offline is not None and self.kind in ("ema", "labels", "pseudo_labels"):

@@ -136,7 +136,7 @@ def pseudo_labels(
     """
     mirrored = bool(torch.rand(()) < config.mirror)
     legacy = config.mirror_warp == "legacy"
-    seen = _mirrored_clip(clip, legacy) if mirrored else clip
+    seen = _flip_clip(clip, legacy) if mirrored else clip
     last = clip.length - 1
     want_now, want_previous = config.needs_own, config.over_optical_flow != "now"
     positions = _positions(network, config, last, frames)
@@ -150,17 +150,17 @@ def pseudo_labels(
 
     own = warped = valid = previous = None
     if want_now:
-        own = _flipped(fused(last), mirrored).softmax(1)
+        own = _flip_if(fused(last), mirrored).softmax(1)
     if want_previous or frames > 1:
         logits = fused(last - 1)
-        previous = _flipped(logits, mirrored)
+        previous = _flip_if(logits, mirrored)
         if want_previous:
             to_warp = logits if legacy and mirrored else previous
             optical_flow = clip.optical_flow[last, last - 1]
             warped, inside = warp(to_warp.softmax(1), optical_flow.flow)
-            warped = _flipped(warped, legacy and mirrored)
+            warped = _flip_if(warped, legacy and mirrored)
             known = torch.ones_like(inside) if config.fill == "none" else optical_flow.valid & inside
-            valid = _flipped(known, legacy and mirrored)
+            valid = _flip_if(known, legacy and mirrored)
     labels, confidence = combine_over_optical_flow(own, warped, valid, config.over_optical_flow, thresholds, rare)
     newest = PseudoLabels(labels[:, None], confidence[:, None])
     if own is not None and warped is not None and valid is not None:
@@ -176,7 +176,7 @@ def pseudo_labels(
             labeled.append((torch.full_like(labels, IGNORE), torch.zeros_like(confidence)))
             continue
         if at < last - 1:
-            previous = _flipped(fused(at), mirrored)
+            previous = _flip_if(fused(at), mirrored)
         scores, label = (previous if config.conf_previous == "raw_logit" else previous.softmax(1)).max(1)
         labeled.append((label, scores))
     every, confidences = (torch.stack(values[::-1], 1) for values in zip(*labeled, strict=True))
@@ -192,14 +192,14 @@ def _positions(network: VideoNetwork, config: LabelConfig, last: int, frames: in
         positions |= {last - 1 + offset for offset in (reads if want_previous else (0,))}
     if frames > 2:
         positions |= {last + offset for offset in network.offsets}
-    return sorted(position for position in positions if position >= 0)  # a frame that lacks others is read alone
+    return sorted(position for position in positions if position >= 0)  # a frame without a past is segmented alone
 
 
-def _flipped(image: Tensor, mirrored: bool) -> Tensor:
+def _flip_if(image: Tensor, mirrored: bool) -> Tensor:
     return image.flip(-1) if mirrored else image
 
 
-def _mirrored_clip(clip: Clip, legacy: bool) -> Clip:
+def _flip_clip(clip: Clip, legacy: bool) -> Clip:
     def flip(optical_flow: OpticalFlow) -> OpticalFlow:
         if legacy:
             return OpticalFlow(optical_flow.flow.flip(-1), optical_flow.valid.flip(-1))

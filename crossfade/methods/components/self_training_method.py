@@ -190,7 +190,7 @@ class SelfTrainingMethod(Method, ABC):
         target, placement = randomly_placed(target, p.target_geometric)
         source = source and with_target_style(source, target.now, p.target_style)
         self.statistics.train_mode(self.network)
-        pseudo = self._given(target) if p.teacher.labels_before else self.label(step, total, target)
+        pseudo = self._offline_labels(target) if p.teacher.labels_before else self.label(step, total, target)
         target = replace(target, labels=None)
         labels, confidence = pseudo.labels[:, -1], pseudo.confidence[:, -1]
         weight, confident_share = self.weighting.weigh(labels, confidence)
@@ -210,7 +210,7 @@ class SelfTrainingMethod(Method, ABC):
         """Return the frames of a clip that a step uses; by default all."""
         return clip
 
-    def _given(self, target: Clip) -> PseudoLabels:
+    def _offline_labels(self, target: Clip) -> PseudoLabels:
         """Return the clip's offline pseudo-labels, with a confidence of 1."""
         labels = newest(target, self.network.past + 1).labels
         if labels is None:
@@ -337,7 +337,7 @@ class PseudoLabelMethodConfig(SelfTrainingMethodConfig):
     labels: LabelConfig = LabelConfig()
 
     @model_validator(mode="after")
-    def _mirrors_in_one_way(self) -> Self:
+    def _check_teacher_flip(self) -> Self:
         if self.teacher.flip:
             raise ValueError(
                 f"{self.name} flips the labeler's input with `labels.mirror` (a probability): remove `teacher.flip`"
