@@ -32,7 +32,7 @@ KEEP = 2
 """Number of checkpoints that are kept: the newest, and the one before in case the newest is damaged."""
 
 _MAGIC = b"crossfade checkpoint 1\n"
-_NAME = re.compile(r"step-(?P<step>\d+)-(?P<fingerprint>\w+)-(?P<rank>\d+)-of-(?P<processes>\d+)\.ckpt")
+_FILE_NAME = re.compile(r"step-(?P<step>\d+)-(?P<fingerprint>\w+)-(?P<rank>\d+)-of-(?P<processes>\d+)\.ckpt")
 _log = logging.getLogger(__name__)
 
 
@@ -59,7 +59,7 @@ def fingerprint(inputs: Mapping[str, Any], folder: Path | None = None) -> str:
     If `folder` has checkpoints of the same training from a version with fewer options, their hash is returned instead.
     """
     digest = hashlib.sha256(json.dumps(inputs, sort_keys=True).encode()).hexdigest()[:12]
-    kept = {} if folder is None else {name["fingerprint"]: path for name, path in _named(folder)}
+    kept = {} if folder is None else {name["fingerprint"]: path for name, path in _list_checkpoints(folder)}
     if digest not in kept:
         for other, path in kept.items():
             with suppress(DamagedCheckpointError):
@@ -114,7 +114,7 @@ class Checkpoints:
         with atomic_path(path) as temporary:
             temporary.write_bytes(b"".join((_MAGIC, hashlib.sha256(data).digest(), data)))
         oldest = self.files()[-KEEP:][0].name
-        for name, file in _named(self.folder):
+        for name, file in _list_checkpoints(self.folder):
             if name["fingerprint"] == self.fingerprint and name["step"] < oldest.split("-")[1]:
                 file.unlink(missing_ok=True)
         return path
@@ -123,7 +123,7 @@ class Checkpoints:
         """List the checkpoints that this process can resume from, oldest first."""
         return [
             file
-            for name, file in _named(self.folder)
+            for name, file in _list_checkpoints(self.folder)
             if name["fingerprint"] == self.fingerprint and int(name["rank"]) == self.rank % int(name["processes"])
         ]
 
@@ -162,17 +162,17 @@ class Checkpoints:
         else:
             found = None
         if self.rank == 0 and found is None:
-            self._explain()
+            self._warn_of_other_inputs()
         if self.rank == 0 and found is not None and found[1]["code"] != TRAINED_BY:
             _log.warning(
-                "the checkpoint of step %d was made by a version of crossfade whose trainings give other results: to "
-                "train with the present version alone, delete %s and start again", found[0], self.folder,
+                "the checkpoint of step %d was written by a version of crossfade that trains differently: to train "
+                "with the current version only, delete %s and start again", found[0], self.folder,
             )  # fmt: skip
         return found
 
-    def _explain(self) -> None:
+    def _warn_of_other_inputs(self) -> None:
         """Warn about checkpoints that are there but were made with other inputs, and name the differences."""
-        for _, path in reversed(_named(self.folder)):
+        for _, path in reversed(_list_checkpoints(self.folder)):
             try:
                 former = json.loads(load_checkpoint(path)["inputs"])
             except DamagedCheckpointError:
@@ -216,7 +216,7 @@ def load_checkpoint(path: Path) -> dict[str, Any]:
         raise DamagedCheckpointError(f"{path} cannot be read: {error}") from error
 
 
-def _named(folder: Path) -> list[tuple[re.Match[str], Path]]:
+def _list_checkpoints(folder: Path) -> list[tuple[re.Match[str], Path]]:
     """List all checkpoints in a folder with their parsed names, ordered by step."""
-    found = ((_NAME.fullmatch(file.name), file) for file in sorted(folder.glob("step-*.ckpt")))
+    found = ((_FILE_NAME.fullmatch(file.name), file) for file in sorted(folder.glob("step-*.ckpt")))
     return [(name, file) for name, file in found if name]

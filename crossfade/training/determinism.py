@@ -53,11 +53,11 @@ def check_deterministic(method: Method, total: int, source: Clip | None, target:
 
 def nondeterministic_operations(losses: Iterable[Tensor]) -> set[str]:
     """Return the descriptions of the operations in `NONDETERMINISTIC` that the gradients of `losses` pass through."""
-    names = {node.name().rstrip("0123456789") for node in _graph(losses)}
+    names = {node.name().rstrip("0123456789") for node in _walk_graph(losses)}
     return {description for name, description in NONDETERMINISTIC.items() if name in names}
 
 
-def _graph(losses: Iterable[Tensor]) -> Iterator[Node]:
+def _walk_graph(losses: Iterable[Tensor]) -> Iterator[Node]:
     pending, visited = [loss.grad_fn for loss in losses], set[Node]()
     while pending:
         node = pending.pop()

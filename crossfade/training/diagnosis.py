@@ -44,7 +44,7 @@ class PseudoLabelMonitor:
             for k, frame in enumerate(video.frames)
             if frame.label is not None
         }
-        self._forget()
+        self._reset()
 
     def see(self, record: PseudoLabelRecord | None, windows: Windows | None = None) -> None:
         """Add the pseudo-labels of a step; `windows` are the target's crops, or None for whole frames."""
@@ -56,7 +56,7 @@ class PseudoLabelMonitor:
         placement = Placement(*(part.cpu()[known] for part in record.placement))
         if windows is not None:
             windows = Windows(windows.top[known], windows.left[known], windows.size)
-        truth = self._truth(self.domain, [record.names[k] for k in known], placement, windows)
+        truth = self._load_ground_truth(self.domain, [record.names[k] for k in known], placement, windows)
         labels, confidence = record.labels[known].cpu(), record.confidence[known].detach().float().cpu()
         counted = torch.where(labels == IGNORE, IGNORE, truth)
         self._matrix.update(torch.where(labels == IGNORE, 0, labels), counted)
@@ -92,10 +92,12 @@ class PseudoLabelMonitor:
         if self._own.pixels:
             found |= {"pl_miou_before": self._own.miou(), "pl_bound": self._best.miou()}
             found["pl_found"] = _share(self._pixels["kept"], self._pixels["true"])
-        self._forget()
+        self._reset()
         return {f"diagnosis/{name}": value for name, value in found.items() if math.isfinite(value)}
 
-    def _truth(self, domain: Domain, names: list[str], placement: Placement, windows: Windows | None) -> Tensor:
+    def _load_ground_truth(
+        self, domain: Domain, names: list[str], placement: Placement, windows: Windows | None
+    ) -> Tensor:
         """Return the ground truth (N, H, W) int64, transformed like the labeler's clips."""
         maps = []
         for name in names:
@@ -108,7 +110,7 @@ class PseudoLabelMonitor:
         blank = torch.zeros(1).expand(len(names), 1, 3, *labels.shape[-2:])
         return transform(Clip(blank, labels, {}, tuple(names)), *placement).labels_now
 
-    def _forget(self) -> None:
+    def _reset(self) -> None:
         classes = 0 if self.domain is None else len(self.domain.label_space.classes)
         self._matrix, self._own, self._best = (ConfusionMatrix(classes) for _ in range(3))
         self._pixels: Counter[str] = Counter()

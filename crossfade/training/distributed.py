@@ -26,7 +26,7 @@ def make_accelerator(device_name: str | None = None) -> "Accelerator":
     for name in ("RANK", "LOCAL_RANK", "WORLD_SIZE"):
         if not os.environ.get(name, "0").isdecimal():
             raise UserError(
-                f"the environment variable {name} is {os.environ[name]!r}, which is no number: unset it, or start "
+                f"the environment variable {name} is {os.environ[name]!r}, which is not a number: unset it, or start "
                 "several processes with accelerate launch"
             )
     from accelerate import Accelerator  # imported here because it takes a second, which other stages do not need

@@ -71,7 +71,7 @@ def check_source(method: Method) -> None:
     """Raise a UserError if a method needs a labeled source; with offline pseudo-labels, the target replaces it."""
     if method.source_needs is not None and not method.config.has_pseudo_labels:
         raise UserError(
-            f"the method '{method.config.name}' reads a labeled source, and the pair has none: choose adabn, or "
+            f"the method '{method.config.name}' needs a labeled source domain, and the pair has none: choose adabn, or "
             "self_training with `teacher: {kind: frozen, offline: {}}`, or add `train_labels`"
         )
 
@@ -79,12 +79,12 @@ def check_source(method: Method) -> None:
 def dataset_for(domain: Domain | WithFewLabels | None, needs: ClipNeeds) -> Clips | None:
     """Build the data set of the clips that a method needs from a domain, if any; errors as in `check_spans`."""
     if isinstance(domain, WithFewLabels):
-        many, few = (_clips(part, needs) for part in domain)
+        many, few = (_build_clip_dataset(part, needs) for part in domain)
         return JoinedClips(many, few, FEW_SHARE)
-    return None if domain is None else _clips(domain, needs)
+    return None if domain is None else _build_clip_dataset(domain, needs)
 
 
-def _clips(domain: Domain, needs: ClipNeeds) -> ClipDataset:
+def _build_clip_dataset(domain: Domain, needs: ClipNeeds) -> ClipDataset:
     check_spans(domain, needs)
     return ClipDataset(domain, needs.offsets, needs.optical_flow, needs.labels or domain.taught)
 
@@ -101,8 +101,8 @@ def check_spans(domain: Domain, needs: ClipNeeds) -> None:
     name = domain.manifest.data_set
     if len(needs.offsets) > 1 and all(len(video.frames) == 1 for video in domain.videos):
         raise UserError(
-            f"this recipe reads {len(needs.offsets)} consecutive frames, and '{name}' has single images: choose "
-            "a method and a network that take single frames, such as quadmix, or a data set of videos"
+            f"this recipe needs {len(needs.offsets)} consecutive frames, and '{name}' has single images: choose a "
+            "method and a network that take single frames, such as quadmix, or a data set of videos"
         )
     missing = {needs.offsets[j] - needs.offsets[i] for i, j in needs.optical_flow}
     has_optical_flow = False

@@ -36,7 +36,7 @@ def mirrored(folder: Path, fingerprint: str) -> Iterator[None]:
     try:
         mirror = _Mirror(place, folder, fingerprint)
         mirror.fetch()
-    except Exception as error:  # those of fsspec's file systems have no common base
+    except Exception as error:  # the errors of fsspec's file systems have no common base class
         raise UserError(f"{VARIABLE}={place} cannot be read ({error}): correct it, or unset it") from error
     ended = threading.Event()
     thread = threading.Thread(target=mirror.follow, args=(ended,), name="mirror")
@@ -55,7 +55,7 @@ def remove_copies(fingerprint: str) -> None:
         try:
             _Mirror(place, Path(), fingerprint).clear()
         except Exception as error:  # as above
-            _log.warning("checkpoints that are no longer needed stay at %s: %s", place, error)
+            _log.warning("checkpoints that are no longer needed cannot be removed from %s: %s", place, error)
 
 
 @final
@@ -69,7 +69,7 @@ class _Mirror:
 
     def fetch(self) -> None:
         """Download the files that the folder lacks."""
-        for name in self._there():
+        for name in self._remote_sizes():
             if not (self._folder / name).exists():
                 with atomic_path(self._folder / name) as temporary:
                     self._files.get_file(f"{self._root}/{name}", str(temporary))
@@ -80,7 +80,7 @@ class _Mirror:
         while True:
             last = ended.wait(PERIOD)
             try:
-                self._send()
+                self._upload()
             except Exception as error:  # as above
                 if not warned:
                     _log.warning("checkpoints cannot be copied to %s right now: %s", self._root, error)
@@ -90,19 +90,19 @@ class _Mirror:
 
     def clear(self) -> None:
         """Remove all copies."""
-        for name in self._there():
+        for name in self._remote_sizes():
             self._files.rm_file(f"{self._root}/{name}")
 
-    def _send(self) -> None:
-        there = self._there()
+    def _upload(self) -> None:
+        there = self._remote_sizes()
         here = {file.name: file.stat().st_size for file in sorted(self._folder.glob(self._pattern))}
         for name, size in here.items():
             if there.get(name) != size:  # a copy that was interrupted is shorter
                 self._files.put_file(str(self._folder / name), f"{self._root}/{name}")
-        for name in there.keys() - here.keys():  # only now, so that there is always a whole one
+        for name in there.keys() - here.keys():  # last, so that the mirror always has a complete checkpoint
             self._files.rm_file(f"{self._root}/{name}")
 
-    def _there(self) -> dict[str, int]:
+    def _remote_sizes(self) -> dict[str, int]:
         """Return the size of each file in the mirror, by name."""
         found = self._files.glob(f"{self._root}/{self._pattern}", detail=True)
         return {PurePosixPath(path).name: about["size"] for path, about in found.items()}

@@ -62,7 +62,7 @@ def build_optimizer(network: VideoNetwork, config: OptimizerConfig) -> torch.opt
     if config.frozen_stride:
         network.frame.freeze(config.frozen_stride)
     p, groups = config, network.frame.parameter_groups()
-    spared = set() if p.norm_decay else _normalization(network.frame)
+    spared = set() if p.norm_decay else _normalization_parameter_ids(network.frame)
     old = {"multiplier": p.encoder_multiplier, "schedule": p.schedule}
     new = {"multiplier": p.head_multiplier, "schedule": p.head_schedule or p.schedule}
     parts = [
@@ -80,11 +80,11 @@ def build_optimizer(network: VideoNetwork, config: OptimizerConfig) -> torch.opt
 def set_learning_rate(optimizer: torch.optim.Optimizer, config: OptimizerConfig, step: int, total: int) -> float:
     """Set each group's learning rate for step `step` of `total`, and return the encoder's."""
     for group in optimizer.param_groups:
-        group["lr"] = _rate(group["schedule"], config, step, total) * group["multiplier"]
-    return _rate(config.schedule, config, step, total) * config.encoder_multiplier
+        group["lr"] = _scheduled_rate(group["schedule"], config, step, total) * group["multiplier"]
+    return _scheduled_rate(config.schedule, config, step, total) * config.encoder_multiplier
 
 
-def _rate(schedule: Schedule, p: OptimizerConfig, step: int, total: int) -> float:
+def _scheduled_rate(schedule: Schedule, p: OptimizerConfig, step: int, total: int) -> float:
     """Return the scheduled learning rate, before the groups' multipliers."""
     warm, start, until = 1.0, p.warmup_start, p.horizon or total
     if step < p.warmup:
@@ -97,7 +97,7 @@ def _rate(schedule: Schedule, p: OptimizerConfig, step: int, total: int) -> floa
     return p.lr * warm * decay + p.end * warm * (1.0 - decay)
 
 
-def _normalization(module: nn.Module) -> set[int]:
+def _normalization_parameter_ids(module: nn.Module) -> set[int]:
     """Return the ids of the parameters of all normalization layers."""
     kinds = (nn.LayerNorm, nn.GroupNorm, nn.modules.batchnorm._BatchNorm)
     return {id(p) for m in module.modules() if isinstance(m, kinds) for p in m.parameters(recurse=False)}

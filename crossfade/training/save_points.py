@@ -39,14 +39,14 @@ class SavePoints:
 
     def __enter__(self) -> Self:
         if threading.current_thread() is threading.main_thread():  # signals arrive nowhere else
-            self._former = {request: signal.signal(request, self._note) for request in REQUESTS}
+            self._former = {request: signal.signal(request, self._handle_signal) for request in REQUESTS}
         return self
 
     def __exit__(self, kind: type[BaseException] | None, error: BaseException | None, _: TracebackType | None) -> None:
         for request, handler in self._former.items():
             signal.signal(request, handler)
         if self.request and error is None:
-            self._end()
+            self._exit_as_signaled()
 
     def save_if_due(self, done: int, last: bool, save: Callable[[int], None]) -> None:
         """Call `save(done)` in all processes if a checkpoint is due in any; called after every step."""
@@ -61,13 +61,13 @@ class SavePoints:
             self.saved = time.monotonic()
             self.interval = max(SECONDS, (self.saved - start) / SHARE)
 
-    def _note(self, request: int, _: object) -> None:
+    def _handle_signal(self, request: int, _: object) -> None:
         again = request == self.request == signal.SIGINT
         self.request = self.request or request
         if again:
-            self._end()
+            self._exit_as_signaled()
 
-    def _end(self) -> None:
+    def _exit_as_signaled(self) -> None:
         if self.request == signal.SIGINT:
             raise KeyboardInterrupt
         raise SystemExit(128 + self.request)

@@ -37,7 +37,8 @@ if TYPE_CHECKING:
     from accelerate import Accelerator
 
 _log = logging.getLogger(__name__)
-_FAR = 1 << 40  # number of the first batch for `prepare`; twice that for `finish`: beyond those of any training step
+# `prepare` starts at this batch number and `finish` at twice that, so neither shares batches with a training step.
+_EXTRA_BATCH_OFFSET = 1 << 40
 _Crops = Iterator[tuple[Clip | None, Windows | None]]
 
 
@@ -90,7 +91,7 @@ class Trainer:
             The step that training resumed from; 0 if it started from the beginning.
 
         Raises:
-            UserError: the device is not there, the domains lack what the method needs, the loss or a weight is not
+            UserError: the device is not available, the domains lack what the method needs, the loss or a weight is not
                 finite, the disk is full, all checkpoints are damaged, or another process trains in that folder.
         """
         with deterministic_algorithms(self.config.deterministic), error_context(self.runtime.title):
@@ -189,7 +190,7 @@ class _Training:
     def _run_once(self, work: Callable[..., None], number: int) -> None:
         """Run a method's `prepare` (number 1) or `finish` (number 2) with its own batches and random seed."""
         self._seed_generators(-number)
-        work(*(side and side.whole(_FAR * number) for side in (self.source, self.target)))
+        work(*(side and side.whole(_EXTRA_BATCH_OFFSET * number) for side in (self.source, self.target)))
 
     def _update(self, step: int, sources: _Crops, targets: _Crops) -> _Update:
         """Run the forward and backward passes of one step, and update the weights."""

@@ -172,5 +172,5 @@ def test_single_images_to_a_number(name, tmp_path, monkeypatch):
     assert "mIoU" in score(place, params, "pair", "row", 0, "cpu")
     metrics = read_json(place.metrics("pair", "row", 0))
     assert (metrics["frames"], metrics["temporal_consistency"]["value"]) == (1, None)
-    with pytest.raises(UserError, match=r"reads 2 consecutive frames, and 'source' has single images"):
+    with pytest.raises(UserError, match=r"needs 2 consecutive frames, and 'source' has single images"):
         dataset_for(pair.source, ClipNeeds.of(1, labels=True))

@@ -58,7 +58,7 @@ def test_a_model_is_adapted_scored_and_compared_without_a_source(tmp_path):
 def test_a_recipe_that_needs_a_source_is_named_before_it_is_trained():
     recipes = {"with_source": {"network": "shipped", "method": {"name": "self_training"}}}
     (sentence,) = dry_run(checked(recipes=recipes), "alone", {})
-    assert sentence.startswith("recipe 'with_source': the method 'self_training' reads a labeled source, and the pair")
+    assert sentence.startswith("recipe 'with_source': the method 'self_training' needs a labeled source domain")
 
 
 def test_what_only_a_source_could_train_is_refused():

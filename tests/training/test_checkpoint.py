@@ -88,7 +88,7 @@ def test_trainings_with_other_results_are_a_warning_that_discards_nothing(tmp_pa
     monkeypatch.setattr(module, "TRAINED_BY", "training 1000")
     assert of(tmp_path).newest_common(ALONE)[0] == 3
     (record,) = caplog.records
-    assert "was made by a version of crossfade whose trainings give other results" in record.getMessage()
+    assert "was written by a version of crossfade that trains differently" in record.getMessage()
 
 
 class Earlier(BaseModel):

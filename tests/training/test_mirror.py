@@ -75,7 +75,7 @@ def test_a_mirror_that_fails_later_costs_one_warning(tmp_path, monkeypatch, step
     steps.append(-1)  # this training is not lost
     monkeypatch.setenv(mirror.VARIABLE, str(tmp_path / "mirror"))
     monkeypatch.setattr(mirror, "PERIOD", 0.01)
-    monkeypatch.setattr(mirror._Mirror, "_send", lambda self: self._files.ls(f"{self._root}/gone"))
+    monkeypatch.setattr(mirror._Mirror, "_upload", lambda self: self._files.ls(f"{self._root}/gone"))
     assert train(tmp_path)
     assert [record.message.split(":")[0] for record in caplog.records if "mirror" in record.message] == [
         f"checkpoints cannot be copied to {tmp_path}/mirror right now"

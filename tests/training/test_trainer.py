@@ -254,5 +254,5 @@ def test_weights_of_clips_are_summed_once(monkeypatch):
 @pytest.mark.parametrize("name", ["RANK", "WORLD_SIZE"])
 def test_a_rank_that_is_no_number_is_one_sentence(name, monkeypatch):
     monkeypatch.setenv(name, "abc")
-    with pytest.raises(UserError, match=f"the environment variable {name} is 'abc', which is no number"):
+    with pytest.raises(UserError, match=f"the environment variable {name} is 'abc', which is not a number"):
         make_accelerator("cpu")
