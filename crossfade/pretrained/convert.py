@@ -76,7 +76,7 @@ def converted(system: System, state: State, where: str) -> Imported:
 
     def refused(problem: str) -> UserError:
         what = f"{where} is not a complete checkpoint of {system.title}"
-        return UserError(f"{what}: {problem}; check that it is not another version or variant of the system")
+        return UserError(f"{what}: {problem}; check that it is not from another version or variant of the method")
 
     try:
         state = system.prepare(state)
@@ -95,12 +95,12 @@ def converted(system: System, state: State, where: str) -> Imported:
         if name.endswith(".num_batches_tracked") and name not in ours:  # missing in files of early versions of torch
             ours[name] = torch.zeros_like(wanted[name])
     if missing := [name for name in wanted if name not in ours]:
-        raise refused(f"{_listed_with_verb(missing)} missing (names of the converted network)")
+        raise refused(f"{_format_names_with_verb(missing)} missing (names of the converted network)")
     if left := [k for k, name in named.items() if name is not None and not (name in wanted and published[name] == k)]:
-        raise refused(f"{_listed_with_verb(left)} left over")
+        raise refused(f"{_format_names_with_verb(left)} left over")
     for name, value in ours.items():
         shape = wanted[name].shape
-        if _squeezed(value.shape) != _squeezed(shape):
+        if _squeeze_shape(value.shape) != _squeeze_shape(shape):
             raise refused(f"{published[name]} has shape {tuple(value.shape)}, expected {tuple(shape)}")
         ours[name] = value.reshape(shape)
     network.load_state_dict(ours)
@@ -135,7 +135,10 @@ def _resolve_label_space(
         )
     space = find_label_space(name or str(usual), {})
     if len(space.classes) != classes:
-        raise UserError(f"{file} has {classes} classes, but label space '{space.name}' has {len(space.classes)}")
+        raise UserError(
+            f"{file} has {classes} classes, but label space '{space.name}' has {len(space.classes)}: choose another "
+            "--label-space"
+        )
     if name is None:
         order = ", ".join(space.classes)
         _log.warning("%s does not name its classes: assuming those of '%s', in this order: %s", file, usual, order)
@@ -148,8 +151,8 @@ def _match_class_names(names: list[str], classes: int, spaces: list[str], file: 
         names = names[1:]
     if len(names) != classes:
         raise UserError(
-            f"{file} has {classes} classes, but {len(names)} names come with it ({_listed(names)}): if the config.json "
-            "beside it belongs to another model, move the file to a folder of its own"
+            f"{file} has {classes} classes, but {len(names)} names come with it ({_format_names(names)}): if the "
+            "config.json beside it belongs to another model, move the file to a folder of its own"
         )
     for space in (find_label_space(name, {}) for name in spaces):
         ids = [space.names.get(plain(name), IGNORE) for name in names]
@@ -157,21 +160,21 @@ def _match_class_names(names: list[str], classes: int, spaces: list[str], file: 
             return space, [ids.index(k) for k in range(classes)]
     which = f"label space '{spaces[0]}' has" if len(spaces) == 1 else "any label space has (`crossfade labels`)"
     raise UserError(
-        f"the names that come with {file} are not the classes that {which}: {_listed(names)}; correct the names, or "
-        "list them in a file and name it with --label-space"
+        f"the names that come with {file} are not the classes that {which}: {_format_names(names)}; correct the names, "
+        "or list them in a file and name it with --label-space"
     )
 
 
-def _squeezed(shape: torch.Size) -> list[int]:
+def _squeeze_shape(shape: torch.Size) -> list[int]:
     """Drop a shape's dimensions of size 1, so that a linear layer matches a 1x1 convolution."""
     return [n for n in shape if n != 1]
 
 
-def _listed(names: list[str]) -> str:
+def _format_names(names: list[str]) -> str:
     """List the first three names, followed by the number of remaining ones."""
     return ", ".join(names[:3]) + (f" and {len(names) - 3} more" if len(names) > 3 else "")
 
 
-def _listed_with_verb(names: list[str]) -> str:
-    """List names as `_listed` does, followed by "is" or "are"."""
-    return _listed(names) + (" is" if len(names) == 1 else " are")
+def _format_names_with_verb(names: list[str]) -> str:
+    """List names as `_format_names` does, followed by "is" or "are"."""
+    return _format_names(names) + (" is" if len(names) == 1 else " are")

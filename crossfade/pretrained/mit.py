@@ -2,7 +2,7 @@
 
 from crossfade.pretrained.base import State, System, renamer
 
-_DEPTHS = {6: "mit_b2", 18: "mit_b3", 27: "mit_b4", 40: "mit_b5"}
+_VARIANTS_BY_DEPTH = {6: "mit_b2", 18: "mit_b3", 27: "mit_b4", 40: "mit_b5"}
 """The MiT variant by the number of blocks in its third stage; mit_b0 and mit_b1 both have two."""
 
 
@@ -28,7 +28,7 @@ def mit_of(state: State, theirs: str) -> str:
 
 def mit_named(blocks: int, width: int) -> str:
     """Name the MiT variant with this many blocks in its third stage and channels in its first."""
-    return _DEPTHS.get(blocks, "mit_b0" if width == 32 else "mit_b1")
+    return _VARIANTS_BY_DEPTH.get(blocks, "mit_b0" if width == 32 else "mit_b1")
 
 
 # SegFormer (Xie et al., NeurIPS 2021) as Hugging Face stores it, in model.safetensors or pytorch_model.bin.
@@ -36,9 +36,9 @@ def mit_named(blocks: int, width: int) -> str:
 _ENCODER, _OURS = "segformer.encoder.", "frame.encoder.body."
 
 
-def _keys_with_values(state: State) -> State:
+def _join_keys_and_values(state: State) -> State:
     """Concatenate each attention layer's key and value projections into the single `kv` layer that timm has."""
-    import torch  # not above: the help of import-weights reads this module
+    import torch  # imported here so that `import-weights --help`, which loads this module, stays fast
 
     joined = {key: value for key, value in state.items() if ".self.key." not in key and ".self.value." not in key}
     for key in state.keys() - joined.keys():
@@ -78,7 +78,7 @@ SEGFORMER = System(
         (r"^decode_head\.classifier\.", "frame.classifier."),
     ),
     published={19: ("cityscapes19", (1024, 2048))},
-    prepare=_keys_with_values,
+    prepare=_join_keys_and_values,
 )
 
 
