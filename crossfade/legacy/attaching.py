@@ -83,7 +83,7 @@ def _member(subject: str, kept: Kept) -> Any:
         kept.warn(subject)
         return kept.load()(*arguments, **named)
 
-    member.__name__, member.__doc__ = subject.rpartition(".")[2], "Kept for earlier programs."
+    member.__name__, member.__doc__ = subject.rpartition(".")[2], "Deprecated; kept for backward compatibility."
     vars(member)["_kept"] = kept
     return {"method": member, "classmethod": classmethod(member), "property": property(member)}[kept.kind]
 

@@ -30,9 +30,9 @@ class Kept(NamedTuple):
 
     def warn(self, subject: str) -> None:
         """Issue a DeprecationWarning about `subject`, attributed to the line of the user's program that used it."""
-        line = f"{subject} is kept for earlier programs"
+        line = f"{subject} is deprecated"
         if self.today:
             line += f"; {self.today}"
         elif not self.place.startswith("legacy."):
-            line = f"{subject} is called crossfade.{self.place.replace(':', '.')}"
+            line = f"{subject} has been renamed to crossfade.{self.place.replace(':', '.')}"
         warnings.warn(line, DeprecationWarning, stacklevel=3)

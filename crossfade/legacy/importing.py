@@ -47,7 +47,7 @@ class _Earlier(MetaPathFinder, Loader):
         if earlier in REMOVED:
             REMOVED[earlier].warn(module.__name__)
         else:
-            warnings.warn(f"{module.__name__} is called {present}", DeprecationWarning, stacklevel=2)
+            warnings.warn(f"{module.__name__} has been renamed to {present}", DeprecationWarning, stacklevel=2)
         sys.modules[module.__name__] = import_module(present)
 
     def iter_modules(self, prefix: str = "") -> Iterator[tuple[str, bool]]:

@@ -193,7 +193,7 @@ CALLS = {
         "legacy.kept.fused_domains:shared", "Patches.of gives the layers of a domain", when=_is("own", tuple, list)
     ),
     "methods.components.cross_domain_mixing:blend_edits": Kept(
-        "legacy.kept.fused_domains:blend_edits", "give the patches and the pseudo labels"
+        "legacy.kept.fused_domains:blend_edits", "give the patches and the pseudo-labels"
     ),
     "methods.components.pseudo_labels:ConfidenceWeighting.__init__": Kept(
         "legacy.kept.not_modules:weighting", "leave out the device, and call to(device)"

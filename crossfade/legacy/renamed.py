@@ -172,7 +172,7 @@ def present_words(words: Sequence[str]) -> list[str]:
     changes = {name: COMMAND_OPTIONS[name] for name, _, _ in given if name in COMMAND_OPTIONS}
     for earlier, present in changes.items():
         if any(name == present for name, _, _ in given):
-            raise UserError(f"{earlier} is called {present}, and both are given: leave out {earlier}")
+            raise UserError(f"{earlier} has been renamed to {present}, and both are given: leave out {earlier}")
     _warn("options", changes)
     return [*(changes.get(name, name) + equals + value for name, equals, value in given), *words[end:]]
 
@@ -188,7 +188,7 @@ def present_target(target: str) -> str:
     """Translate a DVC target such as `motion@street_plain` to the current stage name; used as an argparse type."""
     stage, at, entry = target.partition("@")
     if stage in STAGES:
-        warn_once(f"the stage {stage} is called {STAGES[stage]}")
+        warn_once(f"the stage {stage} has been renamed to {STAGES[stage]}")
     return STAGES.get(stage, stage) + at + entry
 
 
@@ -206,13 +206,13 @@ def present_launch(command: str) -> str:
     names, values = parts[::2], parts[1::2]
     if program != "srun" or len(names) != len(values) or not all(name.startswith("-") for name in names):
         raise ArgumentTypeError(
-            f"'{command}' cannot be followed: --on slurm:partition=NAME runs each stage as a job of Slurm, "
-            "--on ray:ADDRESS in a Ray cluster"
+            f"'{command}' is not a supported srun command: use --on slurm:partition=NAME to run each stage as a Slurm "
+            "job, or --on ray:ADDRESS for a Ray cluster"
         )
     given = zip(names, values, strict=True)  # without the number of GPUs, which every stage has in dvc.yaml
     options = [f"{SRUN.get(name, name.lstrip('-'))}={value}" for name, value in given if "{gpus}" not in value]
     present = f"slurm:{','.join(options)}" if options else "slurm"
-    warn_once(f"--launch keeps working; its present form is --on {present}")
+    warn_once(f"--launch is deprecated but still works: use --on {present}")
     return present
 
 
@@ -220,7 +220,7 @@ def _warn(subject: str, changes: Mapping[str, str]) -> None:
     """Log one warning that lists the old names and their replacements, if there are any."""
     if changes:
         listed = ", ".join(f"{earlier} → {present}" for earlier, present in changes.items())
-        warn_once(f"{subject}: earlier names keep working; the present ones: {listed}")
+        warn_once(f"{subject}: these deprecated names still work, but have been replaced: {listed}")
 
 
 def _present(value: Any, place: str, changes: dict[str, str], named: Iterable[str] = ()) -> Any:
@@ -243,7 +243,7 @@ def _present(value: Any, place: str, changes: dict[str, str], named: Iterable[st
         where = f"{place}{present}."
         if present != key:
             if present in value:
-                raise UserError(f"{place}{key} is called {present}, and both are there: remove {place}{key}")
+                raise UserError(f"{place}{key} has been renamed to {present}, and both are given: remove {place}{key}")
             changes[key] = present
         if isinstance(entry, str) and (present, entry) in VALUES:
             result[present] = VALUES[present, entry]
@@ -268,18 +268,20 @@ def _present_method(given: Mapping[str, Any], place: str, changes: dict[str, str
         if key not in holder or (value is not ... and holder[key] != value):
             continue
         if "batch_norm" in options and any(name.startswith("batch_norm.") for name in present):
-            raise UserError(f"{place}{option} belongs to {place}batch_norm, and both are there: remove {place}{option}")
+            raise UserError(
+                f"{place}{option} has moved into {place}batch_norm, and both are given: remove {place}{option}"
+            )
         found = holder.pop(key)
         same = {name: found if known is ... else known for name, known in present.items()}
-        changes[f"{option}: {_yaml(found)}"] = ", ".join(f"{n}: {_yaml(v)}" for n, v in same.items()) or "always so"
+        changes[f"{option}: {_yaml(found)}"] = ", ".join(f"{n}: {_yaml(v)}" for n, v in same.items()) or "now built in"
         if not same.keys() & new.keys():
             new |= same
     for option, value in CONSTANTS.items():
         holder, key = _holder(options, option)
         if key in holder:
             if holder.pop(key) != value:
-                raise UserError(f"{place}{option} is always {_yaml(value)}: remove it")
-            changes[f"{option}: {_yaml(value)}"] = "always so"
+                raise UserError(f"{place}{option} is no longer an option, and is always {_yaml(value)}: remove it")
+            changes[f"{option}: {_yaml(value)}"] = "now built in"
     for option, value in new.items():
         section, _, key = option.rpartition(".")
         (options.setdefault(section, {}) if section else options)[key] = value

@@ -14,7 +14,7 @@ class WithEarlierRecipes(dict[str, Any]):
         if recipe not in EARLIER:
             raise KeyError(recipe)
         ((present, verdict),) = self.items()
-        line = f"crossfade adapt trains {present} in place of {recipe}: read verdicts[result.recipe]"
+        line = f"crossfade adapt trains {present} instead of {recipe}: read verdicts[result.recipe]"
         warnings.warn(line, DeprecationWarning, stacklevel=2)
         return verdict
 

@@ -29,7 +29,10 @@ def test_the_default_experiment_is_valid():
 
 MISTAKES = {
     "top": (lambda p: p.update(sedes=[1]), "unknown key 'sedes'; did you mean 'seeds'"),
-    "both_names": (lambda p: p.update(motion={}), "motion is called optical_flow, and both are there: remove motion"),
+    "both_names": (
+        lambda p: p.update(motion={}),
+        "motion has been renamed to optical_flow, and both are given: remove motion",
+    ),
     "pair": (lambda p: p["pairs"]["street"].update(targte="x"), "did you mean 'target'"),
     "pair_source": (lambda p: p["pairs"]["street"].update(source="street_plane"), "did you mean 'street_plain'"),
     "label_space": (lambda p: p["pairs"]["street"].update(label_space="camvid-11"), "did you mean 'camvid11'"),

@@ -51,10 +51,10 @@ def shapes(monkeypatch):
 
 
 def test_a_name_follows_its_module_however_often_that_moves(shapes):
-    with pytest.warns(DeprecationWarning, match="crossfade.shapes.LIMIT is kept for earlier programs$") as lines:
+    with pytest.warns(DeprecationWarning, match="crossfade.shapes.LIMIT is deprecated$") as lines:
         assert shapes.LIMIT == 3
     assert [line.filename for line in lines] == [__file__]
-    with pytest.warns(DeprecationWarning, match="Error is called crossfade.errors.UserError"):
+    with pytest.warns(DeprecationWarning, match="Error has been renamed to crossfade.errors.UserError"):
         assert shapes.Error.__name__ == "UserError"
     assert not hasattr(shapes, "OTHER")
 

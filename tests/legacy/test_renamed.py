@@ -81,15 +81,18 @@ def test_no_present_option_is_taken_for_an_earlier_one(caplog):
 def test_earlier_options_of_a_method_mean_the_present_ones(name, earlier, present, caplog):
     assert method_config({"name": name, **earlier}) == method_config({"name": name, **present})
     assert len(caplog.records) == 1
-    assert caplog.records[0].getMessage().startswith(f"method {name}: earlier names keep working")
+    assert caplog.records[0].getMessage().startswith(f"method {name}: these deprecated names still work")
 
 
 @pytest.mark.parametrize(
     ("options", "sentence"),
     [
-        ({"labels": {"labeller": "self", "labeler": "ema"}}, "labels.labeller is called labeler, and both are there"),
-        ({"source_share": 0.1, "batch_norm": {}}, "source_share belongs to batch_norm, and both are there: remove"),
-        ({"mixing": {"target_classes": 3}}, "mixing.target_classes is always 2: remove it"),
+        (
+            {"labels": {"labeller": "self", "labeler": "ema"}},
+            "labels.labeller has been renamed to labeler, and both are given",
+        ),
+        ({"source_share": 0.1, "batch_norm": {}}, "source_share has moved into batch_norm, and both are given: remove"),
+        ({"mixing": {"target_classes": 3}}, "mixing.target_classes is no longer an option, and is always 2: remove it"),
     ],
 )
 def test_what_cannot_be_followed_is_a_sentence(options, sentence):
@@ -101,7 +104,7 @@ def test_options_of_commands_have_their_present_names(caplog):
     words = ["drive.mp4", "--motion", "dis", "--optical_flow=dis", "--", "--motion"]
     assert present_words(words) == ["drive.mp4", "--optical-flow", "dis", "--optical-flow=dis", "--", "--motion"]
     assert "--motion → --optical-flow" in caplog.text
-    with pytest.raises(UserError, match="--motion is called --optical-flow, and both are given"):
+    with pytest.raises(UserError, match="--motion has been renamed to --optical-flow, and both are given"):
         present_words(["--motion", "dis", "--optical-flow", "none"])
 
 
@@ -110,7 +113,7 @@ def test_a_command_that_launched_stages_says_where_they_run():
     assert present_launch("srun -p gpu --gres=gpu:{gpus}") == "slurm:partition=gpu"
     assert present_launch("srun") == "slurm"
     for command in ("ssh node", "srun --exclusive", "srun -p", ""):
-        with pytest.raises(ArgumentTypeError, match="cannot be followed: --on slurm:partition=NAME"):
+        with pytest.raises(ArgumentTypeError, match="is not a supported srun command: use --on slurm:partition=NAME"):
             present_launch(command)
 
 

@@ -63,9 +63,7 @@ def test_every_entry_has_its_code_and_all_earlier_code_is_named():
 def test_an_earlier_call_says_the_present_way_in_one_line():
     from crossfade.evaluation.evaluator import Options
 
-    with pytest.warns(
-        DeprecationWarning, match="Options is kept for earlier programs; give reference by name"
-    ) as lines:
+    with pytest.warns(DeprecationWarning, match="Options is deprecated; give reference by name") as lines:
         earlier = Options("mine", "theirs", 2)
     assert len(lines) == 1
     with warnings.catch_warnings(action="error"):

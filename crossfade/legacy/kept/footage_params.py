@@ -71,7 +71,8 @@ def _start_from(raw: dict[str, Any], folder: Path) -> VideoNetwork:
     """Edit the experiment to use another source model, with its classes and input size, and return its network."""
     if folder in (model_path(name).absolute() for name in (THIRD_MODEL, *SMALLER)):
         raise UserError(
-            f"{folder.name} labels the videos that others learn from, so it cannot be adapted: use it as it is"
+            f"{folder.name} is a teacher that pseudo-labels videos for other models, so it cannot be adapted: use it "
+            "as it is"
         )
     model = load_model(folder)
     if isinstance(model.network.temporal.schedule, KeyFrames):
@@ -106,8 +107,8 @@ def _name_classes(raw: dict[str, Any], model: Model) -> None:
     own = with_synonyms(model.classes, model.colors.tolist())
     if all(k == IGNORE for k in own.label_space(OWN).table(LABELS)):
         raise UserError(
-            f"nothing in a street is called like one of the model's classes ({', '.join(model.classes[:5])}), so no "
-            "other model can teach it or tell whether it got better: give them names such as 'road' with --classes, or "
-            "in Python with classes"
+            f"none of the model's classes ({', '.join(model.classes[:5])}) matches a street scene class by name, so no "
+            "teacher can pseudo-label them and no reference model can score them: give them names such as 'road' with "
+            "--classes, or in Python with classes"
         )
     pair["label_space"], raw["label_spaces"] = OWN, {OWN: own.model_dump(mode="json")}

@@ -33,7 +33,8 @@ def score_against_truth(manifest: Manifest, folder: Path) -> dict[str, float]:
     rows = [row for video in manifest.videos for row in _score_video(manifest.root, video, folder)]
     if not rows:
         raise UserError(
-            f"data set {manifest.data_set} has no exact optical flow to score against: use one that the renderer made"
+            f"data set {manifest.data_set} has no ground-truth optical flow to score against: use a synthetic data set "
+            "from crossfade's renderer"
         )
     pixels, visible, marked, both, error, error_marked, outlying = np.sum(rows, axis=0)
     with np.errstate(invalid="ignore", divide="ignore"):
