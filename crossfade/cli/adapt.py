@@ -20,20 +20,26 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     """Declare the options of `crossfade adapt`."""
     parser.add_argument("videos", nargs="+", metavar="VIDEO", help="video files, or folders of videos or frames")
     parser.add_argument("--out", type=a_path, required=True, metavar="DIR", help="the model folder to write")
-    parser.add_argument("--model", help="a folder, name or repository; default: street-lite0")
+    parser.add_argument("--model", help="the source model: a folder, name or repository; default: street-lite0")
     add_model_options(parser)
     parser.add_argument(
         "--minutes",
         type=above_zero,
         default=3.0,
-        help="time for the training steps, at most; default: 3",
+        help="the time budget of the training steps; default: 3",
     )
     parser.add_argument("--steps", type=at_least(1), help="the number of training steps, in place of --minutes")
-    parser.add_argument("--teacher", help="dinov2-small, dinov2-base, dinov2-large, or a model")
-    parser.add_argument("--source", metavar="DIR", help="your labeled source, or none; default: rendered towns")
-    parser.add_argument("--labels", type=a_path, metavar="PATH", help="label images or an export for some frames")
-    parser.add_argument("--table", help="what their ids mean; default: the model's ids")
-    parser.add_argument("--seed", type=at_least(0), default=0, help="determines everything random; default: 0")
+    parser.add_argument(
+        "--teacher", help="writes the pseudo-labels: dinov2-small, dinov2-base, dinov2-large, or a model"
+    )
+    parser.add_argument(
+        "--source", metavar="DIR", help="your labeled source images, or none; default: synthetic street scenes"
+    )
+    parser.add_argument(
+        "--labels", type=a_path, metavar="PATH", help="labels of some frames: label images, or a labeling tool's export"
+    )
+    parser.add_argument("--table", help="the label mapping: a class list or a built-in name; default: the model's ids")
+    parser.add_argument("--seed", type=at_least(0), default=0, help="the random seed; default: 0")
     parser.add_argument("--force", action="store_true", help="keep the adapted model even if it seems worse")
     add_runtime(parser)
 
@@ -44,7 +50,7 @@ def main(options: argparse.Namespace) -> int:
     from crossfade.adaptation.report import Report
 
     if options.classes is not None and options.model is None:
-        raise UserError("--classes names those of a model of your own: name it, too, by --model")
+        raise UserError("--classes names the classes of your own model: give that model with --model")
     result = adapt_footage(
         options.videos,
         options.out,

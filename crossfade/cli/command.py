@@ -18,8 +18,8 @@ from types import FrameType
 from crossfade.errors import OutputFormatter, UserError, exit_status, message_for, without_credentials
 from crossfade.io.environment import connect_directly_to_this_machine
 
-_OUTPUT = 1  # the standard output
-_ALLOCATIONS = 50_000  # between two runs of the cyclic garbage collector
+_STDOUT = 1  # the standard output
+_GC_THRESHOLD = 50_000  # between two runs of the cyclic garbage collector
 _REPEAT_DELAY = 0.05  # seconds for a destructor to return before a dropped signal is sent again
 
 
@@ -35,7 +35,7 @@ def run(work: Callable[[], int | None], name: str) -> int:
     collect_garbage_rarely()
     keep_freed_memory()
     try:
-        with _ending_in_order():
+        with _graceful_shutdown():
             _check_current_folder()
             status = work() or 0
             sys.stdout.flush()
@@ -64,10 +64,10 @@ def _check_current_folder() -> None:
 def _reader_has_ended() -> bool:
     """Return whether the process reading stdout has exited, as `head` does; further output is then discarded."""
     poll = select.poll()
-    poll.register(_OUTPUT, 0)
+    poll.register(_STDOUT, 0)
     closed = any(event & select.POLLERR for _, event in poll.poll(0))
     if closed:
-        os.dup2(os.open(os.devnull, os.O_WRONLY), _OUTPUT)
+        os.dup2(os.open(os.devnull, os.O_WRONLY), _STDOUT)
     return closed
 
 
@@ -90,11 +90,11 @@ def collect_garbage_rarely() -> None:
 
     With Python's default threshold, it takes a third of the time that a command needs to start and to exit.
     """
-    gc.set_threshold(_ALLOCATIONS)
+    gc.set_threshold(_GC_THRESHOLD)
     atexit.register(gc.freeze)
 
 
-class _AskedToEndError(SystemExit):
+class _TerminationError(SystemExit):
     """A signal has asked the process to end."""
 
     def __init__(self, number: int) -> None:
@@ -116,7 +116,7 @@ def keep_freed_memory() -> None:
 
 
 @contextmanager
-def _ending_in_order() -> Iterator[None]:
+def _graceful_shutdown() -> Iterator[None]:
     """Turn SIGTERM and SIGHUP into an exception inside the block, so that cleanup code runs.
 
     That code removes unfinished files. Signals that are ignored, as under nohup, stay ignored.
@@ -129,13 +129,13 @@ def _ending_in_order() -> Iterator[None]:
     def end(number: int, _frame: FrameType | None) -> None:
         for each in handled:
             signal.signal(each, signal.SIG_IGN)
-        raise _AskedToEndError(number)
+        raise _TerminationError(number)
 
     def dropped(unraisable: "sys.UnraisableHookArgs") -> None:
         """Send the signal again if Python dropped its exception, as it does in destructors and weakref callbacks."""
         if isinstance(unraisable.exc_value, KeyboardInterrupt):
             number: int = signal.SIGINT
-        elif isinstance(unraisable.exc_value, _AskedToEndError):
+        elif isinstance(unraisable.exc_value, _TerminationError):
             number = unraisable.exc_value.number
             for each in handled:
                 signal.signal(each, end)

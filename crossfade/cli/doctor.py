@@ -9,19 +9,19 @@ from crossfade.errors import UserError
 from crossfade.io.files import read_json, write_png
 from crossfade.io.outputs import check_file
 
-FRAMES = 200
+DECODED_FRAMES = 200
 """Number of frames of each domain that are decoded without --all."""
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     """Declare the options of `crossfade doctor`."""
     parser.add_argument("pair", nargs="?", metavar="PAIR", help="a pair of params.yaml; default: all of them")
-    parser.add_argument("--all", action="store_true", help=f"decode every frame, not {FRAMES} per domain")
+    parser.add_argument("--all", action="store_true", help=f"decode every frame, not {DECODED_FRAMES} per domain")
     parser.add_argument(
         "--sheet",
         type=a_path,
         metavar="OUT.png",
-        help="a sheet of sample frames with labels and optical flow; default: doctor-PAIR.png",
+        help="an image of sample frames with labels and optical flow; default: doctor-PAIR.png",
     )
 
 
@@ -36,7 +36,7 @@ def main(options: argparse.Namespace) -> int:
     _check_sheet(options.sheet, len(pairs))
     errors = _check_device() + _check_dvc()
     for pair in pairs:
-        report = examine(Workspace(), params, pair, None if options.all else FRAMES)
+        report = examine(Workspace(), params, pair, None if options.all else DECODED_FRAMES)
         print("\n".join(report.lines()))
         if (sheet := report.sheet()) is not None:
             file = options.sheet or Path(f"doctor-{pair}.png")

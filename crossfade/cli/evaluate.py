@@ -19,8 +19,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     """Declare the options of `crossfade evaluate`."""
     parser.add_argument("model", metavar="MODEL", help="a folder, or a name that `crossfade models` lists")
     parser.add_argument("--frames", nargs="+", metavar="PATH", help="your images or videos")
-    parser.add_argument("--labels", type=a_path, metavar="PATH", help="their label images, or a tool's export")
-    parser.add_argument("--table", help="what the ids mean: a list of classes, or a table")
+    parser.add_argument("--labels", type=a_path, metavar="PATH", help="their label images, or a labeling tool's export")
+    parser.add_argument("--table", help="the label mapping: a class list or a built-in name")
     parser.add_argument("--pair", help="instead of --frames: an indexed pair of params.yaml")
     parser.add_argument("--beside", metavar="MODEL", help="a second model to compare the first one with")
     add_model_options(parser)
@@ -31,9 +31,11 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def main(options: argparse.Namespace) -> int:
-    """Print what was understood, the metrics, the IoU of each class, and which of two models is better."""
+    """Print the detected settings, the metrics, the IoU of each class, and which of two models is better."""
     if (options.pair is None) == (options.frames is None):
-        raise UserError("say what to score on: --frames DIR --labels DIR, or --pair with a pair of params.yaml")
+        raise UserError(
+            "choose the evaluation data: either --frames DIR --labels DIR, or --pair with a pair of params.yaml"
+        )
     if options.frames is None and (options.labels is not None or options.table is not None):
         raise UserError("--frames, --labels and --table belong together: a pair has its own labels")
     if options.out is not None:
@@ -46,16 +48,16 @@ def main(options: argparse.Namespace) -> int:
     names = [options.model] if options.beside is None else [options.model, options.beside]
     labeled = None
     if options.pair is None:
-        results, labeled = _on_frames(options, names)
+        results, labeled = _evaluate_on_frames(options, names)
         unscored: Sequence[str] = labeled.label_space.unscored
     else:
-        results, unscored = _on_pair(options, names)
+        results, unscored = _evaluate_on_pair(options, names)
     result, numbers = results[0], dict(results[0].metrics)
     place = options.pair or options.labels or options.frames[0]
     print("\n".join(_summary(f"{' and '.join(names)} on {place}", [one.metrics for one in results], unscored)))
     for name, one in zip(names, results, strict=True):
         if one.metrics.get("steady"):
-            print(f"{name} is scored steady: neighboring frames are blended; --no-steady turns that off")
+            print(f"{name} is evaluated with temporal smoothing; --no-steady turns that off")
     if options.beside is not None:
         found = difference(*results)
         points = f"{found.gain:+.1f} ± {found.margin:.1f} points of mIoU, from {found.units} {found.unit}"
@@ -68,14 +70,14 @@ def main(options: argparse.Namespace) -> int:
         print(f"tables, pictures and video: {options.out}")
     if options.json is not None:  # after the folder, in which it may be
         write_json(options.json, numbers)
-        print(f"numbers: {options.json}")
+        print(f"metrics: {options.json}")
     if labeled is not None:
         _write_sheet(labeled, options.out or (Path() if options.json is None else options.json.parent))
     return 0
 
 
-def _on_frames(options: argparse.Namespace, names: Sequence[str]) -> "tuple[list[Evaluation], LabeledFrames]":
-    """Say how the user's frames and labels are understood, and score models on them."""
+def _evaluate_on_frames(options: argparse.Namespace, names: Sequence[str]) -> "tuple[list[Evaluation], LabeledFrames]":
+    """Print how the user's frames and labels are interpreted, and evaluate models on them."""
     from crossfade.evaluation.labeled_frames import find_labeled_frames
     from crossfade.pipeline.evaluate import score_labeled
 
@@ -86,19 +88,19 @@ def _on_frames(options: argparse.Namespace, names: Sequence[str]) -> "tuple[list
 
 
 def _write_sheet(labeled: "LabeledFrames", folder: Path) -> None:
-    """Write the sheet of frames with their labels. The scores stand even if the folder cannot be written to."""
+    """Write an image of sample frames with their labels; an unwritable folder only causes a notice."""
     from crossfade.datasets.labeled.overview import SHEET
     from crossfade.io.files import write_png
 
     try:
         write_png(folder / SHEET, labeled.sheet())
     except UserError as error:
-        print(f"no sheet of the labels was written: {error}")
+        print(f"no preview of the labels was written: {error}")
     else:
         print(f"check the labels on {folder / SHEET}")
 
 
-def _on_pair(options: argparse.Namespace, names: Sequence[str]) -> "tuple[list[Evaluation], Sequence[str]]":
+def _evaluate_on_pair(options: argparse.Namespace, names: Sequence[str]) -> "tuple[list[Evaluation], Sequence[str]]":
     """Score models on a pair, and return the results and the classes that are not scored."""
     from crossfade.config.schema import read_params
     from crossfade.pipeline.evaluate import score_folder

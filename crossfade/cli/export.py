@@ -61,7 +61,7 @@ def main(options: argparse.Namespace) -> int:
     print(f"wrote {', '.join(map(str, exported.files))}")
     print(_input_size(model, exported, chosen=bool(options.size or options.int8)))
     if model.steady:
-        print("the model is steady on video, but that blending is not in the graph: it computes what --no-steady does")
+        print("the model uses temporal smoothing, which is not in the graph: the graph predicts as with --no-steady")
     if agreement := exported.agreement:
         worst = min(agreement.iou, key=agreement.iou.__getitem__)
         print(
@@ -69,14 +69,14 @@ def main(options: argparse.Namespace) -> int:
             f"original on {agreement.pixels:.1%} of the pixels, least for '{worst}' (IoU {agreement.iou[worst]:.1%})"
         )
     elif exported.difference is None:
-        print("the form of the graphs was checked; install onnxruntime to compare their output, too")
+        print("the structure of the graphs was checked; install onnxruntime to compare their output, too")
     else:
         print(f"over {exported.frames} frames they differ from the network by {exported.difference:.1e} of its logits")
     return 0
 
 
 def _input_size(model: "Model", exported: "Exported", chosen: bool) -> str:
-    """Say at which size the graph's network takes frames, and when `predict` uses another one."""
+    """Describe the input size of the graph's network, and when `predict` uses another one."""
     from crossfade.data.dataset import fitted_size
 
     if exported.size is None or exported.keeps_aspect:

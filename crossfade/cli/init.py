@@ -20,20 +20,27 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     own.add_argument("--source", type=a_path, metavar="DIR", help="labeled images")
     own.add_argument("--target", type=a_path, metavar="DIR", help="images or videos to adapt to, which need no labels")
     own.add_argument("--classes", type=a_path, metavar="FILE", help="the list of your classes (default: in --source)")
-    own.add_argument("--source-labels", type=a_path, metavar="PATH", help="label images or an export, if elsewhere")
+    own.add_argument(
+        "--source-labels",
+        type=a_path,
+        metavar="PATH",
+        help="label images or a labeling tool's export, if not in --source",
+    )
     own.add_argument("--target-labels", type=a_path, metavar="PATH", help="the same for the target, or none")
-    own.add_argument("--target-classes", metavar="FILE", help="what the target's ids mean, if they differ")
+    own.add_argument(
+        "--target-classes", metavar="FILE", help="the target's label mapping, if its ids differ from the source's"
+    )
 
 
 def main(options: argparse.Namespace) -> int:
-    """Write the project's files and print what was understood and what to type next."""
+    """Write the project's files and print what was found in the data and which command comes next."""
     from crossfade.config.paths import FILE, Paths, write_paths
     from crossfade.config.project import create_project
     from crossfade.pipeline.versions import update_versions
     from crossfade.pipeline.workspace import Workspace
 
     name, text, paths, own = options.experiment, None, Paths(), None
-    if _is_own(options):
+    if _uses_own_data(options):
         own = _plan(options)
         text, paths = own.text, own.paths
     files = create_project(options.folder, name, text)
@@ -58,7 +65,7 @@ def main(options: argparse.Namespace) -> int:
 
 
 def _plan(options: argparse.Namespace) -> "Experiment":
-    """Plan the experiment for the user's own data, check their labels, and print what was understood."""
+    """Plan the experiment for the user's own data, check their labels, and print what was found."""
     from crossfade.config.own_data import Side, plan_experiment
     from crossfade.evaluation.own_domains import check_domains
     from crossfade.pipeline.named_models import load_named_model
@@ -73,7 +80,7 @@ def _plan(options: argparse.Namespace) -> "Experiment":
     return own
 
 
-def _is_own(options: argparse.Namespace) -> bool:
+def _uses_own_data(options: argparse.Namespace) -> bool:
     """Tell whether the project is for data of the user's own; UserError for options that do not go together."""
     from crossfade.config.experiments import DEFAULT
 
@@ -81,7 +88,10 @@ def _is_own(options: argparse.Namespace) -> bool:
     if options.source is None and options.target is None and not given:
         return False
     if options.source is None or options.target is None:
-        raise UserError("your own data have two sides: name labeled images by --source, and others by --target")
+        raise UserError(
+            "your own data need two domains: give labeled images with --source, and the images or videos to adapt to "
+            "with --target"
+        )
     if options.experiment != DEFAULT:
-        raise UserError("--experiment has data of its own: leave it out, or --source and --target")
+        raise UserError("--experiment has data of its own: leave it out, or leave out --source and --target")
     return True

@@ -26,14 +26,14 @@ class Verb:
 
 VERBS = {
     "adapt": Verb("adapt a model to your own videos, which need no labels", "adapt drive.mp4 --out adapted"),
-    "review": Verb("find out which of two models is better by naming a few points", "review adapted"),
+    "review": Verb("find out which of two models is better by labeling a few pixels", "review adapted"),
     "predict": Verb(
-        "segment a video and write it with colored classes", "predict drive.mp4 --model adapted --out overlay.mp4"
+        "segment a video and write it with a color overlay", "predict drive.mp4 --model adapted --out overlay.mp4"
     ),
     "pick": Verb(
         "pick the frames that are most worth labeling, for CVAT or Label Studio", "pick adapted --frames 4 --out picked"
     ),
-    "models": Verb("list the models that --model accepts, and what models are made of", "models"),
+    "models": Verb("list the models that --model accepts, and the available architectures", "models"),
     "init": Verb("create a project, the folder in which experiments run", "init my-project"),
     "update": Verb("bring the files of this project up to date with crossfade", "update"),
     "run": Verb("run all stages of the project in this folder", "run"),
@@ -73,10 +73,10 @@ def main(arguments: Sequence[str] | None = None) -> int:
         Ctrl-C, 141 if the reader of the output has ended.
     """
     words = list(sys.argv[1:] if arguments is None else arguments)
-    return command.run(lambda: _answer(words), "crossfade")
+    return command.run(lambda: _dispatch(words), "crossfade")
 
 
-def _answer(words: Sequence[str]) -> int:
+def _dispatch(words: Sequence[str]) -> int:
     """Print the overview or the version, or parse the options of a verb and run it; returns the exit status."""
     if not words or words[0] in ("-h", "--help"):
         print(overview())
@@ -122,7 +122,7 @@ def verb_parser(name: str) -> Parser:
         allow_abbrev=False,
     )
     _module(name).add_arguments(parser)
-    parser.usage = " ".join([parser.prog, *_required(parser), "[options]"])
+    parser.usage = " ".join([parser.prog, *_required_arguments(parser), "[options]"])
     return parser
 
 
@@ -131,7 +131,7 @@ def _module(name: str) -> Any:
     return importlib.import_module(f"crossfade.cli.{name.replace('-', '_')}")
 
 
-def _required(parser: argparse.ArgumentParser) -> Iterable[str]:
+def _required_arguments(parser: argparse.ArgumentParser) -> Iterable[str]:
     """The arguments that a command needs, as its help shows them."""
     for action in parser._actions:
         value = action.metavar if isinstance(action.metavar, str) else action.dest.upper()

@@ -64,19 +64,23 @@ def add_device(parser: argparse.ArgumentParser) -> None:
 
 def add_steady(parser: argparse.ArgumentParser) -> None:
     """Add --steady and --no-steady, which share a line of the help; without either, `steady` is None."""
-    line = "less flicker (or --no-steady); default: as the model"
+    line = "temporal smoothing, which reduces flicker (or --no-steady); default: the model's setting"
     parser.add_argument("--steady", action="store_true", default=None, help=line)
     parser.add_argument("--no-steady", dest="steady", action="store_false", default=None, help=argparse.SUPPRESS)
 
 
 def add_model_options(parser: argparse.ArgumentParser) -> None:
-    """Add the options that correct what crossfade understood about a model; `read_models` applies them."""
+    """Add the options that override a model's detected preprocessing and classes; `read_models` applies them."""
     parser.add_argument(
         "--size", type=at_least(8), nargs=2, metavar=("H", "W"), help="resize frames to this input size"
     )
-    parser.add_argument("--mean", type=float, nargs="+", metavar="M", help="your model's mean, for colors from 0 to 1")
-    parser.add_argument("--std", type=float, nargs="+", metavar="S", help="its std; each takes 1 or 3 numbers")
-    parser.add_argument("--bgr", action="store_true", default=None, help="your model expects blue first, like OpenCV")
+    parser.add_argument(
+        "--mean", type=float, nargs="+", metavar="M", help="your model's normalization mean, for colors from 0 to 1"
+    )
+    parser.add_argument(
+        "--std", type=float, nargs="+", metavar="S", help="its standard deviation; each takes 1 or 3 numbers"
+    )
+    parser.add_argument("--bgr", action="store_true", default=None, help="your model expects BGR input, like OpenCV")
     parser.add_argument("--classes", nargs="+", metavar="NAME", help="the names of your model's classes, in order")
 
 
@@ -95,9 +99,9 @@ def read_models(options: argparse.Namespace, *names: str | None) -> "list[Model 
 
 
 def read_models(options: argparse.Namespace, *names: str | None) -> "list[Model] | list[Model | None]":
-    """Load the models of a command, and print what was understood about each; a name that is None gives None.
+    """Load the models of a command, and print the detected settings of each; a name that is None gives None.
 
-    The options of `add_model_options` correct the first model. The others take them only for what they would assume.
+    The options of `add_model_options` apply to the first model, and to the others only in place of assumed settings.
     """
     from crossfade.models.understood import origins_of, understood
     from crossfade.pipeline.named_models import load_named_model, own_source
@@ -122,7 +126,7 @@ def read_models(options: argparse.Namespace, *names: str | None) -> "list[Model]
 
 
 def read_model_folders(options: argparse.Namespace, copies: Path, *names: str) -> list[Path]:
-    """Load the models called `names`, print what was understood, and return a model folder for each.
+    """Load the models called `names`, print their detected settings, and return a model folder for each.
 
     Models of other libraries are converted into folders below `copies`.
     """
@@ -147,9 +151,9 @@ def add_runtime(parser: argparse.ArgumentParser) -> None:
 
 
 def runtime_of(options: argparse.Namespace) -> "Runtime":
-    """The runtime of a training. On a CPU no process reads ahead, because the training itself needs all cores.
+    """Build a training's `Runtime`. On a CPU it has no data loader workers, because the training needs all cores.
 
-    On GPUs, the reading processes are shared out among the trainings' processes on this machine, and between source and
+    On GPUs, the workers are divided among the training processes on this machine, and between the source and the
     target.
     """
     from crossfade.device import choose_device

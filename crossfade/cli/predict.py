@@ -30,7 +30,9 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         metavar="OUT.mp4",
         help="the video to write; or a stream such as udp://…, or - for standard output",
     )
-    parser.add_argument("--beside", metavar="MODEL", help="a second model, shown at the lower right of a diagonal")
+    parser.add_argument(
+        "--beside", metavar="MODEL", help="a second model, shown in the lower right half of a split screen"
+    )
     parser.add_argument("--labels", type=a_path, metavar="DIR", help="also write class ids, a PNG per frame")
     parser.add_argument(
         "--optical-flow",
@@ -39,9 +41,16 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         help="dis, farneback or none; default: dis if used",
     )
     add_steady(parser)
-    parser.add_argument("--flip", action="store_true", help="average with flipped frames, which takes twice the time")
     parser.add_argument(
-        "--scales", type=float, nargs="+", default=[1.0], metavar="S", help="average over sizes, such as 0.75 1 1.5"
+        "--flip", action="store_true", help="test-time augmentation with flipped frames, which takes twice the time"
+    )
+    parser.add_argument(
+        "--scales",
+        type=float,
+        nargs="+",
+        default=[1.0],
+        metavar="S",
+        help="multi-scale inference with these factors, such as 0.75 1 1.5",
     )
     parser.add_argument(
         "--runtime",
@@ -55,7 +64,10 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         help="skip frames of live video when the network is behind; default: yes, unless it is a recording",
     )
     parser.add_argument(
-        "--reconnect", type=float, metavar="SECONDS", help="how long to reopen a broken stream, or inf; default: 30"
+        "--reconnect",
+        type=float,
+        metavar="SECONDS",
+        help="how long to try to reconnect to a stream, or inf; default: 30",
     )
     parser.add_argument("--rate", type=float, help="frames per second; default: as VIDEO")
     parser.add_argument("--browser", action="store_true", help="write VP9 for web browsers (slower)")

@@ -19,8 +19,8 @@ if TYPE_CHECKING:
     from crossfade.review.predictions import Predictions
     from crossfade.review.session import Review
 
-FRAMES, MOST_FRAMES = 24, 200
-RATE = 12.0
+DEFAULT_FRAMES, MAX_FRAMES = 24, 200
+FRAME_RATE = 12.0
 """The frames per second at which other footage is read."""
 
 
@@ -29,9 +29,13 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("model", metavar="MODEL", help="a result of crossfade adapt, or any model")
     parser.add_argument("videos", nargs="*", metavar="VIDEO", help="default: the frames that adapt held out")
     parser.add_argument("--beside", metavar="MODEL", help="the model to compare with; default: the source model")
-    parser.add_argument("--out", type=a_path, metavar="DIR", help="for VIDEO or --beside; default: review")
-    parser.add_argument("--frames", type=at_least(1), help=f"how many frames of the videos; default: {FRAMES}")
-    parser.add_argument("--keep", type=one_of("adapted", "source"), help="keep adapted or source, without a review")
+    parser.add_argument(
+        "--out", type=a_path, metavar="DIR", help="the review's folder, with VIDEO or --beside; default: review"
+    )
+    parser.add_argument("--frames", type=at_least(1), help=f"how many frames of the videos; default: {DEFAULT_FRAMES}")
+    parser.add_argument(
+        "--keep", type=one_of("adapted", "source"), help="keep the adapted or the source model, without a review"
+    )
     parser.add_argument("--port", type=at_least(0), default=0, help="default: any free port")
     add_model_options(parser)
     add_device(parser)
@@ -68,8 +72,8 @@ def _check(options: argparse.Namespace, is_result: bool, is_own: bool) -> None:
     """Refuse options that do not go together."""
     if not is_result and not (options.videos and options.beside):
         raise UserError(
-            f"{options.model} is no finished result of this version's crossfade adapt: run that (again), or name the "
-            "videos and the model to compare with, as in crossfade review MODEL VIDEO --beside MODEL"
+            f"{options.model} is not a finished result of this version's crossfade adapt: run that command, or name "
+            "the videos and the model to compare with, as in crossfade review MODEL VIDEO --beside MODEL"
         )
     if options.keep is not None and not is_own:
         raise UserError("--keep chooses between the two models of an adaptation: leave out the videos and --beside")
@@ -77,8 +81,8 @@ def _check(options: argparse.Namespace, is_result: bool, is_own: bool) -> None:
         raise UserError(f"the review of an adaptation is saved in {options.model} itself: leave out --out")
     if options.frames is not None and not options.videos:
         raise UserError("--frames counts frames of the videos that you name: name some, or leave it out")
-    if (options.frames or FRAMES) > MOST_FRAMES:
-        raise UserError(f"--frames is {options.frames}, and at most {MOST_FRAMES} frames can be reviewed")
+    if (options.frames or DEFAULT_FRAMES) > MAX_FRAMES:
+        raise UserError(f"--frames is {options.frames}, and at most {MAX_FRAMES} frames can be reviewed")
 
 
 def _predict(options: argparse.Namespace, result: Path | None, out: Path) -> "Predictions":
@@ -96,7 +100,7 @@ def _predict(options: argparse.Namespace, result: Path | None, out: Path) -> "Pr
         videos, left_out = open_videos(options.videos)
         for sentence in left_out:
             print(sentence)
-        moments, rate = spread_moments([*videos.items()], options.frames or FRAMES, RATE), RATE
+        moments, rate = spread_moments([*videos.items()], options.frames or DEFAULT_FRAMES, FRAME_RATE), FRAME_RATE
     else:
         assert result is not None
         held_out = Predictions.load(result / PREDICTIONS)

@@ -19,11 +19,11 @@ def main(options: argparse.Namespace) -> int:
     update_versions(Workspace())
     many, few = f"{len(update.written)} files", " and ".join(update.written)
     written = f"updated {few if len(update.written) < 3 else many}" if update.written else "every file was up to date"
-    kept = f", kept {', '.join(update.kept)} as you have changed {_them(update.kept)}" if update.kept else ""
-    compare = f"merge what you need from {', '.join(update.beside)}, delete {_them(update.beside)}, and "
+    kept = f", kept {', '.join(update.kept)} as you have changed {_pronoun(update.kept)}" if update.kept else ""
+    compare = f"merge what you need from {', '.join(update.beside)}, delete {_pronoun(update.beside)}, and "
     print(f"{written}{kept}: {compare if update.beside else ''}type crossfade run")
     return 0
 
 
-def _them(files: Sequence[str]) -> str:
+def _pronoun(files: Sequence[str]) -> str:
     return "it" if len(files) == 1 else "them"

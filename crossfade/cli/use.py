@@ -111,24 +111,24 @@ def _entry(data_set: str, section: Mapping[str, Any], values: Sequence[str]) -> 
 
     keys = location_keys(data_set_fields(section))
     if "videos" in keys:
-        videos = [_stored(value) for value in values]
+        videos = [_normalize_path(value) for value in values]
         entry = {"videos": videos[0] if len(videos) == 1 else videos}
         return entry | {"found": listing({**section, **entry})}
     if not keys:
         raise UserError(f"data set '{data_set}' is rendered and takes no path: remove {data_set}=…")
     paths = [expanded(value) for value in values]
     if len(paths) == 1 and values[0] and paths[0].is_dir():
-        return {"root": _stored(values[0])}
+        return {"root": _normalize_path(values[0])}
     for value, path in zip(values, paths, strict=True):
         if not path.is_file():
             raise UserError(
                 f"there is no folder or archive '{value}' for data set '{data_set}': give one folder "
                 f"({data_set}=PATH), or all archives, each as {data_set}=FILE"
             )
-    return {"archives": [_stored(value) for value in values]}
+    return {"archives": [_normalize_path(value) for value in values]}
 
 
-def _stored(value: str) -> str:
+def _normalize_path(value: str) -> str:
     """Normalize a path or glob for paths.yaml: relative if it is inside the project, and absolute otherwise."""
     value.encode()  # raises for a name that is not UTF-8, which a YAML file cannot hold
     path = Path(os.path.abspath(expanded(value)))  # noqa: PTH100 (keeps links and patterns as they are)

@@ -42,12 +42,12 @@ def with_originals(section: Any, folder: Path) -> Any:
     if not isinstance(section, dict):
         return section
     paths = IN_ROOT if "root" in section else OTHERS
-    return {key: _located(v, folder) if key in paths else with_originals(v, folder) for key, v in section.items()}
+    return {key: _locate(v, folder) if key in paths else with_originals(v, folder) for key, v in section.items()}
 
 
-def _located(value: Any, folder: Path) -> Any:
+def _locate(value: Any, folder: Path) -> Any:
     if isinstance(value, list):
-        return [_located(each, folder) for each in value]
+        return [_locate(each, folder) for each in value]
     return value if not isinstance(value, str) else str(in_original(value, folder) or value)
 
 

@@ -31,10 +31,10 @@ class _Loader(yaml.SafeLoader):
 
     def construct_document(self, node: yaml.Node) -> Any:
         """Construct the document; raises UserError if its aliases (`*name`) expand to too many values."""
-        if _written_out(node, {}) > MOST_VALUES:
+        if _count_expanded_values(node, {}) > MOST_VALUES:
             raise UserError(
-                f"with every alias (*name) written out, there are more than {MOST_VALUES:,} values: use fewer aliases "
-                "within what other aliases repeat"
+                f"with every alias (*name) expanded, there are more than {MOST_VALUES:,} values: use fewer nested "
+                "aliases"
             )
         return super().construct_document(node)
 
@@ -70,8 +70,8 @@ class _Loader(yaml.SafeLoader):
         text = self.construct_scalar(node)
         if _AMBIGUOUS.match(text):
             raise UserError(
-                f"line {node.start_mark.line + 1}: programs read {text} as different numbers: write it without leading "
-                "zeros and colons, or in quotes if it is a name"
+                f"line {node.start_mark.line + 1}: YAML parsers read {text} as different numbers: write it without "
+                "leading zeros and colons, or in quotes if it is a name"
             )
         value: int | float = self.construct_yaml_int(node) if node.tag == _INT else self.construct_yaml_float(node)
         return value
@@ -81,14 +81,14 @@ MOST_VALUES = 100_000
 """Maximum number of values in a file; a few lines of nested aliases can expand to more than fits into memory."""
 
 
-def _written_out(node: yaml.Node, known: dict[int, float]) -> float:
+def _count_expanded_values(node: yaml.Node, known: dict[int, float]) -> float:
     """Count a node's values with all aliases expanded; the count is infinite if an alias contains itself."""
     if isinstance(node, yaml.ScalarNode):
         return 1
     if id(node) not in known:
         known[id(node)] = math.inf
         parts = chain.from_iterable(node.value) if isinstance(node, yaml.MappingNode) else node.value
-        known[id(node)] = 1 + sum(_written_out(part, known) for part in parts)
+        known[id(node)] = 1 + sum(_count_expanded_values(part, known) for part in parts)
     return known[id(node)]
 
 

@@ -38,17 +38,17 @@ from crossfade.errors import UserError, error_context
 
 TEMPLATE = Path(__file__).with_name("own_data.yaml")
 SIZE = (384, 512)
-"""Height and width of 4:3 frames; other frames have as many pixels. Trainings read crops of half these sides."""
-STREET = {
-    "network": "{start: street-lite0}   # pretrained on rendered towns, which show all of your classes",
+"""The input size (H, W) for 4:3 frames; other frames get as many pixels. Training crops have half these sides."""
+STREET_SETTINGS = {
+    "network": "{start: street-lite0}   # pretrained on synthetic street scenes, which show all of your classes",
     "method": ", batch_norm: {statistics: source, student: fixed}",
     "steps": 60,
     "lr": "2.0e-4",
     "student_lr": "4.0e-4",
     "start_share": 0.3,
 }
-"""Where the model that comes with crossfade knows every class, it is fine-tuned gently, so that it stays general."""
-OTHER = {
+"""Settings if street-lite0 knows every class: it is fine-tuned at a low learning rate, so that it stays general."""
+IMAGENET_SETTINGS = {
     "network": """
     kind: deeplab
     encoder: tf_efficientnet_lite0
@@ -62,19 +62,19 @@ OTHER = {
     "student_lr": "1.0e-3",
     "start_share": 0.0,
 }
-"""Otherwise the network starts from ImageNet weights, and its student has little to keep of the source model."""
+"""Settings for other classes: training starts from ImageNet weights, without interpolation with the source model."""
 ORACLE = """\
   oracle:              # learns from the labels of the target's split "train": the upper bound
     network: lite0
     method: {name: supervised, domain: target}
 """
 FRAMES = (96, 200)
-"""Images of the target in a split: fewest and most; fewer if they are large, since optical flow takes longer then."""
+"""Minimum and maximum number of target images per split; large images get fewer, as their optical flow is slow."""
 LARGE = 480 * 640
-"""Pixels from which on images count as large."""
+"""The number of pixels above which an image counts as large."""
 SAMPLE = 24
 """Number of labels of each domain that are read."""
-CHECKED = 2000
+MAX_ORIENTATION_CHECKS = 2000
 """Largest number of labeled photos of a domain whose orientation is looked up."""
 
 
@@ -85,8 +85,8 @@ class Side:
     Attributes:
         root: the folder of its images or videos.
         labels: its label images or an export, if they are not found below `root`; False: it has none.
-        table: what their ids mean, like the key `table` of the data set, except that a file is relative to the current
-            folder; None: the list of classes says it.
+        table: their label mapping, like the key `table` of the data set, except that a file is relative to the current
+            folder; None: the ids of the class list.
     """
 
     root: Path
@@ -95,7 +95,7 @@ class Side:
 
     @property
     def section(self) -> dict[str, Any]:
-        """Its keys in params.yaml, with paths as seen from the root."""
+        """Return the data set's keys in params.yaml, with paths relative to `root`."""
         root = existing_folder(self.root, "--source and --target")
         keys: dict[str, Any] = {}
         if self.labels is not None:
@@ -112,7 +112,7 @@ class Experiment(NamedTuple):
     Attributes:
         text: its params.yaml.
         paths: the entries of its paths.yaml.
-        sentences: what was understood and what was assumed.
+        sentences: the lines to print about what was found and what was assumed.
         sheet: a picture of some frames with their labels, (H, W, 3) uint8.
         street_space: the classes, if any of them occurs in a street, so that a street model can check the labels.
         source: examples of the source, and their reader.
@@ -128,8 +128,8 @@ class Experiment(NamedTuple):
     assumed_target: tuple[Sequence[Example], LabelReader] | None
 
 
-class _Found(NamedTuple):
-    """What one domain has: the (H, W) of its frames, its splits, examples, their reader if it has labels, and notes."""
+class _DomainSummary(NamedTuple):
+    """A summary of one domain: the (H, W) of its frames, its splits, examples, their label reader, and notes."""
 
     size: tuple[int, int]
     splits: tuple[str, ...]
@@ -152,36 +152,38 @@ def plan_experiment(source: Side, target: Side, classes: Path | None) -> Experim
         UserError: something is missing, or labels and classes do not fit.
     """
     sections = {"source": source.section, "target": target.section}
-    known = _look("source", source)
+    known = _inspect_domain("source", source)
     if known.reader is None:
         reasons = "".join(f" ({note})" for note in known.notes[1:])
         raise UserError(
-            f"there are no labels in {source.root}{reasons}: name their folder or export by --source-labels, or put "
-            "PNGs with the images' names into labels/ there"
+            f"there are no labels in {source.root}{reasons}: give their folder or a labeling tool's export with "
+            "--source-labels, or put PNGs with the images' names into labels/ there"
         )
     listed, file = _classes(source, known.reader, classes)
     space = listed.label_space(OWN)
-    also = _also(target, space, file)
+    also = _target_synonyms(target, space, file)
     space = _with_names(space, also)
     synonyms = street_synonyms(space)
     space = _with_names(space, synonyms)
     street = [name for name, parts in zip(space.classes, street_classes(space), strict=True) if parts]
-    said = _understood("source", known, space)
-    found = _look("target", target)
-    said += _understood("target", found, space)
+    said = _describe_domain("source", known, space)
+    found = _inspect_domain("target", target)
+    said += _describe_domain("target", found, space)
     size = fitted_size(found.size, SIZE)
     values = {
         "size": [*size],
         "crop": [side // 2 for side in size],
-        **(STREET if len(street) == len(space.classes) else OTHER),
+        **(STREET_SETTINGS if len(street) == len(space.classes) else IMAGENET_SETTINGS),
         "frames": max(FRAMES[0], min(FRAMES[1], FRAMES[1] * LARGE // (found.size[0] * found.size[1]))),
         "scored": "" if "val" in found.splits else ", evaluate_on: test",
         "oracle": ORACLE if found.reader else "",
-        "classes": "\n".join(f"      - {_flow(entry)}" for entry in _entries(space)),
-        "ignored": _flow([k for table in (space.tables[OWN], space.also) for k, to in table.items() if to == IGNORE]),
+        "classes": "\n".join(f"      - {_inline_yaml(entry)}" for entry in _entries(space)),
+        "ignored": _inline_yaml(
+            [k for table in (space.tables[OWN], space.also) for k, to in table.items() if to == IGNORE]
+        ),
     }
     for name, section in sections.items():
-        values[name] = "".join(f", {_flow({key: value})[1:-1]}" for key, value in section.items())
+        values[name] = "".join(f", {_inline_yaml({key: value})[1:-1]}" for key, value in section.items())
     text = Template(TEMPLATE.read_text(encoding="utf-8")).substitute(values).replace(": \n", ":\n")
     paths: Paths = {name: {"root": str(side.root.resolve())} for name, side in (("source", source), ("target", target))}
     check_params(text, paths)
@@ -190,10 +192,10 @@ def plan_experiment(source: Side, target: Side, classes: Path | None) -> Experim
     present = space.table(known.reader.labels)[np.flatnonzero(np.sum([e.counts for e in known.examples], 0))]
     if absent := [name for k, name in enumerate(space.classes) if k not in present]:
         said.append(
-            f"not in the labels of the source that were looked at: {', '.join(absent)}; where these should be, "
-            "correct the ids in the list of classes (255 is ignored unless a class has it)"
+            f"absent from the sampled source labels: {', '.join(absent)}; if these classes should occur, correct their "
+            "ids in the class list (255 is ignored unless a class has it)"
         )
-    said.append(_towns_sentence(space, street, synonyms))
+    said.append(_describe_synthetic_source(space, street, synonyms))
     assumed = None
     if found.reader is None:
         said.append(
@@ -220,7 +222,7 @@ def _classes(source: Side, reader: LabelReader, given: Path | None) -> tuple[Cla
     file = given or (source.labels and find_classes(source.labels)) or find_classes(source.root)
     if not file:
         raise UserError(
-            f"no file in {source.root} lists the classes: name one, with a class in each line, by --classes"
+            f"no file in {source.root} lists the classes: give a file with one class per line with --classes"
         )
     return read_classes(file), file
 
@@ -230,19 +232,22 @@ def _with_names(space: LabelSpace, names: Mapping[str, str]) -> LabelSpace:
     return replace(space, also={**space.also, **{plain(name): space.classes.index(own) for name, own in names.items()}})
 
 
-def _towns_sentence(space: LabelSpace, street: Sequence[str], synonyms: Mapping[str, str]) -> str:
-    """Say what crossfade's rendered towns add to the source, given the classes that they show."""
+def _describe_synthetic_source(space: LabelSpace, street: Sequence[str], synonyms: Mapping[str, str]) -> str:
+    """Describe how synthetic street scenes supplement the source, given the classes that they show."""
     if not street:
-        return "no class has the name of a street's, so the teacher learns from your source alone"
+        return "none of your classes is a street scene class, so the teacher is trained on your source alone"
     meant = ", ".join(f"{name} as {own}" for name, own in synonyms.items())
     if len(street) == len(space.classes):
-        joined = "rendered towns show all classes: they join the teacher's source, and networks start from street-lite0"
+        joined = (
+            "synthetic street scenes show all classes: the teacher is also trained on them, and networks start from "
+            "street-lite0"
+        )
     else:
-        joined = f"rendered towns show {', '.join(street)}: they join the teacher's source"
+        joined = f"synthetic street scenes show {', '.join(street)}: the teacher is also trained on them"
     return joined + (f" (they count {meant}; see `also` in params.yaml)" if meant else "")
 
 
-def _also(target: Side, space: LabelSpace, file: Path) -> dict[str, str]:
+def _target_synonyms(target: Side, space: LabelSpace, file: Path) -> dict[str, str]:
     """Return {class of the target's labels: the user's class that is its synonym in a built-in label space}."""
     if target.table is None:
         return {}
@@ -253,13 +258,13 @@ def _also(target: Side, space: LabelSpace, file: Path) -> dict[str, str]:
     unknown = [name for name, own in also.items() if own is None]
     if unknown:
         raise UserError(
-            f"the labels of the target have classes that {file} lacks ({', '.join(unknown)}): add them there behind a "
-            f"class of yours, as in `{space.classes[0]} = {unknown[0]}`, or as in `ignored = {unknown[0]}`"
+            f"the labels of the target have classes that {file} lacks ({', '.join(unknown)}): map each to one of your "
+            f"classes there, as in `{space.classes[0]} = {unknown[0]}`, or ignore it, as in `ignored = {unknown[0]}`"
         )
     return {name: own for name, own in also.items() if own is not None}
 
 
-def _look(name: str, side: Side) -> _Found:
+def _inspect_domain(name: str, side: Side) -> _DomainSummary:
     """Find the frames and labels of one domain, and read some of them."""
     config = OwnFolderConfig.model_validate({"root": str(side.root), "frames": SAMPLE, **side.section})
     with error_context(name):
@@ -278,13 +283,15 @@ def _look(name: str, side: Side) -> _Found:
             firsts = (frame for source in spread_evenly(opened.sources, SHOWN) for _, _, frame in source.picked({0}))
             frames = [Example.of("first frame of a video", frame) for frame in firsts]
         if not labels:
-            return _Found(size, splits, frames, None, notes)
-        reader = LabelReader(spread_evenly(labels, CHECKED), id_table(config))
-        return _Found(size, splits, read_examples(labels, reader, SAMPLE), reader, [*notes, *reader.sentences()])
+            return _DomainSummary(size, splits, frames, None, notes)
+        reader = LabelReader(spread_evenly(labels, MAX_ORIENTATION_CHECKS), id_table(config))
+        return _DomainSummary(
+            size, splits, read_examples(labels, reader, SAMPLE), reader, [*notes, *reader.sentences()]
+        )
 
 
-def _understood(name: str, found: _Found, space: LabelSpace) -> list[str]:
-    """Say what one domain holds, and which id is which class; UserError if its labels do not fit the classes."""
+def _describe_domain(name: str, found: _DomainSummary, space: LabelSpace) -> list[str]:
+    """Describe one domain's data and label mapping; raises UserError if its labels do not fit the classes."""
     try:
         mapping = [] if found.reader is None else mapping_lines(found.examples, found.reader, space)
     except UserError as error:
@@ -303,6 +310,6 @@ def _entries(space: LabelSpace) -> Iterator[dict[str, Any]]:
         yield entry | ({"also": others} if others else {})
 
 
-def _flow(value: Any) -> str:
+def _inline_yaml(value: Any) -> str:
     """Write a value as YAML in one line."""
     return yaml.safe_dump(value, default_flow_style=True, allow_unicode=True, sort_keys=False, width=1 << 20).strip()

@@ -25,7 +25,7 @@ teachers:              # teachers write pseudo-labels for the target before a re
     encoder: dinov2-base   # on a GPU, with the values "for real" below: dinov2-large
     optional: true     # if it cannot be downloaded, fall back to dinov2-small, then to the source model
     source_frames: 12  # for real: 400
-    towns: 12          # rendered ones, if classes have the names of a street's; for real: 400
+    towns: 12          # synthetic street scenes, used if your classes occur in them; for real: 400
     frames: 32         # number of target frames to pseudo-label, chosen for diversity; for real: 300
     refine: {edges: 5, spatial_prior: 0.0}
 
@@ -78,7 +78,7 @@ recipes:
   adabn_half:          # AdaBN that blends source and target BatchNorm statistics equally
     network: lite0
     method: {name: adabn, batch_norm: {statistics: blend}}
-  self_training:       # learns from its own labels of the target
+  self_training:       # online self-training on the pseudo-labels of an EMA teacher
     network: lite0
     method: {name: self_training, teacher: {decay: 0.97}}
 $oracle

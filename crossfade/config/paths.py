@@ -107,7 +107,7 @@ def with_path(name: str, section: Mapping[str, Any], fields: Iterable[str], path
         warn_once(
             f"{place} is ignored, because paths.yaml says where the data are: remove it"
             if entry
-            else f"{place} still works, but its place is paths.yaml: type crossfade use {name}=PATH, and remove it here"
+            else f"{place} still works, but belongs in paths.yaml: run crossfade use {name}=PATH, and remove it here"
         )
     rest = {key: value for key, value in section.items() if key not in known}
     default: dict[str, Any] = {known[0]: f"data/{name}"} if known else {}

@@ -73,7 +73,7 @@ def update_project(folder: Path) -> Update:
             "init DIR"
         )
     if folder.resolve() == CHECKOUT:
-        raise UserError(f"{CHECKOUT} is the source of crossfade, which git updates: type git pull")
+        raise UserError(f"{CHECKOUT} is the source checkout of crossfade: update it with git pull")
     before = read_json(folder / RECORD if (folder / RECORD).is_file() else RELEASED)
     sources = {name.as_posix(): source for name, source in _project_files()}
     update = Update()

@@ -407,7 +407,9 @@ def _check_references(params: Params) -> None:
         _check_network(f"networks.{name}", network)
     method = params.pretraining.method
     if method.name != "supervised" or getattr(method, "domain", None) != "source":
-        raise UserError("pretraining.method is {name: supervised, domain: source}: put other methods into `recipes`")
+        raise UserError(
+            "pretraining.method must be {name: supervised, domain: source}: put other methods into `recipes`"
+        )
     for name, recipe in params.recipes.items():
         _check_recipe(params, f"recipes.{name}", recipe)
         teacher = recipe.method.other_teacher
@@ -419,8 +421,8 @@ def _check_references(params: Params) -> None:
     for k, continued in enumerate(params.continued):
         where = f"continued[{k}]"
         if continued.start not in params.recipes and continued.start in params.recipe_names:
-            raise UserError(f"{where}.start: '{continued.start}' is continued itself: name one of `recipes`")
-        _known(f"recipe ({where}.start)", continued.start, params.recipes)
+            raise UserError(f"{where}.start: '{continued.start}' is itself a continued recipe: name one of `recipes`")
+        _check_known(f"recipe ({where}.start)", continued.start, params.recipes)
         if params.recipe_names.count(continued.name) > 1:
             raise UserError(f"{where}.name: there is a recipe '{continued.name}' already; choose another name")
         if continued.continues and continued.network != params.recipes[continued.start].network:
@@ -449,7 +451,7 @@ def _check_names(params: Params) -> None:
 def _check_data_sets(params: Params) -> None:
     for name, pair in params.pairs.items():
         for data_set in pair.data_sets:
-            _known(f"data set (pairs.{name})", data_set, params.data_sets)
+            _check_known(f"data set (pairs.{name})", data_set, params.data_sets)
             config = params.data_sets[data_set]
             with error_context(f"data_sets.{data_set}"):
                 data_set_spec(vars(config)).check_classes(config, pair.space)
@@ -476,7 +478,7 @@ def _check_without_source(params: Params, pair: str) -> None:
 
 
 def _check_network(where: str, network: Network) -> None:
-    _known(f"network kind ({where}.kind)", network.kind, FRAME_MODELS)
+    _check_known(f"network kind ({where}.kind)", network.kind, FRAME_MODELS)
     config = FRAME_MODELS[network.kind].config_class
     for key in network.arguments:
         if key not in config.model_fields:
@@ -486,13 +488,13 @@ def _check_network(where: str, network: Network) -> None:
     method = TEMPORAL_MODULES[network.temporal.kind].trained_by
     if method is not None and network.start is None:
         raise UserError(
-            f"{where}.temporal: '{network.temporal.kind}' comes after pretraining: make it the key `temporal` of a "
-            f"recipe whose method is {method}"
+            f"{where}.temporal: '{network.temporal.kind}' can only be added after pretraining: make it the key "
+            f"`temporal` of a recipe whose method is {method}"
         )
 
 
 def _check_temporal(where: str, temporal: TemporalModuleConfig) -> None:
-    _known(f"temporal module ({where})", temporal.kind, TEMPORAL_MODULES)
+    _check_known(f"temporal module ({where})", temporal.kind, TEMPORAL_MODULES)
     known = list(TEMPORAL_MODULES[temporal.kind].config_class.model_fields)
     for key in temporal.arguments:
         if key not in known:
@@ -501,10 +503,10 @@ def _check_temporal(where: str, temporal: TemporalModuleConfig) -> None:
 
 
 def _check_recipe(params: Params, where: str, recipe: Recipe) -> None:
-    _known(f"network ({where}.network)", recipe.network, params.networks)
+    _check_known(f"network ({where}.network)", recipe.network, params.networks)
     teacher = recipe.method.other_teacher
     if teacher is not None and teacher.name is not None:
-        _known(f"teacher ({where}.method.teacher.name)", teacher.name, params.teachers)
+        _check_known(f"teacher ({where}.method.teacher.name)", teacher.name, params.teachers)
     start = params.start_of(recipe)
     if recipe.temporal is not None:
         own = TemporalModuleConfig() if start is not None else params.networks[recipe.network].temporal
@@ -516,7 +518,7 @@ def _check_recipe(params: Params, where: str, recipe: Recipe) -> None:
         raise UserError(f"{where}.train_labels: this recipe has no training steps and uses no labels; remove it")
     before = params.networks[recipe.network].temporal if start is None else params.temporal_of(start)
     if TEMPORAL_MODULES[kind].trained_by is not None and before.kind != kind and training.steps == 0:
-        raise UserError(f"{where}.training.steps: 0 would leave the temporal module '{kind}' untrained; give it some")
+        raise UserError(f"{where}.training.steps: 0 would leave the temporal module '{kind}' untrained; set it above 0")
 
 
 def _check_added_module(where: str, recipe: Recipe, added: TemporalModuleConfig, own: TemporalModuleConfig) -> None:
@@ -549,7 +551,7 @@ def _check_trainable(where: str, method: str, kind: str) -> None:
         )
 
 
-def _known(what: str, name: str, known: Iterable[str]) -> None:
+def _check_known(what: str, name: str, known: Iterable[str]) -> None:
     if name not in known:
         raise unknown_name(what, name, known)
 

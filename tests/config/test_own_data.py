@@ -59,8 +59,8 @@ def test_from_folders_to_a_pair(here, capsys):
 
 def test_towns_join_the_source_as_far_as_classes_have_the_names_of_a_street(here, capsys):
     for names, said, start in (
-        ("1 melt\n2 slag\n7 wall_of_the_ladle", "the teacher learns from your source alone", None),
-        ("1 ground\n2 plants\n7 sky", "rendered towns show sky: they join the teacher's source", None),
+        ("1 melt\n2 slag\n7 wall_of_the_ladle", "the teacher is trained on your source alone", None),
+        ("1 ground\n2 plants\n7 sky", "synthetic street scenes show sky: the teacher is also trained on them", None),
         ("1 road\n2 tree\n7 sky", "start from street-lite0 (they count vegetation as tree", "street-lite0"),
     ):
         (here / "classes.txt").write_text(f"0 void\n{names}\n")
@@ -100,11 +100,11 @@ def test_masks_in_black_and_white(here, capsys):
         write_png(here / f"sim/labels/{k}.png", np.where(IDS == 1, 255, 0).astype(np.uint8))
     (here / "classes.txt").write_text("background\nroad\n")
     assert init() == 0
-    assert "not in the labels of the source that were looked at: road; where" in capsys.readouterr().out
+    assert "absent from the sampled source labels: road; if" in capsys.readouterr().out
     (here / "classes.txt").write_text("0 background\n255 road\n")
     assert main(["init", "black & white", "--source", "sim", "--target", "drives", "--classes", "classes.txt"]) == 0
     said = capsys.readouterr().out
-    assert "not in the labels" not in said
+    assert "absent from the sampled" not in said
     assert "cd 'black & white' && crossfade run" in said
 
 
@@ -142,4 +142,4 @@ def test_what_does_not_fit_is_refused_before_anything_is_written(here, capsys):
         file.rename(file.with_name(f"x{file.name}"))
     assert "none of 6 images has a label of its name" in refused()
     assert main(["init", "mine", "--source", "sim"]) == 2
-    assert "have two sides" in capsys.readouterr().err
+    assert "need two domains" in capsys.readouterr().err

@@ -74,7 +74,7 @@ def test_a_path_in_params_yaml_counts_until_paths_yaml_has_one(caplog):
     warn_once.cache_clear()
     section = {"kind": "camvid", "root": "/old", "archives": ["a.zip"]}
     assert with_path("mine", section, FIELDS, {"mine": {}}) == section
-    assert "data_sets.mine.root still works, but its place is paths.yaml: type crossfade use mine=PATH" in caplog.text
+    assert "data_sets.mine.root still works, but belongs in paths.yaml: run crossfade use mine=PATH" in caplog.text
     assert with_path("mine", section, FIELDS, {"mine": {"root": "/new"}}) == {"kind": "camvid", "root": "/new"}
     assert "data_sets.mine.root is ignored" in caplog.text
 

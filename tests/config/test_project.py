@@ -64,7 +64,7 @@ def test_an_interrupted_update_is_completed(library, tmp_path):
 def test_only_a_project_is_updated(tmp_path):
     with pytest.raises(UserError, match=r"there is no dvc.yaml in .*: change to the project's folder"):
         update_project(tmp_path)
-    with pytest.raises(UserError, match="is the source of crossfade, which git updates"):
+    with pytest.raises(UserError, match="is the source checkout of crossfade: update it with git pull"):
         update_project(project.CHECKOUT)
 
 

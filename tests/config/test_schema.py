@@ -53,7 +53,7 @@ MISTAKES = {
     "accelerator": (lambda p: p["recipes"]["stcl"].update(temporal="davss"), "recipes.stcl.method to it"),
     "pretrained_accelerator": (
         lambda p: p["networks"]["lite0"].update(temporal="davss"),
-        "lite0.temporal: 'davss' comes after pretraining",
+        "lite0.temporal: 'davss' can only be added after pretraining",
     ),
     "temporal_key": (
         lambda p: p["recipes"]["stcl"].update(temporal={"kind": "davss", "intervall": 2}),
@@ -81,7 +81,7 @@ MISTAKES = {
     "size": (lambda p: p["pairs"]["street"].update(size=[0, -3]), "pairs.street.size.0"),
     "pretraining": (
         lambda p: p["pretraining"]["method"].update(domain="target"),
-        "pretraining.method is {name",
+        "pretraining.method must be {name",
     ),
     "no_seed": (lambda p: p.update(seeds=[]), "seeds"),
     "gaps": (
@@ -150,8 +150,8 @@ def multiplied(four_times):
     [
         ("lr: .inf", "line 1: .inf is not a finite number"),
         ("lr: 1.0e+999", "1.0e+999 is not a finite number"),
-        ("a: 1\nsteps: 0300", "line 2: programs read 0300 as different numbers"),
-        ("size: 12:30", "programs read 12:30 as different numbers"),
+        ("a: 1\nsteps: 0300", "line 2: YAML parsers read 0300 as different numbers"),
+        ("size: 12:30", "YAML parsers read 12:30 as different numbers"),
         ('name: "a\\0b"', "a character that is not text"),
         ('name: "stra\\uDCDFe.mp4"', "a character that is not text"),
         ("a: \0", "is not valid YAML"),
@@ -269,7 +269,7 @@ def test_a_recipe_can_continue_another(tmp_path):
     assert params.recipe_names[-1] == "stcl_then"
     assert params.training_of("stcl_then") == params.adaptation
     twice = [after, after | {"name": "last", "start": "stcl_then"}]
-    with pytest.raises(UserError, match=r"continued\[1\].start: 'stcl_then' is continued itself"):
+    with pytest.raises(UserError, match=r"continued\[1\].start: 'stcl_then' is itself a continued recipe"):
         read_params(edited(tmp_path, with_entries(continued=twice)))
     for wrong, sentence in (
         ({"start": "stlc"}, "did you mean 'stcl'"),

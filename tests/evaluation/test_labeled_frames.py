@@ -148,8 +148,8 @@ def test_two_models_need_two_labeled_frames(frames, tmp_path, monkeypatch, capsy
 def test_options_that_do_not_fit_are_one_sentence(frames, monkeypatch, capsys):
     monkeypatch.chdir(frames)
     for words, sentence in (
-        ([], "say what to score on: --frames DIR --labels DIR, or --pair"),
-        (["--frames", "photos", "--pair", "street"], "say what to score on"),
+        ([], "choose the evaluation data: either --frames DIR --labels DIR, or --pair"),
+        (["--frames", "photos", "--pair", "street"], "choose the evaluation data"),
         (["--frames", "photos"], "there are no labels in photos: give their folder or export file with --labels"),
         (["--pair", "street", "--table", "camvid11"], "belong together"),
         (["--frames", "photos", "--labels", "photoz"], "no folder"),

@@ -214,7 +214,7 @@ def test_a_video_of_one_frame_a_second_is_not_blended(folder, tmp_path, capsys):
 def test_a_steady_model_is_exported_and_the_command_says_what_the_graph_lacks(folder, tmp_path, capsys):
     annotate_model(folder, steady=True)
     assert main(["export", str(folder), "--out", str(tmp_path / "graph.pt2")]) == 0
-    assert "blending is not in the graph" in capsys.readouterr().out
+    assert "smoothing, which is not in the graph" in capsys.readouterr().out
     assert main(["export", str(folder), "--format", "half", "--out", str(tmp_path / "half")]) == 0
     assert cf.load_model(tmp_path / "half").steady
 
@@ -232,12 +232,12 @@ def test_labeled_frames_are_scored_with_and_without_it(folder, tmp_path, capsys)
     for k in range(3):
         write_png(video / f"{k}.png", (view + rng.normal(0, 8, view.shape)).astype(np.uint8))
     usual, plain = scored(folder, video, tmp_path), scored(folder, video, tmp_path, "--no-steady")
-    assert "is scored steady" not in capsys.readouterr().out
+    assert "is evaluated with temporal smoothing" not in capsys.readouterr().out
     assert usual["temporal_consistency"]["value"] is None
     assert usual["miou"] == plain["miou"]
     annotate_model(folder, steady=True)
     steady = scored(folder, video, tmp_path)
-    assert "is scored steady" in capsys.readouterr().out
+    assert "is evaluated with temporal smoothing" in capsys.readouterr().out
     assert ("steady" in plain, steady["steady"]) == (False, True)
     assert steady["temporal_consistency"]["agreement"] > plain["temporal_consistency"]["agreement"]
 
