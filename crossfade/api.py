@@ -114,28 +114,28 @@ def load_model(
     """Load a model together with its preprocessing. Everything that has to be assumed is logged as a warning.
 
     The keyword arguments take precedence over what the model's files say. A model that crossfade trained takes only
-    `size`. `print(describe(model))` shows what was understood, and where each fact comes from.
+    `size`. `print(describe(model))` shows the detected settings, and where each comes from.
 
     Args:
         model: a name that `crossfade models` lists (`street-lite0`, `street/stcl/seed-0`, `tiny-random`, …); a model
             folder; a folder or a repository at huggingface.co of transformers or segmentation_models_pytorch; or any
-            module that maps images (B, 3 or 1, H, W) to maps of classes (B, K, h, w). A module is put into eval mode,
+            module that maps images (B, 3 or 1, H, W) to class scores (B, K, h, w). A module is put into eval mode,
             and is copied only if its weights are not float32.
         classes: the names of the classes, in the order of the outputs.
         size: (H, W) in pixels to which frames are resized.
         mean: subtracted from colors in [0, 1]; one number for each channel.
         std: the result is divided by it.
         processor: the image processor of transformers that belongs to a module.
-        bgr: whether the model expects blue first, as OpenCV reads images.
+        bgr: whether the model expects BGR input, as OpenCV reads images.
         output: the index or key of the result, for a module that returns several maps; a list of them if it is nested.
-        activation: what a module's result has gone through: "none" (it holds logits), "softmax" or "sigmoid".
+        activation: the activation that a module applies last: "none" (it returns logits), "softmax" or "sigmoid".
 
     Returns:
         The model, in eval mode: `.network`, `.classes`, `.label_space` (its name), `.size` ((H, W) in pixels of the
-        frames that it was made for), `.colors`, `.steady` (whether it is steady on video by default).
+        frames that it was made for), `.colors`, `.steady` (whether it uses temporal smoothing by default).
 
     Raises:
-        UserError: there is no such model, its folder is damaged, or a module does not return maps of classes.
+        UserError: there is no such model, its folder is damaged, or a module does not return class scores per pixel.
 
     Example:
         >>> model = load_model("tiny-random")
@@ -155,7 +155,7 @@ def load_model(
 
 
 def describe(model: Model) -> str:
-    """Say which size, colors, output and classes crossfade uses for a model, and where each of them comes from.
+    """Describe a model's input size, normalization, output and classes, and where each setting comes from.
 
     Example:
         >>> module = nn.Conv2d(3, 2, 1)
@@ -222,10 +222,10 @@ def predict(
             these. Or live video: a camera's number, the address of a stream, or "-" for standard input.
         optical_flow: "dis", "farneback" or "none"; None: "dis" where the network uses optical flow.
         device: a torch device such as "cuda:1"; None: a GPU if there is one.
-        flip: average with the mirrored frame: often more accurate, and half as fast.
+        flip: test-time augmentation with the flipped frame: often more accurate, and half as fast.
         scales: average over the frame at these sizes, as factors of its height and width.
         steady: blend the probabilities of neighboring frames along optical flow, which lessens flicker; one image,
-            unrelated frames and the first one after a cut stay as they are. None: as `model.steady` says.
+            unrelated frames and the first one after a cut are not smoothed. None: as `model.steady` says.
         runtime: "torch", or on a CPU "onnx" or "openvino"; None: as `crossfade predict` chooses.
         out: also write the overlay, to an mp4, to the address of a stream, or to "-". The mp4 of a video that is not
             live appears when the last result has been taken.
@@ -238,7 +238,7 @@ def predict(
         result.
 
     Raises:
-        UserError: the video cannot be read, a frame has another form, or the device does not exist.
+        UserError: the video cannot be read, a frame has the wrong shape or type, or the device does not exist.
 
     Example:
         >>> frames = [np.zeros((48, 64, 3), np.uint8)] * 2
@@ -254,11 +254,11 @@ def predict(
     model, averaging = model.with_steady(steady), validated(AveragingConfig, {"flip": flip, "scales": scales})
     is_image = isinstance(video, Image.Image) or (isinstance(video, np.ndarray) and video.ndim == 3)
     how = (device, optical_flow, averaging, runtime)
-    results = _predicted(model, [video] if is_image else video, how, out, drop_frames, reconnect)
+    results = _predict_frames(model, [video] if is_image else video, how, out, drop_frames, reconnect)
     return list(results).pop() if is_image else results
 
 
-def _predicted(
+def _predict_frames(
     model: Model,
     video: Any,
     how: tuple[str | None, str | None, AveragingConfig, str | None],
@@ -271,7 +271,11 @@ def _predicted(
     if isinstance(target, Path):
         check_not_input(target, source)
     with ExitStack() as stack:
-        frames = _checked(video) if source is None else stack.enter_context(open_video(source, drop_frames, reconnect))
+        frames = (
+            _validate_frames(video)
+            if source is None
+            else stack.enter_context(open_video(source, drop_frames, reconnect))
+        )
         write = None
         if target is not None:
             write = stack.enter_context(overlay_writer(target, frames, [model], reconnect=reconnect))
@@ -287,8 +291,8 @@ def _predicted(
             yield PredictedFrame(found.frame, found.labels, found.confidence, *place)
 
 
-def _checked(video: Iterable[np.ndarray | Image.Image]) -> Iterator[np.ndarray]:
-    """Copies of the frames, because they are read ahead, and their owner may write the next one in the same place.
+def _validate_frames(video: Iterable[np.ndarray | Image.Image]) -> Iterator[np.ndarray]:
+    """Validate the frames and yield copies, because they are read ahead and the caller may reuse their buffer.
 
     Raises:
         UserError: one of them is not (H, W, 3) uint8, or differs in size from the first.
@@ -312,14 +316,14 @@ def evaluate(
 
     Args:
         model: from `load_model`, or the network that a training ends with, `method.deployed()`; it is moved to the
-            device. Frames are resized to the model's size; a network reads them at the size of `domain`.
+            device. Frames are resized to the model's size; a network takes them at the size of `domain`.
         domain: frames with labels, such as `DomainPair.evaluation`.
         device: a torch device; None: a GPU if there is one.
         steady: as in `predict`; None: as the model says, and off for a network. Where it is on, the metrics have the
             entry "steady".
 
     Returns:
-        `.metrics` holds all numbers by name, accuracies in [0, 1] and None where nothing could be measured;
+        `.metrics` holds all metrics by name, accuracies in [0, 1] and None where nothing could be measured;
         `.save(DIR)` writes tables, pictures and a video.
 
     Raises:
@@ -384,8 +388,8 @@ def adapt(
         videos: a file, folder or pattern, or several.
         out: the folder for the adapted model, in the format that the model came in, and for a page about it. Called
             again with the same arguments, an interrupted adaptation resumes.
-        minutes: limit of the time of the training steps.
-        seed: determines everything random.
+        minutes: the time budget of the training steps.
+        seed: the random seed.
         device: a torch device; None: a GPU if there is one.
         force: keep the adapted weights even if they are not clearly better.
         steps: the number of training steps, in place of `minutes`; the result then does not depend on the clock.
@@ -394,8 +398,8 @@ def adapt(
         source: a folder of labeled images in the model's classes, which the teacher learns from and which are mixed
             into the training, or "none"; None: synthetic street scenes, if they show all of these classes.
         labels: a folder of label images, or the export of a labeling tool, for some frames of the videos.
-        table: what the ids of `labels`, or else of `source`, mean: a list of classes or the name of a built-in table;
-            None: a list in their folder says it, or they are the model's ids.
+        table: the label mapping of `labels`, or else of `source`: a class list or the name of a built-in mapping;
+            None: the class list in their folder, or else the model's ids.
 
     Returns:
         The model with new weights, and a report.
@@ -435,13 +439,13 @@ def adapt(
 
 @final
 class _RegisteredModel:
-    """What `mlflow.pyfunc.load_model` returns the predictions of."""
+    """Wraps a model in the interface that `mlflow.pyfunc.load_model` expects."""
 
     def __init__(self, model: Model) -> None:
         self._model = model
 
     def predict(self, frames: np.ndarray) -> np.ndarray:
-        """Class ids, (T, H, W) uint8, for the frames of one video, (T, H, W, 3) uint8 RGB."""
+        """Predict class ids, (T, H, W) uint8, for the frames of one video, (T, H, W, 3) uint8 RGB."""
         return np.stack([frame.labels for frame in predict(self._model, frames)])
 
 

@@ -20,7 +20,7 @@ from crossfade.errors import UserError, first_line
 
 NVIDIA_DRIVER = Path("/proc/driver/nvidia/version")
 """A file that exists where Linux has loaded NVIDIA's driver."""
-SCHEDULED = ("DVC_STAGE", "SLURM_JOB_ID")
+JOB_VARIABLES = ("DVC_STAGE", "SLURM_JOB_ID")
 """Environment variables that mark a pipeline stage or a cluster job, whose warnings nobody reads in time."""
 
 _log = logging.getLogger(__name__)
@@ -56,7 +56,7 @@ def _default_device() -> str:
         return "mps"
     visible = os.environ.get("CUDA_VISIBLE_DEVICES")
     hidden = visible is not None and visible.split(",")[0].strip() in ("", "-1", "NoDevFiles")  # the last is Slurm's
-    if visible is not None and not hidden and any(name in os.environ for name in SCHEDULED):
+    if visible is not None and not hidden and any(name in os.environ for name in JOB_VARIABLES):
         raise UserError(
             f"this job was given a GPU (CUDA_VISIBLE_DEVICES={visible}), but torch cannot use it ({_why_no_cuda()}): "
             f"{_cuda_advice()}"

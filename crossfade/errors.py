@@ -67,10 +67,10 @@ _NO_MEMORY = re.compile(r"out of memory|can't allocate memory|CUBLAS_STATUS_ALLO
 _REQUESTED = re.compile(r"tried to allocate ([\d.]+ \w+)|Unable to allocate ([\d.]+ \w+)", re.I)
 _KILLED = re.compile(r"DataLoader worker .*(exited unexpectedly|killed by signal)|shared memory")
 _ONE_VALUE = re.compile(r"Expected more than 1 value per channel when training")
-_OTHER_GPU = re.compile(r"no kernel image is available")
+_UNSUPPORTED_GPU = re.compile(r"no kernel image is available")
 _NONDETERMINISTIC = re.compile(r"(\S+) does not have a deterministic implementation")
 _NOT_ON_MPS = re.compile(r"not (currently )?(implemented|supported) .{,8}MPS|MPS.*(nsupported|must be divisible)")
-_OTHER_TORCH = re.compile(r"operator torchvision::\w+ does not exist")
+_TORCHVISION_MISMATCH = re.compile(r"operator torchvision::\w+ does not exist")
 
 
 def message_for(error: Exception) -> str | None:
@@ -83,7 +83,7 @@ def message_for(error: Exception) -> str | None:
     if isinstance(error, RuntimeError) and isinstance(error.__context__, OSError):
         error = error.__context__  # so does pathlib report a link that leads to itself, before Python 3.13
     if isinstance(error, OSError):
-        return _of_the_system(error)
+        return _describe_os_error(error)
     # How Python holds bytes that are not UTF-8.
     if isinstance(error, UnicodeEncodeError) and error.reason == "surrogates not allowed":
         return f"the name {error.object[:200]!r} is not UTF-8: rename it, for example with convmv"
@@ -103,22 +103,22 @@ def message_for(error: Exception) -> str | None:
         )
     if isinstance(error, ValueError) and _ONE_VALUE.search(text):
         return "batch norm cannot train on a single value: raise the training's `batch`, or the pair's `size`"
-    if isinstance(error, RuntimeError) and _OTHER_GPU.search(text):
+    if isinstance(error, RuntimeError) and _UNSUPPORTED_GPU.search(text):
         return (
             "the installed torch does not support this GPU: install a build that does (https://pytorch.org), or use "
             "the CPU"
         )
     if isinstance(error, RuntimeError) and (operation := _NONDETERMINISTIC.search(text)):
         return (
-            f"torch has no deterministic form of {operation[1]} on this device: set `deterministic: false`, or train "
-            "on the CPU"
+            f"torch has no deterministic implementation of {operation[1]} on this device: set `deterministic: false`, "
+            "or train on the CPU"
         )
     if isinstance(error, RuntimeError) and _NOT_ON_MPS.search(text):
         return (
             f"torch cannot run this on Apple's GPU ({first_line(error).partition('. ')[0]}): set "
             "PYTORCH_ENABLE_MPS_FALLBACK=1, or use the CPU with --device cpu or CROSSFADE_DEVICE=cpu"
         )
-    if isinstance(error, RuntimeError) and _OTHER_TORCH.search(text):
+    if isinstance(error, RuntimeError) and _TORCHVISION_MISMATCH.search(text):
         return (
             "the installed torchvision is for another build of torch: run `pip uninstall -y torchvision` and install "
             "it from where torch came from, which for the CPU build is `pip install torchvision --index-url "
@@ -140,7 +140,7 @@ def exit_status(error: BaseException | None) -> int:
     return 2
 
 
-def _of_the_system(error: OSError) -> str | None:
+def _describe_os_error(error: OSError) -> str | None:
     """Return the message for a full or failing disk or an inaccessible path; None for other errors."""
     place = "" if error.filename is None else f"{error.filename}: "
     if error.errno in DISK_FULL:

@@ -16,7 +16,7 @@ from crossfade.data.label_space import class_colors
 
 BACKGROUND = (255, 255, 255)
 INK = (32, 36, 44)
-TYPE_SIZE = 13
+FONT_SIZE = 13
 """The font size of captions, in pixels."""
 
 
@@ -49,10 +49,10 @@ def fit(image: np.ndarray, height: int, nearest: bool = False) -> np.ndarray:
 
 def captioned(image: np.ndarray, caption: str) -> np.ndarray:
     """Put a one-line caption above an image; a caption that is wider than the image is cut."""
-    font, margin = ImageFont.load_default(TYPE_SIZE), 3
-    line = Image.new("RGB", (image.shape[1], TYPE_SIZE + 2 * margin), BACKGROUND)
+    font, margin = ImageFont.load_default(FONT_SIZE), 3
+    line = Image.new("RGB", (image.shape[1], FONT_SIZE + 2 * margin), BACKGROUND)
     left = font.getbbox(caption or " ")[0]
-    ImageDraw.Draw(line).text((margin - left, margin - TYPE_SIZE * 0.12), caption, font=font, fill=INK)
+    ImageDraw.Draw(line).text((margin - left, margin - FONT_SIZE * 0.12), caption, font=font, fill=INK)
     return np.concatenate([np.asarray(line), image])
 
 

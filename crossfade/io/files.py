@@ -68,7 +68,7 @@ def writing(path: Path, *also: Path) -> Iterator[None]:
         here = error.filename is not None and Path(error.filename) in (path, *also, *path.parents)
         if here and error.errno in NO_ACCESS:
             raise UserError(
-                f"cannot write {path} ({error.filename}: {error.strerror}): choose a place where you may write"
+                f"cannot write {path} ({error.filename}: {error.strerror}): choose a writable location"
             ) from error
         raise
 

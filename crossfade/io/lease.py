@@ -12,13 +12,13 @@ from pathlib import Path
 
 from crossfade.errors import UserError
 
-HEARTBEAT = 30.0
+HEARTBEAT_SECONDS = 30.0
 """Seconds between two renewals of a lease."""
 
-SILENCE = 180.0
+EXPIRY_SECONDS = 180.0
 """Seconds without a heartbeat after which a process on another machine (or before a reboot) is assumed to be dead."""
 
-PATIENCE = 60.0
+MAX_WAIT_SECONDS = 60.0
 """Seconds to wait for a live holder of the lease, which may be shutting down."""
 
 PROCESSES = Path("/proc")
@@ -34,7 +34,7 @@ def lease(folder: Path) -> Iterator[None]:
     function waits until its lease has expired.
 
     Raises:
-        UserError: a live process holds the lease for longer than `PATIENCE`.
+        UserError: a live process holds the lease for longer than `MAX_WAIT_SECONDS`.
     """
     folder.mkdir(parents=True, exist_ok=True)
     own = folder / f"{this_process()}.lease"
@@ -42,14 +42,14 @@ def lease(folder: Path) -> Iterator[None]:
     released = threading.Event()
 
     def renew() -> None:
-        while not released.wait(HEARTBEAT):
+        while not released.wait(HEARTBEAT_SECONDS):
             with suppress(FileNotFoundError):  # released in this moment
                 os.utime(own)
 
     try:
-        deadline = time.monotonic() + PATIENCE
+        deadline = time.monotonic() + MAX_WAIT_SECONDS
         while holders := [other for other in folder.glob("*.lease") if other != own and _is_held(other, own)]:
-            if time.monotonic() > deadline and not _is_silent(holders[0], own, 2 * HEARTBEAT):
+            if time.monotonic() > deadline and not _is_silent(holders[0], own, 2 * HEARTBEAT_SECONDS):
                 raise UserError(
                     f"process {holders[0].stem.split('-')[1]} on {holders[0].read_text(encoding='utf-8')} is working "
                     f"in {folder}: wait until it has ended, or stop it"
@@ -64,7 +64,7 @@ def lease(folder: Path) -> Iterator[None]:
 
 def _is_held(other: Path, own: Path) -> bool:
     """Return whether another process's lease is still valid, and delete it if it is not."""
-    if has_ended(other.stem) or _is_silent(other, own, SILENCE):
+    if has_ended(other.stem) or _is_silent(other, own, EXPIRY_SECONDS):
         other.unlink(missing_ok=True)
     return other.exists()
 

@@ -25,7 +25,7 @@ def read_text(path: Path) -> str:
     try:
         return decoded(path.read_bytes(), str(path))
     except (PermissionError, IsADirectoryError) as error:
-        raise UserError(f"{path} cannot be read ({error.strerror}): name a text file that you may read") from error
+        raise UserError(f"{path} cannot be read ({error.strerror}): give a readable text file") from error
 
 
 def decoded(content: bytes, where: str) -> str:

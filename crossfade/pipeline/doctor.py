@@ -2,7 +2,7 @@
 
 The index stage stops at the first problem; this module collects all of them. It also warns of optical flow with the
 wrong direction or scale, of frames without neighbors and of classes that never occur, builds every network and recipe,
-and draws a sheet of pictures. The target's labels are only checked for ids outside their table; nothing about them is
+and draws a sheet of pictures. The target's labels are only checked for unmapped ids; nothing about them is
 counted or printed.
 """
 
@@ -189,7 +189,7 @@ def _examine_frames(report: Report, domain: Domain, labeled: bool, sample: int |
             report.add("class", NO_COMMON_CLASS.format(name, space.name))
         elif absent:
             sentence = f"none of the {len(looked)} decoded frames of '{name}' shows {', '.join(absent)}"
-            report.add("class", f"{sentence}: a class that no frame of the source shows cannot be learned", "warning")
+            report.add("class", f"{sentence}: a class that does not occur in the source cannot be learned", "warning")
 
 
 def _examine_time(report: Report, domain: Domain, max_gap: float) -> None:
@@ -229,10 +229,10 @@ def _draw(report: Report, domain: Domain, optical_flow: Path, labeled: bool, cli
         label, painted = video.frames[i].label, None
         if labeled and label is not None:
             painted = visualization.overlay(now, domain.label(label), domain.label_space.colors, 0.6)
-        report.rows.append(_row(where, now, before, moved, painted))
+        report.rows.append(_draw_strip(where, now, before, moved, painted))
 
 
-def _row(
+def _draw_strip(
     where: str, now: np.ndarray, before: np.ndarray, optical_flow: OpticalFlow, painted: np.ndarray | None
 ) -> np.ndarray:
     """Draw a strip of a frame, its labels if any, its optical flow, and its warped neighbor."""

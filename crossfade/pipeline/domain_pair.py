@@ -166,7 +166,7 @@ class DomainPair:
         folder = shards_folder(Path(root), index["data_hash"], self.config.size)
         if not folder.is_dir():
             raise UserError(
-                f"the environment variable CROSSFADE_SHARDS names {root}, which has no shards of the present files of "
+                f"the environment variable CROSSFADE_SHARDS names {root}, which has no shards of the current files of "
                 f"'{index['data_set']}' at {height}x{width}: write them with crossfade shards {self.name} {root}, or "
                 "unset the variable"
             )

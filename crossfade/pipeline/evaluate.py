@@ -77,7 +77,7 @@ def score(
         )
     reference = load_model(workspace.pretrained(pair_name, run["network"], seed), pair.label_space)
     chosen = choose_device(device)
-    result = _evaluated(model, model.network, pair.evaluation, chosen, reference.network, Options(recipe=recipe))
+    result = _evaluate_network(model, model.network, pair.evaluation, chosen, reference.network, Options(recipe=recipe))
     gap, features = measure_gaps(pair, reference, model, chosen) if pair.source else ({}, {})
     facts = {"network": run["network"], "domain_gap": gap, "code": {"trained": run.get("code"), "scored": TRAINED_BY}}
     result = replace(result, metrics=result.metrics | facts, features=features)
@@ -155,7 +155,7 @@ def score_labeled(
         network = with_classes(model, found.label_space)
         with TemporaryDirectory() as folder:
             domain = found.domain(model, Path(folder), str(chosen), optical_flow)
-            result = _evaluated(model, network, domain, chosen)
+            result = _evaluate_network(model, network, domain, chosen)
             sources = [(video.rpartition("-")[0], counts) for video, counts in result.by_frame]  # before they were cut
             results.append(replace(result, by_frame=sources))
     return results
@@ -170,10 +170,10 @@ def score_model(model: Model, domain: Domain, device: torch.device) -> Evaluatio
         )
     has_rule = isinstance(model.size, InputSize)  # such as "the shorter side to 512", of a model of another library
     domain = domain.at(fitted_size(domain.videos[0].size, model.size) if has_rule else model.size)
-    return _evaluated(model, model.network, domain, device)
+    return _evaluate_network(model, model.network, domain, device)
 
 
-def _evaluated(
+def _evaluate_network(
     model: Model,
     network: VideoNetwork,
     domain: Domain,
@@ -259,7 +259,7 @@ def category_features(
     vectors, classes, groups = [np.zeros((0, 0), np.float32)], [np.zeros(0, np.int64)], []
     chosen = spread_evenly(known, frames)
     few = len({video for video, _ in chosen}) < FOLDS
-    outputs = _embedded(network, domain, [frame for _, frame in chosen], device)
+    outputs = _embed_frames(network, domain, [frame for _, frame in chosen], device)
     for place, ((video, frame), (embedding, logits)) in enumerate(zip(chosen, outputs, strict=True)):
         group = place * FOLDS // len(chosen) if few else video
         grid = (embedding.shape[-2], embedding.shape[-1])
@@ -275,7 +275,7 @@ def category_features(
     return CategoryFeatures(np.concatenate(vectors[1:] or vectors), np.concatenate(classes), np.array(groups, np.int64))
 
 
-def _embedded(
+def _embed_frames(
     network: VideoNetwork, domain: Domain, frames: Sequence[Frame], device: torch.device | str
 ) -> Iterator[tuple[torch.Tensor, torch.Tensor]]:
     """Yield each frame's embedding (1, D, h, w) and logits (1, K, h', w'); small frames are run in batches."""

@@ -48,14 +48,14 @@ def entered_into_graph(workspace: Workspace, params: Params) -> Iterator[list[Pa
         return
     if update_versions(workspace) or read_params(workspace.root / FILE) != params:
         _log.warning(
-            "params.yaml or a file of a data set has changed meanwhile: dvc repro will make these results again"
+            "params.yaml or a file of a data set changed during the training: dvc repro will recompute these results"
         )
         return
     command = [sys.executable, "-m", "dvc", "commit", "--quiet", "--force", *new]
     done = subprocess.run(command, cwd=workspace.root, capture_output=True, text=True, check=False)
     if done.returncode:
         reason = (done.stderr.strip().splitlines() or ["no message"])[-1]
-        _log.warning("DVC could not record these results (%s): dvc repro makes them again", reason)
+        _log.warning("DVC could not record these results (%s): dvc repro will recompute them", reason)
 
 
 def keep_until_recorded(workspace: Workspace, checkpoints: Path, fingerprint: str, model: Path) -> None:

@@ -26,7 +26,7 @@ def index_pair(workspace: Workspace, name: str, pair: Pair) -> list[str]:
     space, domains = pair.space, _domains(workspace, pair)
     counts, target = [_check(workspace, domain) for domain in domains], domains[-1].manifest
     class_pixels = dict(zip(space.classes, counts[0], strict=True)) if len(domains) > 1 else {}
-    _check_apart(pair, domains)
+    _check_no_leakage(pair, domains)
     absent = [c for c, n in class_pixels.items() if n == 0]
     if len(absent) == len(space.classes):
         raise UserError(NO_COMMON_CLASS.format(pair.source, space.name))
@@ -69,7 +69,7 @@ def _check(workspace: Workspace, domain: Domain) -> list[int]:
     return counts
 
 
-def _check_apart(pair: Pair, domains: Sequence[Domain]) -> None:
+def _check_no_leakage(pair: Pair, domains: Sequence[Domain]) -> None:
     """Raise a UserError if a label of the evaluation split also occurs in a split that is trained on."""
     scored = _labeled(domains[-1].manifest, (pair.evaluate_on,))
     others = tuple(split for split in pair.adapt_on if split != pair.evaluate_on)

@@ -66,7 +66,9 @@ def load_named_model(name: str | Path, workspace: Workspace | None = None, **giv
     given = {key: value for key, value in given.items() if value is not None}
     if is_exported(name):
         if given:
-            raise UserError(f"{name} is an exported graph with its own {', '.join(given)}: give that to the export")
+            raise UserError(
+                f"{name} is an exported graph with its own {', '.join(given)}: pass that to crossfade export instead"
+            )
         return load_exported(expanded(name))
     place = workspace or Workspace()
     if (place.root / PARAMS).is_file():  # its networks may be those of an extension
@@ -77,8 +79,8 @@ def load_named_model(name: str | Path, workspace: Workspace | None = None, **giv
     model = _tiny() if folder is None else load_model(folder)
     if given:
         raise UserError(
-            f"'{name}' is no model of transformers or segmentation_models_pytorch and has its own {', '.join(given)}: "
-            "leave that out, or name another model"
+            f"'{name}' is not a model of transformers or segmentation_models_pytorch and has its own "
+            f"{', '.join(given)}: leave that out, or name another model"
         )
     if size is None:
         return model
@@ -98,7 +100,7 @@ def model_folder(name: str | Path, workspace: Workspace | None = None, copies: P
     if folder is None:
         raise UserError(f"the model '{name}' has random weights and no folder: give another one")
     if folder.is_file():
-        read_description(folder)  # which says what to give in place of a file
+        read_description(folder)  # raises an error that says what to give in place of a file
     return folder
 
 

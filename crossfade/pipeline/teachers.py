@@ -79,7 +79,7 @@ def load_teacher(pair: DomainPair, source: TeacherSource | None, model_folder: P
         if smaller := SMALLER.get(str(source.folder)):
             _log.warning("trying '%s' in place of '%s', because %s", smaller, source.folder, error)
             return load_teacher(pair, source.model_copy(update={"folder": smaller}), model_path(smaller))
-        _log.warning("the source model labels the target without '%s', because %s", source.folder, error)
+        _log.warning("the source model writes the pseudo-labels in place of '%s', because %s", source.folder, error)
         return None
     sha256 = str(model.description["weights"]["sha256"])
     # With offline pseudo-labels, the source model labels the classes that the teacher lacks.

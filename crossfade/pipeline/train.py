@@ -41,7 +41,7 @@ def train_recipe(
     Args:
         pair: a key of `pairs` in params.yaml.
         recipe: a key of its `recipes`, or the name of one of `continued`.
-        seed: determines everything random.
+        seed: the random seed.
         workers: processes that render and read data; their number changes no result.
 
     Returns:
@@ -63,20 +63,22 @@ def train_recipe(
         if isinstance(chosen, Continued):  # the recipe whose model it continues or learns from
             start = params.recipes[chosen.start]
             models.append(pretrain(workspace, params, pair, start.network, seed, runtime, keep=True))
-            models += _taught(workspace, params, pair, start, seed, runtime)
+            models += _run_teacher_stages(workspace, params, pair, start, seed, runtime)
             models.append(adapt(workspace, params, pair, chosen.start, seed, runtime, keep=True))
-        models += _taught(workspace, params, pair, chosen, seed, runtime)
+        models += _run_teacher_stages(workspace, params, pair, chosen, seed, runtime)
         models.append(adapt(workspace, params, pair, recipe, seed, runtime, keep=True))
-        outputs += models if seed in params.seeds else []  # the graph has no others
+        outputs += models if seed in params.seeds else []  # dvc.yaml has no stages for other seeds
     return models[-1]
 
 
-def _taught(workspace: Workspace, params: Params, pair: str, recipe: Recipe, seed: int, runtime: Runtime) -> list[Path]:
+def _run_teacher_stages(
+    workspace: Workspace, params: Params, pair: str, recipe: Recipe, seed: int, runtime: Runtime
+) -> list[Path]:
     """Fit the entry of `teachers` that a recipe names, if any, and write its pseudo-labels; returns their folders."""
     teacher = recipe.method.other_teacher
     if teacher is None or teacher.name is None:
         return []
-    with make_accelerator(runtime.device).main_process_first():  # the others find its results
+    with make_accelerator(runtime.device).main_process_first():  # the other processes reuse its results
         fitted = teach(workspace, params, pair, teacher.name, seed, runtime)
         return [fitted, label(workspace, params, pair, teacher.name, recipe.network, seed, runtime)]
 
@@ -107,7 +109,7 @@ def adapt(
     left_out.json, with the reason. With CROSSFADE_DIAGNOSE=on the pseudo-labels are compared with the ground-truth
     labels during the training (see `crossfade.training.diagnosis`).
     """
-    diagnose = is_on("CROSSFADE_DIAGNOSE", default=False)  # a mistake in it is said before any work
+    diagnose = is_on("CROSSFADE_DIAGNOSE", default=False)  # read first, so that an invalid value fails early
     pair = indexed_pair(workspace, params, pair_name)
     if diagnose:
         runtime = replace(runtime, monitor=PseudoLabelMonitor(pair.labeled_target))
@@ -122,7 +124,7 @@ def adapt(
 
 
 def train_run(run: Run, runtime: Runtime, keep: bool = False) -> Path:
-    """Train what a run describes, and return its model folder; with `keep`, a finished model of this run stays.
+    """Train what a run describes, and return its model folder; with `keep`, a finished model is reused.
 
     Errors are those of `Trainer.fit`; a LeftOutError if the target lacks labels that the method needs.
     """
@@ -134,8 +136,8 @@ def train_run(run: Run, runtime: Runtime, keep: bool = False) -> Path:
         check_source(method)
     domains, teacher = _labeled_domains(run.pair, method, run.train_labels), run.teacher
     if run.method.offline is not None:
-        with trainer.accelerator.local_main_process_first():  # the others find its label images
-            target = _labeled_before(run, run.method.offline, method.network, trainer)
+        with trainer.accelerator.local_main_process_first():  # the other processes reuse its pseudo-labels
+            target = _pseudo_label_target(run, run.method.offline, method.network, trainer)
         domains = with_pseudo_labels(method, domains, target, teacher is not None)
     elif teacher is not None and teacher.target is not None and run.method.has_pseudo_labels:
         domains = with_pseudo_labels(method, domains, teacher.target, teacher.is_another)
@@ -146,11 +148,11 @@ def train_run(run: Run, runtime: Runtime, keep: bool = False) -> Path:
     return train(run, trainer, method, domains)
 
 
-def _labeled_before(run: Run, offline: OfflineConfig, start: VideoNetwork, trainer: Trainer) -> Domain:
+def _pseudo_label_target(run: Run, offline: OfflineConfig, start: VideoNetwork, trainer: Trainer) -> Domain:
     """Pseudo-label the target offline, with the run's teacher or else with the source model."""
-    title = f"{run.title}: labels" if trainer.accelerator.is_local_main_process else ""
+    title = f"{run.title}: pseudo-labels" if trainer.accelerator.is_local_main_process else ""
     if run.teacher is None or run.teacher.network is None:
-        if run.method.other_teacher is not None:  # an optional one that could not be downloaded
+        if run.method.other_teacher is not None:  # an optional teacher that could not be downloaded
             offline = offline.for_start_model
         return labeled_offline(start, run.pair.target, offline, run.offline_labels, title)
     labeler = run.teacher.network.to(trainer.accelerator.device)
@@ -172,7 +174,7 @@ def _labeled_domains(pair: DomainPair, method: Method, train_labels: int | None)
             return pair
         if method.source_needs is None or not method.source_needs.labels:
             raise UserError(
-                f"the method '{method.config.name}' learns from no true labels with these options: set source_weight "
+                f"the method '{method.config.name}' uses no ground-truth labels with these options: set source_weight "
                 "above 0, remove train_labels, or choose another method"
             )
         if pair.source is None:
@@ -199,7 +201,7 @@ def train(run: Run, trainer: Trainer, method: Method, domains: TrainingPair) -> 
     every = training_inputs(method, trainer.config, run.seed, trainer.accelerator, inputs)
     digest = fingerprint(every, run.checkpoints)
     with mirrored(run.checkpoints, digest):
-        trainer.accelerator.wait_for_everyone()  # until the first process has what another machine left
+        trainer.accelerator.wait_for_everyone()  # until the first process has fetched mirrored checkpoints
         tracker: Tracker = NoTracker()
         if trainer.runtime.track:
             memo = run.checkpoints / f"mlflow-{digest}.txt"

@@ -38,7 +38,7 @@ def _run(
     if is_there(client, id):
         spool.run = id
     else:
-        with lease(spool.path.parent):  # two processes would begin it twice
+        with lease(spool.path.parent):  # otherwise two processes could both create the run
             found = client.search_runs([place], f"tags.`{CALLED}` = '{id}'", max_results=1)
             run = found[0] if found else client.create_run(place, time, {CALLED: id}, name)
         spool.run = run.info.run_id

@@ -48,7 +48,9 @@ def find_review(model: str, baseline: str) -> dict[str, float] | None:
             )
         ]
     except Exception as error:  # those of MLflow and its stores have no common base
-        raise UserError(f"MLflow at {uri} cannot be asked for reviews ({first_line(error)}): try again") from error
+        raise UserError(
+            f"reviews cannot be read from MLflow at {uri} ({first_line(error)}): check the server and try again"
+        ) from error
     if not found:
         return None
     _, sign, metrics = max(found, key=lambda each: each[0])

@@ -92,7 +92,7 @@ class Sender:
                         time.sleep(min(PAUSE, 1.0))
                     continue
                 if kind == "run":
-                    _log.warning("MLflow refuses a run (%s): what it recorded is kept in %s", first_line(error), SPOOLS)
+                    _log.warning("MLflow refuses a run (%s): its entries are kept in %s", first_line(error), SPOOLS)
                     return
                 _log.warning("MLflow refuses an entry (%s: %s): it is left out", kind, first_line(error))
             failures = 0
@@ -116,7 +116,7 @@ class Sender:
         if not self._warned:
             self._warned = True
             _log.warning(
-                "MLflow does not answer (%s): the run goes on, and what is to be recorded is kept in %s and sent later",
+                "MLflow does not answer (%s): the run continues, and its entries are queued in %s and sent later",
                 first_line(error), SPOOLS,
             )  # fmt: skip
 

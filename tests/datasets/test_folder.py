@@ -17,7 +17,7 @@ from crossfade.data.label_space import load_label_space
 from crossfade.datasets import prepare_data_set
 from crossfade.errors import UserError
 from crossfade.io.files import write_png
-from crossfade.pipeline.index import _check_apart, _domains
+from crossfade.pipeline.index import _check_no_leakage, _domains
 from crossfade.pipeline.workspace import Workspace
 
 SPACE = ClassList.model_validate(["road", {"name": "car", "id": 7, "color": [0, 0, 142]}]).label_space("mine")
@@ -98,7 +98,7 @@ def test_scored_images_are_no_source(tmp_path, stored):
         prepare_data_set(options, place.data(side))
     pair = Pair(source="source", target="target", label_space="cityscapes19", size=(32, 64), adapt_on=("val",))
     with pytest.raises(UserError, match="2 labels of target's split 'val', which is scored, are in source's 'train'"):
-        _check_apart(pair, _domains(place, pair))
+        _check_no_leakage(pair, _domains(place, pair))
 
 
 def test_two_labels_of_an_image_are_refused(tmp_path):

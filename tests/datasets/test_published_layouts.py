@@ -32,7 +32,7 @@ from crossfade.datasets import prepare_data_set
 from crossfade.errors import UserError
 from crossfade.metrics.confusion import ConfusionMatrix
 from crossfade.optical_flow.config import OpticalFlowConfig
-from crossfade.pipeline.index import _check_apart, _domains, index_pair
+from crossfade.pipeline.index import _check_no_leakage, _domains, index_pair
 from crossfade.pipeline.workspace import Workspace
 
 
@@ -180,9 +180,9 @@ def test_evaluated_labels_are_in_no_training_split(tmp_path):
     for leak in ({"adapt_on": ("trainval", "val")}, {"source": "target", "source_split": "trainval"}):
         leaking = pair.model_copy(update=leak)
         with pytest.raises(UserError, match=r"of target's split 'val'.* in target's 'trainval' too .*share no frame"):
-            _check_apart(leaking, _domains(place, leaking))
+            _check_no_leakage(leaking, _domains(place, leaking))
     for fine in (pair, pair.model_copy(update={"adapt_on": ("train", "val")})):  # the oracle leaves val out
-        _check_apart(fine, _domains(place, fine))
+        _check_no_leakage(fine, _domains(place, fine))
 
 
 @pytest.mark.parametrize(

@@ -26,7 +26,7 @@ def old_driver(monkeypatch, tmp_path):
     monkeypatch.setattr(torch.backends.mps, "is_available", lambda: False)
     monkeypatch.setattr(torch.cuda, "init", init)
     monkeypatch.setattr(device, "NVIDIA_DRIVER", tmp_path / "driver")
-    for name in ("CUDA_VISIBLE_DEVICES", *device.SCHEDULED):
+    for name in ("CUDA_VISIBLE_DEVICES", *device.JOB_VARIABLES):
         monkeypatch.delenv(name, raising=False)
     device._warn_once.cache_clear()
 

@@ -14,7 +14,7 @@ from crossfade.io.lease import has_ended, lease, this_process
 
 @pytest.fixture(autouse=True)
 def _impatient(monkeypatch):
-    monkeypatch.setattr(module, "PATIENCE", 0.0)
+    monkeypatch.setattr(module, "MAX_WAIT_SECONDS", 0.0)
 
 
 HOLD = """
@@ -45,8 +45,8 @@ def test_another_machine_holds_a_folder_as_long_as_its_heart_beats(tmp_path, mon
     other.write_text("elsewhere")
     with pytest.raises(UserError, match="process 1 on elsewhere"), lease(tmp_path):
         pass
-    monkeypatch.setattr(module, "HEARTBEAT", 0.01)
-    os.utime(other, (0, time.time() - module.SILENCE - 1))
+    monkeypatch.setattr(module, "HEARTBEAT_SECONDS", 0.01)
+    os.utime(other, (0, time.time() - module.EXPIRY_SECONDS - 1))
     with lease(tmp_path):
         assert not other.exists()
         (own,) = tmp_path.iterdir()
@@ -59,7 +59,7 @@ def test_another_machine_holds_a_folder_as_long_as_its_heart_beats(tmp_path, mon
 
 def test_a_process_that_went_silent_is_waited_for(tmp_path, monkeypatch):
     """A machine that is lost stops renewing its lease; the training continues elsewhere without a further attempt."""
-    monkeypatch.setattr(module, "SILENCE", 63.0)
+    monkeypatch.setattr(module, "EXPIRY_SECONDS", 63.0)
     other = tmp_path / "0a1b2c3d-1-100.lease"
     other.write_text("elsewhere")
     os.utime(other, (0, time.time() - 61))

@@ -36,7 +36,7 @@ def test_other_encodings_are_named(tmp_path):
     (tmp_path / "a.txt").write_bytes(b"one\n" + TEXT.encode("latin-1"))
     with pytest.raises(UserError, match=r"a\.txt is not UTF-8 text \(.* in line 2\): save it as UTF-8"):
         read_text(tmp_path / "a.txt")
-    with pytest.raises(UserError, match=r"cannot be read .*: name a text file"):
+    with pytest.raises(UserError, match=r"cannot be read .*: give a readable text file"):
         read_text(tmp_path)
 
 

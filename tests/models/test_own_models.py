@@ -310,7 +310,9 @@ def test_what_is_given_replaces_what_a_folder_says(folders):
     processor = package.SegformerImageProcessor(size={"height": 32, "width": 64})
     assert crossfade.load_model(folder, processor=processor).size == (32, 64)
     assert crossfade.load_model("tiny-random", size=SIZE).size == SIZE
-    with pytest.raises(UserError, match=r"'tiny-random' is no model of transformers .* has its own mean: leave that"):
+    with pytest.raises(
+        UserError, match=r"'tiny-random' is not a model of transformers .* has its own mean: leave that"
+    ):
         crossfade.load_model("tiny-random", mean=MEAN)
 
 

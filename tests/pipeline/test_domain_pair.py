@@ -140,7 +140,7 @@ def test_class_counts_of_another_label_space_are_refused(workspace):
 def test_shards_must_be_of_the_present_files(workspace, monkeypatch, tmp_path):
     monkeypatch.setenv("CROSSFADE_SHARDS", str(tmp_path))
     pair = DomainPair.open(workspace, "street")
-    with pytest.raises(UserError, match="no shards of the present files of 'plain' at 24x32"):
+    with pytest.raises(UserError, match="no shards of the current files of 'plain' at 24x32"):
         _ = pair.source
     assert pair.indexed(SOURCE).shards is None
 

@@ -94,7 +94,7 @@ def test_without_an_optional_teacher_the_start_model_labels(project, monkeypatch
     monkeypatch.setattr(SelfTraining, "set_label_pixels", lambda _, pixels: weighed.append(pixels))
     folder = train_recipe(workspace, params, "town", "by_optional", 0, Runtime(device="cpu"))
     assert weighed == []  # a rare class that it sees wrongly would confirm itself
-    assert "labels the target without 'street-lite0', because its weights cannot be downloaded" in caplog.text
+    assert "pseudo-labels in place of 'street-lite0', because its weights cannot be downloaded" in caplog.text
     assert "teacher" not in read_run(folder)["pretrained"]
 
 

@@ -141,7 +141,7 @@ def test_a_full_disk_is_a_sentence_and_leaves_the_old_one(tmp_path, monkeypatch)
 def test_a_place_that_cannot_be_written_to_is_a_sentence(write, tmp_path):
     (tmp_path / "file").write_text("kept")
     for path in (tmp_path / "file" / "deep" / "out.json", Path("/proc/nothing/out.json"), tmp_path / ("n" * 300)):
-        with pytest.raises(UserError, match=r"cannot write .*: choose a place"), write(path) as temporary:
+        with pytest.raises(UserError, match=r"cannot write .*: choose a writable location"), write(path) as temporary:
             (temporary if write is atomic_path else temporary / "a").write_text("lost")
     assert (tmp_path / "file").read_text() == "kept"
     with pytest.raises(FileNotFoundError), write(tmp_path / "out"):  # of something else: not ours to explain
