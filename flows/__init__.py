@@ -50,7 +50,7 @@ def check_writable() -> None:
         HOME.mkdir(exist_ok=True)
         (HOME / "server.log").touch()
     except OSError as error:
-        sys.exit(f"error: cannot write {error.filename} ({error.strerror}): run the project where you may write")
+        sys.exit(f"error: cannot write {error.filename} ({error.strerror}): run the project in a writable folder")
 
 
 @contextmanager
@@ -69,7 +69,7 @@ def alone() -> Iterator[None]:
         except OSError as error:
             if error.errno not in (errno.ENOSYS, errno.ENOLCK, errno.EOPNOTSUPP):
                 raise
-            print("this disk has no file locks: start no second flow in this project until this one has ended")
+            print("this disk has no file locks: do not start a second flow in this project until this one has ended")
         holder.truncate(0)
         print(f"process {os.getpid()} on {platform.node()}", end="", file=holder, flush=True)
         yield
@@ -117,7 +117,9 @@ def _check_answer(address: str) -> None:
         with temporary_settings({PREFECT_CLIENT_MAX_RETRIES: 1}), get_client(sync_client=True) as client:
             client.read_flows(limit=1)
     except ImportError as error:  # for a SOCKS proxy
-        raise ServerError(f"Prefect cannot ask your proxy for {address}: pip install 'httpx[socks]'") from error
+        raise ServerError(
+            f"Prefect cannot reach {address} through your SOCKS proxy: pip install 'httpx[socks]'"
+        ) from error
     except Exception as error:  # those of Prefect, httpx and pydantic have no common base
         reason = (str(error).splitlines() or [type(error).__name__])[0].partition(" for url ")[0]
         raise ServerError(

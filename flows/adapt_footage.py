@@ -83,9 +83,7 @@ def _check_registered(parser: argparse.ArgumentParser, recipe: str, seed: int) -
     params = _params()
     recipes = [*params["recipes"], *(continued["name"] for continued in params["continued"])]
     if recipe not in recipes:
-        parser.exit(
-            2, f"error: --recipe {recipe} is none of params.yaml's recipes: choose one of {', '.join(recipes)}\n"
-        )
+        parser.exit(2, f"error: --recipe {recipe} is not a recipe of params.yaml: choose one of {', '.join(recipes)}\n")
     if seed not in params["seeds"]:
         parser.exit(2, f"error: --seed {seed} is not among the seeds {params['seeds']} of params.yaml: add it there\n")
 

@@ -26,7 +26,13 @@ if TYPE_CHECKING:
     from crossfade.config.schema import Params
     from crossfade.training.config import Runtime
 
-NAMED = {"data_set": "data_sets", "pair": "pairs", "network": "networks", "recipe": "recipes", "teacher": "teachers"}
+SECTION_OF_OPTION = {
+    "data_set": "data_sets",
+    "pair": "pairs",
+    "network": "networks",
+    "recipe": "recipes",
+    "teacher": "teachers",
+}
 """The options that name an entry of params.yaml, each with the section of that entry."""
 
 PR_SET_PDEATHSIG = 1
@@ -40,12 +46,12 @@ def run(main: Callable[[], None]) -> None:
     """
     if "DVC_STAGE" in os.environ and sys.platform == "linux":
         ctypes.CDLL(None).prctl(PR_SET_PDEATHSIG, signal.SIGTERM)
-    status = command.run(lambda: _with_constant_parameters(main), "error")
+    status = command.run(lambda: _run_with_parameter_check(main), "error")
     if status:
         sys.exit(status)
 
 
-def _with_constant_parameters(main: Callable[[], None]) -> None:
+def _run_with_parameter_check(main: Callable[[], None]) -> None:
     """Run a stage and check that its parameters did not change meanwhile.
 
     DVC records the parameters that it finds after the stage, so they must be the ones that the stage read.
@@ -59,8 +65,8 @@ def _with_constant_parameters(main: Callable[[], None]) -> None:
         if values != before[name]:
             what = "params.yaml" if name == "params.yaml" else "a file of a data set"
             raise UserError(
-                f"{what} was changed while this stage ran, which depends on it: start again, so that the stage is "
-                "repeated with the change"
+                f"{what} was changed while this stage ran, and the stage depends on it: start again, so that the stage "
+                "is repeated with the change"
             )
 
 
@@ -85,10 +91,10 @@ def arguments(description: str, *names: str) -> argparse.Namespace:
     parser.add_argument("--compile", action="store_true", help="torch.compile the network")
     parser.add_argument("--figure-every", type=at_least(0), default=100, help="steps between logged images; 0: none")
     parser.add_argument("--checkpoint-every", type=at_least(1), default=100, help="steps between checkpoints")
-    return parser.parse_args(sys.argv[1:] or _in_meta(names))
+    return parser.parse_args(sys.argv[1:] or _options_from_meta(names))
 
 
-def _in_meta(names: Sequence[str]) -> list[str]:
+def _options_from_meta(names: Sequence[str]) -> list[str]:
     """Return, as command-line options, the values that the running stage's `meta` in dvc.yaml gives for `names`."""
     stage = _running()
     meta = {} if stage is None else stage.meta or {}
@@ -122,10 +128,10 @@ def load(options: argparse.Namespace) -> "Params":
     if update_versions(Workspace()) and "DVC_STAGE" in os.environ:
         raise UserError(
             "the renderer, a label space, paths.yaml or the model that a network starts from has changed since "
-            "artifacts/versions.json was written, which is up to date now: start again, so that everything that "
-            "depends on it is made again"
+            "artifacts/versions.json was written: that file is updated now, so start again to recompute everything "
+            "that depends on it"
         )
-    for option, section in NAMED.items():
+    for option, section in SECTION_OF_OPTION.items():
         name = vars(options).get(option)
         known = [*vars(params).get(section, [])]
         if option == "recipe":

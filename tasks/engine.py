@@ -13,7 +13,7 @@ from tasks.graph import Stage
 LOGS = Path(".prefect/stages")
 """The folder for the logs of stages on other machines; a log is deleted when its stage has succeeded."""
 
-PERIOD = 2.0
+POLL_SECONDS = 2.0
 """Seconds between two status checks of a stage that runs on another machine."""
 
 NO_HTTPX = " *"
@@ -47,7 +47,7 @@ class Engine(ABC):
         Returning does not mean that the stage succeeded; `is_done` tells that.
 
         Raises:
-            EngineError: see there.
+            EngineError: the stage was canceled, or its resources do not exist.
         """
 
     @abstractmethod

@@ -1,11 +1,11 @@
 """Where the stages of a flow run: in processes of this machine, in jobs of Slurm, or on a Ray cluster."""
 
-from tasks.engine import LOGS, PERIOD, Engine, EngineError, Log, environment
+from tasks.engine import LOGS, POLL_SECONDS, Engine, EngineError, Log, environment
 from tasks.ray_cluster import Ray
 from tasks.slurm import Slurm
 from tasks.threads import Threads, visible_gpus
 
-__all__ = ["LOGS", "PERIOD", "Engine", "EngineError", "Log", "choose", "environment"]
+__all__ = ["LOGS", "POLL_SECONDS", "Engine", "EngineError", "Log", "choose", "environment"]
 
 
 def choose(
@@ -33,10 +33,13 @@ def choose(
         raise EngineError(f"--on {on} is unknown: choose threads, slurm, slurm:partition=NAME, ray or ray:ADDRESS")
     if name != "threads" and (gpus is not None or threads is not None):
         raise EngineError(
-            "--gpus and --threads share out this machine; what a stage gets on a cluster is in its `meta` in dvc.yaml"
+            "--gpus and --threads apply to this machine only: on a cluster, set a stage's resources in its `meta` in "
+            "dvc.yaml"
         )
     if name != "ray" and not shared_disk:
-        raise EngineError("--no-shared-disk belongs to --on ray: Slurm's jobs and this machine's work in one folder")
+        raise EngineError(
+            "--no-shared-disk belongs to --on ray: Slurm jobs and local stages always share the project's folder"
+        )
     if name == "slurm":
         return Slurm(options, workers)
     if name == "ray":

@@ -28,7 +28,7 @@ DVC = (str(Path(sys.executable).with_name("dvc")), "--wait-for-lock")
 REPRO = (sys.executable, "-m", "tasks.repro")
 """The command that runs `dvc repro` for one stage, whose name must be appended."""
 
-_READING = threading.Lock()
+_DVC_API_LOCK = threading.Lock()
 """Serializes calls of DVC's Python API, which is not thread-safe."""
 
 
@@ -72,7 +72,10 @@ class Resources:
         given = {name: meta[name] for name in cls.__dataclass_fields__ if name in meta}
         for name, value in given.items():
             if not isinstance(value, int | float) or value < 0 or (name in ("gpu", "cpus") and value != int(value)):
-                raise GraphError(f"dvc.yaml: `{name}: {value}` in the meta of {stage} is not a number that can be used")
+                raise GraphError(
+                    f"dvc.yaml: `{name}: {value}` in the meta of {stage} is not a valid amount: give a number of at "
+                    "least 0, and a whole one for gpu and cpus"
+                )
         return cls(**given)
 
 
@@ -124,7 +127,7 @@ def read_graph(targets: tuple[str, ...] = ()) -> list[Stage]:
         with Repo() as repo:
             _repair(repo)
             graph = repo.index.graph  # edges point from a stage to what it needs
-            wanted = {stage for target in targets for stage in _producing(repo, target)} or set(graph)
+            wanted = {stage for target in targets for stage in _resolve_target(repo, target)} or set(graph)
             wanted |= {need for stage in wanted for need in nx.descendants(graph, stage)}
             stages = graph.subgraph(stage for stage in wanted if isinstance(stage, PipelineStage))
             return [
@@ -146,7 +149,7 @@ def read_graph(targets: tuple[str, ...] = ()) -> list[Stage]:
 
 def is_done(*names: str) -> bool:
     """Return whether these stages are up to date: dvc.lock matches their current inputs and outputs."""
-    with _READING, Repo(_wait_for_lock=True) as repo, repo.lock:
+    with _DVC_API_LOCK, Repo(_wait_for_lock=True) as repo, repo.lock:
         # For every name that it is given, DVC reads dvc.yaml and dvc.lock again.
         several = (stage for stage in repo.index.stages if stage.addressing in names)
         stages = [*(several if len(names) > 1 else repo.stage.collect(*names))]
@@ -160,7 +163,7 @@ def is_done(*names: str) -> bool:
 
 def read_lock(names: Collection[str]) -> dict[str, Any]:
     """Return the dvc.lock entries of those named stages that have one."""
-    with _READING, Repo(_wait_for_lock=True) as repo, repo.lock:
+    with _DVC_API_LOCK, Repo(_wait_for_lock=True) as repo, repo.lock:
         lock = Path(repo.root_dir, LOCK_FILE)
         known = load_yaml(lock).get("stages", {}) if lock.is_file() else {}
         return {name: known[name] for name in names if name in known}
@@ -168,7 +171,12 @@ def read_lock(names: Collection[str]) -> dict[str, Any]:
 
 def write_lock(recorded: Mapping[str, Any]) -> None:
     """Add the entries of stages that ran on another machine to dvc.lock."""
-    with _READING, Repo(_wait_for_lock=True) as repo, repo.lock, modify_lock(Path(repo.root_dir, LOCK_FILE)) as lock:
+    with (
+        _DVC_API_LOCK,
+        Repo(_wait_for_lock=True) as repo,
+        repo.lock,
+        modify_lock(Path(repo.root_dir, LOCK_FILE)) as lock,
+    ):
         lock["stages"].update(recorded)
 
 
@@ -183,7 +191,7 @@ def release(name: str) -> None:
     def others(users: list[dict[str, Any]]) -> list[dict[str, Any]]:
         return [user for user in users if not user["cmd"].endswith(ended)]
 
-    with _READING, Repo() as repo:
+    with _DVC_API_LOCK, Repo() as repo:
         in_use, guard = (Path(repo.tmp_dir, name) for name in (RWLOCK_FILE, RWLOCK_LOCK))
         hardlink = repo.config["core"].get("hardlink_lock", False)
         with make_lock(str(guard), tmp_dir=repo.tmp_dir, hardlink_lock=hardlink):
@@ -256,7 +264,7 @@ def _is_dvc_running(repo: Repo) -> bool:
     return False
 
 
-def _producing(repo: Repo, target: str) -> list[Any]:
+def _resolve_target(repo: Repo, target: str) -> list[Any]:
     """Return the stages that a target means: a stage name, the name of a group, or the path of an output."""
     try:
         return list(repo.stage.collect(target))

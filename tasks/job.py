@@ -43,7 +43,7 @@ def main() -> None:
     status = stage.wait()
     signal.signal(signal.SIGUSR1, signal.SIG_IGN)  # it may still come while this process ends
     if status and requests[:1] == [signal.SIGUSR1]:
-        print("the time limit is near: the job is queued again, and continues where it was", flush=True)
+        print("the time limit is near: the job is requeued, and resumes from its checkpoint", flush=True)
         subprocess.run(["scontrol", "requeue", os.environ["SLURM_JOB_ID"]], check=True)
         signal.pause()  # until Slurm ends this job
     sys.exit(status if status >= 0 else 128 - status)

@@ -13,25 +13,25 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any, final
 
-from tasks.engine import PERIOD, Engine, EngineError, Log, environment
+from tasks.engine import POLL_SECONDS, Engine, EngineError, Log, environment
 from tasks.exchange import Parcel, pack, pack_inputs, pull, push, unpack
 from tasks.graph import Stage, is_done, release
 from tasks.threads import Threads, ended_with_this
 
-PATIENCE = 60.0
+STOP_TIMEOUT_SECONDS = 60.0
 """Seconds that interrupted stages may take to save their state."""
 
-LOSSES = 10
+MAX_NODE_FAILURES = 10
 """The number of node failures that a stage survives."""
 
-CARRIED = ("CROSSFADE_", "MLFLOW_", "DVC_", "OMP_", "PYTHONPATH")
+INHERITED_PREFIXES = ("CROSSFADE_", "MLFLOW_", "DVC_", "OMP_", "PYTHONPATH")
 """Prefixes of the environment variables that stages inherit from the flow; the others come from the node."""
 
 HEAD = {"node:__internal_head__": 0.001}
 """A resource that only Ray's head node has."""
 
 
-class _Printed:
+class _OutputBuffer:
     """A Ray actor on the head node that buffers the stages' output until the flow fetches it."""
 
     def __init__(self) -> None:
@@ -89,7 +89,7 @@ class Ray(Engine):
     def check(self, stages: Sequence[Stage]) -> None:
         """Accept all stages, because a cluster may add machines; without a shared disk, fill DVC's remote."""
         self._stages = stages
-        self._printed = self._ray.remote(_Printed).options(num_cpus=0, resources=HEAD).remote()
+        self._printed = self._ray.remote(_OutputBuffer).options(num_cpus=0, resources=HEAD).remote()
         if not self._shared_disk:
             done = subprocess.run(push(), capture_output=True, text=True, check=False)
             if done.returncode:
@@ -106,10 +106,12 @@ class Ray(Engine):
                 yield from self._here.call(push([stage.name]), dict(os.environ))
             return
         needs = stage.resources
-        carried = {name: value for name, value in environment(needs.cpus).items() if name.startswith(CARRIED)}
+        carried = {
+            name: value for name, value in environment(needs.cpus).items() if name.startswith(INHERITED_PREFIXES)
+        }
         task = self._ray.remote(_run).options(
             name=stage.name, num_gpus=needs.gpu, num_cpus=needs.cpus, memory=int((needs.memory or 0) * 2**30),
-            max_retries=LOSSES,
+            max_retries=MAX_NODE_FAILURES,
         )  # fmt: skip
         with self._places:
             inputs = None if self._shared_disk else pack_inputs(stage, self._stages)
@@ -119,7 +121,7 @@ class Ray(Engine):
                 job = task.remote(stage, str(Path.cwd()), self._printed, carried, inputs)
                 self._running.add(job)
             try:
-                while not self._ray.wait([job], timeout=PERIOD)[0]:
+                while not self._ray.wait([job], timeout=POLL_SECONDS)[0]:
                     yield from self._ray.get(self._printed.take.remote(stage.name))
                 yield from self._ray.get(self._printed.take.remote(stage.name))
                 result = self._ray.get(job)
@@ -137,13 +139,13 @@ class Ray(Engine):
             yield from done.stderr.splitlines() if done.returncode else ()
 
     def stop(self) -> None:
-        """Cancel the running tasks, and wait up to `PATIENCE` seconds for them to end."""
+        """Cancel the running tasks, and wait up to `STOP_TIMEOUT_SECONDS` for them to end."""
         with self._lock:
             self._stopped = True
         self._here.stop()
         for job in [*self._running]:
             self._ray.cancel(job)
-        deadline = time.monotonic() + PATIENCE
+        deadline = time.monotonic() + STOP_TIMEOUT_SECONDS
         while self._running and time.monotonic() < deadline:
             time.sleep(0.1)
 
@@ -154,7 +156,7 @@ def _run(stage: Stage, folder: str, printed: Any, variables: dict[str, str], inp
     Args:
         stage: the stage.
         folder: the project's folder.
-        printed: receives what the stage prints, a `_Printed`.
+        printed: receives what the stage prints, a `_OutputBuffer`.
         variables: environment variables for the stage.
         inputs: the stage's inputs if no disk is shared; its outputs are then returned, unless it failed.
     """

@@ -16,7 +16,7 @@ DEFAULT_URI = "sqlite:///mlflow.db"
 ALIAS = "candidate"
 """Alias of the newest version. `crossfade promote` gives the alias `champion` to a version that is better."""
 
-CALLED = "crossfade.run"
+RUN_NAME_TAG = "crossfade.run"
 """The tag that holds a run's local name, which it has before MLflow gives it an id (`crossfade.tracking.entries`)."""
 
 LOADER = "crossfade.api"
@@ -66,7 +66,7 @@ def register(pair: str, recipe: str, seed: int) -> str:
 def _find(client: Any, name: str) -> str | None:
     """Return the id of the run whose id or local name is `name`; None if the run is gone."""
     experiments = [experiment.experiment_id for experiment in client.search_experiments()]
-    for condition in (f"attributes.run_id = '{name}'", f"tags.`{CALLED}` = '{name}'"):
+    for condition in (f"attributes.run_id = '{name}'", f"tags.`{RUN_NAME_TAG}` = '{name}'"):
         for run in client.search_runs(experiments, condition, max_results=1):
             return str(run.info.run_id)
     return None

@@ -31,13 +31,13 @@ THIS_MACHINE = ("localhost", "127.0.0.1", "::1")
 PREFECT = (sys.executable, "-Pc", "import gc; gc.set_threshold(50_000); from prefect.cli import app; app()")
 """The command `prefect`, with less frequent garbage collection so that it starts faster."""
 
-START_UP = 300.0
+START_TIMEOUT_SECONDS = 300.0
 """Seconds that a server may take to start."""
 
-RESTARTS = 10
+MAX_RESTARTS = 10
 """Maximum number of times that a killed server is restarted during a flow."""
 
-CONNECTING = 15.0
+CONNECT_TIMEOUT_SECONDS = 15.0
 """Seconds that a configured server may take to accept a connection."""
 
 
@@ -50,7 +50,7 @@ def quiet_environment(home: Path) -> None:
         "DO_NOT_TRACK": "1",
         "PREFECT_SERVER_ANALYTICS_ENABLED": "false",
         "PREFECT_CLIENT_MAX_RETRIES": "7",  # a server may be away for four minutes
-        "PREFECT_SERVER_EPHEMERAL_STARTUP_TIMEOUT_SECONDS": str(int(START_UP)),
+        "PREFECT_SERVER_EPHEMERAL_STARTUP_TIMEOUT_SECONDS": str(int(START_TIMEOUT_SECONDS)),
         "PREFECT_HOME": str(home),
         "PREFECT_CLI_PROMPT": "false",
         "PREFECT_LOGGING_TO_API_WHEN_MISSING_FLOW": "ignore",
@@ -88,7 +88,7 @@ def server(home: Path) -> Iterator[str]:
     if not configured or urlsplit(str(configured)).hostname in THIS_MACHINE:
         ask_no_proxy_for(*THIS_MACHINE, NO_HTTPX)
     if configured:
-        _reach(str(configured))
+        _check_reachable(str(configured))
         yield str(configured)
         return
     home.mkdir(parents=True, exist_ok=True)
@@ -122,7 +122,7 @@ class _Server:
         Raises:
             ServerError: it does not answer in time.
         """
-        deadline = time.monotonic() + START_UP
+        deadline = time.monotonic() + START_TIMEOUT_SECONDS
         while time.monotonic() < deadline:
             if self._process.poll() is not None:
                 raise ServerError(f"the Prefect server stopped at once; see {self.log}")
@@ -132,7 +132,7 @@ class _Server:
                     return
             except (urllib.error.URLError, OSError):
                 time.sleep(0.25)
-        raise ServerError(f"the Prefect server did not start within {START_UP:.0f} s; see {self.log}")
+        raise ServerError(f"the Prefect server did not start within {START_TIMEOUT_SECONDS:.0f} s; see {self.log}")
 
     def stop(self) -> None:
         """Terminate the server, and kill it if it has not exited after 15 seconds."""
@@ -149,19 +149,19 @@ class _Server:
             return subprocess.Popen(self._command, env=variables, stdout=log, stderr=log, start_new_session=True)
 
     def _restart(self) -> None:
-        for _ in range(RESTARTS):
+        for _ in range(MAX_RESTARTS):
             self._process.wait()
             if self._stopped:
                 return
-            _log.warning("the Prefect server was killed: it is started again, and the stages go on")
+            _log.warning("the Prefect server was killed: it is restarted, and the stages continue")
             self._process = self._start()
             time.sleep(1)  # between two attempts, should it fail at once
         self._process.wait()
         if not self._stopped:
-            _log.error("the Prefect server was killed again, and is not started any more: see %s", self.log)
+            _log.error("the Prefect server was killed again, and will not be restarted: see %s", self.log)
 
 
-def _reach(api: str) -> None:
+def _check_reachable(api: str) -> None:
     """Check that the server accepts connections; Prefect itself would print three chained tracebacks."""
     place = urlsplit(api)
     proxied = {place.scheme, "all"} & urllib.request.getproxies().keys()
@@ -169,7 +169,7 @@ def _reach(api: str) -> None:
         return
     try:
         port = place.port or (443 if place.scheme == "https" else 80)
-        socket.create_connection((place.hostname, port), timeout=CONNECTING).close()
+        socket.create_connection((place.hostname, port), timeout=CONNECT_TIMEOUT_SECONDS).close()
     except OSError as error:
         raise ServerError(
             f"the Prefect server at {api} does not answer ({error}): start it, or choose another one (PREFECT_API_URL, "

@@ -19,13 +19,13 @@ from itertools import count
 from pathlib import Path
 from typing import final
 
-from tasks.engine import LOGS, PERIOD, Engine, EngineError, Log
+from tasks.engine import LOGS, POLL_SECONDS, Engine, EngineError, Log
 from tasks.graph import Stage, is_done, release
 
-NOTICE = 120
+CHECKPOINT_NOTICE_SECONDS = 120
 """Seconds before its time limit at which a resumable stage is told to write a checkpoint."""
 
-PATIENCE = 60.0
+MAX_WAIT_SECONDS = 60.0
 """Seconds that canceled jobs may take to end, and a shared disk to show what another machine has written."""
 
 ACTIVE = {
@@ -34,17 +34,17 @@ ACTIVE = {
 }
 """States of a job that has not ended, or may be started again."""
 
-IMPOSSIBLE = re.compile(r"PartitionTimeLimit|BadConstraints|Invalid(Account|QOS)|(QOS|Assoc)Max\w*PerJob\w*")
+UNSCHEDULABLE = re.compile(r"PartitionTimeLimit|BadConstraints|Invalid(Account|QOS)|(QOS|Assoc)Max\w*PerJob\w*")
 """Slurm's pending reasons for a job that can never start."""
 
 UNAVAILABLE = re.compile(r"PartitionNodeLimit|ReqNodeNotAvail|DOWN", re.IGNORECASE)
 """Reasons for which a job waits until nodes return."""
 
-AWAY = re.compile(r"contact|timed out|temporarily|zero bytes", re.IGNORECASE)
+UNREACHABLE = re.compile(r"contact|timed out|temporarily|zero bytes", re.IGNORECASE)
 """Slurm's error messages while its controller is unreachable."""
 
-LATER = re.compile(rf"{AWAY.pattern}|Max\w*Submit|inactive or drain", re.IGNORECASE)
-"""Errors of sbatch that are worth a retry: those of `AWAY`, limits on submitted jobs, and maintenance."""
+RETRYABLE = re.compile(rf"{UNREACHABLE.pattern}|Max\w*Submit|inactive or drain", re.IGNORECASE)
+"""Errors of sbatch that are worth a retry: those of `UNREACHABLE`, limits on submitted jobs, and maintenance."""
 
 
 @dataclass(frozen=True)
@@ -92,8 +92,8 @@ class Slurm(Engine):
             if _call(*request, "--test-only", script="#!/bin/sh\n").returncode:  # also if all suitable nodes are down
                 done = _call(*request, script="#!/bin/sh\n")
                 if done.returncode == 0:
-                    _call("scancel", _number(done))
-                elif not LATER.search(done.stderr):
+                    _call("scancel", _job_id(done))
+                elif not RETRYABLE.search(done.stderr):
                     raise _refusal(first, done.stderr)
 
     def run(self, stage: Stage) -> Iterator[str]:
@@ -112,20 +112,20 @@ class Slurm(Engine):
                     raise EngineError(
                         f"job {number} reached its time limit: give {stage.name} more `hours` in dvc.yaml"
                     )
-            deadline = time.monotonic() + PATIENCE
+            deadline = time.monotonic() + MAX_WAIT_SECONDS
             while not (done := is_done(stage.name)) and state == "COMPLETED" and time.monotonic() < deadline:
-                time.sleep(PERIOD)
+                time.sleep(POLL_SECONDS)
             if done:
                 log.path.unlink(missing_ok=True)
             elif state not in ("COMPLETED", "FAILED"):
                 yield f"job {number} ended as {state or 'unknown'}"
 
     def stop(self) -> None:
-        """Cancel the running jobs, and wait up to `PATIENCE` seconds for them to end."""
+        """Cancel the running jobs, and wait up to `MAX_WAIT_SECONDS` for them to end."""
         self._stopped.set()
         if self._own:
             _call("scancel", *self._own)
-        deadline = time.monotonic() + PATIENCE
+        deadline = time.monotonic() + MAX_WAIT_SECONDS
         while self._own and time.monotonic() < deadline:
             time.sleep(0.1)
 
@@ -136,15 +136,15 @@ class Slurm(Engine):
             if self._stopped.is_set():  # while it was submitted
                 _call("scancel", number)
             since, said = time.monotonic(), ""
-            while (job := self._look(since).get(number, _Job(""))).state in ACTIVE:
+            while (job := self._query_jobs(since).get(number, _Job(""))).state in ACTIVE:
                 yield from log.lines()
-                if job.state == "PENDING" and IMPOSSIBLE.fullmatch(job.reason):
+                if job.state == "PENDING" and UNSCHEDULABLE.fullmatch(job.reason):
                     _call("scancel", number)
-                    raise _refusal(stage, f"the job would wait for ever ({job.reason})")
+                    raise _refusal(stage, f"the job would wait forever ({job.reason})")
                 if job.reason != said and (hint := _hint(number, job)):
                     said = job.reason
                     yield hint
-                time.sleep(PERIOD)
+                time.sleep(POLL_SECONDS)
             yield from log.lines()
             return job.state
         finally:
@@ -153,10 +153,12 @@ class Slurm(Engine):
     def _find(self, name: str) -> str | None:
         """Return the id of an active job that an earlier flow submitted for this stage, if there is one."""
         while True:
-            mine = {n: job for n, job in self._look().items() if (job.name, job.folder) == (name, str(Path.cwd()))}
+            mine = {
+                n: job for n, job in self._query_jobs().items() if (job.name, job.folder) == (name, str(Path.cwd()))
+            }
             if "COMPLETING" not in {job.state for job in mine.values()}:
                 return next((number for number, job in mine.items() if job.state in ACTIVE), None)
-            time.sleep(PERIOD)  # it ends, or is about to be started again
+            time.sleep(POLL_SECONDS)  # it ends, or is about to be started again
 
     def _submit(self, stage: Stage) -> Generator[str, None, str]:
         """Submit a job and return its id; yields a notice if Slurm keeps rejecting it temporarily."""
@@ -172,12 +174,13 @@ class Slurm(Engine):
                     script=f"#!/bin/sh\ntrap '' USR1\nexec {command}\n",
                 )  # fmt: skip
                 if done.returncode == 0:
-                    return _number(done)
-                if not LATER.search(done.stderr):
+                    return _job_id(done)
+                if not RETRYABLE.search(done.stderr):
                     raise _refusal(stage, done.stderr)
-                self._stopped.wait(PERIOD)
+                self._stopped.wait(POLL_SECONDS)
             if attempt == 1:
-                yield f"Slurm does not take {stage.name} yet ({_sentence(done.stderr)}): it is submitted again later"
+                reason = _first_error_line(done.stderr)
+                yield f"Slurm does not accept {stage.name} yet ({reason}): it is submitted again later"
             if number := self._find(stage.name):  # only the answer was lost
                 return number
         raise EngineError("the flow was interrupted")
@@ -190,23 +193,23 @@ class Slurm(Engine):
             *([f"--gres=gpu:{needs.gpu}"] if needs.gpu else []),
             *([f"--mem={math.ceil(needs.memory * 1024)}M"] if needs.memory else []),
             *([f"--time={math.ceil(needs.hours * 60)}"] if needs.hours else []),
-            *([f"--signal=B:USR1@{NOTICE}"] if needs.resumes else []),
+            *([f"--signal=B:USR1@{CHECKPOINT_NOTICE_SECONDS}"] if needs.resumes else []),
             *self._options,
         ]
 
-    def _look(self, since: float = 0.0) -> dict[str, _Job]:
-        """Return this user's jobs by id, from a query made after `since` and at most `PERIOD` seconds ago.
+    def _query_jobs(self, since: float = 0.0) -> dict[str, _Job]:
+        """Return this user's jobs by id, from a query made after `since` and at most `POLL_SECONDS` ago.
 
         All threads share one call of squeue. They wait while Slurm is unreachable, so that a restart of its controller
         is not mistaken for the end of a job.
         """
         with self._looking:
-            if self._looked < max(since, time.monotonic() - PERIOD):
+            if self._looked < max(since, time.monotonic() - POLL_SECONDS):
                 command = ("squeue", "--me", "--all", "--states=all", "--noheader", "--format=%i\t%T\t%r\t%Z\t%j")
                 self._looked = time.monotonic()
-                while (done := _call(*command)).returncode and not self._stopped.wait(PERIOD):
-                    if not AWAY.search(done.stderr):
-                        raise EngineError(f"squeue fails: {_sentence(done.stderr)}")
+                while (done := _call(*command)).returncode and not self._stopped.wait(POLL_SECONDS):
+                    if not UNREACHABLE.search(done.stderr):
+                        raise EngineError(f"squeue fails: {_first_error_line(done.stderr)}")
                 rows = (line.split("\t") for line in done.stdout.splitlines())
                 self._jobs = {number: _Job(*fields) for number, *fields in rows}
             return self._jobs
@@ -227,7 +230,7 @@ def _call(*command: str, script: str | None = None) -> subprocess.CompletedProce
         ) from None
 
 
-def _number(submitted: subprocess.CompletedProcess[str]) -> str:
+def _job_id(submitted: subprocess.CompletedProcess[str]) -> str:
     """Parse the job id from the output of `sbatch --parsable`, which may also have the cluster's name."""
     return submitted.stdout.strip().partition(";")[0]
 
@@ -242,10 +245,10 @@ def _hint(number: str, job: _Job) -> str | None:
 
 
 def _refusal(stage: Stage, reason: str) -> EngineError:
-    cause = f"{_sentence(reason)}: correct its `meta` in dvc.yaml, or the options of --on"
+    cause = f"{_first_error_line(reason)}: correct its `meta` in dvc.yaml, or the options of --on"
     return EngineError(f"Slurm refuses {stage.name}: {cause}")
 
 
-def _sentence(printed: str) -> str:
+def _first_error_line(printed: str) -> str:
     """Return the first line of a Slurm command's error message, without the command's name."""
     return re.sub(r"^\w+: (error: )?", "", (printed.splitlines() or ["no reason given"])[0])

@@ -15,10 +15,10 @@ from tasks.engine import Engine, EngineError, environment
 from tasks.graph import REPRO, Stage
 from tasks.warm import warm_python
 
-GRACE = 10.0
+GRACE_SECONDS = 10.0
 """Seconds that an interrupted stage may take to end by itself."""
 
-GATHERING = 2.0
+SUBMIT_WAIT_SECONDS = 2.0
 """Seconds to wait for Prefect to submit all stages that become ready together, so that priorities can apply.
 
 The wait must be bounded because a stage that is up to date never arrives.
@@ -120,7 +120,9 @@ class Threads(Engine):
             self._waiting[stage] = wanted
             self._come.add(stage)
             self._change.notify_all()
-            self._change.wait_for(lambda: self._stopped or self._rivals.get(stage, set()) <= self._come, GATHERING)
+            self._change.wait_for(
+                lambda: self._stopped or self._rivals.get(stage, set()) <= self._come, SUBMIT_WAIT_SECONDS
+            )
             self._change.wait_for(lambda: self._workers > 0 and stage == self._next())
             del self._waiting[stage]
             self._workers -= 1
@@ -166,11 +168,11 @@ class Threads(Engine):
     def stop(self) -> None:
         """Interrupt all running commands as Ctrl-C does, and start no further ones.
 
-        Processes that a script started in the background ignore interrupts: they are terminated after `GRACE` seconds.
+        Processes that a script started in the background ignore interrupts: they are terminated after `GRACE_SECONDS`.
         """
         with self._change:
             self._stopped = True
-            for signal_, patience in ((signal.SIGINT, GRACE), (signal.SIGTERM, 0.0)):
+            for signal_, patience in ((signal.SIGINT, GRACE_SECONDS), (signal.SIGTERM, 0.0)):
                 for process in self._running:
                     with suppress(ProcessLookupError):  # it has just ended
                         os.killpg(process, signal_)

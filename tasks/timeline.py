@@ -16,7 +16,7 @@ from tasks.repro import replace_text
 TIMELINE = Path(".prefect/timeline.csv")
 """The file with the last run's stages: name, start and end in seconds since the start of the run."""
 
-TRUST = 30.0
+DAMPING_SECONDS = 30.0
 """Seconds added to both runs' elapsed times when their pace is compared, to damp the estimate at the start."""
 
 
@@ -54,7 +54,7 @@ class Timeline:
             sentence = f"{done} of {self._total} stages are done"
             if not self._ends or done == self._total:
                 return sentence
-            pace = (now + TRUST) / (self._ends[done] - self._ends[self._skipped] + TRUST)
+            pace = (now + DAMPING_SECONDS) / (self._ends[done] - self._ends[self._skipped] + DAMPING_SECONDS)
             left = 5 * math.ceil(pace * (self._ends[-1] - self._ends[done]) / 5)
             return f"{sentence}, about {timedelta(seconds=left)} left"
 

@@ -17,7 +17,7 @@ from tempfile import TemporaryDirectory
 PACKAGES = ("stages", "tasks", "crossfade")
 """The packages whose modules are forked from the server when they are run with `python -m`."""
 
-LONGEST_ADDRESS = 107
+MAX_ADDRESS_BYTES = 107
 """Maximum length of a Unix socket's path in bytes, see unix(7)."""
 
 SCRIPT = """#!/bin/sh
@@ -40,7 +40,7 @@ def warm_python(variables: Mapping[str, str], packages: Sequence[str] = PACKAGES
     with TemporaryDirectory(prefix="crossfade-", ignore_cleanup_errors=True) as name:  # only this user may enter it
         folder = Path(name)
         address, python = folder / "socket", folder / "python"
-        if sys.platform != "linux" or len(bytes(address)) > LONGEST_ADDRESS:
+        if sys.platform != "linux" or len(bytes(address)) > MAX_ADDRESS_BYTES:
             yield None
             return
         paths = {"python": sys.executable, "client": Path(__file__).with_name("warm_client.py"), "address": address}

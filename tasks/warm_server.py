@@ -37,10 +37,10 @@ READ_LATER = ("DVC_", "CROSSFADE_", "MLFLOW_TRACKING_URI", "OMP_NUM_THREADS", "n
 SET_BY_CROSSFADE = {"OMP_WAIT_POLICY": "passive", "MLFLOW_DISABLE_TELEMETRY": "true", "GIT_PYTHON_REFRESH": "quiet"}
 """The defaults that crossfade sets before it imports torch and MLflow."""
 
-OF_THE_SHELL = ("PATH", "PWD", "OLDPWD", "SHLVL", "_", "LINES", "COLUMNS")
+SHELL_VARIABLES = ("PATH", "PWD", "OLDPWD", "SHLVL", "_", "LINES", "COLUMNS")
 """Variables that differ in every shell."""
 
-LONGEST_REQUEST = 2**20
+MAX_REQUEST_BYTES = 2**20
 
 
 class Libraries:
@@ -67,7 +67,7 @@ class Libraries:
 
     def suit(self, variables: dict[str, str]) -> bool:
         """Return whether the libraries would have loaded in the same way with these environment variables."""
-        names = {*variables, *self.given} - {*OF_THE_SHELL}
+        names = {*variables, *self.given} - {*SHELL_VARIABLES}
         read = {name for name in names if not name.startswith(READ_LATER)}
         same = all(variables.get(name) in (self.given.get(name), os.environ.get(name)) for name in read)
         threads = variables.get("OMP_NUM_THREADS", "1")
@@ -153,7 +153,7 @@ def main() -> None:
     gc.set_threshold(50_000)  # garbage collection would take a third of the time of the imports
     warm, libraries = Program(), Libraries()
     with next_client(listening, folder) as client:
-        request, streams, _, _ = socket.recv_fds(client, LONGEST_REQUEST, 3)
+        request, streams, _, _ = socket.recv_fds(client, MAX_REQUEST_BYTES, 3)
         (module, *words), current, variables = json.loads(request)
         if not libraries.suit(variables):
             os._exit(0)

@@ -255,7 +255,7 @@ def test_the_whole_graph(clone, common):
     numbers = clone / "crossfade/versions.py"
     numbers.write_text(re.sub(r"(?m)^RENDERER = \d+", "RENDERER = 1000", numbers.read_text()))
     failed = python("stages.compare", "--pair", "street", status=2, DVC_STAGE="compare@street")
-    assert "start again, so that everything that depends on it is made again" in failed
+    assert "start again to recompute everything that depends on it" in failed
     assert changed(clone) >= {"download@plain", "download@camera"}
 
 

@@ -145,7 +145,7 @@ def test_jobs_of_an_ordinary_user_in_a_hidden_partition_are_found(slurm, monkeyp
     monkeypatch.chdir("/")
     monkeypatch.setattr(engine.subprocess, "run", partial(subprocess.run, user=ORDINARY, extra_groups=()))
     submit = ("sbatch", "--parsable", "--partition=hidden", "--cpus-per-task=1", "--output=/dev/null", "--job-name=far")
-    number = engine._number(engine._call(*submit, script="#!/bin/sh\nsleep 60\n"))
+    number = engine._job_id(engine._call(*submit, script="#!/bin/sh\nsleep 60\n"))
     assert engine.Slurm()._find("far") == number
     slurm.call("scancel", number)
 

@@ -54,7 +54,7 @@ def refused(project, monkeypatch, capsys):
         (["--video", "nowhere/*.mp4"], "nowhere/*.mp4"),
         (
             ["--video", "1.mp4", "--recipe", "stlc"],
-            "--recipe stlc is none of params.yaml's recipes: choose one of source_",
+            "--recipe stlc is not a recipe of params.yaml: choose one of source_",
         ),
         (["--video", "1.mp4", "--seed", "7"], "error: --seed 7 is not among the seeds [0]"),
         (["--video", "1.mp4", "--workers", "-1"], "'-1' is not a whole number"),

@@ -151,7 +151,7 @@ def test_a_killed_server_is_started_again_and_ctrl_c_ends_in_one_sentence(tmp_pa
     with slow_project.flow(project) as process:
         slow_project.wait_for(lambda: slow_project.records(project, "long"))
         process.server().kill()
-        slow_project.wait_for(lambda: "it is started again" in process.log.read_text())
+        slow_project.wait_for(lambda: "it is restarted" in process.log.read_text())
         process.send_signal(signal.SIGINT)
         output = slow_project.finish(process)
     assert process.returncode == -signal.SIGINT
@@ -190,7 +190,7 @@ def test_the_next_run_runs_only_what_is_missing(project, first, monkeypatch):
         (["snow"], "'snow' is neither a stage nor an output"),
         (["--on", "slum"], "--on slum is unknown: choose threads, slurm"),
         (["--on", "slurm:gpu"], "'gpu' has no value: write it as partition=gpu"),
-        (["--on", "slurm", "--gpus", "2"], "--gpus and --threads share out this machine"),
+        (["--on", "slurm", "--gpus", "2"], "--gpus and --threads apply to this machine only"),
     ],
 )
 def test_a_mistake_is_one_sentence_before_a_server_is_started(project, refused, options, sentence):
@@ -244,7 +244,8 @@ def test_a_server_behind_a_socks_proxy_needs_a_package(unreachable, monkeypatch)
     monkeypatch.setenv("ALL_PROXY", "socks5://127.0.0.1:9")
     sentence = unreachable("http://ann:secret@prefect.example:4200/api")
     assert sentence == (
-        "error: Prefect cannot ask your proxy for http://prefect.example:4200/api: pip install 'httpx[socks]'"
+        "error: Prefect cannot reach http://prefect.example:4200/api through your SOCKS proxy: "
+        "pip install 'httpx[socks]'"
     )
 
 

@@ -22,8 +22,8 @@ def project(tmp_path, monkeypatch):
 
 def test_a_stage_fails_if_a_value_that_it_depends_on_was_changed_meanwhile(project):
     project.write_text("{steps: 1, other: 1, recipes: {stcl: {lr: 1}}}")
-    stages._with_constant_parameters(lambda: project.write_text("{steps: 1, other: 2, recipes: {stcl: {lr: 1}}}"))
+    stages._run_with_parameter_check(lambda: project.write_text("{steps: 1, other: 2, recipes: {stcl: {lr: 1}}}"))
     with pytest.raises(UserError, match=r"params\.yaml was changed while this stage ran"):
-        stages._with_constant_parameters(lambda: project.write_text("{steps: 1, recipes: {stcl: {lr: 2}}}"))
+        stages._run_with_parameter_check(lambda: project.write_text("{steps: 1, recipes: {stcl: {lr: 2}}}"))
     with pytest.raises(UserError, match="a file of a data set was changed while this stage ran"):
-        stages._with_constant_parameters(lambda: (project.parent / "versions.json").write_text('{"data": "b"}'))
+        stages._run_with_parameter_check(lambda: (project.parent / "versions.json").write_text('{"data": "b"}'))

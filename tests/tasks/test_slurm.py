@@ -38,7 +38,7 @@ def answers(tmp_path, monkeypatch):
         return CompletedProcess(command, 0, "", "")
 
     monkeypatch.setattr(slurm, "_call", call)
-    monkeypatch.setattr(slurm, "PERIOD", 0.0)
+    monkeypatch.setattr(slurm, "POLL_SECONDS", 0.0)
     monkeypatch.setattr(slurm, "release", lambda _: None)
     monkeypatch.setattr(slurm, "is_done", lambda _: True)
     given["jobs"] = jobs
@@ -92,7 +92,7 @@ def test_a_flow_is_refused_only_for_what_can_never_be(answers, test, real, refus
 def test_a_stage_beyond_the_limit_of_jobs_waits_until_others_have_ended(answers):
     answers["sbatch"], answers["squeue"] = [JOBS, JOBS, JOBS, ""], [("COMPLETED", "None")] * 9
     (line,) = slurm.Slurm().run(STAGE)
-    assert line == "Slurm does not take adapt yet (AssocMaxSubmitJobLimit): it is submitted again later"
+    assert line == "Slurm does not accept adapt yet (AssocMaxSubmitJobLimit): it is submitted again later"
     assert answers["jobs"] == ["1", "2", "3", "4"]
 
 

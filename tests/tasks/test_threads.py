@@ -20,7 +20,7 @@ def stage(name, gpus, after=()):
 
 @pytest.mark.parametrize("heeds", [True, False])
 def test_stopping_ends_running_commands_and_starts_no_others(heeds, monkeypatch):
-    monkeypatch.setattr(module, "GRACE", 10.0 if heeds else 0.2)
+    monkeypatch.setattr(module, "GRACE_SECONDS", 10.0 if heeds else 0.2)
     engine, printed, ended = Threads(1), threading.Event(), threading.Event()
     answer = "SIG_DFL" if heeds else "SIG_IGN"
     words = f"import signal as s, time; s.signal(s.SIGINT, s.{answer}); print('up', flush=True); time.sleep(60)"
@@ -44,7 +44,7 @@ def test_stopping_ends_running_commands_and_starts_no_others(heeds, monkeypatch)
 
 def test_stages_that_others_need_start_first_then_the_last_and_none_waits_beside_a_free_slot(monkeypatch):
     """Four stages wait for the two slots that two others hold; one of them for a GPU that there is not yet."""
-    monkeypatch.setattr(module, "GATHERING", 0)
+    monkeypatch.setattr(module, "SUBMIT_WAIT_SECONDS", 0)
     engine, began, may_end = Threads(2, ["0"]), [], threading.Semaphore(0)
     stages = [stage(name, gpus) for name, gpus in {"a": 0, "b": 0, "c": 0, "first": 0, "gpu": 1, "holder": 1}.items()]
     engine.check([*stages, stage("after a", 0, ("a",))])
@@ -78,7 +78,7 @@ def test_stages_that_others_need_start_first_then_the_last_and_none_waits_beside
 
 
 def test_the_most_urgent_stage_starts_first_even_if_its_task_is_late(monkeypatch):
-    monkeypatch.setattr(module, "GATHERING", 0.3)
+    monkeypatch.setattr(module, "SUBMIT_WAIT_SECONDS", 0.3)
     engine, began = Threads(1), []
     engine.check([stage("short", 0), stage("long", 0)])
     monkeypatch.setattr(engine, "call", lambda command, _: began.append(command[-1]) or iter(()))
