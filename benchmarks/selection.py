@@ -28,7 +28,7 @@ from crossfade.models.video_network import VideoNetwork
 from crossfade.pipeline.domain_pair import DomainPair
 from crossfade.pipeline.train import adapt
 from crossfade.pipeline.workspace import LEFT_OUT, Workspace
-from crossfade.report.details import FEWEST, Ranking, rank
+from crossfade.report.details import MIN_CORRELATION_RUNS, Ranking, rank
 from crossfade.training.config import Runtime
 from crossfade.training.diagnosis import DeployedModelProbe
 
@@ -53,7 +53,7 @@ def checkpoints(
         device: a torch device; None: a GPU if there is one.
 
     Returns:
-        {steps done: metrics of the deployable network}, at least `FEWEST`.
+        {steps done: metrics of the deployable network}, at least `MIN_CORRELATION_RUNS`.
 
     Raises:
         UserError: an input is missing, the checkpoints are too few, the target has no labels, or the method trains
@@ -61,10 +61,11 @@ def checkpoints(
     """
     domain = _labeled(workspace, params, pair)
     steps = params.training_of(recipe).steps
-    if math.ceil(steps / every) < FEWEST:
+    if math.ceil(steps / every) < MIN_CORRELATION_RUNS:
         raise UserError(
             f"{steps} steps of '{recipe}' evaluated every {every} give {math.ceil(steps / every)} checkpoints, but a "
-            f"rank correlation needs {FEWEST}: set --every to at most {max(1, steps // FEWEST)}, or train longer"
+            f"rank correlation needs {MIN_CORRELATION_RUNS}: set --every to at most "
+            f"{max(1, steps // MIN_CORRELATION_RUNS)}, or train longer"
         )
     found: dict[int, Metrics] = {}
     chosen = choose_device(device)

@@ -155,8 +155,8 @@ def _describe_os_error(error: OSError) -> str | None:
 def without_credentials(text: str) -> str:
     """Remove user names and passwords from the URLs in a text.
 
-    >>> without_credentials("https://ann:secret@server:5000/api does not answer") 'https://server:5000/api does not
-    answer'
+    >>> without_credentials("https://ann:secret@server:5000/api does not answer")
+    'https://server:5000/api does not answer'
     """
     return _CREDENTIALS.sub("", text)
 

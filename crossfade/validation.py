@@ -11,7 +11,7 @@ from crossfade.errors import UserError, unknown_key, unknown_name
 
 Model = TypeVar("Model", bound=BaseModel)
 
-LARGEST = 2**63 - 1
+MAX_INT64 = 2**63 - 1
 """The largest signed 64-bit integer; some libraries fail on larger values."""
 
 
@@ -37,8 +37,8 @@ def validated(model: type[Model], raw: Mapping[str, Any], where: str = "") -> Mo
         if place in given and isinstance(given[place], bool) != isinstance(number, bool):
             needed = "true or false" if isinstance(number, bool) else "a number"
             raise UserError(f"{place}: {needed} is needed (it is {given[place]!r})")
-        if not math.isfinite(number) or (isinstance(number, int) and abs(number) > LARGEST):
-            raise UserError(f"{place}: a number from {-LARGEST} to {LARGEST} is needed (it is {number!r:.80})")
+        if not math.isfinite(number) or (isinstance(number, int) and abs(number) > MAX_INT64):
+            raise UserError(f"{place}: a number from {-MAX_INT64} to {MAX_INT64} is needed (it is {number!r:.80})")
     return result
 
 

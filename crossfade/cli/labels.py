@@ -19,7 +19,7 @@ def main(options: argparse.Namespace) -> int:
     from rich.table import Table
 
     from crossfade.config.load import FILE
-    from crossfade.data.class_list import LISTS, ClassList, find_label_space
+    from crossfade.data.class_list import CLASS_LIST_SUFFIXES, ClassList, find_label_space
     from crossfade.data.label_space import IGNORE, OWN, label_space_names
 
     console = Console()
@@ -27,7 +27,11 @@ def main(options: argparse.Namespace) -> int:
         console.print("\n".join(label_space_names()), highlight=False)
         return 0
     own: dict[str, ClassList] = {}
-    if options.name not in label_space_names() and Path(options.name).suffix.lower() not in LISTS and FILE.is_file():
+    if (
+        options.name not in label_space_names()
+        and Path(options.name).suffix.lower() not in CLASS_LIST_SUFFIXES
+        and FILE.is_file()
+    ):
         from crossfade.config.schema import read_params
 
         own = read_params().label_spaces

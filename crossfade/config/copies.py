@@ -10,9 +10,9 @@ from glob import iglob
 from pathlib import Path
 from typing import Any
 
-IN_ROOT = ("root", "ahead", "archives")
+PATH_KEYS_WITH_ROOT = ("root", "ahead", "archives")
 """The keys that hold paths relative to the project in a section with a `root`; its other paths are below `root`."""
-OTHERS = ("videos", "folder", "table", "encoder_weights", "weights", "start")
+PATH_KEYS_WITHOUT_ROOT = ("videos", "folder", "table", "encoder_weights", "weights", "start")
 """The keys that hold paths relative to the project in a section without a `root`."""
 
 
@@ -41,7 +41,7 @@ def with_originals(section: Any, folder: Path) -> Any:
         return [with_originals(value, folder) for value in section]
     if not isinstance(section, dict):
         return section
-    paths = IN_ROOT if "root" in section else OTHERS
+    paths = PATH_KEYS_WITH_ROOT if "root" in section else PATH_KEYS_WITHOUT_ROOT
     return {key: _locate(v, folder) if key in paths else with_originals(v, folder) for key, v in section.items()}
 
 

@@ -10,7 +10,7 @@ from crossfade.errors import UserError, unknown_name
 FOLDER = Path(__file__).parent / "experiments"
 DEFAULT = "street"
 """The experiment of a new project: it needs no data."""
-FORMER = frozenset(
+EARLIER_HASHES = frozenset(
     {
         "9cfdfa92dcbc289b5efc73d94ff35cdb6c8355cbbc40c3f6981cb9bb6bd01d28",  # footage, 0.1.0
         "c13a30e056111853540126506fab5325b3d9e7125686a1b230385d8d20885be0",  # footage_source_free, 0.1.0
@@ -58,7 +58,7 @@ def check_replaceable(text: str, name: str) -> None:
     """
     try:
         values = json.dumps(parse(text), sort_keys=True).encode()
-        edited = active_experiment(text) is None and hashlib.sha256(values).hexdigest() not in FORMER
+        edited = active_experiment(text) is None and hashlib.sha256(values).hexdigest() not in EARLIER_HASHES
     except UserError:  # what cannot be parsed was edited, too
         edited = True
     if edited:

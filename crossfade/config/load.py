@@ -31,9 +31,9 @@ class _Loader(yaml.SafeLoader):
 
     def construct_document(self, node: yaml.Node) -> Any:
         """Construct the document; raises UserError if its aliases (`*name`) expand to too many values."""
-        if _count_expanded_values(node, {}) > MOST_VALUES:
+        if _count_expanded_values(node, {}) > MAX_VALUES:
             raise UserError(
-                f"with every alias (*name) expanded, there are more than {MOST_VALUES:,} values: use fewer nested "
+                f"with every alias (*name) expanded, there are more than {MAX_VALUES:,} values: use fewer nested "
                 "aliases"
             )
         return super().construct_document(node)
@@ -77,7 +77,7 @@ class _Loader(yaml.SafeLoader):
         return value
 
 
-MOST_VALUES = 100_000
+MAX_VALUES = 100_000
 """Maximum number of values in a file; a few lines of nested aliases can expand to more than fits into memory."""
 
 
@@ -164,4 +164,4 @@ def write_sections(path: Path) -> None:
         text = f"{text.rstrip()}\n{yaml.safe_dump(left_out)}"
     with atomic_path(path) as temporary:
         temporary.write_text(text, encoding="utf-8")
-    warn_once(f"{path.name}: the section motion is called {KEYS['motion']}, by which DVC finds it: renamed it there")
+    warn_once(f"{path.name}: renamed the section motion to {KEYS['motion']}, the name by which DVC finds it")

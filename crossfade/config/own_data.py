@@ -18,7 +18,7 @@ from crossfade import visualization
 from crossfade.config.paths import Paths
 from crossfade.config.schema import check_params
 from crossfade.data.annotations import EXPORTS, read_annotations
-from crossfade.data.class_list import LISTS, ClassList, find_classes, read_classes
+from crossfade.data.class_list import CLASS_LIST_SUFFIXES, ClassList, find_classes, read_classes
 from crossfade.data.clip import IGNORE
 from crossfade.data.dataset import fitted_size
 from crossfade.data.folders import existing_folder
@@ -31,7 +31,7 @@ from crossfade.datasets.folder.labels import id_table
 from crossfade.datasets.folder.splits import find_videos
 from crossfade.datasets.labeled.matching import short
 from crossfade.datasets.labeled.opening import open_footage
-from crossfade.datasets.labeled.overview import SHOWN, Example, mapping_lines, read_examples, sheet_rows
+from crossfade.datasets.labeled.overview import PREVIEW_FRAMES, Example, mapping_lines, read_examples, sheet_rows
 from crossfade.datasets.labeled.reader import LabelReader
 from crossfade.datasets.street.towns import street_classes, street_synonyms
 from crossfade.errors import UserError, error_context
@@ -68,11 +68,11 @@ ORACLE = """\
     network: lite0
     method: {name: supervised, domain: target}
 """
-FRAMES = (96, 200)
+TARGET_IMAGES_RANGE = (96, 200)
 """Minimum and maximum number of target images per split; large images get fewer, as their optical flow is slow."""
-LARGE = 480 * 640
+LARGE_IMAGE_PIXELS = 480 * 640
 """The number of pixels above which an image counts as large."""
-SAMPLE = 24
+SAMPLED_LABELS = 24
 """Number of labels of each domain that are read."""
 MAX_ORIENTATION_CHECKS = 2000
 """Largest number of labeled photos of a domain whose orientation is looked up."""
@@ -101,7 +101,7 @@ class Side:
         if self.labels is not None:
             keys["labels"] = self.labels and os.path.relpath(self.labels.resolve(), root)
         if self.table is not None:
-            is_file = Path(self.table).suffix.lower() in LISTS
+            is_file = Path(self.table).suffix.lower() in CLASS_LIST_SUFFIXES
             keys["table"] = os.path.relpath(Path(self.table).resolve(), root) if is_file else self.table
         return keys
 
@@ -174,7 +174,10 @@ def plan_experiment(source: Side, target: Side, classes: Path | None) -> Experim
         "size": [*size],
         "crop": [side // 2 for side in size],
         **(STREET_SETTINGS if len(street) == len(space.classes) else IMAGENET_SETTINGS),
-        "frames": max(FRAMES[0], min(FRAMES[1], FRAMES[1] * LARGE // (found.size[0] * found.size[1]))),
+        "frames": max(
+            TARGET_IMAGES_RANGE[0],
+            min(TARGET_IMAGES_RANGE[1], TARGET_IMAGES_RANGE[1] * LARGE_IMAGE_PIXELS // (found.size[0] * found.size[1])),
+        ),
         "scored": "" if "val" in found.splits else ", evaluate_on: test",
         "oracle": ORACLE if found.reader else "",
         "classes": "\n".join(f"      - {_inline_yaml(entry)}" for entry in _entries(space)),
@@ -266,27 +269,29 @@ def _target_synonyms(target: Side, space: LabelSpace, file: Path) -> dict[str, s
 
 def _inspect_domain(name: str, side: Side) -> _DomainSummary:
     """Find the frames and labels of one domain, and read some of them."""
-    config = OwnFolderConfig.model_validate({"root": str(side.root), "frames": SAMPLE, **side.section})
+    config = OwnFolderConfig.model_validate({"root": str(side.root), "frames": SAMPLED_LABELS, **side.section})
     with error_context(name):
         files = find_files(config)
         splits: tuple[str, ...] = ("train", "val")
         if files.images:
             splits = tuple({split for split, _ in find_videos(config, files)})
             labels, notes = [*files.matched.values()], files.notes
-            photos = [files.root / image.path for image in spread_evenly(files.images, SHOWN)]
+            photos = [files.root / image.path for image in spread_evenly(files.images, PREVIEW_FRAMES)]
             frames = [Example.of(photo.name, read_image(photo.parent, photo.name)) for photo in photos]
             size = image_size(photos[0])
         else:
             footage = as_footage(config)
             opened = open_footage(footage.patterns, footage.labels)
             labels, notes, size = [*opened.labels], opened.notes, opened.sources[0].size
-            firsts = (frame for source in spread_evenly(opened.sources, SHOWN) for _, _, frame in source.picked({0}))
+            firsts = (
+                frame for source in spread_evenly(opened.sources, PREVIEW_FRAMES) for _, _, frame in source.picked({0})
+            )
             frames = [Example.of("first frame of a video", frame) for frame in firsts]
         if not labels:
             return _DomainSummary(size, splits, frames, None, notes)
         reader = LabelReader(spread_evenly(labels, MAX_ORIENTATION_CHECKS), id_table(config))
         return _DomainSummary(
-            size, splits, read_examples(labels, reader, SAMPLE), reader, [*notes, *reader.sentences()]
+            size, splits, read_examples(labels, reader, SAMPLED_LABELS), reader, [*notes, *reader.sentences()]
         )
 
 

@@ -31,9 +31,9 @@ from crossfade.io.files import expanded, read_json
 from crossfade.io.text import read_text
 from crossfade.validation import validated
 
-LISTS = (".json", ".csv", ".txt", ".yaml", ".yml")
+CLASS_LIST_SUFFIXES = (".json", ".csv", ".txt", ".yaml", ".yml")
 """Suffixes of files that may hold a list of classes."""
-USUAL = (
+CLASS_LIST_NAMES = (
     "classes.txt", "data.yaml", "labelmap.txt", "_classes.csv", "classes.json", "classes.csv", "class_names.txt",
     "class_dict.csv", "label_colors.txt", "config.json",
 )  # fmt: skip
@@ -133,8 +133,8 @@ def read_classes(path: Path) -> ClassList:
     if not path.is_file():
         raise UserError(f"there is no file {path}: correct the name of the list of classes")
     suffix = path.suffix.lower()
-    if suffix not in LISTS:
-        raise UserError(f"{path} is not a list of classes: name a file that ends in {', '.join(LISTS)}")
+    if suffix not in CLASS_LIST_SUFFIXES:
+        raise UserError(f"{path} is not a list of classes: name a file that ends in {', '.join(CLASS_LIST_SUFFIXES)}")
     if suffix == ".json":
         raw = read_json(path)
     elif (text := read_text(path)).lstrip().startswith(("{", "[")) or suffix in (".yaml", ".yml"):
@@ -156,7 +156,7 @@ def find_label_space(name: str, own: Mapping[str, ClassList], root: Path = Path(
     """
     if name in own:
         return own[name].label_space(name)
-    if Path(name).suffix.lower() in LISTS:
+    if Path(name).suffix.lower() in CLASS_LIST_SUFFIXES:
         return read_classes(root / expanded(name)).label_space(name)
     if name not in label_space_names():
         raise unknown_name("label space", name, [*label_space_names(), *own])
@@ -165,7 +165,9 @@ def find_label_space(name: str, own: Mapping[str, ClassList], root: Path = Path(
 
 def find_classes(folder: Path) -> Path | None:
     """Find the file in a data set's folder, or in its labels/, that lists the classes, by its usual names."""
-    files = (file for place in (folder, folder / "labels") for name in USUAL if (file := place / name).is_file())
+    files = (
+        file for place in (folder, folder / "labels") for name in CLASS_LIST_NAMES if (file := place / name).is_file()
+    )
     return next((file for file in files if file.name != "config.json" or _lists_classes(file)), None)
 
 

@@ -18,15 +18,15 @@ from crossfade.data.input_size import InputSize, original_shape
 from crossfade.data.label_space import LabelSpace
 from crossfade.data.manifest import Manifest, Video, optical_flow_file
 from crossfade.errors import UserError
-from crossfade.optical_flow.archive import ENLARGED, OpticalFlowArchive, check_fits
+from crossfade.optical_flow.archive import MAX_UPSCALING, OpticalFlowArchive, check_fits
 from crossfade.optical_flow.field import OpticalFlow
 
 CACHE_BYTES = 1 << 30
 """Decoded data sets up to this many bytes, labels included, are kept in memory, except by worker processes."""
 
-RESIZING = 2
+RESIZE_VERSION = 2
 """The version of the resizing code; raising it invalidates existing shards."""
-DISTORTED = 1.2
+MAX_STRETCH = 1.2
 """The largest `stretch` at which a video is still resized to a model's own input size."""
 STRETCHED = 1.4
 """Value of `stretch` from which the user is warned; video of 16:9 that is resized to 4:3 has 1.33."""
@@ -76,7 +76,7 @@ class Domain:
         shard = self._shard(video, f"{k:06d}.png")
         if shard is not None:
             return read_image(*shard)
-        (h, w), (height, width) = self.size, (ENLARGED * video.size[0], ENLARGED * video.size[1])
+        (h, w), (height, width) = self.size, (MAX_UPSCALING * video.size[0], MAX_UPSCALING * video.size[1])
         shrink = next((s for s in (8, 4, 2) if s * h <= height and s * w <= width), 1)
         return resize_frame(self.manifest.image(video.frames[k].image, shrink), self.size)
 
@@ -142,13 +142,13 @@ def stretch(shape: tuple[int, int], size: tuple[int, int]) -> float:
 def fitted_size(shape: tuple[int, int], size: tuple[int, int]) -> tuple[int, int]:
     """Return the input size for frames of `shape` (H, W), given a network that was trained at `size` (h, w).
 
-    It is `size`, unless that would change the aspect ratio by more than `DISTORTED`: then the multiples of 32 with
+    It is `size`, unless that would change the aspect ratio by more than `MAX_STRETCH`: then the multiples of 32 with
     nearly as many pixels and the aspect ratio of the frames. An `InputSize` follows its own rule instead.
     """
     shape = original_shape(shape)  # a teacher sees frames undistorted, also if its student stretches them
     if isinstance(size, InputSize):
         return InputSize(size.resizing, shape)
-    if stretch(shape, size) <= DISTORTED:
+    if stretch(shape, size) <= MAX_STRETCH:
         return size
     factor = (size[0] * size[1] / (shape[0] * shape[1])) ** 0.5
     height, width = (max(32, 32 * round(side * factor / 32)) for side in shape)

@@ -29,13 +29,13 @@ from crossfade.optical_flow.warp import forward_backward_validity
 from crossfade.progress import ProgressBar
 from crossfade.versions import OPTICAL_FLOW, up_to_date
 
-ROUNDING = 1e-6
+GAP_TOLERANCE_SECONDS = 1e-6
 """Tolerance in seconds for comparisons with `max_gap`, because timestamps are rounded."""
 
 INDEX = "index.json"
 """The file that lists the archives; it is written last."""
 
-RECORDED = (
+RECORDED_PARAMETERS = (
     "estimator", "preset", "weights", "spans", "max_gap", "relative_tolerance", "absolute_tolerance",
 )  # fmt: skip
 """Parameters that are always recorded. Others are recorded only if set, so adding one invalidates no result."""
@@ -105,7 +105,7 @@ def estimate_data_set(
         check_published([(job.published, job.pairs) for job in jobs])
     missing = [job for job in jobs if not _is_done(job)]
     if missing:
-        if config.estimator not in FILL:
+        if config.estimator not in ARCHIVE_FILLERS:
             build_estimator(config, device)  # raises an error for missing weights before any work
         with ProgressBar(f"optical flow of {manifest.data_set}", len(jobs), completed=len(jobs) - len(missing)) as bar:
             for _ in _run(missing, workers):
@@ -141,7 +141,7 @@ def neighbors(times: Sequence[float], spans: Sequence[int], max_gap: float) -> l
         (i, i - span)
         for i in range(len(times))
         for span in sorted(spans)
-        if i >= span and abs(times[i] - times[i - span]) <= max_gap + ROUNDING
+        if i >= span and abs(times[i] - times[i - span]) <= max_gap + GAP_TOLERANCE_SECONDS
     ]
 
 
@@ -168,7 +168,7 @@ def _use_one_thread() -> None:
 def _estimate_video(job: _Job) -> None:
     size, frames = job.video.size, len(job.video.frames)
     with OpticalFlowWriter(job.path, size, job.video.name, frames, job.origin, job.video.content) as writer:
-        FILL.get(job.config.estimator, _estimate_from_frames)(job, job.pairs, writer)
+        ARCHIVE_FILLERS.get(job.config.estimator, _estimate_from_frames)(job, job.pairs, writer)
 
 
 def _pairs_in_both_directions(job: _Job) -> set[tuple[int, int]]:
@@ -182,8 +182,8 @@ def _pairs_in_both_directions(job: _Job) -> set[tuple[int, int]]:
 def _recorded_parameters(config: OpticalFlowConfig) -> dict[str, Any]:
     """Return the parameters that index.json records; folders are left out, because they do not affect the result."""
     given = config.model_dump(mode="json", exclude_defaults=True, exclude={"root", "ahead"}).keys()
-    known = config.model_dump(mode="json", include={*RECORDED, *given})
-    return known | ({"version": OPTICAL_FLOW} if OPTICAL_FLOW > 1 and config.estimator not in FILL else {})
+    known = config.model_dump(mode="json", include={*RECORDED_PARAMETERS, *given})
+    return known | ({"version": OPTICAL_FLOW} if OPTICAL_FLOW > 1 and config.estimator not in ARCHIVE_FILLERS else {})
 
 
 def is_estimated(folder: Path, config: OpticalFlowConfig) -> bool:
@@ -303,7 +303,7 @@ def _make_frame_reader(job: _Job, span: int) -> Callable[[int], NDArray[np.uint8
     return frame
 
 
-FILL: dict[str, Callable[[_Job, list[tuple[int, int]], OpticalFlowWriter], None]] = {
+ARCHIVE_FILLERS: dict[str, Callable[[_Job, list[tuple[int, int]], OpticalFlowWriter], None]] = {
     "exact": _copy_exact_flow,
     "archive": lambda job, pairs, writer: job.published.copy(pairs, writer),
     "none": lambda job, pairs, writer: None,

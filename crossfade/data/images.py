@@ -31,7 +31,7 @@ LabelForm = Literal["ids", "palette", "red"]
 REDUCED_READ_FLAGS = {2: cv2.IMREAD_REDUCED_COLOR_2, 4: cv2.IMREAD_REDUCED_COLOR_4, 8: cv2.IMREAD_REDUCED_COLOR_8}
 JPEG = ("JPEG", "MPO")
 """Pillow's names of JPEG files; the second kind has a preview behind the image."""
-COMPARED = 64
+RANGE_SAMPLE_IMAGES = 64
 """Number of images of a folder from which the range of its 16-bit values is determined."""
 MAX_CLIPPED_SHARE = 0.05
 """The user is warned if more than this fraction of a frame's values lies outside that range."""
@@ -270,7 +270,7 @@ def _range_of_folder(folder: Path, suffix: str) -> ValueRange | None:
     """Estimate the value range of a folder's images of more than 8 bits from a sample; one image may be too dark."""
 
     def deep_images() -> Iterator[np.ndarray]:
-        for path in spread_evenly(files_with_suffix(folder, (suffix,)), COMPARED):
+        for path in spread_evenly(files_with_suffix(folder, (suffix,)), RANGE_SAMPLE_IMAGES):
             try:
                 image = _decode_any_depth(path, _read_bytes(folder, path.name))
             except UserError:  # reported when that image is read itself

@@ -27,11 +27,11 @@ KEY, CHECKSUM = b"crossfade", b"checksum"
 """Keys of the metadata in the schema: the description, and a SHA-256 of the description and all values."""
 NOT_CONTENT = ("root", "bases", "videos_content")
 """Keys of the description that do not change the hash of the content: where the data are, and further hashes."""
-SETTLED = 2.0
+MIN_FILE_AGE_SECONDS = 2.0
 """Seconds a file must be unchanged before its hash is cached: a second change within one clock tick would go
 unnoticed."""
 MAX_HASH_THREADS = 8
-PROGRESS_FROM = 1 << 30
+MIN_PROGRESS_BYTES = 1 << 30
 """A progress bar is shown if at least this many bytes are hashed."""
 
 
@@ -176,7 +176,7 @@ def hash_files(paths: Mapping[str, str], cache: Path | None) -> dict[str, dict[s
     new = [file for file, digest in found.items() if digest is None]
     now = time.time_ns()
     total = sum(stats[file][0] for file in new)
-    if total < PROGRESS_FROM:
+    if total < MIN_PROGRESS_BYTES:
         found |= zip(new, _hashes([paths[file] for file in new]), strict=True)
     else:
         with ProgressBar(f"hashing {len(new)} file{'s' * (len(new) != 1)}", total, "bytes") as bar:
@@ -184,7 +184,7 @@ def hash_files(paths: Mapping[str, str], cache: Path | None) -> dict[str, dict[s
                 found[file] = digest
                 bar.advance(stats[file][0])
     if cache is not None and new:
-        settled = [file for file in paths if stats[file][1] < now - SETTLED * 1e9]
+        settled = [file for file in paths if stats[file][1] < now - MIN_FILE_AGE_SECONDS * 1e9]
         with suppress(UserError):  # where nothing can be written, all files are hashed again
             _write_cache(cache, {(paths[file], *stats[file]): str(found[file]) for file in settled})
     return {file: {"size": stats[file][0], "sha256": found[file]} for file in paths}

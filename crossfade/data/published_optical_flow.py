@@ -26,13 +26,13 @@ from crossfade.optical_flow.sanity import find_misalignment
 from crossfade.optical_flow.warp import forward_backward_validity, inside_frame
 
 _FRAME = re.compile(r"(?P<sequence>.*?)_?(?P<number>\d+)(?P<kind>_leftImg8bit)?$")
-TENTHS = {
+INT16X10_PATTERNS = {
     "Cityscapes": "{sequence}_{t:06d}_{s:06d}_int16_x10.npy",
     "VIPER": "{sequence}_{t:05d}{s:05d}_int16_x10.npy",
     "SYNTHIA": "{t:06d}_int16_x10.npy",
 }
 """File name patterns of the int16x10 flow of TPS and STCL, by data set; all files are in one folder."""
-BESIDE = {"kitti": ("{folder}/{stem}.png", "{stem}.png"), "flo": ("{folder}/{stem}.flo", "{stem}.flo")}
+FRAME_NAME_PATTERNS = {"kitti": ("{folder}/{stem}.png", "{stem}.png"), "flo": ("{folder}/{stem}.flo", "{stem}.flo")}
 """File name patterns of the other formats: the name of the flow's first frame, with or without its folder."""
 
 
@@ -41,7 +41,7 @@ class FrameName:
     """The parts of a frame's file name, and its innermost folder.
 
     `stem` is the name without its suffix, `sequence` the part before the number ("aachen_000019", "001", ""), and
-    `family` the naming scheme, a key of `TENTHS`.
+    `family` the naming scheme, a key of `INT16X10_PATTERNS`.
     """
 
     folder: str
@@ -67,7 +67,7 @@ def templates(config: OpticalFlowConfig, family: str) -> tuple[str, ...]:
     """Return the file name patterns of the flow, the preferred one first; for `family`, see `FrameName`."""
     if config.names is not None:
         return (config.names,)
-    return (TENTHS[family],) if config.kind == "int16x10" else BESIDE[str(config.kind)]
+    return (INT16X10_PATTERNS[family],) if config.kind == "int16x10" else FRAME_NAME_PATTERNS[str(config.kind)]
 
 
 def candidates(config: OpticalFlowConfig, i: str, j: str, backward: bool) -> list[Path]:
@@ -103,9 +103,9 @@ def find(config: OpticalFlowConfig, i: str, j: str, backward: bool) -> Path | No
     return next((path for path in candidates(config, i, j, backward) if path.is_file()), None)
 
 
-SAME_SHAPE = 0.02
+ASPECT_RATIO_TOLERANCE = 0.02
 """Files and frames have the same shape if their aspect ratios differ by at most this share; sizes are rounded."""
-CHECKED = 6
+DIRECTION_CHECK_PAIRS = 6
 """Number of pairs, evenly spaced over all, whose frames are used to check the direction of the optical flow."""
 
 
@@ -182,7 +182,7 @@ def check_published(videos: Sequence[tuple[Published, Sequence[tuple[int, int]]]
 
 def _check_direction(files: Sequence[tuple[Published, int, int]]) -> None:
     """Raise a UserError if, for most sampled pairs, an alternative such as the reversed flow fits better."""
-    checked = [files[k] for k in evenly_spaced(len(files), CHECKED)]
+    checked = [files[k] for k in evenly_spaced(len(files), DIRECTION_CHECK_PAIRS)]
     found = []
     for video, i, j in checked:
         optical_flow = video.read(i, j)
@@ -208,7 +208,7 @@ def read_published(path: Path, kind: str, size: tuple[int, int], cut: int) -> Op
     flow, valid = READERS[kind](path)
     height, width = valid.shape
     for rows in (size[0], size[0] + cut):
-        if abs(height * size[1] / (width * rows) - 1) <= SAME_SHAPE:
+        if abs(height * size[1] / (width * rows) - 1) <= ASPECT_RATIO_TOLERANCE:
             whole = _resize_valid_flow(flow, valid, (rows, size[1]))
             return OpticalFlow(whole.flow[..., : size[0], :].contiguous(), whole.valid[..., : size[0], :].contiguous())
     raise UserError(

@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from crossfade.data.dataset import RESIZING, Domain, resize_labels, shard_of
+from crossfade.data.dataset import RESIZE_VERSION, Domain, resize_labels, shard_of
 from crossfade.data.manifest import Video
 from crossfade.errors import UserError
 from crossfade.io.files import png_bytes, write_zip, writing
@@ -22,7 +22,7 @@ BYTES_PER_PIXEL = 2.0
 
 def shards_folder(shards: Path, content: str, size: tuple[int, int]) -> Path:
     """Return the subfolder of `shards` for a data set with the hash `content`, at the frame `size` (H, W)."""
-    return shards / f"{content[:16]}-{size[0]}x{size[1]}-{RESIZING}"
+    return shards / f"{content[:16]}-{size[0]}x{size[1]}-{RESIZE_VERSION}"
 
 
 def write_shards(domain: Domain, folder: Path, workers: int = 1) -> Iterator[tuple[Video, bool]]:

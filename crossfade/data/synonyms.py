@@ -8,10 +8,10 @@ from crossfade.data.class_list import ClassList
 from crossfade.data.label_space import IGNORE, VOID, label_space_names, load_label_space, plain
 from crossfade.validation import validated
 
-REST = re.compile("background|others?")
+CATCH_ALL_NAMES = re.compile("background|others?")
 """Matches the names of a catch-all class."""
 
-PARTS = {
+COARSE_CLASSES = {
     "drivablearea": ("road",),
     "flat": ("road", "sidewalk"),
     "construction": ("building", "wall", "fence"),
@@ -45,11 +45,11 @@ def with_synonyms(classes: Sequence[str], colors: Sequence[Sequence[int]]) -> Cl
     parts: dict[str, tuple[str, ...]] = {}
     for name in classes:
         first = plain(name.partition(",")[0])  # of "car, auto"
-        parts[name] = PARTS.get(first.removesuffix("s"), (first, first.removesuffix("s")))
+        parts[name] = COARSE_CLASSES.get(first.removesuffix("s"), (first, first.removesuffix("s")))
     # Specific classes choose first, and groups get what is left.
     for name in sorted(parts, key=lambda name: len({*parts[name]} & known)):
         own = {part: name for part in parts[name] if part in known} | own
-    rest = next((name for name in classes if REST.fullmatch(plain(name))), None)
+    rest = next((name for name in classes if CATCH_ALL_NAMES.fullmatch(plain(name))), None)
     also: dict[str | None, list[str]] = {}
     for name, mine in own.items():
         if name != plain(mine):

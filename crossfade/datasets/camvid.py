@@ -9,7 +9,7 @@ are colors of the 32 classes (converted to ids once, into `folder`/labels), or i
 videos (extracted around every still, into `folder`/frames) or from folders of frames that the user has extracted.
 
 The number in a file's name counts frames of the 30 Hz footage, so it gives the time. In the decoded videos, the still
-with number n is frame n + SHIFT.
+with number n is frame n + FRAME_OFFSETS.
 
 Source: Brostow, Fauqueur, Cipolla, "Semantic object classes in video", Pattern Recognition Letters 2009.
 """
@@ -39,13 +39,13 @@ from crossfade.errors import UserError
 from crossfade.io.files import expanded, png_bytes, write_zip
 
 SPLITS = ("train", "val", "test")
-SHIFT = {"0001TP": -6660, "0006R0": 1, "0016E5": 1, "Seq05VD": 1}
+FRAME_OFFSETS = {"0001TP": -6660, "0006R0": 1, "0016E5": 1, "Seq05VD": 1}
 """Index of the decoded frame minus the number of the still, by sequence; TMANet and DAVSS use the same values."""
 
 VIDEOS = {"0001TP": "01TP_extract", "0006R0": "0006R0", "0016E5": "0016E5", "Seq05VD": "0005VD"}
 """File names of the published videos without their suffixes (.MXF, .avi), by sequence."""
 
-COMPARED = 6
+OFFSET_CHECK_STILLS = 6
 """Number of stills per sequence that are compared with the video to verify the frame offset."""
 
 ID_TABLES = {"colors": "camvid32", "ids": "camvid11", "void_first": "camvid12"}
@@ -70,7 +70,7 @@ class CamvidConfig(FolderConfig):
             frames named `<still's name with another number>.png` or `<sequence>/<sequence>_<index in video>.png`.
         before, after: numbers of earlier and later frames that are indexed with each still, as far as the video has
             them.
-        shift: replaces values of SHIFT, by sequence.
+        shift: replaces values of FRAME_OFFSETS, by sequence.
     """
 
     kind: Literal["camvid"] = "camvid"
@@ -276,9 +276,9 @@ def _find_neighbors(
     found: dict[str, dict[int, str]] = {}
     for sequence in sorted({still.sequence for still in stills}):
         own = sorted((s for s in stills if s.sequence == sequence), key=lambda s: s.number)
-        if sequence not in SHIFT | config.shift:
+        if sequence not in FRAME_OFFSETS | config.shift:
             raise UserError(f"no shift is known for the sequence {sequence}: set shift: {{{sequence}: …}}")
-        shift = (SHIFT | config.shift)[sequence]
+        shift = (FRAME_OFFSETS | config.shift)[sequence]
         wanted = {s.number + d for s in own for d in range(-config.before, config.after + 1)} - {s.number for s in own}
         if videos:
             video = next((v for v in videos if v.stem in (VIDEOS.get(sequence), sequence)), None)
@@ -298,7 +298,7 @@ def _extract_neighbors(
     """Extract the wanted frames from a video, after checking that its frames line up with the stills."""
     source = open_frames(video)
     sequence = own[0].sequence
-    compared = [own[k] for k in evenly_spaced(len(own), COMPARED)]
+    compared = [own[k] for k in evenly_spaced(len(own), OFFSET_CHECK_STILLS)]
     stills = {still.number + shift: read_image(root, still.image) for still in compared}
     check_shift(video, source, stills, lambda more: f"set shift: {{{sequence}: {shift + more}}}")
 

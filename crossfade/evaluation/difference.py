@@ -8,7 +8,7 @@ from crossfade.errors import UserError
 from crossfade.evaluation.result import Evaluation
 
 NO_DIFFERENCE = "no clear difference"
-ENOUGH_VIDEOS = 10
+MIN_JACKKNIFE_VIDEOS = 10
 """With at least this many videos, the jackknife leaves out whole videos, because frames within one are correlated."""
 
 
@@ -63,7 +63,7 @@ def difference(first: Evaluation, second: Evaluation) -> Difference:
         raise UserError("one labeled frame gives no confidence interval for a difference: label at least two")
     videos, unit = [first.by_frame[k][0] for k in shown], "frames"
     counts = np.stack([[model.by_frame[k][1] for k in shown] for model in (first, second)])
-    if len(set(videos)) >= ENOUGH_VIDEOS:
+    if len(set(videos)) >= MIN_JACKKNIFE_VIDEOS:
         unit, starts = "videos", np.unique(videos, return_index=True)[1]
         counts = np.add.reduceat(counts, np.sort(starts), axis=1)
     n = counts.shape[1]

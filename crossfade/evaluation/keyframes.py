@@ -24,7 +24,7 @@ from crossfade.models.video_network import VideoNetwork
 
 DISTANCES = tuple(range(10))
 """The distances for a key frame every 10 frames; 0 is the key frame itself, which the published script leaves out."""
-SHEETS = 4
+SHOWN_FRAMES = 4
 """Labeled frames that `with_distances` shows at every distance from a key frame."""
 TRUTH = math.inf
 
@@ -58,7 +58,7 @@ def with_distances(
         for k, frame in enumerate(video.frames)
         if frame.label is not None and k >= distances[-1]
     ]
-    sheets: dict[tuple[str, int], Sheet] = {place: {} for place in spread_evenly(labeled, SHEETS)}
+    sheets: dict[tuple[str, int], Sheet] = {place: {} for place in spread_evenly(labeled, SHOWN_FRAMES)}
     curve = accuracy_by_distance(network, domain, distances, device, sheets)
     found = {str(distance): None if math.isnan(miou) else round(miou, 6) for distance, miou in curve.items()}
     strips = [

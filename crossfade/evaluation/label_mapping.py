@@ -25,7 +25,7 @@ from crossfade.evaluation.agreement import agreement, looks
 from crossfade.models.checkpoint_io import Model
 from crossfade.models.starting_weights import class_merging
 
-LEAST_ALIKE = 0.3
+MIN_PIXEL_ACCURACY = 0.3
 """Minimum pixel accuracy of a model for a label mapping to count as plausible."""
 
 MAPPING_ADVICE = (
@@ -102,7 +102,7 @@ def guess_table(
             continue
         for model, seen in zip(models, counts, strict=True):
             found = agreement(seen, model, space, labels, reader)
-            if found.share >= LEAST_ALIKE and not found.unconfirmed and not found.contradictions:
+            if found.share >= MIN_PIXEL_ACCURACY and not found.unconfirmed and not found.contradictions:
                 shares[name] = max(found.share, shares.get(name, 0.0))
     if not shares:
         predicted = looks(counts[0], models[0], reader) or "no labeled pixel"

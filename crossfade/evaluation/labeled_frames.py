@@ -14,7 +14,7 @@ from crossfade.data.label_space import IGNORE, OWN, LabelSpace
 from crossfade.data.manifest import Frame, Manifest, Video
 from crossfade.data.spacing import spread_evenly
 from crossfade.data.video.reader import FrameSource
-from crossfade.datasets.footage.survey import SMALLEST_CUT, THUMBNAIL
+from crossfade.datasets.footage.survey import MIN_CUT_CHANGE, THUMBNAIL
 from crossfade.datasets.labeled.matching import Label
 from crossfade.datasets.labeled.opening import open_labeled
 from crossfade.datasets.labeled.overview import Example, is_black_and_white, mapping_lines, read_examples, sheet_rows
@@ -22,17 +22,17 @@ from crossfade.datasets.labeled.reader import LabelReader
 from crossfade.datasets.labeled.table import IdTable, binary_table, read_table
 from crossfade.errors import UserError
 from crossfade.evaluation.agreement import agreement, classes_in, predictions_by_id
-from crossfade.evaluation.label_mapping import LEAST_ALIKE, MAPPING_ADVICE, guess_table, scored_space
+from crossfade.evaluation.label_mapping import MAPPING_ADVICE, guess_table, scored_space
 from crossfade.inference.predict import FOLDER_RATE
 from crossfade.io.files import expanded, write_png
 from crossfade.models.checkpoint_io import Model
 from crossfade.optical_flow.config import OpticalFlowConfig
 
-__all__ = ["LEAST_ALIKE", "MEMORY", "TRIED", "LabeledFrames", "find_labeled_frames"]
+__all__ = ["MAPPING_CHECK_FRAMES", "MAX_CONTEXT_FRAMES", "LabeledFrames", "find_labeled_frames"]
 
-MEMORY = 11
+MAX_CONTEXT_FRAMES = 11
 """Maximum number of preceding frames that a network with a temporal module gets as context for a labeled frame."""
-TRIED = 8
+MAPPING_CHECK_FRAMES = 8
 """Number of labeled frames on which the label mapping is compared with a model's predictions."""
 SPLIT = "labeled"
 
@@ -74,7 +74,7 @@ class LabeledFrames:
         Raises:
             UserError: a frame or a label image cannot be read, or a label belongs to a frame that its video lacks.
         """
-        memory = MEMORY if model.network.past or model.steady or optical_flow else 0
+        memory = MAX_CONTEXT_FRAMES if model.network.past or model.steady or optical_flow else 0
         reader = self.reader or LabelReader([Label(path) for own in self.labels for path in own.values()], self.table)
         videos = tuple(
             video for v in range(len(self.sources)) for video in self._write_videos(v, memory, reader, folder)
@@ -94,7 +94,7 @@ class LabeledFrames:
         last, before = -1, np.empty(0, np.float32)
         for k, seconds, image in source.picked({k - back for k in labels for back in range(memory + 1)}):
             small = np.asarray(cv2.resize(image, THUMBNAIL, interpolation=cv2.INTER_AREA), np.float32)
-            if not videos or k > last + 1 or np.abs(small - before).mean() > SMALLEST_CUT:
+            if not videos or k > last + 1 or np.abs(small - before).mean() > MIN_CUT_CHANGE:
                 videos.append([])
             name, label = f"{v:03d}-{k:06d}", None
             write_png(folder / f"{name}.png", image)
@@ -135,9 +135,9 @@ def find_labeled_frames(
         raise UserError(f"{labels or frames[0]} has one label image, too few to compare two models: label more frames")
     reader = LabelReader(opened.labels, read_table(name))
     examples = read_examples(opened.labels, reader)
-    tried = spread_evenly(examples, TRIED)
+    tried = spread_evenly(examples, MAPPING_CHECK_FRAMES)
     counts = [] if reader.exports else [predictions_by_id(model, tried) for model in models]
-    origin = f"the label mapping is {reader.table.where}"
+    origin = f"the label mapping is {_mapping_name(reader)}"
     if listed is not None:
         origin = f"assumed: the label mapping is {listed}; --table corrects it"
     elif table is None and len(models[0].classes) == 2 and is_black_and_white(examples, reader):
@@ -145,7 +145,7 @@ def find_labeled_frames(
         origin = f"assumed: the label mapping is {reader.table.where}; --table corrects it"
     elif table is None and not reader.exports:
         reader.table = read_table(guess_table(models, counts, examples, reader))
-        guess = "the model's own class list" if reader.table.labels == OWN else reader.table.where
+        guess = "the model's own class list" if reader.table.labels == OWN else _mapping_name(reader)
         origin = f"assumed: the label mapping is {guess}, which the predictions confirm; --table corrects it"
     space = scored_space(models, reader)
     said = [*opened.notes, *reader.sentences(), *([] if reader.exports else [origin])]
@@ -174,3 +174,8 @@ def _find_class_list(frames: Path, labels: Path | None) -> Path | None:
     if labels is not None and labels.absolute().parent == frames.absolute().parent:
         folders.append(labels.parent)
     return next(filter(None, map(find_classes, folders)), None)
+
+
+def _mapping_name(reader: LabelReader) -> str:
+    """Return the words that complete "the label mapping is"."""
+    return reader.table.where.removeprefix("the label mapping ")

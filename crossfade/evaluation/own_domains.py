@@ -8,10 +8,10 @@ from crossfade.datasets.labeled.overview import Example
 from crossfade.datasets.labeled.reader import LabelReader
 from crossfade.errors import UserError
 from crossfade.evaluation.agreement import Agreement, agreement, predictions_by_id
-from crossfade.evaluation.label_mapping import LEAST_ALIKE
+from crossfade.evaluation.label_mapping import MIN_PIXEL_ACCURACY
 from crossfade.models.checkpoint_io import Model
 
-TRIED = 4
+SAMPLED_FRAMES = 4
 """Number of labeled frames of each domain that the model segments."""
 
 Labeled = tuple[Sequence[Example], LabelReader]
@@ -28,12 +28,14 @@ def check_domains(model: Model, space: LabelSpace, source: Labeled, target: Labe
     """
 
     def compared(examples: Sequence[Example], reader: LabelReader) -> Agreement:
-        return agreement(predictions_by_id(model, spread_evenly(examples, TRIED)), model, space, reader.labels, reader)
+        return agreement(
+            predictions_by_id(model, spread_evenly(examples, SAMPLED_FRAMES)), model, space, reader.labels, reader
+        )
 
     found = compared(*source)
     if found.contradictions:
         return [f"warning: check the ids in the list of classes: in the source, {'; '.join(found.contradictions)}"]
-    if target is not None and found.share >= LEAST_ALIKE and (wrong := compared(*target).contradictions):
+    if target is not None and found.share >= MIN_PIXEL_ACCURACY and (wrong := compared(*target).contradictions):
         raise UserError(
             f"the target's labels do not seem to use the source's ids ({'; '.join(wrong)}): say what their ids mean, "
             "with --target-classes and a list of classes"

@@ -16,11 +16,11 @@ from crossfade.models.video_network import VideoNetwork
 from crossfade.optical_flow.config import OpticalFlowConfig
 from crossfade.optical_flow.estimators import ESTIMATORS
 
-DECODED = 20
+TIMED_FRAMES = 20
 """Number of frames whose decoding is timed."""
-PAIRS = 6
+TIMED_PAIRS = 6
 """Number of pairs of frames whose optical flow is timed, after one that warms up."""
-PATIENCE = 5.0
+MAX_FLOW_SECONDS = 5.0
 """Seconds after which no further pair is timed: a large estimator is slow without a GPU."""
 
 _log = logging.getLogger(__name__)
@@ -63,7 +63,7 @@ def seconds_to_decode(domain: Domain) -> float:
     """
     unsharded = domain.without_shards()
     frames = [(video, k) for video in domain.videos for k in range(len(video.frames))]
-    chosen = frames[:: max(1, len(frames) // DECODED)][:DECODED]
+    chosen = frames[:: max(1, len(frames) // TIMED_FRAMES)][:TIMED_FRAMES]
     start = time.perf_counter()
     for video, k in chosen:
         frame_to_tensor(unsharded.image(video, k), domain.size)
@@ -93,7 +93,7 @@ def seconds_of_optical_flow(network: VideoNetwork, domain: Domain) -> float | No
             start = time.perf_counter()
             estimate(now, previous)
             seconds.append(time.perf_counter() - start)
-            if sum(seconds) > PATIENCE and len(seconds) > 1:
+            if sum(seconds) > MAX_FLOW_SECONDS and len(seconds) > 1:
                 break
     except UserError as error:
         _log.warning("the speed with optical flow is not measured: %s", error)
@@ -119,4 +119,4 @@ def _pairs(domain: Domain) -> list[tuple[Video, int]]:
         if archive is not None:
             with archive:
                 known += [(video, k) for k in range(1, len(video.frames)) if (k, k - 1) in archive.pairs]
-    return spread_evenly(known, PAIRS)
+    return spread_evenly(known, TIMED_PAIRS)

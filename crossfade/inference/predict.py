@@ -14,11 +14,11 @@ from pathlib import Path
 import numpy as np
 
 from crossfade import visualization
-from crossfade.data.dataset import DISTORTED, STRETCHED, stretch
+from crossfade.data.dataset import MAX_STRETCH, STRETCHED, stretch
 from crossfade.data.input_size import InputSize
 from crossfade.data.video.live import DEFAULT_RECONNECT_SECONDS, LiveVideo
 from crossfade.data.video.live_writer import LiveFileWriter, StreamWriter
-from crossfade.data.video.reader import USUAL_RATE, FrameSource, open_frames
+from crossfade.data.video.reader import DEFAULT_FRAME_RATE, FrameSource, open_frames
 from crossfade.data.video.writer import BROWSER_CODEC, FAST_CODEC, LOWEST_RATE, VideoWriter
 from crossfade.device import device_name
 from crossfade.errors import UserError
@@ -33,7 +33,7 @@ from crossfade.progress import ProgressBar
 FOLDER_RATE = 12.0
 """Frames per second of the overlay video of a folder of images."""
 
-DRIFT = 0.2
+MAX_DRIFT_SECONDS = 0.2
 """Seconds by which frames of the overlay may be shown earlier or later without a note."""
 
 MAX_KEPT_DELAYS = 10_000
@@ -201,7 +201,7 @@ def overlay_writer(
     is_live, keeps_times = isinstance(video, LiveVideo), rate is None
     if rate is None:
         stated = video.rate if isinstance(video, FrameSource | LiveVideo) else None
-        rate = stated or (USUAL_RATE if is_live else FOLDER_RATE)
+        rate = stated or (DEFAULT_FRAME_RATE if is_live else FOLDER_RATE)
         if rate < LOWEST_RATE:
             raise UserError(
                 f"the video shows a frame every {1 / rate:.0f} s, too low a frame rate for an mp4: add --rate 10"
@@ -288,7 +288,7 @@ def _notes(request: Request, frames: FrameSource | LiveVideo, rate: float) -> It
         yield "this model uses optical flow between frames; without it, results differ from those of its evaluation"
     (rows, columns), (height, width) = frames.size, request.model.size
     distortion = stretch(frames.size, request.model.size)
-    if isinstance(request.model, ExportedModel) and distortion > DISTORTED:
+    if isinstance(request.model, ExportedModel) and distortion > MAX_STRETCH:
         yield (
             f"the graph stretches these frames of {columns} by {rows} pixels to {width} by {height}: export it with a "
             "--size of their aspect ratio for better results"
@@ -300,7 +300,7 @@ def _notes(request: Request, frames: FrameSource | LiveVideo, rate: float) -> It
         )
     if isinstance(frames, LiveVideo):
         return
-    if rate == frames.rate and frames.drift > DRIFT:
+    if rate == frames.rate and frames.drift > MAX_DRIFT_SECONDS:
         yield (
             f"the frame rate of the video varies, and that of the overlay is {rate:.3g} throughout: it shows frames up "
             f"to {frames.drift:.1f} s earlier or later"

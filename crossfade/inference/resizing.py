@@ -8,7 +8,7 @@ from typing import Any
 import torch
 from torch import Tensor
 
-from crossfade.data.dataset import DISTORTED
+from crossfade.data.dataset import MAX_STRETCH
 
 
 def fitted_size_in_graph(frame: Tensor, size: tuple[int, int]) -> tuple[Tensor, Tensor]:
@@ -18,7 +18,7 @@ def fitted_size_in_graph(frame: Tensor, size: tuple[int, int]) -> tuple[Tensor, 
     ratio = (nominal[1] / nominal[0]) / (shape[1] / shape[0])
     factor = (nominal[0] * nominal[1] / (shape[0] * shape[1])).sqrt()
     undistorted = 32 * (shape * factor / 32).round().long().clamp(min=1)
-    fitted = torch.where((ratio <= DISTORTED) & (1 / ratio <= DISTORTED), nominal.long(), undistorted)
+    fitted = torch.where((ratio <= MAX_STRETCH) & (1 / ratio <= MAX_STRETCH), nominal.long(), undistorted)
     return fitted[0], fitted[1]
 
 

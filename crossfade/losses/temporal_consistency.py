@@ -25,7 +25,7 @@ def confident_consistency(now: Tensor, propagated: Tensor) -> Tensor:
     return (weight * (probabilities - propagated).abs()).mean()
 
 
-DEVIATION: Final = (0.229, 0.224, 0.225)
+IMAGENET_STD: Final = (0.229, 0.224, 0.225)
 """Standard deviation of red, green and blue in ImageNet, by which images in [0, 1] are divided for a comparison."""
 
 
@@ -34,7 +34,7 @@ def likeness(now: Tensor, neighbor: Tensor, flow: Tensor) -> Tensor:
 
     Images are (B, 3, H, W) RGB in [0, 1]; `flow` leads from now to the neighbor, in pixels.
     """
-    difference = (now - warp(neighbor, flow)[0]) / constant(DEVIATION, now.device, now.dtype).view(1, 3, 1, 1)
+    difference = (now - warp(neighbor, flow)[0]) / constant(IMAGENET_STD, now.device, now.dtype).view(1, 3, 1, 1)
     return torch.exp(-difference.sum(1, keepdim=True).abs())
 
 

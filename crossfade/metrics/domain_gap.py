@@ -17,7 +17,7 @@ Integers = NDArray[np.int64]
 
 FOLDS = 5
 """Number of cross-validation folds; fewer are used if a domain has fewer groups."""
-FEWEST = 10
+MIN_FEATURE_VECTORS = 10
 """Minimum number of feature vectors per domain; with fewer, the gap is nan."""
 GAP_NUMBERS = (
     Number("domain_gap_before", "domain_gap.before", "before", "", "min", ("gap",), marked=False, digits=2),
@@ -63,8 +63,8 @@ def proxy_a_distance(
         target_groups: (M,), likewise.
 
     Returns:
-        In [0, 2]: 0 = the domains cannot be separated, 2 = they always can; nan with fewer than `FEWEST` samples or
-        fewer than two groups of a domain.
+        In [0, 2]: 0 = the domains cannot be separated, 2 = they always can; nan with fewer than
+        `MIN_FEATURE_VECTORS` samples or fewer than two groups of a domain.
     """
     if source.shape[1:] != target.shape[1:]:
         raise ValueError(f"source {source.shape} and target {target.shape} differ in their number of features")
@@ -77,7 +77,7 @@ def proxy_a_distance(
     first = np.arange(len(source)) if source_groups is None else source_groups
     second = np.arange(len(target)) if target_groups is None else target_groups
     parts = min(FOLDS, len(np.unique(first)), len(np.unique(second)))
-    if min(len(source), len(target)) < FEWEST or parts < 2:
+    if min(len(source), len(target)) < MIN_FEATURE_VECTORS or parts < 2:
         return float("nan")
     side = np.repeat([0, 1], [len(source), len(target)])
     groups = np.unique(np.stack([side, np.concatenate([first, second])], 1), axis=0, return_inverse=True)[1].ravel()

@@ -13,8 +13,8 @@ from torch import Tensor
 
 from crossfade.metrics.base import Metric, Need, Number, Result, Sample, TableName
 
-SIDE = 20
-"""Neighborhood density is computed on a fixed grid of SIDE x SIDE pixels, since it grows with the number of pixels."""
+GRID_SIDE = 20
+"""Neighborhood density is computed on a fixed square grid with this side, since it grows with the number of pixels."""
 TEMPERATURE = 0.05
 """The softmax temperature τ of the neighborhood density, as in the paper."""
 
@@ -85,8 +85,8 @@ def neighborhood_density(probabilities: Tensor, temperature: float) -> float:
 
 def _sample_grid(probabilities: Tensor) -> Tensor:
     """Sample probabilities (K, h, w) on a regular grid, giving (SIDE², K)."""
-    height, width = (max(n, SIDE) for n in probabilities.shape[1:])
+    height, width = (max(n, GRID_SIDE) for n in probabilities.shape[1:])
     if (height, width) != probabilities.shape[1:]:
         probabilities = F.interpolate(probabilities[None], (height, width), mode="bilinear", align_corners=False)[0]
-    rows, columns = (torch.linspace(0, n - 1, SIDE).round().long() for n in (height, width))
+    rows, columns = (torch.linspace(0, n - 1, GRID_SIDE).round().long() for n in (height, width))
     return probabilities[:, rows][:, :, columns].flatten(1).T

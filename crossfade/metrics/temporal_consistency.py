@@ -17,9 +17,9 @@ from crossfade.optical_flow.warp import warp_labels
 
 Form = Literal["masked", "vspw", "etc"]
 
-PRESENT: dict[Form, Presence] = {"masked": "either", "vspw": "truth", "etc": "all"}
+AVERAGED_CLASSES: dict[Form, Presence] = {"masked": "either", "vspw": "truth", "etc": "all"}
 """The classes over which each variant of TC is averaged, see `ConfusionMatrix.iou`."""
-ROUNDING = 1e-6
+TRUNCATION_EPSILON = 1e-6
 """Added before truncation, so that interpolating between two equal class ids gives that id."""
 
 
@@ -47,7 +47,7 @@ class TemporalConsistency(Metric):
     def reset(self) -> None:
         """Clear the confusion matrices of all variants."""
         self.source: str | None = None
-        self._matrices = {form: ConfusionMatrix(self.num_classes) for form in PRESENT}
+        self._matrices = {form: ConfusionMatrix(self.num_classes) for form in AVERAGED_CLASSES}
 
     def update(self, sample: Sample) -> None:
         """Compare the prediction of a frame with that of the frame before it."""
@@ -70,10 +70,10 @@ class TemporalConsistency(Metric):
         """
         masked = self._matrices["masked"]
         return {
-            "value": masked.miou(PRESENT["masked"]),
+            "value": masked.miou(AVERAGED_CLASSES["masked"]),
             "agreement": masked.pixel_accuracy(),
-            "vspw": self._matrices["vspw"].miou(PRESENT["vspw"]),
-            "etc": self._matrices["etc"].miou(PRESENT["etc"]),
+            "vspw": self._matrices["vspw"].miou(AVERAGED_CLASSES["vspw"]),
+            "etc": self._matrices["etc"].miou(AVERAGED_CLASSES["etc"]),
             "optical_flow": self.source if masked.pixels else None,
             "pixels": masked.pixels,
         }
@@ -126,7 +126,7 @@ def warp_etc(labels: Tensor, flow: Tensor) -> Tensor:
     """
     points = _sampling_grid(flow.double())
     warped = F.grid_sample(labels[:, None].double(), points, padding_mode="border", align_corners=True)
-    return (warped[:, 0] + ROUNDING).long()
+    return (warped[:, 0] + TRUNCATION_EPSILON).long()
 
 
 def _sampling_grid(flow: Tensor) -> Tensor:

@@ -20,7 +20,7 @@ from crossfade.metrics.base import Metric, Number, Result, Sample
 
 WINDOWS = (8, 16)
 """The window lengths C, in frames."""
-DENSE = 0.25
+MAX_GAP_SECONDS = 0.25
 """Maximum seconds between two labeled frames for them to count as consecutive."""
 
 
@@ -60,7 +60,7 @@ class VideoConsistency(Metric):
             ValueError: prediction and label differ in shape, or an id is outside [0, K).
         """
         before, self._before = self._before, (sample.video, sample.time)
-        if before is None or before[0] != sample.video or sample.time - before[1] > DENSE:
+        if before is None or before[0] != sample.video or sample.time - before[1] > MAX_GAP_SECONDS:
             self._last_of_video = dict.fromkeys(self.windows, math.nan)
             self._run = _Run()
         if sample.label is None:

@@ -36,11 +36,11 @@ EARLIER_HEADER, EARLIER_FORMAT = "motion.json", "crossfade motion 1"
 """The names that earlier releases used for the same format; such archives are still read."""
 STEPS_PER_PIXEL = 32
 """Optical flow is stored in steps of 1/32 px."""
-LARGEST = (2**15 - 1) / STEPS_PER_PIXEL
+MAX_FLOW_PIXELS = (2**15 - 1) / STEPS_PER_PIXEL
 """The largest component of optical flow that can be stored, in pixels (about 1024)."""
-HALVED_FROM = 512 * 512
+MIN_PIXELS_TO_HALVE = 512 * 512
 """The frame size, in pixels, from which optical flow is also stored at half resolution."""
-ENLARGED = 9 / 8
+MAX_UPSCALING = 9 / 8
 """The largest upscaling that is accepted in order to read optical flow or frames at a reduced size. A JPEG that is
 decoded at half size and enlarged by a fifteenth has a PSNR of 39 dB against one that is decoded at full size."""
 DEFLATE_LEVEL = 3
@@ -67,7 +67,7 @@ def pack(flow: NDArray[np.float32], valid: NDArray[np.bool_]) -> bytes:
     """Encode optical flow, without compression.
 
     Args:
-        flow: (2, H, W) pixels, within ±`LARGEST`.
+        flow: (2, H, W) pixels, within ±`MAX_FLOW_PIXELS`.
         valid: (H, W).
     """
     code = np.rint(flow * STEPS_PER_PIXEL).astype(np.int16)
@@ -142,7 +142,7 @@ class OpticalFlowWriter:
     def add(self, i: int, j: int, flow: NDArray[np.float32], valid: NDArray[np.bool_]) -> None:
         """Add the optical flow i→j, (2, H, W) float32 pixels on frame i's grid, and where it is valid, (H, W) bool.
 
-        Where it is not valid, it is clipped to ±`LARGEST`; valid optical flow that is larger is a UserError.
+        Where it is not valid, it is clipped to ±`MAX_FLOW_PIXELS`; valid optical flow that is larger is a UserError.
         """
         if flow.shape != (2, *self.size) or valid.shape != self.size:
             raise ValueError(
@@ -150,18 +150,18 @@ class OpticalFlowWriter:
             )
         if (i, j) in self._pairs or min(i, j) < 0 or max(i, j) >= (self.frames or np.inf):
             raise ValueError(f"optical flow {i}→{j} was added before, or is not of this video of {self.frames} frames")
-        fits = (np.abs(flow) <= LARGEST) | ~valid  # False for NaN
+        fits = (np.abs(flow) <= MAX_FLOW_PIXELS) | ~valid  # False for NaN
         if not fits.all():
             raise UserError(
                 f"the optical flow from frame {i} to frame {j} for {self.path} reaches "
-                f"{np.abs(flow[:, valid]).max():.0f} px, but at most {LARGEST:.0f} px can be stored: use smaller "
-                "frames or a shorter span"
+                f"{np.abs(flow[:, valid]).max():.0f} px, but at most {MAX_FLOW_PIXELS:.0f} px can be stored: use "
+                "smaller frames or a shorter span"
             )
-        flow = np.clip(np.nan_to_num(flow, nan=0.0), -LARGEST, LARGEST)
+        flow = np.clip(np.nan_to_num(flow, nan=0.0), -MAX_FLOW_PIXELS, MAX_FLOW_PIXELS)
         self._write(f"pairs/{i}_{j}", pack(flow, valid))
         self._pairs.add((i, j))
         height, width = self.size
-        if height * width >= HALVED_FROM and height % 2 == width % 2 == 0:
+        if height * width >= MIN_PIXELS_TO_HALVE and height % 2 == width % 2 == 0:
             half = _as_tensors(flow, valid).resized((height // 2, width // 2))
             self._write(f"halves/{i}_{j}", pack(half.flow[0].numpy(), half.valid[0, 0].numpy()))
 
@@ -222,7 +222,9 @@ class OpticalFlowArchive:
     def read_tensors(self, i: int, j: int, size: tuple[int, int] | None = None) -> "OpticalFlow":
         """Read the optical flow i→j as a batch of one, resized to `size` (H, W) if it is given; errors as in `read`."""
         size = size or self.size
-        half = self._halved and all(2 * wanted <= ENLARGED * own for wanted, own in zip(size, self.size, strict=True))
+        half = self._halved and all(
+            2 * wanted <= MAX_UPSCALING * own for wanted, own in zip(size, self.size, strict=True)
+        )
         return _as_tensors(*self.read(i, j, half)).resized(size)
 
     def close(self) -> None:

@@ -7,7 +7,7 @@ from pydantic import BaseModel, BeforeValidator, ConfigDict, Field, model_valida
 
 from crossfade.errors import UserError, unknown_name
 from crossfade.optical_flow.formats import READERS
-from crossfade.optical_flow.warp import ABSOLUTE, RELATIVE
+from crossfade.optical_flow.warp import ABSOLUTE_TOLERANCE, RELATIVE_TOLERANCE
 
 PRESETS: dict[str, tuple[str, ...]] = {
     "exact": (),
@@ -53,8 +53,8 @@ class OpticalFlowConfig(BaseModel):
     weights: str | None = None
     spans: tuple[int, ...] = (1, 2)
     max_gap: float = Field(default=0.25, gt=0)
-    relative_tolerance: float = Field(default=RELATIVE, ge=0)
-    absolute_tolerance: float = Field(default=ABSOLUTE, ge=0)
+    relative_tolerance: float = Field(default=RELATIVE_TOLERANCE, ge=0)
+    absolute_tolerance: float = Field(default=ABSOLUTE_TOLERANCE, ge=0)
     kind: str | None = None
     root: Folders = None
     ahead: Folders = None

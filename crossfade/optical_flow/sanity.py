@@ -8,7 +8,7 @@ import torch
 from crossfade.optical_flow.field import OpticalFlow
 from crossfade.optical_flow.warp import warp
 
-CLEARLY_BETTER = 0.85
+MAX_ERROR_RATIO = 0.85
 """An alternative is reported if its error is less than this share of the stored optical flow's error."""
 
 ALTERNATIVES: dict[str, Callable[[torch.Tensor], torch.Tensor]] = {
@@ -35,7 +35,7 @@ def find_misalignment(now: np.ndarray, before: np.ndarray, optical_flow: Optical
         name: _warping_error(now, before, change(optical_flow.flow), valid) for name, change in ALTERNATIVES.items()
     }
     best = min(errors, key=lambda name: errors[name])
-    return best if errors[best] < CLEARLY_BETTER * own else None
+    return best if errors[best] < MAX_ERROR_RATIO * own else None
 
 
 def _warping_error(now: np.ndarray, before: np.ndarray, flow: torch.Tensor, valid: torch.Tensor) -> float:

@@ -71,15 +71,15 @@ def warp_labels(labels: Tensor, optical_flow: OpticalFlow, ignore: int = 255) ->
     return torch.where(inside & optical_flow.valid, warped.to(labels.dtype), ignore)[:, 0]
 
 
-RELATIVE = 0.01
-ABSOLUTE = 0.5
+RELATIVE_TOLERANCE = 0.01
+ABSOLUTE_TOLERANCE = 0.5
 """The relative and the absolute (px²) tolerance of the forward-backward check. Source: Sundaram, Brox and Keutzer,
 "Dense point trajectories by GPU-accelerated large displacement optical flow", ECCV 2010, equation 5, as in UnFlow
 (Meister et al., AAAI 2018)."""
 
 
 def forward_backward_validity(
-    forward: Tensor, backward: Tensor, relative: float = RELATIVE, absolute: float = ABSOLUTE
+    forward: Tensor, backward: Tensor, relative: float = RELATIVE_TOLERANCE, absolute: float = ABSOLUTE_TOLERANCE
 ) -> Tensor:
     """Return a (B, 1, H, W) mask of the pixels that pass the forward-backward consistency check.
 

@@ -37,9 +37,9 @@ from crossfade.pipeline.workspace import SOURCE, TARGET, Workspace
 from crossfade.training.config import TrainingConfig
 from crossfade.training.domains import check_source, check_spans
 
-SHOWN = 3
+MAX_SHOWN_FINDINGS = 3
 """Number of findings of each kind that are printed."""
-CLIPS = 3
+SHEET_CLIPS = 3
 """Number of clips of each domain that are drawn."""
 SHEET_HEIGHT = 150
 """Height of the sheet's pictures, in pixels."""
@@ -86,11 +86,11 @@ class Report:
         shown: Counter[str] = Counter()
         for finding in self.findings:
             shown[finding.kind] += 1
-            if shown[finding.kind] <= SHOWN:
+            if shown[finding.kind] <= MAX_SHOWN_FINDINGS:
                 yield f"{finding.severity}: {finding.sentence}"
         for kind, count in shown.items():
-            if count > SHOWN:
-                yield f"… and {count - SHOWN} more of the kind '{kind}'"
+            if count > MAX_SHOWN_FINDINGS:
+                yield f"… and {count - MAX_SHOWN_FINDINGS} more of the kind '{kind}'"
 
     def sheet(self) -> np.ndarray | None:
         """The pictures below each other, (H, W, 3) uint8; None without any."""
@@ -98,7 +98,7 @@ class Report:
 
 
 def examine(
-    workspace: Workspace, params: Params, pair_name: str, sample: int | None = 200, clips: int = CLIPS
+    workspace: Workspace, params: Params, pair_name: str, sample: int | None = 200, clips: int = SHEET_CLIPS
 ) -> Report:
     """Examine both domains of a pair, and build the networks and recipes that are trained on them.
 

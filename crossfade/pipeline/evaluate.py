@@ -40,7 +40,7 @@ from crossfade.versions import TRAINED_BY
 
 SCORES = ("miou", "temporal_consistency")
 """The metrics that `dvc metrics show` lists; all others are only in the metrics file."""
-FRAMES = 48
+DOMAIN_GAP_FRAMES = 48
 """Number of frames per domain on which the domain gap is measured."""
 BATCH_PIXELS = 2**17
 """Maximum number of pixels in one batch when features are extracted for the domain gap."""
@@ -198,7 +198,13 @@ def measure_gaps(pair: DomainPair, reference: Model, model: Model, device: torch
     """Measure the domain gap before and after adaptation; the source model's gap is cached for other recipes."""
     assert pair.source is not None
     sides = [sha256(pair.workspace.side(pair.name, side)) for side in pair.sides]
-    inputs = [*sides, pair.config.model_dump_json(), reference.description["weights"]["sha256"], FRAMES, TRAINED_BY]
+    inputs = [
+        *sides,
+        pair.config.model_dump_json(),
+        reference.description["weights"]["sha256"],
+        DOMAIN_GAP_FRAMES,
+        TRAINED_BY,
+    ]
     file = pair.workspace.checkpoints("domain_gap", f"{hashlib.sha256(repr(inputs).encode()).hexdigest()[:32]}.npz")
     try:
         with np.load(file) as kept:
@@ -238,7 +244,11 @@ def measure_gap(networks: dict[str, VideoNetwork], source: Domain, target: Domai
 
 @torch.inference_mode()
 def category_features(
-    network: VideoNetwork, domain: Domain, labels: bool, device: torch.device | str = "cpu", frames: int = FRAMES
+    network: VideoNetwork,
+    domain: Domain,
+    labels: bool,
+    device: torch.device | str = "cpu",
+    frames: int = DOMAIN_GAP_FRAMES,
 ) -> CategoryFeatures:
     """Compute the mean feature of each class in each of `frames` evenly spaced frames of a domain.
 

@@ -20,7 +20,7 @@ from crossfade.models.own import is_own, is_repository, load_own_model, own_mode
 from crossfade.models.own.found import GIVEN, as_input_size
 from crossfade.models.shipped import shipped_models
 from crossfade.pipeline.workspace import Workspace
-from crossfade.tracking.registry import REGISTERED, download_model
+from crossfade.tracking.registry import MODEL_URI_PREFIX, download_model
 
 TINY = "tiny-random"
 """Name of a small model with random weights; it shows how the API works and segments nothing."""
@@ -108,13 +108,13 @@ def own_source(name: str | Path, workspace: Workspace) -> str | None:
     """Find the folder or the repository of a model of another library; return None for a model of crossfade."""
     if is_repository(str(name)) and str(name) not in named_models(workspace):
         return str(name)
-    folder = None if str(name).startswith(REGISTERED) else _find(name, workspace)
+    folder = None if str(name).startswith(MODEL_URI_PREFIX) else _find(name, workspace)
     return str(folder) if folder is not None and is_own(folder) else None
 
 
 def _find(name: str | Path, workspace: Workspace) -> Path | None:
     """Find the path that a name stands for; return None for `TINY`."""
-    if str(name).startswith(REGISTERED):
+    if str(name).startswith(MODEL_URI_PREFIX):
         return download_model(str(name))
     path = expanded(name)
     names = named_models(workspace)

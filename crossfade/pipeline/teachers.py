@@ -14,7 +14,7 @@ from crossfade.errors import DownloadError, UserError
 from crossfade.inference.averaging import AveragingConfig
 from crossfade.io.files import expanded, read_json
 from crossfade.models.checkpoint_io import load_model
-from crossfade.models.shipped import SMALLER, model_path
+from crossfade.models.shipped import FALLBACK_TEACHERS, model_path
 from crossfade.models.video_network import VideoNetwork
 from crossfade.pipeline.domain_pair import DomainPair
 from crossfade.teachers.config import OfflineConfig, TeacherSource
@@ -76,7 +76,7 @@ def load_teacher(pair: DomainPair, source: TeacherSource | None, model_folder: P
     except DownloadError as error:
         if not source.optional:
             raise
-        if smaller := SMALLER.get(str(source.folder)):
+        if smaller := FALLBACK_TEACHERS.get(str(source.folder)):
             _log.warning("trying '%s' in place of '%s', because %s", smaller, source.folder, error)
             return load_teacher(pair, source.model_copy(update={"folder": smaller}), model_path(smaller))
         _log.warning("the source model writes the pseudo-labels in place of '%s', because %s", source.folder, error)

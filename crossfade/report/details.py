@@ -10,9 +10,9 @@ from crossfade.report.comparison import ORACLE, Comparison, Value
 from crossfade.report.tables import Cell, Column, Row, Table, number_table
 
 GAP_FIGURE = "domain-gap.png"
-COMPARED = {"miou": "mIoU", "temporal_consistency": "TC"}
+COMPARED_METRICS = {"miou": "mIoU", "temporal_consistency": "TC"}
 """The metrics in which recipes are compared seed by seed."""
-FEWEST = 4
+MIN_CORRELATION_RUNS = 4
 """Minimum number of runs for a rank correlation."""
 Metrics = Mapping[str, Any]
 SCORES = {
@@ -39,15 +39,18 @@ def detail_tables(comparison: Comparison) -> list[Table]:
 
 
 def _significance_table(comparison: Comparison) -> Table | None:
-    clear = {name: comparison.clearly_better(NUMBERS[name]) for name in COMPARED}
+    clear = {name: comparison.clearly_better(NUMBERS[name]) for name in COMPARED_METRICS}
     if not any(worse for better in clear.values() for worse in better.values()):
         return None
     columns = [
         Column("recipe", words=True),
-        *(Column(f"clearly beats in {title}", words=True) for title in COMPARED.values()),
+        *(Column(f"clearly beats in {title}", words=True) for title in COMPARED_METRICS.values()),
     ]
     rows = [
-        Row([Cell(r.name), *(Cell(", ".join(clear[name][r.name]) or "–") for name in COMPARED)], r.name == ORACLE)
+        Row(
+            [Cell(r.name), *(Cell(", ".join(clear[name][r.name]) or "–") for name in COMPARED_METRICS)],
+            r.name == ORACLE,
+        )
         for r in comparison.recipes
     ]
     notes = [
@@ -196,7 +199,7 @@ def rank(runs: Sequence[tuple[str, Metrics]]) -> list[Ranking]:
     """Compare each label-free metric's ranking of the runs with their ranking by mIoU.
 
     `runs` are (name, metrics) pairs, of several recipes or of one training's checkpoints. Runs without an mIoU are
-    ignored, and so is a metric that fewer than `FEWEST` runs have. Ties select the first run.
+    ignored, and so is a metric that fewer than `MIN_CORRELATION_RUNS` runs have. Ties select the first run.
     """
     from scipy.stats import spearmanr
 
@@ -206,7 +209,7 @@ def rank(runs: Sequence[tuple[str, Metrics]]) -> list[Ranking]:
         number = NUMBERS[key]
         sign = 1 if number.direction == "max" else -1
         values = [(sign * value, m["miou"], name) for name, m in scored if (value := number.read(m)) is not None]
-        if len(values) < FEWEST:
+        if len(values) < MIN_CORRELATION_RUNS:
             continue
         scores, mious = [v[0] for v in values], [v[1] for v in values]
         varied = len(set(scores)) > 1 and len(set(mious)) > 1

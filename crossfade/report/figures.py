@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 PALETTE = ("#3b6fb6", "#d9822b", "#2a9d7f", "#b5476b", "#7a5ab5", "#8c7a2b", "#4aa3c7", "#6b6b6b")
 GRAY = "#9aa3ad"
 INK = "#20242c"
-PLACES = tuple(
+LABEL_POSITIONS = tuple(
     (across, along, x, y)
     for far in (4, 11, 18)
     for along, y in (("bottom", far), ("top", -far))
@@ -33,7 +33,7 @@ PLACES = tuple(
 """Candidate positions of a point's label, best first: text alignment and offset in points."""
 COLUMNS = 3
 """Number of panels per row in the figure of the domain gap."""
-SHOWN = 250
+MAX_TSNE_POINTS = 250
 """Number of feature vectors per domain in one t-SNE panel; more take longer and are no clearer."""
 DOMAINS = ("source", "target")
 
@@ -127,12 +127,12 @@ def name_points(axes: Any, points: dict[str, tuple[float, float]], spreads: dict
             taken.append(Bbox.from_extents(here - wide, there - tall, here + wide, there + tall))
     for name, point in points.items():
         words = axes.annotate(name, point, (0, 0), textcoords="offset points", fontsize=8, color=INK)
-        best = min(PLACES, key=lambda place: _overlap_area(_place_label(words, place), taken))
+        best = min(LABEL_POSITIONS, key=lambda place: _overlap_area(_place_label(words, place), taken))
         taken.append(_place_label(words, best))
 
 
 def _place_label(words: "Annotation", place: tuple[str, str, float, float]) -> "Bbox":
-    """Move a label to one of `PLACES`, and return its bounding box in pixels."""
+    """Move a label to one of `LABEL_POSITIONS`, and return its bounding box in pixels."""
     across, along, x, y = place
     words.set(ha=across, va=along)
     words.xyann = (x, y)
@@ -212,7 +212,7 @@ def read_clouds(comparison: Comparison, folders: Mapping[str, Path]) -> list[Clo
 
 def _read_cloud(arrays: Mapping[str, np.ndarray], metrics: Mapping[str, Any], when: str, title: str) -> Cloud:
     parts = (arrays[f"{when}_{side}_{part}"] for part in ("vectors", "classes") for side in DOMAINS)
-    source, target, source_classes, target_classes = (part[evenly_spaced(len(part), SHOWN)] for part in parts)
+    source, target, source_classes, target_classes = (part[evenly_spaced(len(part), MAX_TSNE_POINTS)] for part in parts)
     return Cloud(title, source, target, source_classes, target_classes, metrics.get("domain_gap", {}).get(when))
 
 

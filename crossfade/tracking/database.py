@@ -7,7 +7,7 @@ from pathlib import Path
 
 from crossfade.io.files import temporary_folder
 
-MAKING = 60.0
+INITIALIZATION_SECONDS = 60.0
 """Seconds since its last change during which another process may still be initializing a database."""
 
 
@@ -29,7 +29,7 @@ def create_database(uri: str) -> None:
 
 def _is_unfinished(path: Path) -> bool:
     """Return whether a database was abandoned before MLflow created its default experiment, which comes last."""
-    if time.time() - path.stat().st_mtime < MAKING:
+    if time.time() - path.stat().st_mtime < INITIALIZATION_SECONDS:
         return False
     with closing(sqlite3.connect(path)) as database:
         known = "experiments" in _tables(path)

@@ -12,7 +12,7 @@ from crossfade.tracking.spool import Spool, project
 
 ARTIFACTS = "mlartifacts"
 
-CALLED = "crossfade.run"
+PROVISIONAL_NAME_TAG = "crossfade.run"
 """The tag that holds a run's provisional name, which identifies it until the server has assigned an id."""
 
 _log = logging.getLogger(__name__)
@@ -39,8 +39,8 @@ def _run(
         spool.run = id
     else:
         with lease(spool.path.parent):  # otherwise two processes could both create the run
-            found = client.search_runs([place], f"tags.`{CALLED}` = '{id}'", max_results=1)
-            run = found[0] if found else client.create_run(place, time, {CALLED: id}, name)
+            found = client.search_runs([place], f"tags.`{PROVISIONAL_NAME_TAG}` = '{id}'", max_results=1)
+            run = found[0] if found else client.create_run(place, time, {PROVISIONAL_NAME_TAG: id}, name)
         spool.run = run.info.run_id
     client.update_run(spool.run, status="RUNNING")
 

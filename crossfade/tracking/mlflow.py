@@ -32,10 +32,10 @@ _log = logging.getLogger(__name__)
 DATABASE = "mlflow.db"
 DEFAULT_URI = f"sqlite:///{DATABASE}"
 
-PATIENCE = 20.0
+UPLOAD_WAIT_SECONDS = 20.0
 """Seconds to wait at the end of a run for the remaining entries to be uploaded."""
 
-IMPORT = 300.0
+IMPORT_WAIT_SECONDS = 300.0
 """Additional seconds that a successful run waits for the uploader to import mlflow, which is slow on some disks."""
 
 
@@ -103,7 +103,7 @@ class MlflowTracker(Tracker):
         """End the run, wait a bounded time for the upload, and return the run's id or provisional name."""
         self._add("end", status=status, time=None if self._continues else _now())
         # Only a finished run needs its id, and a process that was asked to stop has little time.
-        limit = PATIENCE + (IMPORT if status == "FINISHED" else 0.0)
+        limit = UPLOAD_WAIT_SECONDS + (IMPORT_WAIT_SECONDS if status == "FINISHED" else 0.0)
         try:
             printed, _ = self._sender.communicate("end", timeout=limit)
         except subprocess.TimeoutExpired:

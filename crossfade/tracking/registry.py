@@ -11,7 +11,7 @@ from crossfade.errors import UserError, first_line
 from crossfade.tracking.mlflow import DEFAULT_URI
 from crossfade.tracking.send import quiet_environment
 
-REGISTERED = "models:/"
+MODEL_URI_PREFIX = "models:/"
 """The prefix of a registered model's URI."""
 
 

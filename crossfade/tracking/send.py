@@ -33,7 +33,7 @@ HEAD_START = 30.0
 PAUSE = 60.0
 """Maximum seconds between two attempts to send an entry; the pause starts at one second and doubles."""
 
-REFUSALS = 3
+MAX_REJECTIONS = 3
 """Number of rejections by a reachable server after which an entry is skipped."""
 
 POLL = 0.1
@@ -87,7 +87,7 @@ class Sender:
                     self._warn(error)
                     if failures > 1 and self._wait_for_end(0):
                         raise
-                if cause == "away" or failures < REFUSALS:
+                if cause == "away" or failures < MAX_REJECTIONS:
                     if self._wait_for_end(min(2.0 ** (failures - 1), PAUSE)):
                         time.sleep(min(PAUSE, 1.0))
                     continue

@@ -14,7 +14,7 @@ from crossfade.io.lease import has_ended, this_process
 SPOOLS = Path("artifacts/checkpoints/mlflow")
 """The folder of entries that are not uploaded yet, with one subfolder per server."""
 
-SILENCE = 86_400.0
+MAX_IDLE_SECONDS = 86_400.0
 """Seconds without a new entry after which the writing process is assumed to be dead."""
 
 
@@ -86,11 +86,11 @@ def new_path(folder: Path) -> Path:
 def left_behind(folder: Path) -> Iterator[Spool]:
     """Claim and yield the queues of dead processes, oldest first; only one process can claim each.
 
-    A process on another machine or in another container cannot be checked, and counts as dead after `SILENCE`.
+    A process on another machine or in another container cannot be checked, and counts as dead after `MAX_IDLE_SECONDS`.
     """
     for path in sorted(folder.glob("*.jsonl"), key=lambda path: path.stem.rpartition("-")[2]):
         process, _, age = path.stem.rpartition("-")
-        if has_ended(process) or time.time() - path.stat().st_mtime > SILENCE:
+        if has_ended(process) or time.time() - path.stat().st_mtime > MAX_IDLE_SECONDS:
             own = folder / f"{this_process()}-{age}.jsonl"
             try:
                 path.rename(own)

@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from accelerate import Accelerator
 
 
-KEEP = 2
+KEPT_CHECKPOINTS = 2
 """Number of checkpoints that are kept: the newest, and the one before in case the newest is damaged."""
 
 _MAGIC = b"crossfade checkpoint 1\n"
@@ -101,7 +101,7 @@ class Checkpoints:
         return fingerprint(self.inputs, self.folder)
 
     def save(self, step: int, state: Mapping[str, Any]) -> Path:
-        """Write a checkpoint after `step` steps atomically, and remove all but the newest `KEEP` of this training.
+        """Write a checkpoint after `step` steps atomically, and keep only this training's newest `KEPT_CHECKPOINTS`.
 
         `state` holds tensors, numbers, strings and containers of them. Its entry "network" has the weights, which must
         be finite.
@@ -113,7 +113,7 @@ class Checkpoints:
         path = self.folder / f"step-{step:08d}-{self.fingerprint}-{self.rank}-of-{self.processes}.ckpt"
         with atomic_path(path) as temporary:
             temporary.write_bytes(b"".join((_MAGIC, hashlib.sha256(data).digest(), data)))
-        oldest = self.files()[-KEEP:][0].name
+        oldest = self.files()[-KEPT_CHECKPOINTS:][0].name
         for name, file in _list_checkpoints(self.folder):
             if name["fingerprint"] == self.fingerprint and name["step"] < oldest.split("-")[1]:
                 file.unlink(missing_ok=True)
@@ -153,7 +153,7 @@ class Checkpoints:
     def newest_common(self, accelerator: "Accelerator") -> tuple[int, dict[str, Any]] | None:
         """Load the newest checkpoint that all processes have, like `newest`; warns of ones with other inputs."""
         found, newest = None, None
-        for _ in range(KEEP):
+        for _ in range(KEPT_CHECKPOINTS):
             found = self.newest(newest)
             steps = accelerator.gather(torch.tensor([found[0] if found else 0], device=accelerator.device))
             newest = int(steps.min())

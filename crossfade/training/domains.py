@@ -8,7 +8,7 @@ from crossfade.errors import UserError
 from crossfade.methods.base import Method
 from crossfade.methods.components.self_training_method import SelfTrainingMethod
 
-FEW_SHARE = 0.25
+LABELED_TARGET_SHARE = 0.25
 """The share of supervised samples that come from the few labeled target frames."""
 
 
@@ -80,7 +80,7 @@ def dataset_for(domain: Domain | WithFewLabels | None, needs: ClipNeeds) -> Clip
     """Build the data set of the clips that a method needs from a domain, if any; errors as in `check_spans`."""
     if isinstance(domain, WithFewLabels):
         many, few = (_build_clip_dataset(part, needs) for part in domain)
-        return JoinedClips(many, few, FEW_SHARE)
+        return JoinedClips(many, few, LABELED_TARGET_SHARE)
     return None if domain is None else _build_clip_dataset(domain, needs)
 
 

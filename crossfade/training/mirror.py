@@ -13,10 +13,10 @@ import fsspec
 from crossfade.errors import UserError
 from crossfade.io.files import atomic_path
 
-VARIABLE = "CROSSFADE_MIRROR"
+MIRROR_VARIABLE = "CROSSFADE_MIRROR"
 """The environment variable with the mirror's location: a folder, or any fsspec URL such as s3://bucket/name."""
 
-PERIOD = 20.0
+POLL_SECONDS = 20.0
 """Seconds between two checks for new checkpoints."""
 
 _log = logging.getLogger(__name__)
@@ -29,7 +29,7 @@ def mirrored(folder: Path, fingerprint: str) -> Iterator[None]:
     Files that only the mirror has are downloaded first, and a UserError is raised if it cannot be read. Later errors
     cause only a warning.
     """
-    place = os.environ.get(VARIABLE)
+    place = os.environ.get(MIRROR_VARIABLE)
     if not place or os.environ.get("RANK", "0") != "0":
         yield
         return
@@ -37,7 +37,7 @@ def mirrored(folder: Path, fingerprint: str) -> Iterator[None]:
         mirror = _Mirror(place, folder, fingerprint)
         mirror.fetch()
     except Exception as error:  # the errors of fsspec's file systems have no common base class
-        raise UserError(f"{VARIABLE}={place} cannot be read ({error}): correct it, or unset it") from error
+        raise UserError(f"{MIRROR_VARIABLE}={place} cannot be read ({error}): correct it, or unset it") from error
     ended = threading.Event()
     thread = threading.Thread(target=mirror.follow, args=(ended,), name="mirror")
     thread.start()
@@ -50,7 +50,7 @@ def mirrored(folder: Path, fingerprint: str) -> Iterator[None]:
 
 def remove_copies(fingerprint: str) -> None:
     """Remove a training's files from $CROSSFADE_MIRROR, if that is set; an error causes only a warning."""
-    place = os.environ.get(VARIABLE)
+    place = os.environ.get(MIRROR_VARIABLE)
     if place:
         try:
             _Mirror(place, Path(), fingerprint).clear()
@@ -75,10 +75,10 @@ class _Mirror:
                     self._files.get_file(f"{self._root}/{name}", str(temporary))
 
     def follow(self, ended: threading.Event) -> None:
-        """Upload new files and delete removed ones every `PERIOD` seconds, and once more after `ended` is set."""
+        """Upload new files and delete removed ones every `POLL_SECONDS` seconds, and once more after `ended` is set."""
         warned = False
         while True:
-            last = ended.wait(PERIOD)
+            last = ended.wait(POLL_SECONDS)
             try:
                 self._upload()
             except Exception as error:  # as above

@@ -12,13 +12,13 @@ import torch
 if TYPE_CHECKING:
     from accelerate import Accelerator
 
-SECONDS = 3.0
-"""The time after which a checkpoint is written, however few steps were done, as far as `SHARE` allows."""
+INTERVAL_SECONDS = 3.0
+"""The time after which a checkpoint is written, however few steps were done, as far as `MAX_TIME_SHARE` allows."""
 
-SHARE = 0.02
+MAX_TIME_SHARE = 0.02
 """The largest share of the training time that these timed checkpoints may take."""
 
-REQUESTS = (signal.SIGTERM, signal.SIGINT)
+STOP_SIGNALS = (signal.SIGTERM, signal.SIGINT)
 """Signals that ask a training to stop."""
 
 
@@ -34,12 +34,12 @@ class SavePoints:
     def __init__(self, every: int, accelerator: "Accelerator") -> None:
         """Start the timer; `every` is the largest number of steps between checkpoints."""
         self.every, self.accelerator = every, accelerator
-        self.saved, self.interval, self.request, self.stopping = time.monotonic(), SECONDS, 0, False
+        self.saved, self.interval, self.request, self.stopping = time.monotonic(), INTERVAL_SECONDS, 0, False
         self._former: dict[signal.Signals, Any] = {}
 
     def __enter__(self) -> Self:
         if threading.current_thread() is threading.main_thread():  # signals arrive nowhere else
-            self._former = {request: signal.signal(request, self._handle_signal) for request in REQUESTS}
+            self._former = {request: signal.signal(request, self._handle_signal) for request in STOP_SIGNALS}
         return self
 
     def __exit__(self, kind: type[BaseException] | None, error: BaseException | None, _: TracebackType | None) -> None:
@@ -59,7 +59,7 @@ class SavePoints:
         if last or late or self.stopping or done % self.every == 0:
             save(done)
             self.saved = time.monotonic()
-            self.interval = max(SECONDS, (self.saved - start) / SHARE)
+            self.interval = max(INTERVAL_SECONDS, (self.saved - start) / MAX_TIME_SHARE)
 
     def _handle_signal(self, request: int, _: object) -> None:
         again = request == self.request == signal.SIGINT

@@ -52,5 +52,5 @@ def test_a_flat_frame_of_a_video_stays(tmp_path):
 def test_a_foreign_ending_is_no_label(tmp_path, ending):
     others = ["a_drivable_id.png", "a_instanceIds.png", "a_lane.png", "a_1.png"]
     assert match_labels(["a.jpg"], [*others, f"a{ending}.png"]) == {"a.jpg": f"a{ending}.png"}
-    with pytest.raises(UserError, match="none of 1 images has a label of its name"):
+    with pytest.raises(UserError, match="the only image has no label of its name"):
         labels_of(["a.jpg"], tmp_path, others, None)

@@ -288,7 +288,9 @@ def test_damaged_frames_do_not_end_the_others(tmp_path, caplog):
     assert [video.name(k) for k in range(3)] == ["frame1", "frame4", "frame5"]
     assert reds(video) == [1, 4, 4]
     assert "left out 2 damaged frames, first: " in caplog.text
-    assert "frame5.png is not an image that can be decoded: replace it; the previous frame is used" in caplog.text
+    assert "frame5.png is not an image that can be decoded: replace it; the last frame that could be" in caplog.text
+    assert not next(video.picked([2]))[2].any()
+    assert "replace it; a black frame is used instead" in caplog.text
     for k in (1, 4, 5):
         truncate(folder / f"frame{k}.png", 0.5)
     with pytest.raises(UserError, match=r"frame1\.png is truncated"):

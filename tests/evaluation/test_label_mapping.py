@@ -48,10 +48,10 @@ def labeled(ids, table=None, model=None):
 @pytest.mark.parametrize(
     "ids, origin",
     [
-        (SHOWN, "the model's own class list|the table 'cityscapes19'"),
-        ([7, 8, 11, 23, 21], "the table 'cityscapes_ids'"),
-        ([3, 4, 1, 0, 5], "the table 'camvid11'"),
-        (load_label_space("camvid11").colors[[3, 4, 1, 0, 5]], "the table 'camvid11'"),
+        (SHOWN, "the model's own class list|'cityscapes19'"),
+        ([7, 8, 11, 23, 21], "'cityscapes_ids'"),
+        ([3, 4, 1, 0, 5], "'camvid11'"),
+        (load_label_space("camvid11").colors[[3, 4, 1, 0, 5]], "'camvid11'"),
     ],
 )
 def test_a_table_that_the_predictions_confirm_is_called_an_assumption(ids, origin):

@@ -10,7 +10,7 @@ import torch
 from crossfade.cli.main import main
 from crossfade.data.label_space import LabelSpace, load_label_space
 from crossfade.data.video.writer import VideoWriter
-from crossfade.evaluation.labeled_frames import MEMORY, find_labeled_frames
+from crossfade.evaluation.labeled_frames import MAX_CONTEXT_FRAMES, find_labeled_frames
 from crossfade.inference.stream import stream
 from crossfade.io.files import write_png
 from crossfade.models.checkpoint_io import load_model, save_model
@@ -64,7 +64,7 @@ def test_the_better_of_two_models_is_named(frames, tmp_path, monkeypatch, capsys
     margin = found["difference"]["margin"]
     assert f"first is better than second: {gain:+.1f} ± {margin:.1f} points of mIoU, from {COUNT} frames\n" in printed
     assert f"\nmIoU                     100.0 %    {100 * found['beside']['miou']:6.1f} %\n" in printed
-    assert "8 images in photos; 8 labels in labels\nassumed: the label mapping is the table 'camvid11'," in printed
+    assert "8 images in photos; 8 labels in labels\nassumed: the label mapping is 'camvid11'," in printed
     assert (tmp_path / "o/labels_preview.png").is_file()
     strip = json.loads((tmp_path / "o/index.json").read_text())["strips"][0]
     assert list(strip["panels"]) == ["frame", "truth", "prediction", "beside"]
@@ -86,7 +86,7 @@ def test_what_the_ids_mean_is_found_by_what_the_model_sees(frames, tmp_path, mon
         write_png(tmp_path / "odd" / path.name, (label + 100).astype(np.uint8))
     assert evaluate("first", "--frames", "photos", "--labels", tmp_path / "raw") == 0
     printed = capsys.readouterr().out
-    assert "the table 'cityscapes_ids'" in printed
+    assert "the label mapping is 'cityscapes_ids'" in printed
     assert "mIoU                     100.0 %\n" in printed
     assert evaluate("first", "--frames", "photos", "--labels", tmp_path / "odd") == 2
     assert "say what the ids mean, with --table" in capsys.readouterr().err
@@ -108,7 +108,7 @@ def test_a_model_is_scored_in_classes_of_its_own(frames, tmp_path, monkeypatch, 
     assert "assumed: the label mapping is the model's own class list" in capsys.readouterr().out
     assert evaluate(tmp_path / "own", *given, "--table", "camvid11") == 0
     lines = capsys.readouterr().out.splitlines()
-    assert {"the label mapping is the table 'camvid11'", "scored in the 11 classes of 'own'"} <= {*lines}
+    assert {"the label mapping is 'camvid11'", "scored in the 11 classes of 'own'"} <= {*lines}
     assert "mIoU                     100.0 %" in lines
     assert "IoU Person               100.0 %" in lines
     assert "IoU lane marking             –" in lines
@@ -131,7 +131,7 @@ def test_a_network_with_a_memory_sees_the_frames_before(tmp_path):
         domain = found.domain(one, tmp_path / f"frames-{temporal}", "cpu")
         videos[temporal] = [[int(f.image[4:10]) for f in video.frames] for video in domain.videos]
     assert videos["none"] == [[3], [25], [27], [32]]
-    assert videos["fusion"] == [[0, 1, 2, 3], [*range(25 - MEMORY, 30)], [30, 31, 32]]
+    assert videos["fusion"] == [[0, 1, 2, 3], [*range(25 - MAX_CONTEXT_FRAMES, 30)], [30, 31, 32]]
     assert domain.archive(domain.videos[0]).pairs
 
 

@@ -13,7 +13,7 @@ from crossfade.data.manifest import Manifest
 from crossfade.data.shards import write_shards
 from crossfade.evaluation import throughput
 from crossfade.evaluation.evaluator import evaluate
-from crossfade.evaluation.throughput import PAIRS, Speed, seconds_of_optical_flow, seconds_to_decode
+from crossfade.evaluation.throughput import TIMED_PAIRS, Speed, seconds_of_optical_flow, seconds_to_decode
 from crossfade.inference import stream
 from crossfade.optical_flow.config import OpticalFlowConfig
 from crossfade.pipeline.evaluate import _record
@@ -70,7 +70,7 @@ def test_timed_optical_flow_is_the_pair_s_in_both_directions(tmp_path, monkeypat
     half = replace(domain, size=(16, 24))
     assert seconds_of_optical_flow(reader(fusion=True), half) > 0.02
     assert [(p.estimator, p.chosen_preset, p.absolute_tolerance) for p in built] == [("dis", "ultrafast", 0.7)]
-    assert calls == [(16, 24, 3)] * 2 * (PAIRS + 1)  # one pair warms up
+    assert calls == [(16, 24, 3)] * 2 * (TIMED_PAIRS + 1)  # one pair warms up
     assert seconds_of_optical_flow(reader(), half) == 0.0
     assert len(built) == 1
 
@@ -137,7 +137,7 @@ def test_the_tracker_gets_every_known_number(tmp_path):
 
 def test_a_slow_estimator_is_timed_on_fewer_pairs(tmp_path, monkeypatch):
     domain, calls = with_estimated_flow(tmp_path, estimator="dis"), []
-    monkeypatch.setattr(throughput, "PATIENCE", 0.0)
+    monkeypatch.setattr(throughput, "MAX_FLOW_SECONDS", 0.0)
     monkeypatch.setattr(throughput, "estimated_optical_flow", lambda *_: lambda *images: calls.append(images))
     assert seconds_of_optical_flow(reader(fusion=True), domain) >= 0
     assert len(calls) == 2
@@ -145,5 +145,5 @@ def test_a_slow_estimator_is_timed_on_fewer_pairs(tmp_path, monkeypatch):
 
 @pytest.mark.parametrize("few", [1, 3])
 def test_a_few_pairs_are_enough(tmp_path, few, monkeypatch):
-    monkeypatch.setattr(throughput, "PAIRS", few)
+    monkeypatch.setattr(throughput, "TIMED_PAIRS", few)
     assert seconds_of_optical_flow(reader(fusion=True), with_estimated_flow(tmp_path, estimator="dis")) > 0

@@ -6,7 +6,7 @@ from helpers.toy_network import CLASSES, toy_clip, toy_video
 
 from crossfade.losses.entropy import entropy_loss
 from crossfade.methods import build_method
-from crossfade.methods.components.adversarial import SMALLEST, Discriminators
+from crossfade.methods.components.adversarial import MIN_INPUT_SIDE, Discriminators
 from crossfade.methods.tps import TPSConfig
 from crossfade.optical_flow.field import OpticalFlow
 
@@ -57,7 +57,7 @@ def test_network_and_discriminators_have_separate_gradients():
 def test_accumulated_gradients_of_discriminators_are_averaged():
     torch.manual_seed(0)
     discriminators = Discriminators({"main": 2, "aux": 2}, 8, 1e-3)
-    maps = torch.rand(2, 1, 2, SMALLEST, SMALLEST)
+    maps = torch.rand(2, 1, 2, MIN_INPUT_SIDE, MIN_INPUT_SIDE)
 
     def gradients():
         return [p.grad.clone() for p in discriminators["main"].parameters()]

@@ -8,7 +8,7 @@ import torch
 from sklearn.metrics import confusion_matrix
 
 from crossfade.metrics.base import Sample
-from crossfade.metrics.video_consistency import DENSE, VideoConsistency
+from crossfade.metrics.video_consistency import MAX_GAP_SECONDS, VideoConsistency
 
 GOLDEN = Path(__file__).resolve().parents[1] / "golden" / "vspw_vc.npz"
 
@@ -135,8 +135,8 @@ def test_windows_do_not_span_unlabeled_frames_or_two_videos():
 
 def test_frames_that_are_far_apart_in_time_are_not_consecutive():
     pair = (video(1, 0.01, 15), video(2, 0.02, 15))
-    assert measured(pair, interval=DENSE).compute()["windows8"] == 8
-    assert measured(pair, interval=1.5 * DENSE).compute()["windows8"] == 0
+    assert measured(pair, interval=MAX_GAP_SECONDS).compute()["windows8"] == 8
+    assert measured(pair, interval=1.5 * MAX_GAP_SECONDS).compute()["windows8"] == 0
 
 
 def test_ignored_pixels_count_in_the_vspw_form_only():

@@ -17,7 +17,7 @@ from crossfade.optical_flow.archive import (
     EARLIER_HEADER,
     FORMAT,
     HEADER,
-    LARGEST,
+    MAX_FLOW_PIXELS,
     OpticalFlowArchive,
     OpticalFlowWriter,
     check_fits,
@@ -48,8 +48,8 @@ def write(path: Path, video: str = "0001") -> None:
 @pytest.mark.parametrize("scale", [0.01, 20.0, 300.0])
 def test_error_is_at_most_a_64th_pixel(tmp_path: Path, scale: float) -> None:
     flow, valid = noise(scale=scale)
-    flow = flow.clip(-LARGEST, LARGEST)
-    flow[:, 0, 0], valid[0, 0] = (LARGEST, -LARGEST), True
+    flow = flow.clip(-MAX_FLOW_PIXELS, MAX_FLOW_PIXELS)
+    flow[:, 0, 0], valid[0, 0] = (MAX_FLOW_PIXELS, -MAX_FLOW_PIXELS), True
     with OpticalFlowWriter(tmp_path / "a", SIZE) as writer:
         writer.add(2, 0, flow, valid)
     read, read_valid = OpticalFlowArchive(tmp_path / "a").read(2, 0)
@@ -145,7 +145,7 @@ def test_too_large_optical_flow_is_refused_where_valid(tmp_path: Path) -> None:
     valid[3, 4] = False
     with OpticalFlowWriter(tmp_path / "a", SIZE) as writer:
         writer.add(1, 0, flow, valid)
-    assert OpticalFlowArchive(tmp_path / "a").read(1, 0)[0][0, 3, 4] == pytest.approx(LARGEST)
+    assert OpticalFlowArchive(tmp_path / "a").read(1, 0)[0][0, 3, 4] == pytest.approx(MAX_FLOW_PIXELS)
 
 
 def test_unknown_optical_flow(tmp_path: Path) -> None:

@@ -8,7 +8,7 @@ from helpers.golden_rule import key_list, normal, synthetic, worst
 
 from crossfade.errors import UserError
 from crossfade.losses.cross_entropy import cross_entropy
-from crossfade.losses.temporal_consistency import DEVIATION, temporal_loss
+from crossfade.losses.temporal_consistency import IMAGENET_STD, temporal_loss
 from crossfade.models.checkpoint_io import load_model
 from crossfade.optical_flow.field import OpticalFlow
 from crossfade.pretrained import IMPORTERS
@@ -16,7 +16,7 @@ from crossfade.pretrained.convert import converted, import_weights
 
 TOLERANCE = 1e-5
 SIZE = (97, 193)
-MEAN, STD = torch.tensor([0.485, 0.456, 0.406]).view(3, 1, 1), torch.tensor(DEVIATION).view(3, 1, 1)
+MEAN, STD = torch.tensor([0.485, 0.456, 0.406]).view(3, 1, 1), torch.tensor(IMAGENET_STD).view(3, 1, 1)
 RARITY = [0.8373, 0.918, 0.866, 1.0345, 1.0166, 0.9969, 0.9754, 1.0489, 0.8786, 1.0023, 0.9539, 0.9843, 1.1116, 0.9037]
 RARITY += [1.0865, 1.0955, 1.0865, 1.1529, 1.0507]
 

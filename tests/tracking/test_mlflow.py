@@ -28,7 +28,7 @@ mlflow = pytest.importorskip("mlflow")
 def uri(tmp_path, monkeypatch):
     """The address of a store that no other test uses."""
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr(mlflow_tracker, "PATIENCE", 250.0)
+    monkeypatch.setattr(mlflow_tracker, "UPLOAD_WAIT_SECONDS", 250.0)
     return f"sqlite:///{tmp_path}/mlflow.db"
 
 
@@ -131,7 +131,7 @@ time.sleep(60)
 
 @pytest.mark.parametrize("listens", [False, True], ids=["down", "silent"])
 def test_a_server_that_does_not_answer_costs_one_warning_and_no_entry(listens, monkeypatch, capfd):
-    monkeypatch.setattr(mlflow_tracker, "PATIENCE", 2.0)
+    monkeypatch.setattr(mlflow_tracker, "UPLOAD_WAIT_SECONDS", 2.0)
     monkeypatch.setenv("MLFLOW_HTTP_REQUEST_TIMEOUT", "1")
     monkeypatch.setenv("MLFLOW_HTTP_REQUEST_MAX_RETRIES", "0")
     with socket.socket() as server:

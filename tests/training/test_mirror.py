@@ -42,20 +42,20 @@ def steps(monkeypatch):
 
 @pytest.mark.parametrize("scheme", ["", "file://"])
 def test_another_machine_repeats_only_what_was_not_saved(tmp_path, monkeypatch, steps, scheme):
-    monkeypatch.setenv(mirror.VARIABLE, f"{scheme}{tmp_path}/mirror")
+    monkeypatch.setenv(mirror.MIRROR_VARIABLE, f"{scheme}{tmp_path}/mirror")
     with pytest.raises(LostError):
         train(tmp_path / "first")
     assert len([*(tmp_path / "mirror").iterdir()]) == 2
     result = train(tmp_path / "second")
     assert steps == [0, 1, 2, 2, 3]
     assert not [*(tmp_path / "mirror").iterdir()]  # the training is finished
-    monkeypatch.delenv(mirror.VARIABLE)
+    monkeypatch.delenv(mirror.MIRROR_VARIABLE)
     assert result == train(tmp_path / "alone")
 
 
 def test_copies_are_kept_until_dvc_has_recorded_the_model(tmp_path, monkeypatch, steps):
     steps.append(-1)  # this training is not lost
-    monkeypatch.setenv(mirror.VARIABLE, str(tmp_path / "mirror"))
+    monkeypatch.setenv(mirror.MIRROR_VARIABLE, str(tmp_path / "mirror"))
     monkeypatch.setenv("DVC_STAGE", "pretrain@toy")
     train(tmp_path)
     assert [*(tmp_path / "mirror").glob("step-*")]
@@ -66,15 +66,15 @@ def test_copies_are_kept_until_dvc_has_recorded_the_model(tmp_path, monkeypatch,
 
 
 def test_a_mirror_that_cannot_be_read_is_one_sentence(tmp_path, monkeypatch, steps):
-    monkeypatch.setenv(mirror.VARIABLE, "nowhere://x")
+    monkeypatch.setenv(mirror.MIRROR_VARIABLE, "nowhere://x")
     with pytest.raises(UserError, match="CROSSFADE_MIRROR=nowhere://x cannot be read"):
         train(tmp_path)
 
 
 def test_a_mirror_that_fails_later_costs_one_warning(tmp_path, monkeypatch, steps, caplog):
     steps.append(-1)  # this training is not lost
-    monkeypatch.setenv(mirror.VARIABLE, str(tmp_path / "mirror"))
-    monkeypatch.setattr(mirror, "PERIOD", 0.01)
+    monkeypatch.setenv(mirror.MIRROR_VARIABLE, str(tmp_path / "mirror"))
+    monkeypatch.setattr(mirror, "POLL_SECONDS", 0.01)
     monkeypatch.setattr(mirror._Mirror, "_upload", lambda self: self._files.ls(f"{self._root}/gone"))
     assert train(tmp_path)
     assert [record.message.split(":")[0] for record in caplog.records if "mirror" in record.message] == [

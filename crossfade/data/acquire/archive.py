@@ -25,7 +25,7 @@ from crossfade.io.text import decoded
 
 LARGEST_RATIO = 200
 """Largest allowed ratio of extracted to compressed size. Photographs have about 1, label images about 10."""
-SMALL = 1 << 20
+MIN_RATIO_CHECK_BYTES = 1 << 20
 """Size in bytes below which the compression ratio is not checked."""
 LARGEST_MEMBER = 16 << 30
 """Maximum size of a member in bytes; the largest file in the supported data sets has a few GB."""
@@ -116,7 +116,7 @@ class TarArchive(Archive):
         self.path = path
         self.members = {}
         self._places: dict[str, tuple[int, int]] = {}  # the offsets of a member's data and header
-        limit = LARGEST_RATIO * path.stat().st_size + SMALL
+        limit = LARGEST_RATIO * path.stat().st_size + MIN_RATIO_CHECK_BYTES
         with tarfile.open(path) as tar:
             self.parallel = _is_uncompressed(path)
             total = 0
@@ -243,6 +243,6 @@ def check_member(archive: Archive, member: Member) -> None:
             f"{member.name!r} in {archive.path} is a link, a device or a sparse file, not a plain file: do not use "
             "this archive"
         )
-    grows = member.packed is not None and member.size > LARGEST_RATIO * member.packed + SMALL
+    grows = member.packed is not None and member.size > LARGEST_RATIO * member.packed + MIN_RATIO_CHECK_BYTES
     if member.size > LARGEST_MEMBER or grows:
         raise bomb(archive.path, member.name)

@@ -30,7 +30,7 @@ TIMEOUT = 60.0
 """Seconds to wait for an answer from the server."""
 CHUNK = 1 << 20
 """Size of one read, in bytes."""
-AT_ONCE = 4
+MAX_PARALLEL_DOWNLOADS = 4
 """Maximum number of parallel downloads; more are no faster from one server, which may refuse them."""
 TRANSIENT = frozenset({408, 425, 429, 500, 502, 503, 504})
 """HTTP status codes after which another attempt may succeed."""
@@ -90,7 +90,7 @@ def download_files(files: Sequence[RemoteFile], root: Path, workers: int = 1) ->
     if missing:
         with (
             ProgressBar(f"downloading {len(missing)} file{'s' * (len(missing) != 1)}", None, "bytes") as bar,
-            ThreadPoolExecutor(max(1, min(workers, AT_ONCE, len(missing)))) as pool,
+            ThreadPoolExecutor(max(1, min(workers, MAX_PARALLEL_DOWNLOADS, len(missing)))) as pool,
         ):
             for _ in pool.map(lambda file: _download(file, paths[file], bar.advance), missing):
                 pass

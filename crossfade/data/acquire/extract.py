@@ -16,7 +16,7 @@ from crossfade.data.acquire.archive import (
     CHUNK,
     DAMAGED,
     LARGEST_RATIO,
-    SMALL,
+    MIN_RATIO_CHECK_BYTES,
     Archive,
     Member,
     bomb,
@@ -39,7 +39,7 @@ class ExtractedFile(NamedTuple):
 
 BATCH = 32
 """Number of members in one job of an extraction thread."""
-RESERVE = 64 << 20
+MIN_FREE_BYTES = 64 << 20
 """Bytes that must remain free on the disk."""
 
 
@@ -103,7 +103,10 @@ def _plan_jobs(
             check_member(archive, member)
             total += member.size
             missing += member.size if not (folder / selected[member.name]).is_file() else 0
-        if sum(archive.members[m].size for m in names) > LARGEST_RATIO * archive.path.stat().st_size + SMALL:
+        if (
+            sum(archive.members[m].size for m in names)
+            > LARGEST_RATIO * archive.path.stat().st_size + MIN_RATIO_CHECK_BYTES
+        ):
             raise bomb(archive.path, names[0])
         batch = BATCH if archive.parallel else max(1, len(names))
         jobs += [(archive, names[k : k + batch]) for k in range(0, len(names), batch)]
@@ -138,7 +141,7 @@ def check_free_space(folder: Path, needed: int) -> None:
     while not existing.exists():
         existing = existing.parent
     free = shutil.disk_usage(existing).free
-    if needed and needed + RESERVE > free:
+    if needed and needed + MIN_FREE_BYTES > free:
         raise UserError(
             f"{readable(needed)} must be written below {folder}, but only {readable(free)} are free there: free some "
             "space, or set this data set's `root` to a folder on a larger disk"

@@ -10,9 +10,9 @@ from crossfade.data.transforms.geometric import valid_inside
 from crossfade.errors import UserError
 from crossfade.optical_flow.field import OpticalFlow
 
-SPECK = 0.002
+MIN_CLASS_SHARE = 0.002
 """The pixel share below which a class attracts fewer crops, so that a few mislabeled pixels attract hardly any."""
-GRID = 4
+ANCHOR_STRIDE = 4
 """The stride of the pixel grid on which the anchors of class-balanced crops are drawn."""
 
 
@@ -51,11 +51,11 @@ def draw_windows(clip: Clip, size: tuple[int, int], balanced: bool = False) -> W
 
 def _draw_class_balanced_pixel(labels: Tensor) -> tuple[int, int]:
     """Draw the row and column of a pixel in `labels` (H, W), with all classes equally likely."""
-    ids = labels[::GRID, ::GRID].cpu()
-    weights = 1 / torch.bincount(ids.flatten(), minlength=IGNORE + 1).clamp(min=SPECK * ids.numel())
+    ids = labels[::ANCHOR_STRIDE, ::ANCHOR_STRIDE].cpu()
+    weights = 1 / torch.bincount(ids.flatten(), minlength=IGNORE + 1).clamp(min=MIN_CLASS_SHARE * ids.numel())
     weights[IGNORE] = 1e-12  # not 0, because a frame may have no other pixel
     row, column = divmod(int(torch.multinomial(weights[ids].flatten(), 1)), ids.shape[1])
-    return GRID * row, GRID * column
+    return ANCHOR_STRIDE * row, ANCHOR_STRIDE * column
 
 
 def crop(clip: Clip, windows: Windows) -> Clip:

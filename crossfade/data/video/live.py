@@ -24,7 +24,7 @@ from av.video.stream import VideoStream
 
 from crossfade.data.video.addresses import PIPE, is_address, is_camera, scheme, shown
 from crossfade.data.video.decoding import RgbConverter, decode
-from crossfade.data.video.reader import USUAL_RATE, Clock
+from crossfade.data.video.reader import DEFAULT_FRAME_RATE, Clock
 from crossfade.errors import UserError, unknown_name
 
 SCHEMES = ("rtsp", "rtsps", "rtmp", "rtmps", "http", "https", "tcp", "udp")
@@ -241,7 +241,7 @@ class LiveVideo:
         """Report a recording that ended early: by a UserError, or by a warning if its sound may just be longer."""
         own = float((stream.duration or 0) * (stream.time_base or 0))
         stated = own or (container.duration or 0) / av.time_base
-        if stated - seconds > (max(0.1, 3 / (self.rate or USUAL_RATE)) if own else 1.0):
+        if stated - seconds > (max(0.1, 3 / (self.rate or DEFAULT_FRAME_RATE)) if own else 1.0):
             ended = f"{self.title} ended after {seconds:.1f} of its {stated:.1f} s"
             if own:
                 raise UserError(f"{ended}, so the results are incomplete: copy it to a file, and give that")

@@ -31,16 +31,16 @@ VIDEO_SUFFIXES = {
 }  # fmt: skip
 """Suffixes of files that FFmpeg reads as videos."""
 
-USUAL_RATE = 25.0
+DEFAULT_FRAME_RATE = 25.0
 """Frames per second of a file that states neither its rate nor the times of its frames."""
 
-JOINT = 0.5
+MIN_REWIND_SECONDS = 0.5
 """Seconds by which time stamps go back where another recording begins; those of reordered frames differ by less."""
 
-PROBED = 200
+PROBED_FRAMES = 200
 """Encoded frames that are looked at when a file is opened."""
 
-STRAY = 0.1
+MAX_ODD_SIZE_SHARE = 0.1
 """Largest share of the images of a folder that are left out because of their size."""
 
 LONGEST_PAUSE = 3600.0
@@ -121,7 +121,7 @@ class FolderFrames(FrameSource):
             raise UserError(damaged[0])
         self.size = Counter(sizes.values()).most_common(1)[0][0]
         odd = [file for file, size in sizes.items() if size != self.size]
-        if len(odd) > STRAY * len(files):
+        if len(odd) > MAX_ODD_SIZE_SHARE * len(files):
             height, width = sizes[odd[0]]
             raise UserError(
                 f"{odd[0]} is {width}x{height} but most frames are {self.size[1]}x{self.size[0]}: resize all frames of "
@@ -150,14 +150,18 @@ class FolderFrames(FrameSource):
             yield k, k / rate, frame
 
     def picked(self, wanted: Collection[int]) -> Iterator[tuple[int, float | None, np.ndarray]]:
-        """See `FrameSource.picked`. Only the wanted files are opened; the frame before stands in for a damaged one."""
-        frame = np.zeros((*self.size, 3), np.uint8)
+        """See `FrameSource.picked`. Only the wanted files are opened.
+
+        A damaged frame is replaced by the one that was yielded before it, or by a black frame if it is the first.
+        """
+        frame, substitute = np.zeros((*self.size, 3), np.uint8), "a black frame"
         for k in sorted(set(wanted)):
             if 0 <= k < len(self.files):
                 try:
                     frame = read_image(self._folder, self.files[k].name)
+                    substitute = "the last frame that could be read"
                 except UserError as error:
-                    _log.warning("%s; the previous frame is used instead", error)
+                    _log.warning("%s; %s is used instead", error, substitute)
                 yield k, None, frame
 
     def name(self, index: int) -> str:
@@ -174,7 +178,7 @@ class Clock:
     """
 
     def __init__(self, rate: float | None) -> None:
-        self._interval = 1 / (rate or USUAL_RATE)
+        self._interval = 1 / (rate or DEFAULT_FRAME_RATE)
         self._last = -self._interval
         self._stamp: float | None = None
         self._offset = 0.0  # what is added to a time stamp
@@ -183,7 +187,7 @@ class Clock:
         """Return the time of the next frame, given its time stamp in seconds."""
         following = known = self._last + self._interval
         if stamp is not None:
-            if self._stamp is None or not -JOINT < stamp - self._stamp < LONGEST_PAUSE:
+            if self._stamp is None or not -MIN_REWIND_SECONDS < stamp - self._stamp < LONGEST_PAUSE:
                 self._offset = following - stamp
             self._stamp, known = stamp, stamp + self._offset
         self._last = known if known > self._last else following
@@ -207,7 +211,7 @@ class FileFrames(FrameSource):
         self._conversions: list[str] = []
         container, _ = self._open()
         with container:
-            self._stream = main_stream(container, PROBED)
+            self._stream = main_stream(container, PROBED_FRAMES)
         container, stream = self._open()
         with container:
             self._expected = self._expected_frames(container, stream)
@@ -258,7 +262,7 @@ class FileFrames(FrameSource):
         if max((frame.pos + frame.size for frame in frames), default=0) > self._path.stat().st_size:
             self._report_damage(f"{self._path} is truncated")
         elif stream.codec_context.name != "rawvideo" and self._has_unwritten(
-            [frames[k] for k in evenly_spaced(len(frames), PROBED)]
+            [frames[k] for k in evenly_spaced(len(frames), PROBED_FRAMES)]
         ):
             self._report_damage(f"some frames of {self._path} were never written")
         return sum(not frame.is_discard for frame in frames)
@@ -266,7 +270,7 @@ class FileFrames(FrameSource):
     def _has_unwritten(self, frames: Sequence[IndexEntry]) -> bool:
         """Check a sample of encoded frames for zeros, which bad sectors and unfinished downloads leave."""
         with self._path.open("rb") as file:
-            for frame in (frames[k] for k in evenly_spaced(len(frames), PROBED)):
+            for frame in (frames[k] for k in evenly_spaced(len(frames), PROBED_FRAMES)):
                 file.seek(frame.pos)
                 if frame.size and not any(file.read(min(frame.size, 64))):
                     return True
@@ -284,7 +288,7 @@ class FileFrames(FrameSource):
     def sampled(self, rate: float) -> Iterator[tuple[int, float, np.ndarray]]:
         """See `FrameSource.sampled`. Frames in between are not converted."""
         # Time stamps may be rounded to milliseconds, and to the file's own unit unless that is about a frame interval.
-        rounding = max(1e-3, self._stamp_unit if 3 * self._stamp_unit * (self.rate or USUAL_RATE) < 1 else 0.0)
+        rounding = max(1e-3, self._stamp_unit if 3 * self._stamp_unit * (self.rate or DEFAULT_FRAME_RATE) < 1 else 0.0)
         due = 0.0
         for k, (frame, seconds) in enumerate(self._decode_frames()):
             if seconds >= due - rounding:

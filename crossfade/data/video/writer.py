@@ -26,7 +26,7 @@ ENCODERS = {
     FAST_CODEC: ("mpeg4", {"qmin": "3", "qmax": "3"}),
 }
 """{codec: (FFmpeg's encoder, options for about the same quality)}."""
-LARGEST_FAST = 8191
+MAX_FAST_CODEC_SIDE = 8191
 """Pixels of the longest side that `FAST_CODEC` stores."""
 LOWEST_RATE, HIGHEST_RATE = 0.01, 1000.0
 """The range of frame rates that can be written, in frames per second."""
@@ -70,7 +70,7 @@ class VideoWriter:
         with writing(self._path, self._part):
             if self._stream is None:
                 self._file = self._part.open("wb", buffering=0)  # FFmpeg has a buffer
-                encoder = ENCODERS[BROWSER_CODEC if max(frame.shape) > LARGEST_FAST else self._codec]
+                encoder = ENCODERS[BROWSER_CODEC if max(frame.shape) > MAX_FAST_CODEC_SIDE else self._codec]
                 self._stream = add_video_stream(av.open(self._file, "w", format="mp4"), encoder, self._rate, frame)
             write_frame(self._stream, frame)
         self.frames += 1

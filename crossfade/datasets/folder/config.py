@@ -7,7 +7,7 @@ from typing import Annotated, Literal
 from pydantic import Field, PositiveFloat, PositiveInt
 
 from crossfade.data.acquire import FolderConfig
-from crossfade.data.class_list import LISTS
+from crossfade.data.class_list import CLASS_LIST_SUFFIXES
 from crossfade.data.label_space import OWN
 from crossfade.datasets.spec import input_paths as usual_paths
 from crossfade.io.files import expanded
@@ -44,7 +44,7 @@ class OwnFolderConfig(FolderConfig):
     def table_file(self) -> Path | None:
         """The path of the class list if `table` is a file, otherwise None."""
         path = expanded(self.root).resolve() / expanded(self.table)
-        return path if path.suffix.lower() in LISTS else None
+        return path if path.suffix.lower() in CLASS_LIST_SUFFIXES else None
 
 
 def input_paths(config: OwnFolderConfig) -> Iterator[tuple[str, Path]]:

@@ -15,7 +15,7 @@ from crossfade.datasets.folder.config import OwnFolderConfig, input_paths
 from crossfade.datasets.folder.labels import check_classes, id_table, read_labels
 from crossfade.datasets.folder.pictures import Picture, describe, list_pictures, match
 from crossfade.datasets.folder.sorting import Sorted, label_pictures, sort_pictures
-from crossfade.datasets.folder.splits import CLIP, SHARES, Files, find_videos
+from crossfade.datasets.folder.splits import CLIP_FRAMES, SHARES, Files, find_videos
 from crossfade.datasets.footage import index as footage
 from crossfade.datasets.footage.config import FootageConfig, FootageLabels
 from crossfade.datasets.labeled.matching import Matches, counted, label_count, left_out, match_at, places, range_notes
@@ -111,7 +111,7 @@ def as_footage(config: OwnFolderConfig) -> FootageConfig:
     return FootageConfig(
         videos=tuple(sorted({str((root / video).parent) for video in videos})),
         rate=config.rate,
-        clips=max(2, (config.frames or 720) // CLIP),
+        clips=max(2, (config.frames or 720) // CLIP_FRAMES),
         validation=min(share, 0.9),
         labels=None
         if folder is None or config.labels is False

@@ -10,11 +10,11 @@ from crossfade.data.label_space import LabelSpace
 from crossfade.data.manifest import UNLABELED
 from crossfade.datasets.folder.config import OwnFolderConfig
 from crossfade.datasets.labeled.matching import Label
-from crossfade.datasets.labeled.reader import COMPARED, DARK, LabelReader
+from crossfade.datasets.labeled.reader import LabelReader
 from crossfade.datasets.labeled.table import IdTable, read_table
 from crossfade.io.files import png_bytes, write_zip
 
-__all__ = ["COMPARED", "CONVERTED", "DARK", "Labels", "check_classes", "id_table", "read_labels", "table_of"]
+__all__ = ["CONVERTED", "Labels", "check_classes", "id_table", "read_labels", "table_of"]
 
 CONVERTED = "labels.zip"
 """The archive of the converted labels, beside the manifest."""

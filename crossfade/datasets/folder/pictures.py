@@ -151,9 +151,10 @@ def match(images: Sequence[Picture], labels: Sequence[Picture]) -> dict[str, str
                 )
         if owners:
             return {image.path: known[each].path for each, image in owners.items()}
+    problem = "the only image has no label" if len(images) == 1 else f"none of {len(images)} images has a label"
     raise UserError(
-        f"none of {len(images)} images has a label of its name: the first image is {images[0].path}, and the first "
-        f"label {labels[0].path}; give both the same names"
+        f"{problem} of its name: the first image is {images[0].path}, and the first label {labels[0].path}; give both "
+        "the same names"
     )
 
 

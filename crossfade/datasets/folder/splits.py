@@ -22,16 +22,16 @@ from crossfade.errors import UserError
 
 SHARES: Mapping[str, float] = {"train": 0.8, "val": 0.2}
 """The default split fractions, for a folder that defines no splits."""
-LISTS = ("", "ImageSets/Segmentation/")
+SPLIT_LIST_FOLDERS = ("", "ImageSets/Segmentation/")
 """Folders in which train.txt and val.txt are looked for."""
-CLIP = 12
+CLIP_FRAMES = 12
 """Length of the clips that sequences are cut into when `frames` limits the size of a split."""
-COMPARED = 20
+VIDEO_CHECK_PAIRS = 20
 """Number of neighboring image pairs that are compared to detect whether a folder is a video."""
-ALIKE = 0.5
+MAX_NEIGHBOR_DIFFERENCE = 0.5
 """A folder is a video if neighboring images differ by less than this fraction of what distant ones do."""
 
-NEARBY = 0.1
+MAX_BOUNDARY_SHIFT = 0.1
 """Largest fraction of the images by which a split boundary may move to coincide with the end of a sequence."""
 
 
@@ -62,7 +62,7 @@ def find_videos(config: OwnFolderConfig, files: Files) -> list[tuple[str, Sequen
     sequences = _is_video(files) if config.sequences is None else config.sequences
     found: list[tuple[str, Sequence[Picture]]] = []
     for split, images in _assign_splits(config, files).items():
-        length = 1 if not sequences else CLIP if config.frames else len(images)
+        length = 1 if not sequences else CLIP_FRAMES if config.frames else len(images)
         runs = [[*group] for _, group in groupby(images, _sequence_of)]
         clips = [run[k : k + length] for run in runs for k in range(0, len(run), length)]
         if config.frames is not None:
@@ -81,7 +81,7 @@ def _assign_splits(config: OwnFolderConfig, files: Files) -> dict[str, Sequence[
     named = {picture.split for picture in files.images if picture.split}
     if not config.splits and "train" in named and len(named) > 1:
         return {split: [p for p in files.images if p.split == split] for split in sorted(named)}
-    lists = ({s: f"{place}{s}.txt" for s in SHARES} for place in LISTS)
+    lists = ({s: f"{place}{s}.txt" for s in SHARES} for place in SPLIT_LIST_FOLDERS)
     usual = next((both for both in lists if all((files.root / file).is_file() for file in both.values())), SHARES)
     given: Mapping[str, float | str] = config.splits or usual
     for split, value in given.items():
@@ -110,7 +110,7 @@ def _divide(images: Sequence[Picture], shares: Sequence[float], files: Files) ->
         end = min(max(k, round(total * len(labeled))), len(labeled) - len(shares) + k)
         last = labeled[end] if end < len(labeled) else len(images)
         near = min((k for k in starts if labeled[0] < k <= labeled[-1]), key=lambda k: abs(k - last), default=last)
-        if last < len(images) and abs(near - last) <= NEARBY * len(images):
+        if last < len(images) and abs(near - last) <= MAX_BOUNDARY_SHIFT * len(images):
             last = near
         parts.append(images[first:last])
         first = last
@@ -143,7 +143,9 @@ def _select_listed(files: Files, value: str) -> Sequence[Picture]:
 
 def _is_video(files: Files) -> bool:
     """Return whether the images are video frames, that is, neighboring ones are much more alike than distant ones."""
-    pairs = spread_evenly([(a, b) for a, b in pairwise(files.images) if _sequence_of(a) == _sequence_of(b)], COMPARED)
+    pairs = spread_evenly(
+        [(a, b) for a, b in pairwise(files.images) if _sequence_of(a) == _sequence_of(b)], VIDEO_CHECK_PAIRS
+    )
     if len(pairs) < 3:
         return False
 
@@ -154,7 +156,7 @@ def _is_video(files: Files) -> bool:
     shown = [(thumbnail(a), thumbnail(b)) for a, b in pairs]
     near = np.median([np.abs(a - b).mean() for a, b in shown])
     far = np.median([np.abs(a - shown[k - len(shown) // 2][0]).mean() for k, (a, _) in enumerate(shown)])
-    return bool(near < ALIKE * far)
+    return bool(near < MAX_NEIGHBOR_DIFFERENCE * far)
 
 
 def _sequence_of(picture: Picture) -> str:

@@ -21,7 +21,7 @@ from crossfade.data.video.reader import FrameSource
 from crossfade.datasets.footage.config import FootageConfig, input_paths
 from crossfade.datasets.footage.files import left_out, open_videos
 from crossfade.datasets.footage.labels import (
-    FEWEST,
+    MIN_CLIP_FRAMES,
     IdTable,
     LabeledClip,
     by_video,
@@ -83,8 +83,8 @@ def prepare(config: FootageConfig, folder: Path, workers: int = 1) -> Manifest:
         labeled, ids = _write_labeled_clips(folder, config, read_table(some.table), footage, surveys)
     least = 1 if any(clip.video.split == "val" for clip in labeled) else 2
     found = _find_unlabeled_clips(config, surveys, labeled)
-    while len(found) < least and config.clip_frames > FEWEST:  # a few seconds of video make a few short clips
-        config = config.model_copy(update={"clip_frames": max(FEWEST, config.clip_frames // 2)})
+    while len(found) < least and config.clip_frames > MIN_CLIP_FRAMES:  # a few seconds of video make a few short clips
+        config = config.model_copy(update={"clip_frames": max(MIN_CLIP_FRAMES, config.clip_frames // 2)})
         found = _find_unlabeled_clips(config, surveys, labeled)
     if len(found) < least:
         raise _too_few_clips_error(config, surveys, labeled, least)
@@ -149,8 +149,8 @@ def _too_few_clips_error(
         )
     longest = max(len(survey.times) for survey in surveys)
     return UserError(
-        f"{footage} is too short: {least * FEWEST} frames without a cut are needed at {config.rate:g} frames a second, "
-        f"and the longest video has {longest}: add footage"
+        f"{footage} is too short: {least * MIN_CLIP_FRAMES} frames without a cut are needed at {config.rate:g} "
+        f"frames a second, and the longest video has {longest}: add footage"
     )
 
 
@@ -235,7 +235,7 @@ def _plan_labeled(
     if alone:
         print(
             f"left out {counted(len(alone), 'labeled frame')}, first {alone[0]}: so close to a cut, "
-            f"fewer than {FEWEST} frames certainly belong to the same shot"
+            f"fewer than {MIN_CLIP_FRAMES} frames certainly belong to the same shot"
         )
     return plans
 

@@ -19,7 +19,7 @@ from pathlib import Path, PurePosixPath
 
 import numpy as np
 
-from crossfade.data.class_list import LISTS
+from crossfade.data.class_list import CLASS_LIST_SUFFIXES
 from crossfade.data.label_space import LabelSpace, plain
 from crossfade.data.picture_names import is_label_ending
 from crossfade.data.video.reader import FolderFrames, FrameSource
@@ -33,17 +33,28 @@ from crossfade.errors import UserError
 from crossfade.io.files import expanded
 
 __all__ = [
-    "FEWEST", "LONGEST", "IdTable", "LabeledClip", "by_video", "check_apart", "check_classes", "find_labels",
-    "match_footage", "plan_clips", "read_clips", "read_labels", "read_table",
+    "MAX_CLIP_FACTOR",
+    "MIN_CLIP_FRAMES",
+    "IdTable",
+    "LabeledClip",
+    "by_video",
+    "check_apart",
+    "check_classes",
+    "find_labels",
+    "match_footage",
+    "plan_clips",
+    "read_clips",
+    "read_labels",
+    "read_table",
 ]  # fmt: skip
 
 Place = tuple[int, int]
 """A frame of the footage, as (index of the video, index of the frame in it)."""
 
-LONGEST = 5
+MAX_CLIP_FACTOR = 5
 """Maximum length of a clip around labeled frames, as a multiple of the usual length; such a clip is held in memory."""
 
-FEWEST = 3
+MIN_CLIP_FRAMES = 3
 """Minimum number of frames per clip, which allows optical flow over distances of one and two frames."""
 
 
@@ -69,7 +80,7 @@ def check_classes(config: FootageConfig, space: LabelSpace) -> None:
     """Raise a UserError if the user's class list has a class that the label space lacks; missing files are skipped."""
     for labels in (config.labels, config.train_labels):
         path = None if labels is None else expanded(labels.table)
-        if path is not None and path.suffix.lower() in LISTS and path.is_file():
+        if path is not None and path.suffix.lower() in CLASS_LIST_SUFFIXES and path.is_file():
             table = json.loads(read_table(str(path)).labels)
             space.own_table(table, str(path))
 
@@ -217,7 +228,7 @@ def plan_clips(
 ) -> list[LabeledClip]:
     """Plan clips of one video in which every labeled frame occurs once, preceded by up to `length` - 1 others.
 
-    Labeled frames are left out if fewer than `FEWEST` frames certainly belong to their shot.
+    Labeled frames are left out if fewer than `MIN_CLIP_FRAMES` frames certainly belong to their shot.
 
     Args:
         video: position of the video in the footage.
@@ -235,7 +246,7 @@ def plan_clips(
             and k is not None
             and (k - run[0]) % step == 0
             and k - run[-1] < length * step
-            and k - run[0] < (LONGEST - 1) * length * step
+            and k - run[0] < (MAX_CLIP_FACTOR - 1) * length * step
             and not any(before < k and run[-1] < begin for before, begin in cuts)
         )
         if run and not joins:
@@ -243,11 +254,13 @@ def plan_clips(
             until = min((max(before, run[-1]) for before, begin in cuts if run[-1] < begin), default=None)
             back = min((run[0] - since) // step, length - 1)
             first = run[0] - back * step
-            last = max(run[-1], first + (FEWEST - 1) * step)  # at the beginning of the video later frames are added
+            last = max(
+                run[-1], first + (MIN_CLIP_FRAMES - 1) * step
+            )  # at the beginning of the video later frames are added
             if until is not None and last > until:
                 last = run[-1] + (until - run[-1]) // step * step
             indices = tuple(range(first, last + 1, step))
-            if len(indices) >= FEWEST:
+            if len(indices) >= MIN_CLIP_FRAMES:
                 plans.append(LabeledClip(video, indices, {i: labels[i] for i in run}))
             run = []
         if k is not None:

@@ -12,10 +12,10 @@ from crossfade.datasets.footage.config import FootageConfig
 THUMBNAIL = (64, 36)
 """Width and height at which frames are compared, pixels."""
 
-SMALLEST_CUT = 15.0
+MIN_CUT_CHANGE = 15.0
 """Smallest mean change of a thumbnail, in gray levels, that counts as a cut."""
 
-SMALL_THINGS = 5.0
+LOCAL_CHANGE_DIVISOR = 5.0
 """Divisor of the largest local change before it counts as motion; noise and compression change every pixel a little."""
 
 
@@ -27,8 +27,8 @@ class Survey:
         indices: (n,) positions of the sampled frames in the video, counted from 0; `times`: (n,) their seconds.
         change: (n,) mean absolute difference of each thumbnail from the one before, gray levels; the first frame has
             the value of the second.
-        motion: (n,) the maximum of `change` and the largest local change divided by `SMALL_THINGS`. With a fixed
-            camera, a distant car may be all that moves, which the mean over the frame does not show.
+        motion: (n,) the maximum of `change` and the largest local change divided by `LOCAL_CHANGE_DIVISOR`. With a
+            fixed camera, a distant car may be all that moves, which the mean over the frame does not show.
     """
 
     indices: np.ndarray
@@ -68,7 +68,7 @@ def survey_video(source: FrameSource, rate: float, progress: Callable[[float], N
         before = now
     if len(change) > 1:
         change[0], spots[0] = change[1], spots[1]  # the first frame has nothing to be compared with
-    motion = np.maximum(change, np.array(spots) / SMALL_THINGS)
+    motion = np.maximum(change, np.array(spots) / LOCAL_CHANGE_DIVISOR)
     return Survey(np.array(indices), np.array(times), np.array(change), motion)
 
 
@@ -92,7 +92,7 @@ def find_stretches(video: int, survey: Survey, config: FootageConfig) -> list[St
 def shot_starts(survey: Survey, config: FootageConfig) -> np.ndarray:
     """Return an (n,) bool mask of the frames that begin a shot: after a sudden change, or a gap of over two frames."""
     around = _running_median(survey.change, 2 * round(config.rate) | 1)
-    sudden = survey.change > np.maximum(SMALLEST_CUT, config.cut * around)
+    sudden = survey.change > np.maximum(MIN_CUT_CHANGE, config.cut * around)
     steps = np.diff(survey.times, prepend=survey.times[:1])
     usual = max(1.0 / config.rate, float(np.median(steps[1:])) if len(steps) > 1 else 0.0)
     gap = steps > 2.0 * usual + 1e-6

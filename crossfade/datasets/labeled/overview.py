@@ -25,7 +25,7 @@ MAX_LISTED_IDS = 32
 """Maximum number of ids in the printed label mapping."""
 SHEET = "labels_preview.png"
 """The default file name of the preview image."""
-SHOWN, PREVIEW_HEIGHT = 4, 240
+PREVIEW_FRAMES, PREVIEW_HEIGHT = 4, 240
 """Number of frames in a row of the preview image, and their height in pixels."""
 
 
@@ -137,7 +137,7 @@ def _check_palette(reader: LabelReader, space: LabelSpace) -> None:
 
 def sheet_rows(title: str, examples: Sequence[Example], reader: LabelReader | None, space: LabelSpace) -> np.ndarray:
     """Draw the preview: a row of frames and, unless `reader` is None, a row with label overlays and a legend."""
-    shown = spread_evenly(examples, SHOWN)
+    shown = spread_evenly(examples, PREVIEW_FRAMES)
     images = [visualization.fit(example.image, PREVIEW_HEIGHT) for example in shown]
     rows = [visualization.strip(images, [f"{title}: {example.name}" for example in shown])]
     if reader is not None:

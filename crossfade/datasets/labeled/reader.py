@@ -18,9 +18,9 @@ from crossfade.datasets.labeled.table import IdTable
 from crossfade.datasets.labeled.turning import follow_stored_pixels
 from crossfade.errors import UserError
 
-COMPARED = 20
+SAMPLED_LABELS = 20
 """Number of label images that are sampled to detect how all labels are encoded."""
-DARK = 64
+GRAY_ID_LIMIT = 64
 """Gray values below this are class ids if the label also contains white, which then means "ignored".
 
 In a black-and-white mask, with or without a middle gray, the values are colors instead.
@@ -124,7 +124,7 @@ class LabelReader:
     @cached_property
     def _colors(self) -> np.ndarray | None:
         """The distinct colors in a sample of the label images, (N, 3); None if these have only one channel."""
-        files = [] if self.exports else spread_evenly([*self._labels], COMPARED)
+        files = [] if self.exports else spread_evenly([*self._labels], SAMPLED_LABELS)
         colored = [_unique_colors(_read_pixels(file))[0] for file in files if _read_header(file)[1] not in _ONE_CHANNEL]
         return np.concatenate(colored) if colored else None
 
@@ -139,10 +139,10 @@ class LabelReader:
             return None
         used = np.flatnonzero(seen.any(0))
         if len(used) == 1 and used[0] > 0:  # A simulator's red channel lands here if it was saved in BGR order.
-            return int(used[0]) if seen.max() < DARK else None
+            return int(used[0]) if seen.max() < GRAY_ID_LIMIT else None
         values = np.unique(seen[:, 0])
         is_one_value = len(used) <= 1 or bool((seen == seen[:, :1]).all())
-        return 0 if is_one_value and (values[-1] < 255 or (len(values) > 2 and values[1] < DARK)) else None
+        return 0 if is_one_value and (values[-1] < 255 or (len(values) > 2 and values[1] < GRAY_ID_LIMIT)) else None
 
     def _decode(self, label: Label, size: tuple[int, int]) -> np.ndarray:
         """Read a label's ids as they are stored, before any rotation."""
@@ -211,7 +211,7 @@ class LabelReader:
             photo = read_image(label.photo.parent, label.photo.name)
             return photo, self._decode(label, (photo.shape[0], photo.shape[1])), self._exif_orientations[label]
 
-        return follow_stored_pixels(map(pair, spread_evenly(self._ambiguous, COMPARED)))
+        return follow_stored_pixels(map(pair, spread_evenly(self._ambiguous, SAMPLED_LABELS)))
 
 
 def _check_size(path: Path, shape: tuple[int, int], size: tuple[int, int]) -> None:

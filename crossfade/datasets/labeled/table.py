@@ -7,7 +7,7 @@ from pathlib import Path
 
 import numpy as np
 
-from crossfade.data.class_list import LISTS, ClassList, read_classes
+from crossfade.data.class_list import CLASS_LIST_SUFFIXES, ClassList, read_classes
 from crossfade.data.images import Palette
 from crossfade.data.label_space import IGNORE, OWN, label_space_names, load_label_space, plain, published_table
 from crossfade.errors import UserError
@@ -67,11 +67,11 @@ class IdTable:
 def read_table(table: str) -> IdTable:
     """Load a label mapping: a class list file, a built-in name or "own"; raises UserError if that fails."""
     path = expanded(table)
-    if path.suffix.lower() in LISTS:
+    if path.suffix.lower() in CLASS_LIST_SUFFIXES:
         return _from_class_list(read_classes(path), str(path))
     if table == OWN:  # only the label space knows these ids, and it checks them when it maps a label
         return IdTable(table, {k: k for k in range(256)}, "the label space")
-    return IdTable(table, {int(k): int(k) for k in published_table(table)}, f"the table '{table}'")
+    return IdTable(table, {int(k): int(k) for k in published_table(table)}, f"the label mapping '{table}'")
 
 
 def binary_table(black: str, white: str) -> IdTable:

@@ -7,9 +7,9 @@ import numpy as np
 
 from crossfade.data.orientation import upright
 
-SIDE = 256
+COMPARISON_SIDE = 256
 """Length in pixels of the longer side at which labels and photos are compared."""
-CLEAR = 1.15
+MIN_ALIGNMENT_RATIO = 1.15
 """Factor by which one orientation must align label boundaries with image edges better than the other to be chosen."""
 
 
@@ -20,13 +20,19 @@ def follow_stored_pixels(pairs: Iterable[tuple[np.ndarray, np.ndarray, int]]) ->
     """
     as_they_are = turned = 0.0
     for photo, label, orientation in pairs:
-        scale = min(1.0, SIDE / max(label.shape))
+        scale = min(1.0, COMPARISON_SIDE / max(label.shape))
         size = [max(1, round(side * scale)) for side in label.shape[::-1]]
         small = cv2.resize(photo, size, interpolation=cv2.INTER_AREA)
         edges = np.atleast_3d(_morphological_gradient(small)).max(2).astype(np.float32)
         as_they_are += _boundary_strength(edges, label)
         turned += _boundary_strength(edges, upright(label, orientation))
-    return True if turned > CLEAR * as_they_are else False if as_they_are > CLEAR * turned else None
+    return (
+        True
+        if turned > MIN_ALIGNMENT_RATIO * as_they_are
+        else False
+        if as_they_are > MIN_ALIGNMENT_RATIO * turned
+        else None
+    )
 
 
 def _boundary_strength(edges: np.ndarray, label: np.ndarray) -> float:

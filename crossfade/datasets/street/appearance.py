@@ -10,7 +10,7 @@ TRAFFIC = {"car": 0.6, "van": 0.12, "truck": 0.15, "bus": 0.13}
 """Kinds of vehicles on the road, with their relative frequencies."""
 ROADSIDE = {"car": 0.7, "van": 0.1, "truck": 0.12, "bus": 0.08}
 """Kinds of vehicles that are parked along the curb."""
-WIDE = 5.0
+TWO_LANE_WIDTH = 5.0
 """Width in meters above which one direction of a road has two lanes."""
 
 
@@ -48,7 +48,7 @@ class Town:
     Attributes:
         traffic_side: −1 for traffic on the right side of the road, +1 for traffic on the left.
         winding: sharpest curvature of the road, 1/m.
-        lane: width of the road's half without parked vehicles; above `WIDE` it has two lanes.
+        lane: width of the road's half without parked vehicles; above `TWO_LANE_WIDTH` it has two lanes.
         parking: width of the strip for parked vehicles, where there is one.
         parking_lanes, verges: chances that a road has such strips, or grass beside its curb.
         rails: chance of a rail or fence along a stretch of curb.

@@ -96,7 +96,7 @@ def guard_rail(length: float, color: ArrayLike) -> Mesh:
     return merge(parts)
 
 
-BACK = (0.3, 0.3, 0.3)
+SIGN_BACK_COLOR = (0.3, 0.3, 0.3)
 """Color of the backs of signs."""
 
 
@@ -147,14 +147,16 @@ def road_sign(rng: np.random.Generator, color: ArrayLike) -> Mesh:
     seed = 8 * int(rng.integers(64)) + kind
     center = np.array((-0.08, 0, height))
     radius, turn = size * (1.25 if sides == 3 else 1.0), 0.0 if sides == 4 else 0.5
-    plate = disc(center, radius, 0.03, c.SIGN_FACE, BACK, c.SIGN, sides, "x", seed, turn)
+    plate = disc(center, radius, 0.03, c.SIGN_FACE, SIGN_BACK_COLOR, c.SIGN, sides, "x", seed, turn)
     if sides == 3:  # stand it on its base
         x, y, z = np.moveaxis(plate.corners - center, -1, 0)
         plate = replace(plate, corners=(np.stack([x, z, -y], -1) + center).astype(np.float32))
     parts.append(_center_texture(plate, center))
     if rng.random() < 0.45:
         low = height - size - 0.45
-        board = box((-0.1, -0.38, low - 0.22), (-0.07, 0.38, low + 0.2), c.SIGN_FACE, BACK, c.SIGN, seed - kind + 4)
+        board = box(
+            (-0.1, -0.38, low - 0.22), (-0.07, 0.38, low + 0.2), c.SIGN_FACE, SIGN_BACK_COLOR, c.SIGN, seed - kind + 4
+        )
         parts.append(_center_texture(board, np.array((-0.085, 0, low))))
     return merge(parts)
 
@@ -183,7 +185,7 @@ def shop_sign(rng: np.random.Generator, x: float) -> Mesh:
 
 def _text_plate(low: ArrayLike, high: ArrayLike, rng: np.random.Generator) -> Mesh:
     """Build a sign plate between two corners, with text on the face that points along −x."""
-    plate = box(low, high, c.SIGN_FACE, BACK, c.SIGN, 8 * int(rng.integers(64)) + 5)
+    plate = box(low, high, c.SIGN_FACE, SIGN_BACK_COLOR, c.SIGN, 8 * int(rng.integers(64)) + 5)
     return _center_texture(plate, (np.asarray(low) + np.asarray(high)) / 2)
 
 
@@ -191,7 +193,7 @@ def direction_sign(rng: np.random.Generator, color: ArrayLike) -> Mesh:
     """Build a large board on two posts."""
     width, height, low = rng.uniform(1.6, 2.6), rng.uniform(0.9, 1.4), rng.uniform(2.0, 2.4)
     seed = 8 * int(rng.integers(64)) + 5
-    board = box((-0.12, -width / 2, low), (-0.06, width / 2, low + height), c.SIGN_FACE, BACK, c.SIGN, seed)
+    board = box((-0.12, -width / 2, low), (-0.06, width / 2, low + height), c.SIGN_FACE, SIGN_BACK_COLOR, c.SIGN, seed)
     board = _center_texture(board, np.array((-0.09, 0, low + height / 2)))
     posts = [_pole((0, y, 0), (0, y, low + height), (0.07, 0.07), color) for y in (-width / 3, width / 3)]
     return merge([board, *posts])

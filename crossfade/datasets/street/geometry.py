@@ -12,7 +12,7 @@ Doubles = NDArray[np.float64]
 Floats = NDArray[np.floating]
 Indices = NDArray[np.int64]
 Mask = NDArray[np.bool_]
-HALVES = np.array([[0, 1, 2], [0, 2, 3]])
+QUAD_TRIANGLES = np.array([[0, 1, 2], [0, 2, 3]])
 """Corners of the two triangles that a quadrilateral is cut into."""
 
 
@@ -107,8 +107,8 @@ def quads(
             coordinates = np.where(away, coordinates[:, ::-1], coordinates)
     paint = np.asarray(color, np.float32)
     return Mesh(
-        points.take(HALVES, axis=1).reshape(-1, 3, 3),
-        coordinates.take(HALVES, axis=1).reshape(-1, 3, 3),
+        points.take(QUAD_TRIANGLES, axis=1).reshape(-1, 3, 3),
+        coordinates.take(QUAD_TRIANGLES, axis=1).reshape(-1, 3, 3),
         np.full((2 * count, 3), paint if paint.ndim == 1 else paint.repeat(2, axis=0)),
         np.full(2 * count, material, np.int32),
         np.full(2 * count, label, np.uint8),
@@ -149,7 +149,7 @@ def _box_template() -> tuple[Indices, Indices]:
     texture[:4, :, 1] = np.where(far[:4, :, 2], 11, 6)
     texture[4:] = corners[4:]
     texture[4:, :, 2] = 12
-    return corners[:, HALVES].reshape(12, 3, 3), texture[:, HALVES].reshape(12, 3, 3)
+    return corners[:, QUAD_TRIANGLES].reshape(12, 3, 3), texture[:, QUAD_TRIANGLES].reshape(12, 3, 3)
 
 
 BOX_CORNERS, BOX_TEXTURE = _box_template()
@@ -228,7 +228,7 @@ def disc(
 
 PAINTED = (-1.0, 0.0, 0.0)
 """A placeholder color in cached meshes, which `painted` replaces in each copy."""
-MODELS = 16
+MESH_VARIANTS = 16
 """Number of cached mesh variants of each kind of object."""
 
 Maker = Callable[[np.random.Generator, ArrayLike], Mesh]
@@ -245,7 +245,7 @@ def model(make: Maker, number: int) -> Mesh:
     return make(np.random.default_rng([*make.__qualname__.encode(), number]), PAINTED)
 
 
-REACH = 0.9
+CONTACT_SHADOW_REACH = 0.9
 """Distance from a vehicle's outline up to which it shades the ground, meters."""
 HORIZON = 45.0
 """Distance from the camera, in meters, beyond which vehicles do not darken the ground."""
@@ -272,7 +272,10 @@ def covered(points: Floats, outlines: Array) -> Array:
     total = np.zeros(len(points), np.float32)
     x, y = points[:, 0].astype(np.float32), points[:, 1].astype(np.float32)
     for middle_x, middle_y, cos, sin, length, width in outlines:
-        near = np.flatnonzero((np.abs(x - middle_x) < length + REACH) & (np.abs(y - middle_y) < length + REACH))
+        near = np.flatnonzero(
+            (np.abs(x - middle_x) < length + CONTACT_SHADOW_REACH)
+            & (np.abs(y - middle_y) < length + CONTACT_SHADOW_REACH)
+        )
         if not len(near):
             continue
         dx, dy = x[near] - middle_x, y[near] - middle_y

@@ -69,7 +69,7 @@ def make_route(rng: np.random.Generator, start: float, end: float, winding: floa
 
 CURB_HEIGHT = 0.13
 """Height of the curb, meters."""
-PIECE = 3.0
+SEGMENT_LENGTH = 3.0
 """Length of the pieces that follow the road's bend, meters."""
 
 
@@ -93,7 +93,7 @@ def strip(
 
     Texture coordinates are (s, d, 0), so markings and slabs follow the bend.
     """
-    count = max(1, int(np.ceil((along[1] - along[0]) / PIECE)))
+    count = max(1, int(np.ceil((along[1] - along[0]) / SEGMENT_LENGTH)))
     grid = np.empty((count + 1, pieces + 1, 3))
     grid[..., 0] = np.linspace(*along, count + 1)[:, None]
     grid[..., 1], grid[..., 2] = np.linspace(*across, pieces + 1), np.linspace(*heights, pieces + 1)

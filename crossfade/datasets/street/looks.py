@@ -14,7 +14,7 @@ from crossfade.errors import unknown_name
 
 WEATHER = {"clear": 0.2, "sunny": 0.28, "hazy": 0.1, "overcast": 0.26, "dusk": 0.16}
 
-RURAL = 0.12
+RURAL_SHARE = 0.12
 """Share of the videos that show a road through open country."""
 
 
@@ -57,7 +57,7 @@ def varied_look(rng: np.random.Generator) -> Look:
     draw = Draw(rng)
     weather = str(rng.choice(list(WEATHER), p=list(WEATHER.values())))
     town = _town(draw)
-    if rng.random() < RURAL:
+    if rng.random() < RURAL_SHARE:
         town = _rural(town, draw)
     return Look(town, _light(draw, weather), _sensor(draw, weather), "varied")
 

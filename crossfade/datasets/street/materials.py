@@ -10,7 +10,7 @@ from numpy.typing import NDArray
 
 from crossfade.datasets.street import class_ids as c
 from crossfade.datasets.street import plants
-from crossfade.datasets.street.appearance import WIDE
+from crossfade.datasets.street.appearance import TWO_LANE_WIDTH
 from crossfade.datasets.street.geometry import Floats, Mask
 from crossfade.datasets.street.texture import BLOTCH, GRAIN, Surface, character, clumps, hashed, noise
 
@@ -66,7 +66,7 @@ def lane(p: Surface) -> None:
     cover = p.line(p.v, 0.13) * (np.mod(p.u, 6) < 3)
     cover = np.maximum(cover, p.line(d - p.half + 0.3, 0.1))
     cover = np.maximum(cover, p.line(d - p.lane - 0.1, 0.1) * (np.mod(p.u, 2) < 1))
-    if p.lane > WIDE:
+    if p.lane > TWO_LANE_WIDTH:
         cover = np.maximum(cover, p.line(d - p.lane / 2, 0.12) * (np.mod(p.u + 2, 8) < 3))
     if p.rich:
         cover = np.maximum(cover * _painted_stretches(p), _strokes(p))

@@ -11,7 +11,17 @@ from numpy.typing import ArrayLike
 from crossfade.datasets.street import class_ids as c
 from crossfade.datasets.street import ground, plants, vehicles
 from crossfade.datasets.street.appearance import Color, Town, Variety
-from crossfade.datasets.street.geometry import MODELS, Array, Maker, Mesh, extent, model, outline, painted, rotation_z
+from crossfade.datasets.street.geometry import (
+    MESH_VARIANTS,
+    Array,
+    Maker,
+    Mesh,
+    extent,
+    model,
+    outline,
+    painted,
+    rotation_z,
+)
 from crossfade.datasets.street.ground import Route
 from crossfade.datasets.street.vehicles import liveried_bus, round_car
 
@@ -69,7 +79,7 @@ class Plan:
         """Build a mesh in a color (3,); a town with `variety` reuses one of a few cached meshes instead."""
         if not self.town.variety:
             return make(self.rng, color)
-        return painted(model(make, int(self.rng.integers(MODELS))), color)
+        return painted(model(make, int(self.rng.integers(MESH_VARIANTS))), color)
 
     def add(self, mesh: Mesh, s: float, d: float, turn: float = 0.0, z: float = 0.0) -> None:
         """Put a mesh at (s, d)."""
@@ -141,7 +151,7 @@ def _tree_model(kind: str, number: int) -> Mesh:
 def _repeated_tree(plan: Plan, variety: Variety, kind: str, leaf: np.ndarray) -> Mesh:
     """Rescale and recolor a cached tree, because building every tree would take a third of a scene's time."""
     rng = plan.rng
-    model = _tree_model(kind, int(rng.integers(MODELS)))
+    model = _tree_model(kind, int(rng.integers(MESH_VARIANTS)))
     trunk = np.array(plan.town.trunk)
     leafy = (model.material == c.LEAF)[:, None]
     color = 2 * model.color * np.where(leafy, trunk * rng.uniform(0.8, 1.4) if kind == "bare" else leaf, trunk)

@@ -15,7 +15,7 @@ from crossfade.datasets.street.sensor import develop
 from crossfade.datasets.street.shading import ShadowMap, shade, shadow_map
 from crossfade.datasets.street.view import Camera, View, camera_at, exact_optical_flow, image_motion, look, project
 
-SMOOTH = 0.12
+MIN_ANTIALIAS_CONTRAST = 0.12
 """The look "varied" skips the anti-aliasing sample between pixels whose brightness differs by less than this."""
 
 BLUR_RATE = 12.0
@@ -75,7 +75,7 @@ def _render_image(
     between = look(scene, view.camera, view.corners, view.triangles, -0.5)
     if scene.look.town.variety:
         corner = _mean_around(center)
-        rough = np.flatnonzero(_contrast_around(center) > SMOOTH)
+        rough = np.flatnonzero(_contrast_around(center) > MIN_ANTIALIAS_CONTRAST)
         corner.reshape(-1, 3)[rough] = shade(scene, between, shadows, outlines, rough)
     else:
         corner = shade(scene, between, shadows, outlines)

@@ -10,7 +10,7 @@ from numpy.typing import NDArray
 
 from crossfade.datasets.street import class_ids as c
 from crossfade.datasets.street import people, vehicles
-from crossfade.datasets.street.appearance import WIDE, Look
+from crossfade.datasets.street.appearance import TWO_LANE_WIDTH, Look
 from crossfade.datasets.street.geometry import Array, Indices, Mask, Mesh, extent, merge, outline, rotation_z
 from crossfade.datasets.street.ground import CURB_HEIGHT, Route, make_route
 from crossfade.datasets.street.plan import LENGTHS, Plan, vehicle
@@ -149,7 +149,7 @@ def make_scene(seed: tuple[int, ...], look: Look, duration: float) -> Scene:
 
 def _camera_place(plan: Plan) -> float:
     """Draw the camera's offset from the center line, as a fraction of the width of its half of the road."""
-    if plan.lane > WIDE:
+    if plan.lane > TWO_LANE_WIDTH:
         return float(plan.rng.choice([0.25, 0.72]))
     return float(plan.rng.uniform(*plan.town.variety.lane_place)) if plan.town.variety else 0.44
 
@@ -167,7 +167,7 @@ def _driving(mesh: Mesh, path: Path) -> Actor:
 
 def _place_in_lane(plan: Plan, middle: float = 0.5) -> float:
     """Choose a vehicle's offset from the center line, as a fraction of its half of the road (one or two lanes)."""
-    return middle if plan.lane <= WIDE else float(plan.rng.choice([0.25, 0.74]))
+    return middle if plan.lane <= TWO_LANE_WIDTH else float(plan.rng.choice([0.25, 0.74]))
 
 
 def _traffic(plan: Plan, speed: float, duration: float) -> list[Actor]:

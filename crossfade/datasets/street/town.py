@@ -278,7 +278,7 @@ def _side_street(plan: Plan, s0: float, s1: float, side: int) -> None:
                 plan.front(rail, s - 5.5 if s < s0 + 1 else s + 0.5, 5.0, plan.half + 0.4, side, ground.CURB_HEIGHT)
 
 
-BEYOND = 85.0
+COUNTRY_ROAD_EXTENSION = 85.0
 """How much farther a country road reaches than what stands beside it, meters."""
 
 
@@ -300,7 +300,7 @@ def make_plan(rng: np.random.Generator, route: Route, town: Town, start: float, 
         plan.zebras.append(at - 4.5)
         at += width + rng.uniform(38, 65)
     plan.objects.append(ground.horizon(route, town))
-    last = end + BEYOND if town.rural else end
+    last = end + COUNTRY_ROAD_EXTENSION if town.rural else end
     for begin in np.arange(start, last, 30):
         stretch = (begin, min(begin + 30, last))
         zebras = [z for z in plan.zebras if stretch[0] < z and z + 3 < stretch[1]]
@@ -320,7 +320,7 @@ def _woods_and_hills(plan: Plan) -> None:
     """Place trees around the end of a country road, and hills behind them."""
     rng = plan.rng
     plan.objects.append(ground.hills(rng, plan.color(plan.town.leaves)))
-    for s in np.arange(plan.end, plan.end + BEYOND, 5.0):
+    for s in np.arange(plan.end, plan.end + COUNTRY_ROAD_EXTENSION, 5.0):
         for side in (-1, 1):
             plan.add(tree(plan), s, side * (plan.half + rng.uniform(4, 40)), rng.uniform(0, 6))
 

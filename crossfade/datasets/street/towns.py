@@ -6,7 +6,7 @@ from pathlib import Path
 from crossfade.data.clip import IGNORE
 from crossfade.data.dataset import Domain
 from crossfade.data.label_space import OWN, LabelSpace, load_label_space, plain
-from crossfade.data.synonyms import REST, with_synonyms
+from crossfade.data.synonyms import CATCH_ALL_NAMES, with_synonyms
 from crossfade.datasets.street.dataset import LABELS, SplitConfig, StreetConfig, prepare
 
 SIZE = (384, 512)
@@ -17,7 +17,9 @@ def street_classes(space: LabelSpace) -> list[tuple[int, ...]]:
     """List, for each class of a label space, the ids of the renderer's classes that map to it; there may be none."""
     table = _map_classes(space)
     parts = [tuple(old for old, new in enumerate(table) if new == k) for k in range(len(space.classes))]
-    named = any(ids and not REST.fullmatch(plain(name)) for name, ids in zip(space.classes, parts, strict=True))
+    named = any(
+        ids and not CATCH_ALL_NAMES.fullmatch(plain(name)) for name, ids in zip(space.classes, parts, strict=True)
+    )
     return parts if named else [()] * len(parts)  # a street that is all "background" teaches nothing
 
 

@@ -233,7 +233,7 @@ def _motorcycle() -> Mesh:
     return merge(parts)
 
 
-MODELS = 10
+BODY_VARIANTS = 10
 """Number of bodies of each shape."""
 
 
@@ -271,7 +271,7 @@ def round_car(rng: np.random.Generator, color: ArrayLike) -> Mesh:
     """Build a car of a random shape, its length, width and height varied a little."""
     frequency = [shape.frequency for shape in SHAPES.values()]
     name = str(rng.choice(list(SHAPES), p=frequency))
-    body = _body(name, int(rng.integers(MODELS)))
+    body = _body(name, int(rng.integers(BODY_VARIANTS)))
     return painted(body, color).scaled((rng.uniform(0.94, 1.06), rng.uniform(0.94, 1.05), rng.uniform(0.96, 1.05)))
 
 

@@ -23,7 +23,7 @@ from crossfade.datasets.street.dataset import LABELS
 from crossfade.errors import UserError
 from crossfade.models.checkpoint_io import Model, load_model
 from crossfade.models.frame.own import OwnModel
-from crossfade.models.shipped import SMALLER, model_path
+from crossfade.models.shipped import FALLBACK_TEACHERS, model_path
 from crossfade.models.temporal.schedule import KeyFrames
 from crossfade.models.video_network import VideoNetwork
 from crossfade.pipeline.named_models import model_folder
@@ -69,7 +69,7 @@ def footage_params(videos: Sequence[str], model: str | None, steps: int | None =
 
 def _start_from(raw: dict[str, Any], folder: Path) -> VideoNetwork:
     """Edit the experiment to use another source model, with its classes and input size, and return its network."""
-    if folder in (model_path(name).absolute() for name in (THIRD_MODEL, *SMALLER)):
+    if folder in (model_path(name).absolute() for name in (THIRD_MODEL, *FALLBACK_TEACHERS)):
         raise UserError(
             f"{folder.name} is a teacher that pseudo-labels videos for other models, so it cannot be adapted: use it "
             "as it is"

@@ -20,7 +20,7 @@ from crossfade.methods.components.batch_norm_policy import BatchNormConfig, Batc
 from crossfade.methods.components.forward import run, supervised_terms
 from crossfade.models.video_network import VideoNetwork, VideoOutput
 
-SMALLEST = 32
+MIN_INPUT_SIDE = 32
 """The smallest height and width of a discriminator's input, which gives a single output."""
 
 
@@ -39,7 +39,7 @@ class Discriminator(nn.Module):
         self.layers = nn.Sequential(*layers)
 
     def forward(self, maps: Tensor) -> Tensor:
-        """Map (B, channels, H, W) to domain logits (B, 1, H / 32, W / 32); H and W are at least `SMALLEST`."""
+        """Map (B, channels, H, W) to domain logits (B, 1, H / 32, W / 32); H and W are at least `MIN_INPUT_SIDE`."""
         logits: Tensor = self.layers(maps)
         return logits
 
@@ -52,8 +52,8 @@ HEADS = {"main": 1.0, "aux": 0.2}
 
 
 def discriminator_size(frames: Tensor) -> tuple[int, int]:
-    """Return the size to which a discriminator's inputs are upsampled: the frames' size, but at least `SMALLEST`."""
-    return max(SMALLEST, frames.shape[-2]), max(SMALLEST, frames.shape[-1])
+    """Return the size to which a discriminator's inputs are upsampled: the frames', but at least `MIN_INPUT_SIDE`."""
+    return max(MIN_INPUT_SIDE, frames.shape[-2]), max(MIN_INPUT_SIDE, frames.shape[-1])
 
 
 @final
@@ -71,7 +71,7 @@ class Discriminators(nn.ModuleDict):
         self.passes = Counter[str]()
 
     def losses(self, name: str, source: Tensor, target: Tensor) -> tuple[Tensor, Tensor]:
-        """Run a discriminator on maps (B, channels, H, W) of each domain, H and W at least `SMALLEST`.
+        """Run a discriminator on maps (B, channels, H, W) of each domain, H and W at least `MIN_INPUT_SIDE`.
 
         The gradients of the discriminator's own loss accumulate until `step`.
 

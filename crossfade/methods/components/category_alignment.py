@@ -24,11 +24,11 @@ from crossfade.optical_flow.field import OpticalFlow
 from crossfade.optical_flow.warp import warp
 from crossfade.validation import Section
 
-SEPARATION = 0.5
+SEPARATION_WEIGHT = 0.5
 """For the kind "prototype": the weight of the separation term relative to the attraction term."""
 MARGIN = 0.2
 """For the kind "prototype": the cosine similarity below which two classes' centroids count as separated."""
-MEMORY = 0.9
+CENTROID_DECAY = 0.9
 """For the kind "prototype": the EMA decay of the stored centroids, which replace classes missing from a batch."""
 
 
@@ -135,7 +135,7 @@ class CategoryAlignment:
         attraction, separation = attraction_separation(s, s_present, t, t_present, MARGIN)
         return {
             "alignment_attraction": p.weight * attraction,
-            "alignment_separation": p.weight * SEPARATION * separation,
+            "alignment_separation": p.weight * SEPARATION_WEIGHT * separation,
         }
 
     def _centroids(self, view: View) -> tuple[Tensor, Tensor]:
@@ -159,7 +159,7 @@ class CategoryAlignment:
         memory = self.memory.get(f"{side}_centroids", torch.zeros_like(centroids)).to(centroids.device)
         known = self.memory.get(f"{side}_known", torch.zeros_like(present)).to(present.device)
         filled = torch.where(present[:, None], centroids, memory)
-        moved = torch.where(known[:, None], memory.lerp(centroids.detach(), 1 - MEMORY), centroids.detach())
+        moved = torch.where(known[:, None], memory.lerp(centroids.detach(), 1 - CENTROID_DECAY), centroids.detach())
         self.memory[f"{side}_centroids"] = torch.where(present[:, None], moved, memory)
         self.memory[f"{side}_known"] = known | present
         return filled, known | present

@@ -60,7 +60,7 @@ THINGS = frozenset(
 ) | {"train", "motorcycle", "bicycle"}
 """Classes that ImageNet contains: the published list, and the names that other label spaces have for them."""
 
-RATIO = 0.75
+MIN_THING_SHARE = 0.75
 """The share of a feature cell's pixels that must belong to one thing class for the cell to count (published)."""
 
 
@@ -112,7 +112,7 @@ class FeatureDistance(nn.Module):
             known = _features(self.anchor, image)[self.stride]
             things = torch.stack([labels == k for k in self.things], 1).float()
             share = F.adaptive_avg_pool2d(things, (features.shape[-2], features.shape[-1]))
-            mask = (share >= RATIO).any(1).float()
+            mask = (share >= MIN_THING_SHARE).any(1).float()
         distance = torch.linalg.vector_norm(features.float() - known.float(), dim=1)
         return self.config.weight * (distance * mask).sum() / mask.sum().clamp_min(1)
 

@@ -48,7 +48,7 @@ from crossfade.methods.components.pseudo_labels import (
 from crossfade.models.video_network import VideoNetwork, VideoOutput
 from crossfade.visualization import mixed_figure
 
-RAREST = 1e-3
+MIN_CLASS_FREQUENCY = 1e-3
 """The class frequency below which a separate teacher's labels are not upweighted further; many of them are errors."""
 
 
@@ -163,7 +163,7 @@ class SelfTrainingMethod(Method, ABC):
         """Set the class frequencies of the offline pseudo-labels, for the teacher's `class_balance`."""
         balance = (self.config.offline or self.config.teacher).class_balance
         if balance > 0:
-            self.label_weights = balanced_weights(pixels, balance, RAREST)
+            self.label_weights = balanced_weights(pixels, balance, MIN_CLASS_FREQUENCY)
 
     def sampling_weights(self, source: Clips) -> np.ndarray | None:
         """Return the probabilities of rare-class sampling, or None if `rare_classes` is off."""

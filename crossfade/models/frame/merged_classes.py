@@ -22,7 +22,7 @@ class ClassMerging(Section):
     merged: tuple[tuple[int, ...], ...]
 
 
-NEVER = -1e4
+UNKNOWN_CLASS_LOGIT = -1e4
 """Logit of a class that the frame model does not know. Infinity would give NaN when logits are resized."""
 
 
@@ -79,5 +79,5 @@ class MergedClasses(FrameModel):
 
     def _merge(self, logits: Tensor) -> Tensor:
         """Compute logits whose softmax is the sum of the probabilities of the merged classes."""
-        never = torch.full_like(logits[:, 0], NEVER)
+        never = torch.full_like(logits[:, 0], UNKNOWN_CLASS_LOGIT)
         return torch.stack([logits[:, list(ids)].logsumexp(1) if ids else never for ids in self.merged], 1)

@@ -7,7 +7,6 @@ from crossfade.models.own.found import CONFIG, SETTINGS, SIZE, Found
 from crossfade.models.own.libraries import is_own, is_repository
 from crossfade.models.own.load import load_own_model, own_model, own_model_folder
 from crossfade.models.own.preprocessing import PREPROCESSING_FILES
-from crossfade.models.own.probe import TRIED
 from crossfade.models.own.save import NOTES, save_own_model, trained_own_model, with_distinct_classes, write_start
 
 __all__ = [
@@ -16,7 +15,6 @@ __all__ = [
     "PREPROCESSING_FILES",
     "SETTINGS",
     "SIZE",
-    "TRIED",
     "Found",
     "is_own",
     "is_repository",

@@ -17,7 +17,7 @@ from crossfade.models.frame.own_outputs import Key, has_masks, key_text, maps_in
 from crossfade.models.own.found import Found
 from crossfade.models.understood import Origin
 
-TRIED = ((101, 163), (104, 168), (112, 176), (96, 160), (128, 192), (98, 154))
+PROBE_SIZES = ((101, 163), (104, 168), (112, 176), (96, 160), (128, 192), (98, 154))
 """Test sizes (H, W) that show whether a module accepts any size, or only multiples of 8, 16, 32, 64 or 14."""
 
 
@@ -27,7 +27,7 @@ def probe(module: nn.Module, found: Found, fixed: Sequence[tuple[int, int]]) -> 
     Args:
         module: in eval mode; its weights and statistics stay as they are.
         found: what is known about it.
-        fixed: sizes (H, W) to try if it accepts none of `TRIED`, as a module with a fixed input size does.
+        fixed: sizes (H, W) to try if it accepts none of `PROBE_SIZES`, as a module with a fixed input size does.
 
     Raises:
         UserError: it accepts none of these images, or does not return finite logits or probabilities.
@@ -96,7 +96,9 @@ def _find_accepted_input(
     places = {str(value.device) for value in (*module.parameters(), *module.buffers())}
     if len(places) > 1 or "meta" in places:
         raise UserError(f"the model's weights are on {' and '.join(sorted(places))}: move all of them to one device")
-    trials: list[tuple[tuple[int, int], dict[str, Any]]] = [(size, {"multiple": math.gcd(*size)}) for size in TRIED]
+    trials: list[tuple[tuple[int, int], dict[str, Any]]] = [
+        (size, {"multiple": math.gcd(*size)}) for size in PROBE_SIZES
+    ]
     trials += [(size, {"size": (size[0], size[1])}) for size in fixed]
     errors = []
     for number in channels:
@@ -107,7 +109,7 @@ def _find_accepted_input(
                 return tried, image, OwnModel(tried, 0, module).run(image)
             except Exception as error:  # whatever the module's code raises
                 errors.append(error)
-    (height, width), refused = fixed[0], errors[len(TRIED)]
+    (height, width), refused = fixed[0], errors[len(PROBE_SIZES)]
     raise UserError(
         f"the model fails on an input image of {height}x{width} pixels, (1, {channels[0]}, H, W): {first_line(refused)}"
     ) from refused

@@ -6,7 +6,7 @@ from crossfade.io.files import expanded
 from crossfade.models.own import is_own, own_model_folder
 
 FOLDER = Path(__file__).parent
-SMALLER = {"street-dinov2-base": "street-dinov2"}
+FALLBACK_TEACHERS = {"street-dinov2-base": "street-dinov2"}
 """The smaller fallback for a teacher whose encoder cannot be downloaded, by the teacher's name."""
 
 
