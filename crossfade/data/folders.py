@@ -142,9 +142,10 @@ def labels_of(images: Sequence[str], folder: Path, labels: Sequence[str], hint: 
     """
     matched = match_labels(images, labels)
     if not matched:
+        problem = "the only image has no label" if len(images) == 1 else f"none of {len(images)} images has a label"
         raise UserError(
-            f"none of {len(images)} images has a label of its name in {folder}: the first image is {images[0]}, and "
-            f"the first label {labels[0]}; a label's name may only add an ending such as _L, _mask or _train_id"
+            f"{problem} of its name in {folder}: the first image is {images[0]}, and the first label {labels[0]}; "
+            "a label's name may only add an ending such as _L, _mask or _train_id"
         )
     bare, unused = [image for image in images if image not in matched], sorted({*labels} - {*matched.values()})
     if hint is not None:
