@@ -10,7 +10,7 @@ from crossfade.inference.averaging import AnyStream
 from crossfade.inference.export import with_onnx_runtime
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
 from crossfade.models.frame import FrameModelConfig
-from crossfade.models.frame.layers import DilatedDepthwise
+from crossfade.models.frame.layers import DilatedDepthwise, LargeDepthwise
 from crossfade.optical_flow.field import OpticalFlow
 
 SIZE = (192, 256)
@@ -29,7 +29,7 @@ def rows() -> list[dict[str, Any]]:
     last, contiguous = cost(_training, "channels_last"), cost(_training, "contiguous")
     what = "lite0 forward + backward, batch 4, 256x192, channels_last"
     found = [compared(what, last, "the same, contiguous", contiguous)]
-    found.append(compared(what, last, "dilated layers as torch has them", cost(_training, "channels_last", True)))
+    found.append(compared(what, last, "depthwise layers as torch has them", cost(_training, "channels_last", True)))
     for temporal, name in TEMPORAL_MODULES.items():
         streamed, unrolled = cost(_streamed, temporal, times=15), cost(_unrolled, temporal, times=15)
         what = f"{name}, one streamed frame, 256x192"
@@ -45,7 +45,7 @@ def rows() -> list[dict[str, Any]]:
 def _training(layout: str, plain: bool = False) -> Work:
     network = _network("none").train().to(memory_format=LAYOUTS[layout])
     for layer in network.modules():
-        if plain and isinstance(layer, DilatedDepthwise):
+        if plain and isinstance(layer, DilatedDepthwise | LargeDepthwise):
             layer.__class__ = torch.nn.Conv2d
     images = torch.rand(4, 3, *SIZE)
     return lambda: network.frame(images).logits.mean().backward()

@@ -8,7 +8,7 @@ from torch import Tensor, nn
 from torch.overrides import TorchFunctionMode
 
 from crossfade.models.frame import FrameModelConfig, build_frame_model
-from crossfade.models.frame.layers import DilatedDepthwise
+from crossfade.models.frame.layers import speed_up_depthwise
 from crossfade.models.frame.merged_classes import ClassMerging, MergedClasses
 from crossfade.models.temporal import TemporalModuleConfig, build_temporal_module
 from crossfade.models.video_network import VideoNetwork
@@ -46,7 +46,7 @@ def build_video_network(config: VideoNetworkConfig, num_classes: int) -> VideoNe
     network = VideoNetwork(frame, temporal)
     if config.frame.kind == "own":  # its code may depend on the memory layout, so it chooses the layout itself
         return network
-    DilatedDepthwise.replace_in(network)
+    speed_up_depthwise(network)
     return network.to(memory_format=torch.channels_last)  # type: ignore[call-overload]
 
 

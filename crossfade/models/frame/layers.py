@@ -1,5 +1,7 @@
 """Layers shared by several networks."""
 
+from typing import Any
+
 import torch
 import torch.nn.functional as F
 from torch import Tensor, nn
@@ -76,9 +78,8 @@ class DilatedDepthwise(nn.Conv2d):
     def forward(self, input: Tensor) -> Tensor:
         """Convolve (B, C, H, W), with the same result as `nn.Conv2d`."""
         d = self.dilation[0]
-        trains_on_cpu = input.device.type == "cpu" and torch.is_grad_enabled() and not torch.compiler.is_compiling()
         # With sub-images of one or two rows, the dilated convolution is the faster one.
-        if not trains_on_cpu or input.ndim != 4 or min(input.shape[2:]) <= 2 * d:
+        if not _trains_on_cpu(input) or min(input.shape[2:]) <= 2 * d:
             return super().forward(input)
         b, c, h, w = input.shape
         rows, columns = -(-h // d), -(-w // d)
@@ -89,3 +90,61 @@ class DilatedDepthwise(nn.Conv2d):
         x = x.permute(0, 2, 3, 1)
         x = x.reshape(d, d, b, rows, columns, -1).permute(2, 3, 0, 4, 1, 5).reshape(b, rows * d, columns * d, -1)
         return x[:, :h, :w].permute(0, 3, 1, 2)
+
+
+class LargeDepthwise(nn.Conv2d):
+    """A depthwise convolution larger than 3x3 whose weight gradient is several times faster on a CPU.
+
+    oneDNN has a fast weight gradient only up to 3x3, but a fast forward pass for any size. The gradient is therefore
+    computed by a forward pass, which correlates the input with the gradient of the output.
+    """
+
+    @classmethod
+    def replace_in(cls, network: nn.Module) -> None:
+        """Convert a network's large depthwise convolutions to this class in place, keeping their weights."""
+        for layer in network.modules():
+            if (
+                type(layer) is nn.Conv2d
+                and layer.groups == layer.in_channels == layer.out_channels > 1
+                and min(layer.kernel_size) > 3
+                and layer.dilation == layer.stride == (1, 1)
+                and not isinstance(layer.padding, str)
+                and layer.padding_mode == "zeros"
+            ):
+                layer.__class__ = cls
+
+    def forward(self, input: Tensor) -> Tensor:
+        """Convolve (B, C, H, W), with the same result as `nn.Conv2d`."""
+        if not _trains_on_cpu(input) or not self.weight.requires_grad:
+            return super().forward(input)
+        output = F.conv2d(input, self.weight.detach(), self.bias, padding=self.padding, groups=self.groups)
+        return _WeightGradient.apply(output, input.detach(), self.weight, self.padding)
+
+
+class _WeightGradient(torch.autograd.Function):
+    """Passes on the output of a depthwise convolution, and gives its weights (C, 1, h, w) their gradient."""
+
+    @staticmethod
+    def forward(context: Any, output: Tensor, image: Tensor, weight: Tensor, padding: tuple[int, int]) -> Tensor:
+        context.save_for_backward(image)
+        context.padding, context.shape = padding, weight.shape
+        context.mark_dirty(output)  # or it would count as a view, which an in-place activation must not change
+        return output
+
+    @staticmethod
+    def backward(context: Any, gradient: Tensor) -> tuple[Tensor, None, Tensor, None]:
+        (image,) = context.saved_tensors
+        # The batch becomes one image with B · C channels, in the channels-last layout.
+        stacked = image.to(gradient.dtype).permute(2, 3, 0, 1).flatten(2)[None].permute(0, 3, 1, 2)
+        sums = F.conv2d(stacked, gradient.flatten(0, 1)[:, None], padding=context.padding, groups=stacked.shape[1])
+        return gradient, None, sums.reshape(len(image), *context.shape).sum(0), None
+
+
+def speed_up_depthwise(network: nn.Module) -> None:
+    """Convert the depthwise convolutions whose gradients are slow on a CPU, in place."""
+    DilatedDepthwise.replace_in(network)
+    LargeDepthwise.replace_in(network)
+
+
+def _trains_on_cpu(batch: Tensor) -> bool:
+    return batch.is_cpu and batch.ndim == 4 and torch.is_grad_enabled() and not torch.compiler.is_compiling()

@@ -15,7 +15,7 @@ from crossfade.errors import UserError
 from crossfade.models.config import Arguments, AsTuple
 from crossfade.models.frame.base import Edits, FrameModel, FrameOutput, check_edits, upsample
 from crossfade.models.frame.encoders import encoder_groups
-from crossfade.models.frame.layers import DilatedDepthwise
+from crossfade.models.frame.layers import speed_up_depthwise
 from crossfade.models.frame.own_outputs import MASK2FORMER_SIZE, as_logits, logits_of_masks, output_at
 
 Color = Annotated[tuple[float, float, float], AsTuple]
@@ -97,7 +97,7 @@ class OwnModel(FrameModel):
         self.module = _BUILDERS[config.library](config.config) if module is None else module
         self.transforms = {}
         if module is None and config.channels_last:
-            DilatedDepthwise.replace_in(self.module)
+            speed_up_depthwise(self.module)
             self.convert_weights()
         place = next((value.device for value in self.module.parameters()), None)  # the user's may be on a GPU
         for name, values in (("mean", config.mean), ("std", config.std), ("luma", LUMA)):
