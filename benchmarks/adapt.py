@@ -32,7 +32,7 @@ from benchmarks.drives import (
     steadiness,
 )
 from crossfade.adaptation.adapt import WORK
-from crossfade.adaptation.config import USUAL, AdaptConfig
+from crossfade.adaptation.config import DEFAULT_MODEL, AdaptConfig
 from crossfade.cli.command import run
 from crossfade.io.files import read_json, write_json
 from crossfade.teachers.features import VARIABLE
@@ -69,7 +69,7 @@ def kept(file: Path, measure: Callable[[], dict[str, Any]]) -> dict[str, Any]:
 
 
 def _source(drives: Mapping[str, Drive]) -> dict[str, Any]:
-    model = cf.load_model(USUAL)
+    model = cf.load_model(DEFAULT_MODEL)
     scored = scores(as_teacher(model), {name: drives[name] for name in DRIVES})
     return {"scores": scored, "clip": steadiness(model, drives[CLIP], (False, True))}
 

@@ -31,7 +31,7 @@ from benchmarks.drives import (
     scores,
     steadiness,
 )
-from crossfade.adaptation.config import NO_SOURCE, USUAL, AdaptConfig, updated
+from crossfade.adaptation.config import DEFAULT_MODEL, NO_SOURCE, AdaptConfig, updated
 from crossfade.adaptation.steps import Work, fit_student, label, select_frames, teach
 from crossfade.cli.command import run
 from crossfade.methods.components.ema_teacher import update_ema
@@ -95,7 +95,7 @@ def _student(name: str, drives: Mapping[str, Drive], work: Path) -> dict[str, An
     """The scores of a student; of the whole recipe also without the interpolation, and those of the source model."""
     config, start = (
         AdaptConfig.of_recipe([str(drives[CLIP].first_half.linked(work / "frames" / CLIP))]),
-        cf.load_model(USUAL),
+        cf.load_model(DEFAULT_MODEL),
     )
     if name == "fusion":
         fused = start.config.model_copy(update={"temporal": TemporalModuleConfig(kind="fusion")})

@@ -7,7 +7,7 @@ import pytest
 
 ROOT = Path(__file__).resolve().parents[1]
 
-_BOTTOM = {"errors", "legacy", "io", "device", "progress", "validation", "registry", "versions"}
+_BOTTOM = {"errors", "legacy", "io", "device", "threads", "progress", "validation", "registry", "versions"}
 _DATA = {*_BOTTOM, "optical_flow", "data", "visualization"}
 _PARTS = {*_DATA, "datasets", "models", "losses", "metrics"}
 _METHODS = {*_PARTS, "inference", "teachers", "methods", "pretrained"}
@@ -28,6 +28,7 @@ ALLOWED = {
     "versions": set(),
     "io": {"errors", "versions"},
     "device": {"errors"},
+    "threads": set(),
     "progress": {"errors"},
     "validation": {"errors"},
     "registry": set(),

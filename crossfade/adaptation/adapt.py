@@ -10,19 +10,20 @@ import math
 import os
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
+from functools import partial
 from pathlib import Path
 from typing import Any
 
-from crossfade.adaptation.compare import compare
-from crossfade.adaptation.config import RECIPE, USUAL, AdaptConfig
+from crossfade.adaptation.compare import compare, compared_frames
+from crossfade.adaptation.config import DEFAULT_MODEL, RECIPE, AdaptConfig
 from crossfade.adaptation.forecast import Forecast
 from crossfade.adaptation.own_labels import check_labels
-from crossfade.adaptation.page import taught_by, write_before_after, write_first_look
+from crossfade.adaptation.page import describe_teacher, write_before_after, write_first_look
 from crossfade.adaptation.points import labeled_points, learned
 from crossfade.adaptation.result import PAGE, write_result
 from crossfade.adaptation.steps import Work, fit_student, label, select_frames, steps_within, teach
 from crossfade.adaptation.verdict import Verdict
-from crossfade.adaptation.write import described, write_models
+from crossfade.adaptation.write import describe_adapted, write_models
 from crossfade.data.answers import ANSWERS, mark_taught, read_answers
 from crossfade.data.dataset import fitted_size
 from crossfade.data.video.addresses import is_address
@@ -38,13 +39,15 @@ from crossfade.models.own import with_distinct_classes
 from crossfade.models.understood import understood
 from crossfade.pipeline.named_models import load_named_model
 from crossfade.teachers.config import TeacherOptions
+from crossfade.teachers.teach import load_fitted
+from crossfade.threads import in_background
 from crossfade.training.config import Runtime
 
 RECIPES = (RECIPE,)
 """The keys of `Adapted.verdicts`."""
 WORK = ".work"
 """The folder of the intermediate results, inside the result's folder."""
-USUAL_MINUTES = 3.0
+DEFAULT_MINUTES = 3.0
 """Minutes for which the recipe's number of steps is meant; in more of them, a training has more steps."""
 
 
@@ -129,15 +132,15 @@ def adapt_footage(
     if isinstance(model, Model):
         given = model
     else:
-        given = load_named_model(model or USUAL, **{"classes": classes, **(model_options or {})})
-        print(understood(given, model or USUAL), flush=True)
+        given = load_named_model(model or DEFAULT_MODEL, **{"classes": classes, **(model_options or {})})
+        print(understood(given, model or DEFAULT_MODEL), flush=True)
     patterns = [video if is_address(str(video)) else str(expanded(video).absolute()) for video in videos]
     opened, _ = open_videos(patterns)
     paths, shape = [*opened], next(iter(opened.values())).size
 
     config = AdaptConfig.of_recipe(patterns).on_device(choose_device(runtime.device)).for_model(given)
     config = config.for_frames(shape).with_data(source, labels, table).with_teacher(teacher, out / WORK / "converted")
-    config = config.lengthened(minutes / USUAL_MINUTES if steps is None else steps / config.training.steps)
+    config = config.lengthened(minutes / DEFAULT_MINUTES if steps is None else steps / config.training.steps)
     config.check_teachable()
     answers = read_answers(out / ANSWERS)
     runtime = replace(runtime, track="MLFLOW_TRACKING_URI" in os.environ)  # else a database would appear beside `out`
@@ -148,34 +151,36 @@ def adapt_footage(
     work.folder.mkdir(parents=True, exist_ok=True)
     write_first_look(paths[:4], start, out / "first_look.png", runtime.device)
     forecast = Forecast.of(config, start, [*opened.values()], math.inf if steps else minutes, work)
+    work = replace(work, announce=forecast.announce)
 
-    forecast.announce("select")
     frames = select_frames(config, work)
-
-    forecast.announce("teach")
     points = labeled_points(answers, paths, frames.target, config.teacher)
     fitted = teach(frames, config, work, [*points.values()])
-
-    forecast.announce("label")
     pseudo_labels = label(fitted, start, frames, config, work)
-
-    forecast.announce("fit")
     config = config.with_steps(steps or steps_within(minutes, start, frames, pseudo_labels, config, work))
-    student = fit_student(start, frames, pseudo_labels, config, work)
+
+    # The teacher encodes the held-out frames for the comparison while the student trains; a GPU has no time to spare.
+    context, answered = work.context(config), [point.place for point in points.values()]
+    judge = load_fitted(fitted, context)
+    ahead = compared_frames(frames, answered) if context.device.type == "cpu" else []
+    with in_background([partial(judge.embed, frames.held_out, place) for place in ahead] if judge else []):
+        student = fit_student(start, frames, pseudo_labels, config, work)
 
     forecast.announce("compare")
     before = replace(start, size=fitted_size(shape, start.size))
     after = replace(
-        start, network=student, size=config.size, description=described(start, paths, pseudo_labels, config, work)
+        start,
+        network=student,
+        size=config.size,
+        description=describe_adapted(start, paths, pseudo_labels, config, work),
     )
-    answered = [point.place for point in points.values()]
-    findings, predictions = compare(before, after, fitted, frames, paths, config, work, answered)
+    findings, predictions = compare(before, after, judge, frames, paths, config, work, answered)
     shown = write_before_after(paths[0], before, after, out / "before_after.mp4", runtime.device)
 
     loaded = write_models(out, before, after, given, work)
     title = paths[0].name + (f" and {len(paths) - 1} more" if len(paths) > 1 else "")
     footage = read_json(frames.target.manifest.root / SELECTION)["sentences"]
-    taught = taught_by(pseudo_labels.summary, config)
+    taught = describe_teacher(pseudo_labels.summary, config)
     mark_taught(out / ANSWERS, learned(points, pseudo_labels.summary))
     report = write_result(out, findings, predictions, shown, title, footage, taught, force)
     deployed, verdicts = report.kept == "adapted", WithEarlierRecipes({RECIPE: report.verdict})

@@ -14,56 +14,64 @@ from crossfade.data.dataset import Domain, Place
 from crossfade.data.manifest import Video
 from crossfade.data.spacing import spread_evenly
 from crossfade.datasets.street.towns import rendered_towns, street_classes
+from crossfade.device import choose_device
 from crossfade.metrics.confusion import ConfusionMatrix
 from crossfade.models.checkpoint_io import Model
 from crossfade.review.clips import Moment
 from crossfade.review.predictions import Predictions, Reviewed, fingerprint, last_labels, thumbnail
 from crossfade.teachers.base import Teacher
-from crossfade.teachers.teach import load_fitted
+from crossfade.threads import parallel_map
 
-COMPARED, SOURCE_FRAMES = 8, 4
+MAX_HELD_OUT_FRAMES, MAX_SOURCE_FRAMES = 8, 4
 """The largest numbers of held-out frames and of source frames that the two models are compared on."""
-RARE = 0.001
+MIN_CLASS_SHARE = 0.001
 """A class with a smaller share of the pixels is left out of the mean IoU, where a few pixels would weigh too much."""
-SHRUNK = 0.5
+MIN_KEPT_AREA = 0.5
 """A class has shrunk if it keeps less than this share of its area."""
 LIGHTS = (((0.5, 0.55, 0.7), 1.6, 0.0), ((1.0, 0.95, 0.85), 0.6, 0.15))
 """Dusk and glare, each as the gains of red, green and blue, a gamma, and an offset. Frames get them in turns."""
 
 
+def compared_frames(frames: Frames, taught: Sequence[Place] = ()) -> list[Place]:
+    """Choose the held-out frames that the two models are compared on.
+
+    Clips with a frame among `taught`, on which the teacher has learned from answers, are used only if no other is left.
+    """
+    used, clips = {clip.name for clip, _ in taught}, frames.held_out.videos
+    return _spread([clip for clip in clips if clip.name not in used] or clips, MAX_HELD_OUT_FRAMES)
+
+
 def compare(
     before: Model,
     after: Model,
-    fitted: Path,
+    teacher: Teacher | None,
     frames: Frames,
     videos: Sequence[Path],
     config: AdaptConfig,
     work: Work,
     taught: Sequence[Place] = (),
 ) -> tuple[Findings, Predictions]:
-    """Compare two models with the teacher in the folder `fitted`; also return their predictions, for a review.
+    """Compare two models with the teacher, if there is one; also return their predictions, for a review.
 
-    Clips with a frame among `taught`, on which the teacher has learned from answers, are used only if no other is left.
+    `taught` is as in `compared_frames`.
     """
     models, device, classes, domain = (before, after), work.runtime.device, before.classes, frames.held_out
-    used = {clip.name for clip, _ in taught}
-    unseen = [clip for clip in domain.videos if clip.name not in used]
-    places = _spread(unseen or domain.videos, COMPARED)
+    places = compared_frames(frames, taught)
     clips = [_frames_until(domain, place, before) for place in places]
     labels, reference, agreement, other_light = _segment(models, clips, device), None, None, None
-    if (teacher := load_fitted(fitted, work.context(config))) is not None:
+    if teacher is not None:
         reference = _reference(teacher, domain, places, labels[0])
         agreement = _mean_iou(labels, reference, len(classes))
-        relit = [[_relit(frame, k) for frame in clip] for k, clip in enumerate(clips)]
+        relit = [[_change_light(frame, k) for frame in clip] for k, clip in enumerate(clips)]
         other_light = _mean_iou(_segment(models, relit, device), reference, len(classes))
     findings = Findings(
         frames=len(places),
-        unseen=bool(unseen),
+        unseen={clip.name for clip, _ in places}.isdisjoint(clip.name for clip, _ in taught),
         changed=float((labels[0] != labels[1]).mean()),
         agreement=agreement,
         other_light=other_light,
-        source=_on_source(models, frames, config, work),
-        shrunk=_shrunk(labels, reference, classes),
+        source=_score_on_source(models, frames, config, work),
+        shrunk=_shrunk_classes(labels, reference, classes),
     )
     # The name of a clip begins with the position of its video.
     moments = [Moment(str(videos[int(clip.name.partition("-")[0])]), clip.frames[k].time) for clip, k in places]
@@ -92,7 +100,11 @@ def _frames_until(domain: Domain, place: Place, model: Model) -> list[np.ndarray
 
 def _segment(models: Sequence[Model], clips: Sequence[Sequence[np.ndarray]], device: str | None) -> np.ndarray:
     """Segment the last frame of each clip with each model, and return class ids (models, N, H, W)."""
-    return np.array([[last_labels(model, clip, device) for clip in clips] for model in models])
+
+    def segment_all(model: Model) -> list[np.ndarray]:
+        return [last_labels(model, clip, device) for clip in clips]
+
+    return np.array([*parallel_map(segment_all, models, choose_device(device))])
 
 
 def _reference(teacher: Teacher, domain: Domain, places: Sequence[Place], source: np.ndarray) -> np.ndarray:
@@ -101,21 +113,21 @@ def _reference(teacher: Teacher, domain: Domain, places: Sequence[Place], source
     return np.where(np.isin(labels, teacher.unknown) | np.isin(source, teacher.unknown), np.uint8(IGNORE), labels)
 
 
-def _relit(frame: np.ndarray, turn: int) -> np.ndarray:
+def _change_light(frame: np.ndarray, turn: int) -> np.ndarray:
     gains, gamma, offset = LIGHTS[turn % len(LIGHTS)]
     table = 255 * (np.linspace(0, 1, 256)[:, None] ** gamma * gains + offset)
     return np.asarray(table.clip(0, 255).astype(np.uint8)[frame, np.arange(3)])
 
 
-def _on_source(models: Sequence[Model], frames: Frames, config: AdaptConfig, work: Work) -> Scores | None:
+def _score_on_source(models: Sequence[Model], frames: Frames, config: AdaptConfig, work: Work) -> Scores | None:
     """Score both models on the labeled source, or on rendered towns if there is none and they have its classes."""
     source = frames.source
     if source is None and any(street_classes(config.label_space)):
         folder = work.context(config).cache / "compared_towns"
-        source = rendered_towns(SOURCE_FRAMES, config.label_space, folder, work.workers)
+        source = rendered_towns(MAX_SOURCE_FRAMES, config.label_space, folder, work.workers)
     if source is None:
         return None
-    places = _spread(source.videos, SOURCE_FRAMES, labeled=True)
+    places = _spread(source.videos, MAX_SOURCE_FRAMES, labeled=True)
     labels = _segment(models, [_frames_until(source, place, models[0]) for place in places], work.runtime.device)
     return _mean_iou(labels, np.stack([source.label_of(*place) for place in places]), len(models[0].classes))
 
@@ -127,11 +139,11 @@ def _mean_iou(labels: np.ndarray, reference: np.ndarray, classes: int) -> Scores
         matrix.update(torch.from_numpy(predicted), torch.from_numpy(reference))
     if not matrices[0].pixels:
         return None
-    rare = (matrices[0].counts.sum(1) < RARE * matrices[0].pixels).nonzero().flatten().tolist()
+    rare = (matrices[0].counts.sum(1) < MIN_CLASS_SHARE * matrices[0].pixels).nonzero().flatten().tolist()
     return Scores(*(matrix.miou(leave_out=rare) for matrix in matrices))
 
 
-def _shrunk(labels: np.ndarray, reference: np.ndarray | None, classes: Sequence[str]) -> list[Shrunk]:
+def _shrunk_classes(labels: np.ndarray, reference: np.ndarray | None, classes: Sequence[str]) -> list[Shrunk]:
     """List the classes that have lost most of their area, the largest first."""
 
     def shares(ids: np.ndarray) -> list[float]:
@@ -141,5 +153,5 @@ def _shrunk(labels: np.ndarray, reference: np.ndarray | None, classes: Sequence[
     return [
         Shrunk(name=classes[k], shares=Scores(before[k], after[k]), teacher=teacher[k] if teacher else None)
         for k in sorted(range(len(classes)), key=lambda k: -before[k])
-        if before[k] >= RARE and after[k] < SHRUNK * before[k]
+        if before[k] >= MIN_CLASS_SHARE and after[k] < MIN_KEPT_AREA * before[k]
     ]

@@ -39,16 +39,16 @@ from crossfade.teachers.model import ModelOptions
 from crossfade.training.config import TrainingConfig
 
 EXPERIMENT, PAIR, RECIPE = "footage", "street_footage", "dinov2_stcl"
-USUAL = "street-lite0"
+DEFAULT_MODEL = "street-lite0"
 """The source model of the experiment."""
 NO_SOURCE = "none"
 """What `--source` takes for a training without any source."""
 
-LARGEST_CROP = 384 * 768
+MAX_CROP_PIXELS = 384 * 768
 """Pixels of the crops that a network for larger frames trains on."""
 OTHER_OPTIMIZER = {"head_multiplier": 1.0}
 """For other source models than that of the experiment, whose faster head was chosen for it alone."""
-OWN_STEPS = 800
+OWN_MODEL_STEPS = 800
 """Steps, if there is time, for a model of another library, which has more to learn than one of crossfade's."""
 TEACHER_PIXELS = 480 * 640, 512 * 1024
 """The smallest and the largest frames of the teacher: its patches are 16 pixels wide, and its time grows with the
@@ -131,16 +131,16 @@ class AdaptConfig:
         assert isinstance(self.source, StreetConfig)
         frames = 2 if start.network.past else 1  # a network with a temporal module reads no single images
         source = updated(self.source, splits={"train": updated(self.source.splits["train"], frames=frames)})
-        if start.description.get("weights") == read_description(model_path(USUAL))["weights"]:
+        if start.description.get("weights") == read_description(model_path(DEFAULT_MODEL))["weights"]:
             resized = "size" in start.description.get("origins", {})  # by --size, which then holds for the student too
             return replace(self, size=start.size if resized else self.size, source=source, past=start.network.past)
         optimizer = OTHER_OPTIMIZER | {"frozen_stride": frozen_stride(frame)}
         if any(isinstance(layer, nn.LayerNorm) for layer in frame.modules()):
             optimizer["encoder_multiplier"] = 0.1  # usual for transformers
-        share = min(0.75, (LARGEST_CROP / math.prod(start.size)) ** 0.5)
+        share = min(0.75, (MAX_CROP_PIXELS / math.prod(start.size)) ** 0.5)
         training = updated(
             self.training,
-            steps=max(self.training.steps, OWN_STEPS if isinstance(frame, OwnModel) else 0),
+            steps=max(self.training.steps, OWN_MODEL_STEPS if isinstance(frame, OwnModel) else 0),
             crop=[int(side * share) for side in start.size],
             optimizer=updated(self.training.optimizer, **optimizer),
         )
@@ -226,7 +226,7 @@ class AdaptConfig:
         has_labels = self.source is not None or self.footage.train_labels is not None
         if isinstance(self.teacher, FoundationOptions) and not (has_labels or any(street_classes(self.label_space))):
             raise UserError(
-                f"nothing in a street is called like one of the model's classes "
+                f"none of the model's classes has the name of a street class "
                 f"({', '.join(self.label_space.classes[:5])}), so nothing can teach it: give labeled images by "
                 "--source or --labels, or give the classes names such as 'road' by --classes"
             )

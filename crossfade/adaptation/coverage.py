@@ -17,7 +17,7 @@ import torch
 import torch.nn.functional as F
 from torch import Tensor
 
-SAMPLED = 4096
+SAMPLED_PATCHES = 4096
 """The number of patches, from all frames together, on which the coverage is estimated."""
 _TINY = 1e-6
 
@@ -42,7 +42,7 @@ class FramePatches:
 
 def most_covering(candidates: Sequence[FramePatches], count: int, labeled: Sequence[FramePatches] = ()) -> list[int]:
     """Return the positions of `count` candidates, the most useful first; `labeled` frames count as chosen already."""
-    generator, each = torch.Generator().manual_seed(0), max(SAMPLED // len(candidates), 1)
+    generator, each = torch.Generator().manual_seed(0), max(SAMPLED_PATCHES // len(candidates), 1)
     # Patches are drawn in proportion to their uncertainty, so all from one frame have the same weight.
     drawn = [frame.features[frame.uncertainty.multinomial(each, True, generator=generator)] for frame in candidates]
     weights = torch.stack([frame.uncertainty.mean() for frame in candidates]).repeat_interleave(each)

@@ -1,14 +1,14 @@
 """Estimate how long `crossfade adapt` will take, and announce each step with the time that is left for all of them.
 
 The estimate scales the work of each step by three short probes: a matrix product, a forward pass of the source model,
-and the decoding of a few frames. It does not include downloads, and it ignores that finished steps are skipped.
+and the decoding of a few frames. It does not include downloads. Steps that are up to date are not announced.
 """
 
 import logging
 import math
 import time
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from itertools import islice
 from typing import Self
 
@@ -26,8 +26,8 @@ from crossfade.teachers.precision import Precision
 _log = logging.getLogger(__name__)
 
 STEPS = {
-    "select": "select frames and estimate optical flow",
-    "teach": "fit the teacher",
+    "select": "select frames and prepare the source",
+    "teach": "fit the teacher and estimate optical flow",
     "label": "write pseudo-labels",
     "fit": "train the student",
     "compare": "compare the models and write the report",
@@ -36,9 +36,9 @@ TRANSFORMERS = {"dinov2-small": (12, 384), "dinov2-base": (12, 768), "dinov2-lar
 """The depth and the width of each encoder; any other is taken to be as large as dinov2-base."""
 SPEEDUP = {Precision(True, True): 2.5, Precision(False, True): 2.0, Precision(True, False): 1.5, Precision(): 1.0}
 """How many times as fast as in float32 the encoder is."""
-SECONDS_PER_TOWN, SECONDS_PER_FLOW, SECONDS_PER_REFINEMENT, SECONDS_FOR_HEAD = 0.35, 0.15, 0.3, 10.0
+SECONDS_PER_TOWN, SECONDS_PER_REFINEMENT, SECONDS_FOR_HEAD = 0.4, 0.2, 15.0
 """The work that no probe measures, on one core of a current CPU."""
-PASSES_PER_CROP, PASSES_PER_LABEL, PASSES_TO_COMPARE = 3.5, 3, 200
+PASSES_PER_CROP, PASSES_PER_LABEL, PASSES_TO_COMPARE = 3.0, 3, 130
 """Work in forward passes of the source model: training on a crop, refining a label, and the whole last step."""
 
 
@@ -47,6 +47,7 @@ class Forecast:
     """The expected seconds of each of `STEPS`."""
 
     seconds: Mapping[str, float]
+    announced: set[str] = field(default_factory=set)
 
     @classmethod
     def of(cls, config: AdaptConfig, start: Model, videos: Sequence[FrameSource], minutes: float, work: Work) -> Self:
@@ -60,19 +61,22 @@ class Forecast:
         encode = _encoder_seconds(teacher, device) if isinstance(teacher, FoundationOptions) else 0.0
         labeled = min(teacher.frames, kept)
         crops = 2 * training.batch * math.prod(training.crop or config.size) / math.prod(config.size)
-        prepare = (towns * SECONDS_PER_TOWN + kept * SECONDS_PER_FLOW) / max(work.workers, 1)
+        prepare = towns * SECONDS_PER_TOWN / max(work.workers, 1)
         return cls(
             {
                 "select": 2 * frames * _decoding_seconds(videos[0]) + prepare,  # each video is read twice
                 "teach": (labeled + vars(teacher).get("source_frames", 0)) * encode + SECONDS_FOR_HEAD,
                 "label": labeled * (PASSES_PER_LABEL * forward + SECONDS_PER_REFINEMENT),
                 "fit": min(60 * minutes, training.steps * crops * PASSES_PER_CROP * forward),
-                "compare": PASSES_TO_COMPARE * forward + 8 * encode,
+                "compare": PASSES_TO_COMPARE * forward,
             }
         )
 
     def announce(self, step: str) -> None:
-        """Say that a step begins, and how long it and all later ones will take."""
+        """Say once that a step begins, and how long it and all later ones will take."""
+        if step in self.announced:
+            return
+        self.announced.add(step)
         number = [*STEPS].index(step)
         left = 10 * math.ceil(sum(self.seconds[later] for later in [*STEPS][number:]) / 10)
         _log.warning(

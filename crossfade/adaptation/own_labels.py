@@ -24,7 +24,7 @@ from crossfade.evaluation.agreement import agreement, predictions_by_id
 from crossfade.io.files import write_png
 from crossfade.models.checkpoint_io import Model
 
-TRIED = 8
+CHECKED_LABELS = 8
 """Number of labels of each folder that are read."""
 
 
@@ -40,7 +40,7 @@ def check_labels(config: AdaptConfig, model: Model, sheet: Path) -> None:
     for option, (labels, table) in _given(config).items():
         with error_context(option):
             reader = LabelReader(labels, read_table(table))
-            examples = read_examples(labels, reader, TRIED)
+            examples = read_examples(labels, reader, CHECKED_LABELS)
             said = mapping_lines(examples, reader, space)
             found = agreement(predictions_by_id(model, examples), model, space, reader.labels, reader)
             is_assumed = table == OWN and not reader.exports

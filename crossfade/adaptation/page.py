@@ -16,7 +16,7 @@ from crossfade.adaptation.flicker import Flicker
 from crossfade.data.video.reader import FrameSource, open_frames
 from crossfade.data.video.writer import BROWSER_CODEC, VideoWriter
 from crossfade.inference.predict import FOLDER_RATE
-from crossfade.inference.stream import Prediction, segment
+from crossfade.inference.stream import Prediction, prefetched, segment
 from crossfade.io.files import atomic_path, write_png
 from crossfade.models.checkpoint_io import Model
 from crossfade.report.page import PictureRow, environment
@@ -24,7 +24,7 @@ from crossfade.report.tables import Cell, Column, Row, Table
 
 _log = logging.getLogger(__name__)
 
-FRAMES, SHOWN = 40, 4
+VIDEO_FRAMES, SHOWN_FRAMES = 40, 4
 """Number of frames of the before/after video, and of those that the page shows."""
 HIGHEST_RATE = 8.0
 """Frames per second of that video, at most, so that its frames last five seconds and are segmented quickly."""
@@ -66,7 +66,7 @@ def write_before_after(video: Path, before: Model, after: Model, out: Path, devi
     """Write the beginning of a video beside its segmentation before and after the adaptation."""
     counts = np.zeros((2, len(after.classes)), np.int64)
     rate = _shown_rate(open_frames(video, partly=True))
-    predictions = zip(*(_predictions(video, model, device) for model in (before, after)), strict=True)
+    predictions = zip(*(prefetched(_predictions(video, model, device), 1) for model in (before, after)), strict=True)
     differing: dict[int, tuple[float, PictureRow]] = {}
     flicker = Flicker()
     with VideoWriter(out, rate, BROWSER_CODEC) as writer:
@@ -76,7 +76,7 @@ def write_before_after(video: Path, before: Model, after: Model, out: Path, devi
             writer.add(visualization.strip([*panels.values()], [*panels], height=240))
             flicker.add(first.frame, (first.labels, second.labels))
             counts += [np.bincount(p.labels.ravel(), minlength=counts.shape[1]) for p in (first, second)]
-            share, part = float((first.labels != second.labels).mean()), k * SHOWN // FRAMES
+            share, part = float((first.labels != second.labels).mean()), k * SHOWN_FRAMES // VIDEO_FRAMES
             if share > differing.get(part, (0.0, None))[0]:
                 small = {name: visualization.fit(panel, 240) for name, panel in panels.items()}
                 differing[part] = share, PictureRow(f"{k / rate:.1f} s: {share:.0%} of the pixels differ", small)
@@ -93,7 +93,7 @@ def write_before_after(video: Path, before: Model, after: Model, out: Path, devi
 def _predictions(video: Path, model: Model, device: str | None) -> Iterator[Prediction]:
     """Segment the beginning of a video."""
     source = open_frames(video, partly=True)
-    return segment(model, (frame for _, _, frame in islice(source.sampled(_shown_rate(source)), FRAMES)), device)
+    return segment(model, (frame for _, _, frame in islice(source.sampled(_shown_rate(source)), VIDEO_FRAMES)), device)
 
 
 def _shown_rate(source: FrameSource) -> float:
@@ -101,12 +101,12 @@ def _shown_rate(source: FrameSource) -> float:
     return FOLDER_RATE if source.rate is None else min(source.rate, HIGHEST_RATE)
 
 
-def taught_by(summary: Mapping[str, Any], config: AdaptConfig) -> str:
+def describe_teacher(summary: Mapping[str, Any], config: AdaptConfig) -> str:
     """Say what the student has learned from; `summary` is that of `label_target`."""
     teacher, unknown = summary["teacher"] or "The source model itself", summary["unknown"]
     sentences = [f"{teacher} has labeled {summary['frames']} frames"]
     sentences[0] += (
-        f", and optical flow has carried the labels to {summary['propagated']} more." if summary["propagated"] else "."
+        f", and optical flow has warped the labels onto {summary['propagated']} more." if summary["propagated"] else "."
     )
     if unknown:
         sentences.append(f"It does not know {', '.join(unknown)}, which the source model has labeled.")

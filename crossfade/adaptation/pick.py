@@ -37,13 +37,13 @@ from crossfade.teachers.base import TeacherContext
 from crossfade.teachers.label import read_pseudo_labels
 from crossfade.teachers.model import ModelTeacher
 from crossfade.teachers.select import varied_frames
-from crossfade.teachers.teach import ALONE, load_fitted
+from crossfade.teachers.teach import SOURCE_MODEL_AVERAGING, load_fitted
 
-CANDIDATES = 120
+MAX_CANDIDATES = 120
 """At most this many of the teacher's frames are compared, which bounds time and memory."""
 GRID = (30, 40)
 """Rows and columns of patches for a teacher that has no features."""
-CHANGED = 10.0
+MAX_GRAY_DIFFERENCE = 10.0
 """Mean difference, in gray levels, from which a frame of a video is not the one that the adaptation kept."""
 
 
@@ -136,7 +136,7 @@ class _Adaptation:
         context = TeacherContext(space, Path(), work / "cache", choose_device(device))
         # If no teacher could be downloaded, the model has labeled the frames itself.
         self._teacher = load_fitted(work / "teacher", context) or ModelTeacher(
-            load_named_model(str(result)).network.to(context.device), ALONE
+            load_named_model(str(result)).network.to(context.device), SOURCE_MODEL_AVERAGING
         )
 
     def choose(self, count: int) -> list[Place]:
@@ -149,7 +149,7 @@ class _Adaptation:
             raise UserError(f"{count} frames cannot be picked: the adaptation trained on {available} unlabeled ones")
         names = {clip.name for clip in free}
         places = [place for place in varied_frames(self.target, self._seen) if place[0].name in names]
-        places = spread_evenly(places, CANDIDATES)
+        places = spread_evenly(places, MAX_CANDIDATES)
         if len(places) < 2 * count:
             places = spread_evenly([(clip, k) for clip in free for k in range(len(clip.frames))], 2 * count)
         patches = []
@@ -189,7 +189,7 @@ class _Adaptation:
 
     def _shows(self, place: Place, image: NDArray[np.uint8]) -> bool:
         kept, read = (resize_frame(each, GRID).astype(float) for each in (self.target.image(*place), image))
-        return bool(np.abs(kept - read).mean() < CHANGED)
+        return bool(np.abs(kept - read).mean() < MAX_GRAY_DIFFERENCE)
 
     @torch.no_grad()
     def _patches(self, place: Place) -> FramePatches:

@@ -67,8 +67,8 @@ class Findings(Section):
         """List each measure that is known with its two values in percent."""
         measures = {
             "agreement with the teacher": self.agreement,
-            "the same in dusk and glare": self.other_light,
-            "score on the source": self.source,
+            "agreement in dusk and glare": self.other_light,
+            "mIoU on the source": self.source,
             "flicker": self.flicker,
         }
         for each in self.shrunk:
@@ -126,8 +126,8 @@ class Report(Section):
                 f"The two models differ in {findings.changed:.1%} of the pixels of {findings.frames} held-out frames. "
                 "Agreement is the mean IoU with the teacher's predictions for these frames. It shows what the student "
                 "has learned, and not whether the teacher is right.",
-                "Dusk and glare are simulated by changing the colors of the same frames. The score on the source is "
-                "the mean IoU on a few labeled source frames, which training may have seen.",
+                "Dusk and glare are simulated by changing the colors of the same frames. The mIoU on the source is "
+                "that of a few labeled source frames, which training may have seen.",
                 "Flicker is the share of the pixels that change their class between two frames of the video below.",
                 "The table lists the area of each class that has lost more than half of it."
                 if findings.shrunk

@@ -7,7 +7,7 @@ interrupted adaptation resumes where it stopped.
 import copy
 import logging
 import shutil
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any, final
@@ -16,7 +16,7 @@ from safetensors.torch import load_file, save_file
 
 from crossfade.adaptation.config import PAIR, RECIPE, AdaptConfig
 from crossfade.data.checks import count_classes
-from crossfade.data.dataset import STRETCHED, Domain, stretch
+from crossfade.data.dataset import STRETCHED, Domain, Place, stretch
 from crossfade.data.estimate_optical_flow import estimate_data_set
 from crossfade.data.manifest import Manifest
 from crossfade.data.manifest_io import read_about
@@ -33,7 +33,9 @@ from crossfade.models.weight_files import module_hash
 from crossfade.teachers import TEACHERS
 from crossfade.teachers.base import LabeledPoint, TeacherContext
 from crossfade.teachers.label import read_pseudo_labels
+from crossfade.teachers.select import varied_frames
 from crossfade.teachers.teach import LABELS, discard_stand_in, fit_teacher, fitted_version, label_target
+from crossfade.threads import in_background
 from crossfade.tracking.base import NoTracker
 from crossfade.tracking.mlflow import tracked_run
 from crossfade.training.config import Runtime
@@ -43,18 +45,24 @@ from crossfade.versions import TRAINED_BY, options_of, up_to_date
 
 _log = logging.getLogger(__name__)
 
-FEWEST, TIMED = 20, 8
+MIN_STEPS, TIMED_STEPS = 20, 8
 """The number of steps below which a training hardly changes the model, and the number of steps that are timed."""
 
 
 @dataclass(frozen=True)
 class Work:
-    """Where and how the steps run: their folder, the seed, the device, and the processes that render and read data."""
+    """Where and how the steps run.
+
+    Attributes:
+        workers: processes that render and read data.
+        announce: is called with the name of a step (see `Forecast`) when that step has work to do.
+    """
 
     folder: Path
     seed: int
     runtime: Runtime
     workers: int = 1
+    announce: Callable[[str], None] = lambda step: None
 
     def context(self, config: AdaptConfig) -> TeacherContext:
         """Build the teacher's context from these settings."""
@@ -71,12 +79,14 @@ class Frames:
         target: the clips that are trained on, without labels.
         labeled_target: the same with the labels that the user gave, if there are any.
         held_out: the last clips, which no training sees.
+        chosen: the frames of `target` that the teacher labels.
     """
 
     source: Domain | None
     target: Domain
     labeled_target: Domain | None
     held_out: Domain
+    chosen: Sequence[Place]
 
     @property
     def hashes(self) -> list[str]:
@@ -94,19 +104,19 @@ class PseudoLabels:
 
 
 def select_frames(config: AdaptConfig, work: Work) -> Frames:
-    """Keep clips of the videos, estimate their optical flow, and render or index the source.
+    """Keep clips of the videos, choose the frames to pseudo-label, and render or index the source.
 
     Raises:
         UserError: a video or a label cannot be read, or there is too little footage.
     """
-    footage, flow = _prepared(config.footage, work.folder / "footage", work), work.folder / "optical_flow"
+    footage, flow = _prepare_data_set(config.footage, work.folder / "footage", work), work.folder / "optical_flow"
     clips = Domain(footage, flow, config.label_space, config.size, ("train",))
     has_labels = config.footage.train_labels is not None
     if has_labels and not count_classes(footage, clips.splits, config.label_space).any():
         raise UserError("no pixel in the folder of --labels has a class of the model: save PNGs of its class ids")
     source = None
     if config.source is not None:
-        manifest = _prepared(config.source, work.folder / "source", work)
+        manifest = _prepare_data_set(config.source, work.folder / "source", work)
         source = Domain(manifest, None, config.label_space, config.size, ("train",))
         if not count_classes(manifest, source.splits, config.label_space).any():
             raise UserError(
@@ -116,13 +126,16 @@ def select_frames(config: AdaptConfig, work: Work) -> Frames:
             _log.warning("the source is stretched %.1f times to the videos' aspect ratio: crop it to theirs", factor)
         if config.past and all(len(video.frames) == 1 for video in source.videos):
             raise UserError("the model reads several frames, and --source has single images: give it frames of videos")
-    estimate_data_set(footage, config.optical_flow, flow, work.workers)
     target = replace(clips, manifest=footage.with_labels_of(()))
-    return Frames(source, target, clips if has_labels else None, replace(target, splits=("val",)))
+    chosen = varied_frames(target, config.teacher.frames)
+    return Frames(source, target, clips if has_labels else None, replace(target, splits=("val",)), chosen)
 
 
 def teach(frames: Frames, config: AdaptConfig, work: Work, points: Sequence[LabeledPoint] = ()) -> Path:
-    """Fit the teacher to the source, the target and any labeled points of it, and return its folder."""
+    """Fit the teacher to the source, the target and any labeled points of it, and return its folder.
+
+    The optical flow that the later steps need is estimated meanwhile, so the teacher gets the domains without it.
+    """
     folder, teacher = work.folder / "teacher", config.teacher
     version = TEACHERS[teacher.kind].version(teacher, Path())
     inputs = _inputs(frames, config, work) | {"teacher": options_of(teacher), "version": version}
@@ -130,13 +143,17 @@ def teach(frames: Frames, config: AdaptConfig, work: Work, points: Sequence[Labe
         inputs["points"] = [[point.place[0].name, point.place[1], point.x, point.y, point.label] for point in points]
 
     def fit() -> None:
+        work.announce("teach")
         tags, parameters = {"stage": "teach", "seed": work.seed}, {"teacher": inputs["teacher"]}
         with tracked_run(PAIR, f"teach {teacher.title} seed-{work.seed}", work.runtime.track, tags, parameters) as run:
-            domains = frames.source, frames.target, frames.labeled_target
-            fit_teacher(teacher, *domains, work.context(config), folder, work.seed, run.tracker.metrics, points)
+            target, few = replace(frames.target, optical_flow=None), frames.labeled_target
+            domains = frames.source, target, few and replace(few, optical_flow=None)
+            context, log = work.context(config), run.tracker.metrics
+            fit_teacher(teacher, *domains, context, folder, work.seed, log, points, frames.chosen)
 
     discard_stand_in(folder, teacher)
-    make_once(folder, inputs, fit)
+    with in_background([lambda: _estimate_optical_flow(frames, config, work)]):
+        make_once(folder, inputs, fit)
     return folder
 
 
@@ -145,8 +162,12 @@ def label(teacher: Path, start: Model, frames: Frames, config: AdaptConfig, work
     folder, context = work.folder / "labels", work.context(config)
     inputs = {"teacher": inputs_of(teacher), "fitted": fitted_version(teacher), "start": module_hash(start.network)}
     inputs["network"] = options_of(start.config)  # which has the colors that a model of another library expects
-    options, network = config.teacher, start.network
-    make_once(folder, inputs, lambda: label_target(options, teacher, network, frames.target, context, folder))
+
+    def write() -> None:
+        work.announce("label")
+        label_target(config.teacher, teacher, start.network, frames.target, context, folder, frames.chosen)
+
+    make_once(folder, inputs, write)
     return PseudoLabels(read_pseudo_labels(frames.target, folder), folder, read_json(folder / LABELS))
 
 
@@ -158,14 +179,15 @@ def steps_within(
     inputs = _student_inputs(labels, config) | {"minutes": minutes}
     if note.is_file() and up_to_date((known := read_json(note))["inputs"], inputs):
         return int(known["steps"])
+    work.announce("fit")
     pace, runtime = _Pace(), replace(work.runtime, title="timing", log_every=1, figure_every=0)
-    Trainer(config.with_steps(TIMED).training, runtime, pace).fit(*_student(start, frames, labels, config))
+    Trainer(config.with_steps(TIMED_STEPS).training, runtime, pace).fit(*_build_student(start, frames, labels, config))
     fitting = int(60 * minutes / pace.seconds_per_step)
     steps = max(1, min(config.training.steps, fitting))
-    if fitting < FEWEST:
+    if fitting < MIN_STEPS:
         _log.warning(
             "%d training steps fit into %g min, and fewer than %d hardly change the model: allow %.1f min or more",
-            steps, minutes, FEWEST, FEWEST * pace.seconds_per_step / 60,
+            steps, minutes, MIN_STEPS, MIN_STEPS * pace.seconds_per_step / 60,
         )  # fmt: skip
     elif steps < config.training.steps:
         _log.warning(
@@ -183,7 +205,8 @@ def fit_student(start: Model, frames: Frames, labels: PseudoLabels, config: Adap
     folder, inputs = work.folder / "student", _student_inputs(labels, config)
 
     def fit() -> None:
-        method, domains = _student(start, frames, labels, config)
+        work.announce("fit")
+        method, domains = _build_student(start, frames, labels, config)
         tags = {"stage": "adapt", "recipe": RECIPE, "seed": work.seed}
         parameters = {key: inputs[key] for key in ("method", "training")}
         with tracked_run(PAIR, f"{RECIPE} seed-{work.seed}", work.runtime.track, tags, parameters) as run:
@@ -201,12 +224,30 @@ def fit_student(start: Model, frames: Frames, labels: PseudoLabels, config: Adap
     return student.eval()
 
 
-def _prepared(config: Any, folder: Path, work: Work) -> Manifest:
+def _prepare_data_set(config: Any, folder: Path, work: Work) -> Manifest:
     """Render or index a data set, unless its options and the user's files are those of the last time."""
     files = [list(state[:3]) for state in input_states(config)]
     inputs = {"options": options_of(config), "files": files, "version": data_set_spec(vars(config)).version}
-    make_once(folder, inputs, lambda: prepare_data_set(config, folder, work.workers))
+
+    def prepare() -> None:
+        work.announce("select")
+        prepare_data_set(config, folder, work.workers)
+
+    make_once(folder, inputs, prepare)
     return Manifest.load(folder)
+
+
+def _estimate_optical_flow(frames: Frames, config: AdaptConfig, work: Work) -> None:
+    """Estimate the optical flow of the clips that get labels, or of all for a model that takes several frames."""
+    clips, chosen = frames.labeled_target or frames.target, {clip.name for clip, _ in frames.chosen}
+    needed = tuple(
+        clip
+        for clip in clips.manifest.videos
+        if config.past or clip.name in chosen or any(frame.label for frame in clip.frames)
+    )
+    assert clips.optical_flow is not None
+    manifest, workers = replace(clips.manifest, videos=needed), work.workers // 2  # the teacher needs cores too
+    estimate_data_set(manifest, config.optical_flow, clips.optical_flow, workers, progress=False)
 
 
 def _inputs(frames: Frames, config: AdaptConfig, work: Work) -> dict[str, Any]:
@@ -226,7 +267,7 @@ def _student_inputs(labels: PseudoLabels, config: AdaptConfig) -> dict[str, Any]
     return {"labels": inputs_of(labels.folder), "method": method, "training": training, "code": TRAINED_BY}
 
 
-def _student(start: Model, frames: Frames, labels: PseudoLabels, config: AdaptConfig) -> tuple[Method, Domains]:
+def _build_student(start: Model, frames: Frames, labels: PseudoLabels, config: AdaptConfig) -> tuple[Method, Domains]:
     """Build the method around a copy of the source model, and the domains that it trains on."""
     network = copy.deepcopy(start.network).train()
     method = build_method(config.method, network, config.label_space.classes)

@@ -30,18 +30,18 @@ from crossfade.review.estimate import Estimate
 
 _log = logging.getLogger(__name__)
 
-THIRD_MODEL = "street-dinov2"
+REFERENCE_MODEL = "street-dinov2"
 """The larger model whose predictions for the target both models are compared with."""
-THIRD_HEIGHT = 480
+REFERENCE_HEIGHT = 480
 """The height in pixels at which it reads frames."""
-COMPARED = 24
+MAX_COMPARED_FRAMES = 24
 """The largest number of frames of each domain."""
 BATCH, BATCH_PIXELS = 8, 8 * 384 * 512
 """The largest number of frames, and of their pixels, in a forward pass."""
-WATCHED = 0.005
+MIN_CLASS_SHARE = 0.005
 """The share of the source model's pixels from which on a class counts in `evidence`."""
 
-CLEAR = 0.5
+MIN_GAIN = 0.5
 """The smallest change of a label-free score, in percentage points, that counts as a difference."""
 UNKNOWN = 100.0
 """The margin of a verdict that is not checked: it allows any gain."""
@@ -77,7 +77,7 @@ class ComparisonFrames:
         return ComparisonFrames(target, source, resized_labels(self.labels, size), reference)
 
     @torch.inference_mode()
-    def seen_by(self, network: VideoNetwork, start: VideoNetwork | None = None, height: int = THIRD_HEIGHT) -> Self:
+    def seen_by(self, network: VideoNetwork, start: VideoNetwork | None = None, height: int = REFERENCE_HEIGHT) -> Self:
         """Add a third model's predictions for the target frames as the reference.
 
         Args:
@@ -113,7 +113,7 @@ def comparison_frames(
     """
     if pair.source is None:
         raise UserError(f"the pair {pair.name} has no labeled source, without which two models cannot be compared")
-    source, target, count = pair.source, pair.target, COMPARED
+    source, target, count = pair.source, pair.target, MAX_COMPARED_FRAMES
     labeled, unlabeled = ClipDataset(source, labels=True), ClipDataset(target)
     clips = [labeled[k] for k in spread_evenly(range(len(labeled)), count)]
     images = torch.cat([unlabeled[k].now for k in spread_evenly(range(len(unlabeled)), count)])
@@ -123,11 +123,11 @@ def comparison_frames(
     if not reference:
         return frames
     try:
-        network = with_classes(load_model(model_path(THIRD_MODEL)), target.label_space, partly=True)
+        network = with_classes(load_model(model_path(REFERENCE_MODEL)), target.label_space, partly=True)
     except UserError as error:
-        _log.warning("models are compared without '%s', because %s", THIRD_MODEL, error)
+        _log.warning("models are compared without '%s', because %s", REFERENCE_MODEL, error)
         return frames
-    return frames.seen_by(network.to(device), start=start, height=THIRD_HEIGHT)
+    return frames.seen_by(network.to(device), start=start, height=REFERENCE_HEIGHT)
 
 
 @dataclass(frozen=True)
@@ -163,7 +163,7 @@ def evidence(before: View, after: View) -> dict[str, float]:
         frames in the colors of the target. "reference", where a third model has labeled the frames: mIoU against these
         labels, over the classes that both it and the start model see, if there are any.
     """
-    seen = before.shares > WATCHED
+    seen = before.shares > MIN_CLASS_SHARE
     kept = (after.shares[seen] / before.shares[seen]).clamp(max=1)
     found = {
         "change": float((resized_labels(before.labels, after.labels.shape[-2:]) != after.labels).float().mean()),
@@ -221,7 +221,7 @@ def _segmented(network: VideoNetwork, frames: Tensor, size: tuple[int, int]) -> 
 def _disputed(matrix: ConfusionMatrix) -> list[int]:
     """List the classes that at most one of two models predicts, where neither is known to be right."""
     shares = torch.minimum(matrix.counts.sum(0), matrix.counts.sum(1)) / matrix.pixels
-    return [k for k, share in enumerate(shares.tolist()) if share <= WATCHED]
+    return [k for k, share in enumerate(shares.tolist()) if share <= MIN_CLASS_SHARE]
 
 
 @dataclass(frozen=True)
@@ -251,7 +251,7 @@ class Verdict:
     def without_labels(cls, change: float, reasons: tuple[str, ...]) -> Self:
         """Build the verdict that the change of a label-free score gives, in percentage points."""
         change = change if math.isfinite(change) else 0.0
-        answer: Answer = "better" if change > CLEAR else "worse" if change < -CLEAR else "no clear difference"
+        answer: Answer = "better" if change > MIN_GAIN else "worse" if change < -MIN_GAIN else "no clear difference"
         return cls(answer, change, UNKNOWN, reasons)
 
     @property

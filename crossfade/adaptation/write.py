@@ -18,7 +18,7 @@ from crossfade.models.own import CONFIG, NOTES, PREPROCESSING_FILES, SETTINGS, s
 from crossfade.tracking.provenance import read_run, write_run
 from crossfade.versions import options_of
 
-EARLIER = (DESCRIPTION, CARD, CONFIG, SETTINGS, *PREPROCESSING_FILES, "run.json")
+STALE_FILES = (DESCRIPTION, CARD, CONFIG, SETTINGS, *PREPROCESSING_FILES, "run.json")
 """Files of an earlier result that one in another format would not replace."""
 MODELS = "models"
 """The subfolder of a result that holds both models, each in the folder of its `Choice`."""
@@ -56,14 +56,14 @@ def put_in_use(out: Path, which: Choice) -> None:
     files = sorted(file for file in model_folder(out, which).glob("[!.]*") if file.is_file())
     if not files:
         raise UserError(f"{model_folder(out, which)} is missing or empty: repeat crossfade adapt to write it")
-    for name in EARLIER:
+    for name in STALE_FILES:
         (out / name).unlink(missing_ok=True)
     for file in sorted(files, key=lambda file: file.name in (DESCRIPTION, CONFIG)):  # these mark a complete model
         with atomic_path(out / file.name) as copy:
             shutil.copyfile(file, copy)
 
 
-def described(
+def describe_adapted(
     start: Model, videos: Sequence[Path], labels: PseudoLabels, config: AdaptConfig, work: Work
 ) -> dict[str, Any]:
     """Describe an adapted model by the description of its source model and the facts of the adaptation."""

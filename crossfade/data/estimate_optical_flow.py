@@ -76,13 +76,19 @@ class _Job:
 
 
 def estimate_data_set(
-    manifest: Manifest, config: OpticalFlowConfig, folder: Path, workers: int = 1, device: str = "cpu"
+    manifest: Manifest,
+    config: OpticalFlowConfig,
+    folder: Path,
+    workers: int = 1,
+    device: str = "cpu",
+    progress: bool = True,
 ) -> None:
     """Write `folder`/<split>/<video>.optical_flow for every video, and `folder`/index.json.
 
     The index is {data_set, estimator, parameters, spans, videos: {"split/video": {file, sha256, pairs}}}. Existing
     archives are kept if they were made from the same frames with the same parameters, so that an interrupted call
     continues where it stopped. The number of processes, `workers`, changes no result; only one uses a GPU as `device`.
+    `progress` draws a progress bar.
 
     Raises a UserError if a frame cannot be read or differs in size from its video, exact optical flow is configured but
     the data set has none, optical flow is too large to be stored, or the estimator's weights are missing.
@@ -107,7 +113,8 @@ def estimate_data_set(
     if missing:
         if config.estimator not in ARCHIVE_FILLERS:
             build_estimator(config, device)  # raises an error for missing weights before any work
-        with ProgressBar(f"optical flow of {manifest.data_set}", len(jobs), completed=len(jobs) - len(missing)) as bar:
+        title, done = f"optical flow of {manifest.data_set}", len(jobs) - len(missing)
+        with ProgressBar(title, len(jobs), completed=done, shown=progress) as bar:
             for _ in _run(missing, workers):
                 bar.advance()
     made = {f"{job.video.split}/{job.video.name}": job for job in jobs}

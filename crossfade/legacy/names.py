@@ -27,6 +27,9 @@ def _is_not(name: str, *kinds: type) -> Callable[[Mapping[str, Any]], bool]:
 
 
 _RENAMED_CONSTANTS = {
+    "adaptation.verdict:CLEAR": "MIN_GAIN",
+    "adaptation.verdict:COMPARED": "MAX_COMPARED_FRAMES",
+    "adaptation.verdict:WATCHED": "MIN_CLASS_SHARE",
     "config.copies:IN_ROOT": "PATH_KEYS_WITH_ROOT",
     "config.copies:OTHERS": "PATH_KEYS_WITHOUT_ROOT",
     "config.experiments:FORMER": "EARLIER_HASHES",

@@ -16,6 +16,8 @@ TOLERANCE = 0.15
 """Difference in color at which a neighbor counts 1 / e, in standard deviations of all neighbors."""
 NOISE = 1e-3
 """Difference in color that is tolerated even where all neighbors are alike."""
+STRIP_ROWS = 32
+"""Rows that a CPU averages at a time, so that they stay in its cache."""
 
 
 def snapped_to_edges(probabilities: Tensor, frame: Tensor, rounds: int) -> Tensor:
@@ -25,10 +27,12 @@ def snapped_to_edges(probabilities: Tensor, frame: Tensor, rounds: int) -> Tenso
     variance = sum(((color - mean).square() for color in colors), torch.zeros_like(frame)) / len(colors)
     tolerated = NOISE + TOLERANCE * variance.sqrt()
     weights = torch.stack([-((color - frame).abs() / tolerated).mean(0) for color in colors]).softmax(0)
+    height = STRIP_ROWS if frame.is_cpu else frame.shape[1]
+    strips = [slice(top, top + height) for top in range(0, frame.shape[1], height)]
     for _ in range(rounds):
         total = probabilities.new_zeros(probabilities.shape)
-        for weight, neighbor in zip(weights, _neighbors(probabilities), strict=True):
-            total.addcmul_(weight, neighbor)
+        for rows, (weight, neighbor) in product(strips, zip(weights, _neighbors(probabilities), strict=True)):
+            total[:, rows].addcmul_(weight[rows], neighbor[:, rows])
         probabilities = total
     return probabilities
 

@@ -33,9 +33,10 @@ from crossfade.progress import ProgressBar
 from crossfade.teachers.base import Log, Teacher, TeacherContext, TeacherData
 from crossfade.teachers.config import TeacherOptions
 from crossfade.teachers.features import FeatureCache
-from crossfade.teachers.head import POOL, HeadConfig, Patches, self_train, supervise
+from crossfade.teachers.head import MAX_PATCHES, HeadConfig, Patches, self_train, supervise
 from crossfade.teachers.precision import Precision
 from crossfade.teachers.select import varied_frames
+from crossfade.threads import parallel_map
 
 ENCODERS = {f"dinov2-{size}": f"vit_{size}_patch14_dinov2" for size in ("small", "base", "large")}
 """Short names of encoders, and their names in timm."""
@@ -109,7 +110,7 @@ class FoundationTeacher(Teacher):
         space, street = context.label_space, street_classes(context.label_space)
         shipped = HEADS.get(config.encoder) if config.street_head and config.pretrained and any(street) else None
         own = _labeled_frames(data.source, config.source_frames, street)
-        given = _labeled_frames(data.labeled_target, POOL, street)
+        given = _labeled_frames(data.labeled_target, MAX_PATCHES, street)
         shown = _classes_in(data.source, own) | _classes_in(data.labeled_target, given)
         has_towns = config.towns > 0 and any(street)
         if not (shown or shipped or has_towns):
@@ -162,11 +163,12 @@ class FoundationTeacher(Teacher):
     def _patches(self, domain: Domain, places: Sequence[Place], name: str) -> Patches:
         """Collect the patches of some frames of a domain, with their labels where there are any."""
         domain, parts = self._fitted(domain), []
+        encoded = parallel_map(lambda place: self.features.of(domain.image(*place)), places, self.device)
         with ProgressBar(f"teacher: features of the {name}", len(places)) as bar:
-            for video, k in places:
+            for (video, k), features in zip(places, encoded, strict=True):
                 labels = None if video.frames[k].label is None else domain.label_of(video, k)
-                most = max(1, (POOL if labels is not None else POOL // 4) // len(places))
-                parts.append(Patches.of_frame(self.features.of(domain.image(video, k)), labels, most))
+                most = max(1, (MAX_PATCHES if labels is not None else MAX_PATCHES // 4) // len(places))
+                parts.append(Patches.of_frame(features, labels, most))
                 bar.advance()
         return Patches.joined(parts)
 
@@ -177,7 +179,7 @@ def _labeled_frames(domain: Domain | None, count: int, street: Sequence[tuple[in
         return []
     chosen = varied_frames(domain, count, labeled=True)
     missing = {k for k, parts in enumerate(street) if not parts} - _classes_in(domain, chosen)
-    for place in varied_frames(domain, POOL, labeled=True) if missing else ():
+    for place in varied_frames(domain, MAX_PATCHES, labeled=True) if missing else ():
         if missing and (found := missing & _classes_in(domain, [place])):
             chosen.append(place)
             missing -= found

@@ -22,15 +22,15 @@ from crossfade.models.frame.base import FrameModel, FrameOutput
 from crossfade.teachers.base import Log
 from crossfade.validation import Section
 
-POOL = 48_000
+MAX_PATCHES = 48_000
 """The largest number of patches of a domain that are kept in memory: 300 MB with DINOv2-base."""
-GROUPS = 8
+DROPOUT_GROUPS = 8
 """A batch is divided into so many groups of patches, in each of which dropout removes other channels."""
-ROUNDS = 2
+LABELING_ROUNDS = 2
 """How often the head labels the target's patches during self-training."""
-CONFIDENT = 0.9
+CONFIDENCE_THRESHOLD = 0.9
 """Probability above which a pseudo-label is kept, even if it is among the less confident half of its class."""
-WARMUP, LOGGED = 10, 10
+WARMUP_STEPS, LOG_INTERVAL = 10, 10
 """Steps of the linear warm-up, and between two entries of the log."""
 
 
@@ -51,7 +51,7 @@ class HeadConfig(Section):
 
     source_steps: NonNegativeInt = 300
     target_steps: NonNegativeInt = 100
-    batch: PositiveInt = Field(default=256, multiple_of=GROUPS)
+    batch: PositiveInt = Field(default=256, multiple_of=DROPOUT_GROUPS)
     lr: PositiveFloat = 1e-3
     target_lr: PositiveFloat = 3e-4
     class_balance: float = Field(default=0.3, ge=0.0, le=1.0)
@@ -115,7 +115,7 @@ def supervise(model: FrameModel, labeled: Sequence[Patches], config: HeadConfig,
     weights = [patches.weights(config.class_balance) for patches in labeled]
     optimizer = _optimizer(model)
     for step in range(config.source_steps):
-        batch = Patches.joined([_drawn(*both, config) for both in zip(labeled, weights, strict=True)])
+        batch = Patches.joined([_sample(*both, config) for both in zip(labeled, weights, strict=True)])
         terms = {"source": _loss(model, batch)[0]}
         _update(optimizer, terms, config.lr, step, config.source_steps)
         _report(terms, step + 1, log)
@@ -134,15 +134,15 @@ def self_train(
     labeled = {name: Patches.joined(parts) for name, parts in known.items() if parts and factors[name] > 0}
     weights = {name: patches.weights(config.class_balance) for name, patches in labeled.items()}
     for step in range(steps):
-        if step % -(-steps // ROUNDS) == 0:
-            labeled["target"] = _pseudo_labeled(model, target)
+        if step % -(-steps // LABELING_ROUNDS) == 0:
+            labeled["target"] = _pseudo_label(model, target)
             weights["target"] = labeled["target"].weights(config.class_balance)
             model.train()
             for layer in batch_norms(model):
                 layer.eval()
         terms, centroids = {}, {}
         for name, patches in labeled.items():
-            loss, logits, labels = _loss(model, _drawn(patches, weights[name], config))
+            loss, logits, labels = _loss(model, _sample(patches, weights[name], config))
             terms[name] = factors[name] * loss
             centroids[name] = class_centroids(logits, labels, model.num_classes) if config.alignment else None
         if (ours := centroids.get("source")) and (theirs := centroids["target"]):
@@ -154,23 +154,23 @@ def self_train(
 
 
 @torch.no_grad()
-def _pseudo_labeled(model: FrameModel, target: Patches) -> Patches:
+def _pseudo_label(model: FrameModel, target: Patches) -> Patches:
     """Pseudo-label patches, keeping labels that are confident or in the more confident half of their class."""
     model.eval()
-    parts = [_decoded(model, part, 1).logits[0].softmax(0).max(0) for part in target.features.split(2048)]
+    parts = [_decode(model, part, 1).logits[0].softmax(0).max(0) for part in target.features.split(2048)]
     confidence, labels = (torch.cat(maps).cpu().view(-1, 2, 2) for maps in zip(*parts, strict=True))
     for k in labels.unique().tolist():
         own = labels == k
-        labels[own & (confidence < confidence[own].median().clamp(max=CONFIDENT))] = IGNORE
+        labels[own & (confidence < confidence[own].median().clamp(max=CONFIDENCE_THRESHOLD))] = IGNORE
     return Patches(target.features, labels)
 
 
-def _drawn(patches: Patches, weights: Tensor, config: HeadConfig) -> Patches:
+def _sample(patches: Patches, weights: Tensor, config: HeadConfig) -> Patches:
     """Sample a batch of patches with these weights."""
     return patches.at(torch.multinomial(weights, config.batch, replacement=True))
 
 
-def _decoded(model: FrameModel, features: Tensor, groups: int) -> FrameOutput:
+def _decode(model: FrameModel, features: Tensor, groups: int) -> FrameOutput:
     """Run the head on patches (N, C), arranged as `groups` frames that are one patch wide."""
     (stride,) = model.channels
     frames = features.to(next(model.parameters()).device).float().view(groups, -1, 1, features.shape[1])
@@ -179,8 +179,8 @@ def _decoded(model: FrameModel, features: Tensor, groups: int) -> FrameOutput:
 
 def _loss(model: FrameModel, batch: Patches) -> tuple[Tensor, Tensor, Tensor]:
     """Return the cross-entropy of a batch, and the logits and labels that it is computed from."""
-    logits = _decoded(model, batch.features, GROUPS).logits
-    labels = batch.labels.view(GROUPS, -1, 2).to(logits.device)
+    logits = _decode(model, batch.features, DROPOUT_GROUPS).logits
+    labels = batch.labels.view(DROPOUT_GROUPS, -1, 2).to(logits.device)
     return cross_entropy(logits, labels), logits, labels
 
 
@@ -191,12 +191,12 @@ def _optimizer(model: FrameModel) -> torch.optim.Optimizer:
 def _update(optimizer: torch.optim.Optimizer, terms: dict[str, Tensor], lr: float, step: int, total: int) -> None:
     """Take one step of the optimizer, whose learning rate rises during the warm-up and then falls linearly."""
     for group in optimizer.param_groups:
-        group["lr"] = lr * min(1.0, (step + 1) / WARMUP) * (1 - step / total)
+        group["lr"] = lr * min(1.0, (step + 1) / WARMUP_STEPS) * (1 - step / total)
     optimizer.zero_grad()
     torch.stack([*terms.values()]).sum().backward()
     optimizer.step()
 
 
 def _report(terms: dict[str, Tensor], done: int, log: Log) -> None:
-    if done % LOGGED == 0:
+    if done % LOG_INTERVAL == 0:
         log({f"loss/{name}": float(term.detach()) for name, term in terms.items()}, done)

@@ -22,8 +22,9 @@ from crossfade.teachers.base import Teacher
 from crossfade.teachers.config import RefinementConfig
 from crossfade.teachers.images import with_label_images
 from crossfade.teachers.refine import Refiner
+from crossfade.threads import parallel_map
 
-TRACKED = 0.7
+MIN_TRACKED_SHARE = 0.7
 """Share of a frame's pixels that optical flow has to reach. With less, frames are too far apart for it to be right."""
 
 
@@ -49,9 +50,10 @@ def write_pseudo_labels(
     missing = {image: place for image, place in wanted.items() if not files[image].is_file()}
     if missing:
         refiner = Refiner(teacher, start, domain, places, config)
+        refined = parallel_map(refiner.labels, [*missing.values()], next(start.parameters()).device)
         with ProgressBar(title, len(wanted), completed=len(wanted) - len(missing), shown=bool(title)) as bar:
-            for image, place in missing.items():
-                _write(files[image], refiner.labels(place), domain, place[0])
+            for (image, (video, _)), labels in zip(missing.items(), refined, strict=True):
+                _write(files[image], labels, domain, video)
                 bar.advance()
     return with_label_images(domain, {image: files[image] for image in wanted}, domain.label_space.name)
 
@@ -89,7 +91,7 @@ def _warped(domain: Domain, video: Video, reach: int) -> Iterator[tuple[int, NDA
                 if (k, k - step) not in archive.pairs or keys[int(np.abs(np.subtract(keys, k)).argmin())] != key:
                     break
                 labels = warp_labels(labels, archive.read_tensors(k, k - step, domain.size), IGNORE)
-                if (labels != IGNORE).float().mean() < TRACKED:
+                if (labels != IGNORE).float().mean() < MIN_TRACKED_SHARE:
                     break
                 yield k, labels[0].to(torch.uint8).numpy()
 

@@ -14,7 +14,7 @@ from torch import Tensor, nn
 
 from crossfade.models.frame.frozen_vit import FrozenViT
 
-LARGEST = 127
+MAX_INT8 = 127
 """The integer that the largest magnitude of a token, or of a row of weights, is mapped to."""
 
 
@@ -85,5 +85,5 @@ class Int8Linear(nn.Module):
 def quantize_rows(matrix: Tensor) -> tuple[Tensor, Tensor]:
     """Split a matrix (N, C) into int8 values (N, C) and scales (N, 1) whose product approximates it."""
     largest = torch.maximum(matrix.amax(1, keepdim=True), -matrix.amin(1, keepdim=True))
-    scales = largest.clamp(min=torch.finfo(matrix.dtype).eps) / LARGEST
+    scales = largest.clamp(min=torch.finfo(matrix.dtype).eps) / MAX_INT8
     return (matrix / scales).round_().to(torch.int8), scales

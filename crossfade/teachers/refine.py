@@ -5,6 +5,7 @@ the target mostly has them, and small regions of one stuff class within another 
 """
 
 from collections.abc import Collection, Sequence
+from functools import partial, reduce
 from typing import final
 
 import cv2
@@ -23,6 +24,7 @@ from crossfade.teachers.base import Teacher
 from crossfade.teachers.config import RefinementConfig
 from crossfade.teachers.edges import snapped_to_edges
 from crossfade.teachers.model import probabilities
+from crossfade.threads import parallel_map
 
 PRIOR_FRAMES = 100
 """The largest number of frames that the spatial prior is estimated on."""
@@ -74,9 +76,8 @@ class Refiner:
 
 def spatial_prior(network: VideoNetwork, domain: Domain, places: Sequence[Place]) -> Tensor:
     """Estimate the ratio (K, H, W) of each class's local frequency to its overall frequency, from predictions."""
-    total = probabilities(network, domain, places[0])
-    for place in places[1:]:
-        total += probabilities(network, domain, place)
+    predicted = parallel_map(partial(probabilities, network, domain), places, next(network.parameters()).device)
+    total: Tensor = reduce(torch.add, predicted)
     around = domain.size[0] // NEIGHBORHOOD
     padded = F.pad((total / len(places))[None], (around,) * 4, mode="replicate")
     side = 2 * around + 1

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
-from crossfade.data.dataset import Domain
+from crossfade.data.dataset import Domain, Place
 from crossfade.errors import DownloadError
 from crossfade.inference.averaging import AveragingConfig
 from crossfade.io.files import read_json, write_json
@@ -22,7 +22,7 @@ _log = logging.getLogger(__name__)
 
 TEACHER, LABELS = "teacher.json", "labels.json"
 """The files that `fit_teacher` and `label_target` write last, so that a folder with one is complete."""
-ALONE = AveragingConfig(flip=OfflineConfig().flip, scales=OfflineConfig().scales)
+SOURCE_MODEL_AVERAGING = AveragingConfig(flip=OfflineConfig().flip, scales=OfflineConfig().scales)
 """The test-time augmentation of a source model that labels without a teacher."""
 
 
@@ -36,13 +36,14 @@ def fit_teacher(
     seed: int,
     log: Log = lambda values, step: None,
     points: Sequence[LabeledPoint] = (),
+    frames: Sequence[Place] | None = None,
 ) -> None:
-    """Fit a teacher and write it into a folder; the domains and `points` are those of `TeacherData`.
+    """Fit a teacher and write it into a folder; the domains, `points` and `frames` are those of `TeacherData`.
 
     teacher.json has the options of the teacher that was fitted, which are those of a smaller one, or null, if an
-    optional teacher cannot be downloaded.
+    optional teacher cannot be downloaded. Without `frames`, `varied_frames` chooses them.
     """
-    data = TeacherData(source, target, varied_frames(target, config.frames), labeled_target, points)
+    data = TeacherData(source, target, frames or varied_frames(target, config.frames), labeled_target, points)
     tried: TeacherOptions | None = config
     while tried is not None:
         try:
@@ -82,13 +83,20 @@ def fitted_version(folder: Path) -> str:
 
 
 def label_target(
-    config: TeacherOptions, fitted: Path, start: VideoNetwork, target: Domain, context: TeacherContext, folder: Path
+    config: TeacherOptions,
+    fitted: Path,
+    start: VideoNetwork,
+    target: Domain,
+    context: TeacherContext,
+    folder: Path,
+    frames: Sequence[Place] | None = None,
 ) -> dict[str, Any]:
     """Write the pseudo-labels of a fitted teacher into a folder, which `read_pseudo_labels` reads.
 
     Args:
         fitted: the folder that `fit_teacher` has written.
         start: the source model with the target's classes; it is moved to the context's device.
+        frames: the frames to label; None: `varied_frames` chooses them.
 
     Returns:
         The content of labels.json: the title of the "teacher", or None if the source model has labeled alone; the
@@ -96,10 +104,10 @@ def label_target(
         the labels were "propagated".
     """
     options, refine, start = fitted_options(fitted), config.refine, start.to(context.device).eval()
-    teacher = load_fitted(fitted, context) or ModelTeacher(start, ALONE)
+    teacher = load_fitted(fitted, context) or ModelTeacher(start, SOURCE_MODEL_AVERAGING)
     if options is None:
         refine = refine.model_copy(update={"start_weight": 0.0})
-    places = varied_frames(target, config.frames)
+    places = frames or varied_frames(target, config.frames)
     labeled = write_pseudo_labels(teacher, start, target, places, refine, folder, "pseudo-labels")
     summary = {
         "teacher": None if options is None else options.title,

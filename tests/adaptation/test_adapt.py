@@ -25,6 +25,7 @@ from crossfade.cli.main import main
 from crossfade.config.schema import check_params
 from crossfade.data.answers import ANSWERS, Answer, read_answers, write_answers
 from crossfade.data.label_space import load_label_space
+from crossfade.data.manifest import Manifest
 from crossfade.data.video.reader import open_frames
 from crossfade.data.video.writer import VideoWriter
 from crossfade.errors import DownloadError, UserError
@@ -91,7 +92,7 @@ def test_adapt_writes_a_model_and_resumes(out, capsys):
     page = (out / "index.html").read_text()
     assert "the folder holds it. The gain in mIoU is not checked." in page
     assert "read 36 frames of 1 video," in page
-    assert "test_vit has labeled 4 frames, and optical flow has carried the labels to" in page
+    assert "test_vit has labeled 4 frames, and optical flow has warped the labels onto" in page
     assert "data:video/mp4" in page
     model = load_model(out)
     assert (model.label_space, model.size, model.checkpoint["which"]) == ("cityscapes19", (48, 64), "step 4")
@@ -128,12 +129,19 @@ def test_a_teacher_that_is_fitted_again_reads_no_frame_again(out):
     assert {path: path.stat().st_mtime_ns for path in out.glob(".work/cache/features/*")} == features
 
 
+def test_optical_flow_is_estimated_only_in_clips_with_pseudo_labels(out):
+    clips = Manifest.load(out / ".work/footage").split("train")
+    labeled = {int(file.stem) // 4 for file in out.glob(".work/labels/*.png")}  # a clip has four frames
+    assert 0 < len(labeled) < len(clips)
+    assert {file.stem for file in out.glob(".work/optical_flow/*/*")} == {clips[k].name for k in labeled}
+
+
 def test_the_verdict_sees_no_frame_that_was_trained_on(out, monkeypatch):
     seen, compare = {}, adapt.compare
 
-    def compared(before, after, fitted, frames, *more):
+    def compared(before, after, teacher, frames, *more):
         seen.update({name: {video.name for video in getattr(frames, name).videos} for name in ("target", "held_out")})
-        return compare(before, after, fitted, frames, *more)
+        return compare(before, after, teacher, frames, *more)
 
     monkeypatch.setattr(adapt, "compare", compared)
     assert main(ADAPT) == 0
@@ -198,8 +206,8 @@ def test_a_gpu_gets_a_larger_teacher_and_more_of_everything():
 def test_labeled_frames_reach_teacher_and_student(out, monkeypatch):
     Path("labels").mkdir()
     cv2.imwrite("labels/drive_5.png", np.full((72, 96), 13, np.uint8))
-    built, student = [], steps._student
-    monkeypatch.setattr(steps, "_student", lambda *given: built.append(student(*given)) or built[-1])
+    built, student = [], steps._build_student
+    monkeypatch.setattr(steps, "_build_student", lambda *given: built.append(student(*given)) or built[-1])
     assert repeated(out, "--labels", "labels", "--steps", "2") == {"footage", "teacher", "labels", "student"}
     few = built[0][1].source.target
     ((video, k),) = [(video, k) for video in few.videos for k, frame in enumerate(video.frames) if frame.label]
@@ -242,7 +250,14 @@ def test_answers_teach_without_new_features_and_are_marked_when_the_model_is_wri
     assert "1 answers are not used" in caplog.text
 
 
+def test_only_the_steps_that_have_work_to_do_are_announced(out, caplog):
+    assert repeated(out, "--steps", "3") == {"student"}
+    assert re.findall(r"step (\d) of 5", caplog.text) == ["4", "5"]
+
+
 def test_every_step_is_announced_with_less_time_left(out, caplog):
+    for step in ("source", "teacher", "labels", "student"):
+        shutil.rmtree(out / ".work" / step)
     repeated(out)
     found = re.findall(r"step (\d) of 5: .* \(about (\d+):(\d\d) left", caplog.text)
     assert [step for step, *_ in found] == list("12345")

@@ -59,7 +59,7 @@ def test_a_model_of_smp_stays_as_it_is_and_keeps_its_library(place, capsys):
     for other in (model, adapted.model, again):
         assert not changed(before, other.network.state_dict())
     assert main([*ADAPT, "mine"]) == 2
-    assert "nothing in a street is called like one of the model's classes (class 0, " in capsys.readouterr().err
+    assert "none of the model's classes has the name of a street class (class 0, " in capsys.readouterr().err
     assert main([*ADAPT, "mine", "--classes", "road"]) == 2
     assert "the model has 4 classes, and 1 name is given: road" in capsys.readouterr().err
     assert main([*ADAPT[:-1], "--classes", "road"]) == 2

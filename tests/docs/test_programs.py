@@ -103,7 +103,7 @@ def test_the_python_of_a_page_runs(page, project, monkeypatch, capsys):
     source = re.sub(r'"street/\w+/seed-0"', '"tiny-random"', source)
     source = source.replace('"drive.mp4"', "FRAMES").replace("steps=300", "steps=1, batch=2")
     source = source.replace("pair.classes)", "pair.classes, batch_norm={'batches': 1})")
-    monkeypatch.setattr(verdict, "THIRD_HEIGHT", 112)  # quicker
+    monkeypatch.setattr(verdict, "REFERENCE_HEIGHT", 112)  # quicker
     exec(compile(source, str(page), "exec"), {"FRAMES": list(frames)})
     printed = capsys.readouterr().out.strip().split("\n")
     assert re.match(EXPECTED[page.stem], printed[-1])

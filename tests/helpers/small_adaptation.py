@@ -44,11 +44,11 @@ def small_model(name, **given):
 def make_small(patch):
     """Until the patch ends, adaptations are small."""
     patch.setattr(config, "experiment_text", small_experiment)
-    patch.setattr(config, "OWN_STEPS", 4)
+    patch.setattr(config, "OWN_MODEL_STEPS", 4)
     patch.setattr(config, "TEACHER_PIXELS", (48 * 64, 96 * 128))
-    patch.setattr(compare, "COMPARED", 3)
+    patch.setattr(compare, "MAX_HELD_OUT_FRAMES", 3)
     patch.setattr(adapt, "load_named_model", small_model)
-    patch.setattr(steps, "TIMED", 2)
+    patch.setattr(steps, "TIMED_STEPS", 2)
     patch.setattr(towns, "SIZE", (48, 64))
     patch.setattr(page, "BROWSER_CODEC", FAST_CODEC)
 

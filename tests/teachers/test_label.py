@@ -49,7 +49,7 @@ def test_labels_follow_the_motion_and_leave_out_what_came_into_view(target, tmp_
 def test_labels_stay_where_optical_flow_is_missing_or_mostly_invalid(target, tmp_path, monkeypatch):
     assert list(propagated(replace(target, optical_flow=None), (3,), 2, tmp_path / "none")) == [3]
     assert list(propagated(target, (3,), 0, tmp_path / "off")) == [3]
-    monkeypatch.setattr(label, "TRACKED", 0.98)  # each step loses 24 of 1536 pixels
+    monkeypatch.setattr(label, "MIN_TRACKED_SHARE", 0.98)  # each step loses 24 of 1536 pixels
     assert list(propagated(target, (3,), 3, tmp_path / "invalid")) == [2, 3, 4]
 
 

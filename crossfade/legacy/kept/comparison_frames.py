@@ -2,14 +2,16 @@
 
 import torch
 
-from crossfade.adaptation.verdict import COMPARED, ComparisonFrames
+from crossfade.adaptation.verdict import MAX_COMPARED_FRAMES, ComparisonFrames
 from crossfade.data.dataset import ClipDataset, Domain
 from crossfade.data.spacing import spread_evenly
 from crossfade.data.transforms.target_style import match_histograms
 from crossfade.models.video_network import VideoNetwork
 
 
-def of(cls: type[ComparisonFrames], source: Domain, target: Domain, count: int = COMPARED) -> ComparisonFrames:
+def of(
+    cls: type[ComparisonFrames], source: Domain, target: Domain, count: int = MAX_COMPARED_FRAMES
+) -> ComparisonFrames:
     """Read frames spread evenly over two domains.
 
     Args:

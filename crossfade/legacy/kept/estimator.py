@@ -10,7 +10,7 @@ from functools import cache
 from pathlib import Path
 
 from crossfade.adaptation import verdict
-from crossfade.adaptation.verdict import CLEAR, Answer, Verdict
+from crossfade.adaptation.verdict import MIN_GAIN, Answer, Verdict
 from crossfade.io.files import read_json
 from crossfade.validation import Section, validated
 
@@ -42,7 +42,7 @@ class Estimator(Section):
 
     margin: float
     scores: dict[str, float]
-    clear: float = CLEAR
+    clear: float = MIN_GAIN
 
     def contributions(self, evidence: Mapping[str, float]) -> dict[str, float]:
         """Return the points that each score adds to the estimated gain."""
@@ -70,7 +70,7 @@ def decide(evidence: Mapping[str, float], known: Estimator | None = None) -> Ver
         return verdict.decide(evidence)
     contributions = {name: points for name, points in known.contributions(evidence).items() if not math.isnan(points)}
     gain = sum(contributions.values(), 0.0)
-    answer: Answer = "better" if gain > known.clear else "worse" if gain < -CLEAR else "no clear difference"
+    answer: Answer = "better" if gain > known.clear else "worse" if gain < -MIN_GAIN else "no clear difference"
     parts = sorted(contributions.items(), key=lambda part: -abs(part[1]))
     against = answer != "better"
     reasons = [

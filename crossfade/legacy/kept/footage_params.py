@@ -8,8 +8,9 @@ from typing import Any
 import yaml
 from torch import nn
 
-from crossfade.adaptation.config import EXPERIMENT, LARGEST_CROP, PAIR, TEACHER_PIXELS, frozen_stride
-from crossfade.adaptation.verdict import COMPARED, THIRD_MODEL
+from crossfade.adaptation.config import EXPERIMENT, PAIR, TEACHER_PIXELS, frozen_stride
+from crossfade.adaptation.config import MAX_CROP_PIXELS as LARGEST_CROP
+from crossfade.adaptation.verdict import MAX_COMPARED_FRAMES, REFERENCE_MODEL
 from crossfade.config.experiments import experiment_text
 from crossfade.config.load import parse
 from crossfade.config.schema import Params, check_params
@@ -57,7 +58,7 @@ def footage_params(videos: Sequence[str], model: str | None, steps: int | None =
     # A network with a temporal module needs at least two frames.
     frames = 2 if network is not None and network.past > 0 else 1
     # The source is needed only for label-free model selection; no recipe trains on it.
-    source["splits"] = {"train": {"videos": COMPARED, "frames": frames}}
+    source["splits"] = {"train": {"videos": MAX_COMPARED_FRAMES, "frames": frames}}
     if network is None or not network.uses_optical_flow:
         raw["optical_flow"][DATA_SET] = {"estimator": "none"}
     raw["data_sets"][DATA_SET]["validation"] = 0.01  # a single clip
@@ -69,7 +70,7 @@ def footage_params(videos: Sequence[str], model: str | None, steps: int | None =
 
 def _start_from(raw: dict[str, Any], folder: Path) -> VideoNetwork:
     """Edit the experiment to use another source model, with its classes and input size, and return its network."""
-    if folder in (model_path(name).absolute() for name in (THIRD_MODEL, *FALLBACK_TEACHERS)):
+    if folder in (model_path(name).absolute() for name in (REFERENCE_MODEL, *FALLBACK_TEACHERS)):
         raise UserError(
             f"{folder.name} is a teacher that pseudo-labels videos for other models, so it cannot be adapted: use it "
             "as it is"
