@@ -489,3 +489,14 @@ def test_a_full_disk_is_called_one(small_disk):
     with pytest.raises(UserError, match=r"no space left on the device while writing .*disk/a\.mp4"):
         write()
     assert not list(small_disk.iterdir())
+
+
+@pytest.mark.parametrize(("values", "notes"), [((7000, 7900), 1), ((0, 65535), 0)])
+def test_a_folder_of_thermal_frames_says_how_they_are_stretched(tmp_path, values, notes):
+    for k in range(2):
+        cv2.imwrite(str(tmp_path / f"{k}.png"), np.repeat(np.uint16(values), 32).reshape(8, 8))
+    frames = open_frames(tmp_path)
+    assert (
+        frames.notes == [f"the frames in {tmp_path} have more than 8 bits: 7000 becomes black and 7900 white"] * notes
+    )
+    assert np.unique(next(iter(frames))).tolist() == [0, 255]

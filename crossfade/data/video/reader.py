@@ -16,7 +16,7 @@ from av.index import IndexEntry
 from av.video.frame import VideoFrame
 from av.video.stream import VideoStream
 
-from crossfade.data.images import image_size, read_image
+from crossfade.data.images import image_range, image_size, read_image
 from crossfade.data.spacing import evenly_spaced
 from crossfade.data.video.addresses import is_address, shown
 from crossfade.data.video.decoding import RgbConverter, decode, main_stream, orientation
@@ -137,6 +137,9 @@ class FolderFrames(FrameSource):
             plural = "s" * (len(damaged) != 1)
             self.notes.append(f"left out {len(damaged)} damaged frame{plural}, first: {damaged[0]}")
         self._folder, self.files = folder, [file for file, size in sizes.items() if size == self.size]
+        with suppress(UserError):  # a damaged frame is reported when it is read
+            if (band := image_range(self.files[0])) is not None and band.bits != 16:
+                self.notes.append(f"the frames in {folder} have more than 8 bits: {band}")
         self.rate, self.count = None, len(self.files)
         self._stems = Counter(file.stem for file in self.files)
 
