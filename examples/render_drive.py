@@ -1,24 +1,49 @@
-"""Render a drive through a town as a video: python examples/render_drive.py [VIDEO [FRAMES]]
+"""Render a drive through a town as a video. It stands in for dash-cam footage in the walkthroughs of the manual."""
 
-It stands in for dash-cam footage in docs/own-footage.md, so that you can follow that page without any data.
-"""
-
-import sys
+import argparse
+from collections.abc import Iterator, Sequence
 from pathlib import Path
+
+import cv2
+import numpy as np
 
 from crossfade.data.video.writer import VideoWriter
 from crossfade.datasets.street.render import render_video
 
 SIZE, RATE = (384, 512), 12.0
+STREAKS = 350
+"""The number of streaks of rain in a frame."""
 
 
-def main(video: str = "drive.mp4", frames: str = "120") -> None:
-    """Render frames of one street, seen through a simulated dash cam, into a video."""
-    with VideoWriter(Path(video), RATE) as writer:
-        for frame in render_video((4, 0), "camera", int(frames), SIZE, spans=()):
-            writer.add(frame.image)
-    print(f"{video}: {frames} frames")
+def add_rain(image: np.ndarray, random: np.random.Generator) -> np.ndarray:
+    """Draw slanted streaks of rain onto a frame (H, W, 3). The bundled models were trained without any."""
+    streaks = np.zeros(image.shape[:2], np.uint8)
+    lowest, highest = (0, -30, 12, 60), (SIZE[1] + 10, SIZE[0], 40, 170)
+    for x, y, length, opacity in random.integers(lowest, highest, (STREAKS, 4)).tolist():
+        cv2.line(streaks, (x, y), (x - length // 4, y + length), opacity, 1, cv2.LINE_AA)
+    share = cv2.GaussianBlur(streaks, (3, 3), 0.6)[..., None] / 255
+    return (image * (1 - share) + 235 * share).astype(np.uint8)
+
+
+def drive(frames: int, rain: bool) -> Iterator[tuple[np.ndarray, np.ndarray]]:
+    """Yield the frames of one street, seen through a simulated dash cam, with their true class ids."""
+    random = np.random.default_rng(0)
+    for frame in render_video((4, 0), "camera", frames, SIZE, spans=()):
+        yield add_rain(frame.image, random) if rain else frame.image, frame.labels
+
+
+def main(words: Sequence[str] | None = None) -> None:
+    """Write the video that the command line asks for."""
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("video", nargs="?", type=Path, default=Path("drive.mp4"))
+    parser.add_argument("frames", nargs="?", type=int, default=120)
+    parser.add_argument("--rain", action="store_true", help="add rain, which the bundled models have never seen")
+    options = parser.parse_args(words)
+    with VideoWriter(options.video, RATE) as writer:
+        for image, _ in drive(options.frames, options.rain):
+            writer.add(image)
+    print(f"{options.video}: {options.frames} frames")
 
 
 if __name__ == "__main__":
-    main(*sys.argv[1:])
+    main()

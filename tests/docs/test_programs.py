@@ -87,7 +87,7 @@ def test_the_stand_ins_start_a_project(tmp_path, monkeypatch):
 
 def test_the_rendered_drive_is_a_video(tmp_path, monkeypatch):
     monkeypatch.syspath_prepend(EXAMPLES)
-    importlib.import_module("render_drive").main(str(tmp_path / "drive.mp4"), "2")
+    importlib.import_module("render_drive").main([str(tmp_path / "drive.mp4"), "2", "--rain"])
     assert [frame.shape for _, _, frame in open_frames(tmp_path / "drive.mp4").sampled(12)] == [(384, 512, 3)] * 2
 
 
