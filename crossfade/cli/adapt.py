@@ -14,6 +14,7 @@ from crossfade.cli.options import (
     runtime_of,
 )
 from crossfade.errors import UserError
+from crossfade.io.cores import spin_on_idle_cores
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
@@ -46,6 +47,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 def main(options: argparse.Namespace) -> int:
     """Adapt, write the model folder and a page about it, and print which model it holds, why, and what changed."""
+    spin_on_idle_cores()
     from crossfade.adaptation.adapt import adapt_footage
     from crossfade.adaptation.report import Report
 

@@ -1,6 +1,18 @@
-"""The number of CPU cores that this process may use."""
+"""The CPU cores that this process may use, and how torch's threads wait on them."""
 
 import os
+import sys
+from pathlib import Path
+from statistics import mean
+
+import psutil
+
+SPIN_COUNT = 10_000
+"""How often an idle thread polls for work before it sleeps: about 0.2 ms, a thirtieth of OpenMP's own default."""
+MAX_IDLE_PERCENT = 20
+"""The mean load up to which cores count as idle."""
+CPU_QUOTA = Path("/sys/fs/cgroup/cpu.max")
+"""A container's limit of CPU time, which spinning would use up; it begins with "max" if there is none."""
 
 
 def available_cores() -> int:
@@ -8,3 +20,20 @@ def available_cores() -> int:
     if hasattr(os, "sched_getaffinity"):
         return len(os.sched_getaffinity(0))
     return os.cpu_count() or 1
+
+
+def spin_on_idle_cores() -> None:
+    """Let torch's threads spin briefly between two operations, if nothing else uses this process's cores.
+
+    Waking a sleeping thread takes as long as many operations of a small network, above all in a virtual machine. On
+    busy cores, however, a spinning thread keeps the others from their work. The setting changes no result. It is read
+    when torch is imported, and a `GOMP_SPINCOUNT` or `OMP_WAIT_POLICY=active` of the user takes precedence.
+    """
+    if sys.platform != "linux" or "torch" in sys.modules or os.environ.get("OMP_WAIT_POLICY", "").lower() == "active":
+        return
+    if CPU_QUOTA.is_file() and not CPU_QUOTA.read_text(encoding="ascii").startswith("max"):
+        return
+    allocated = os.sched_getaffinity(0)
+    loads = [load for core, load in enumerate(psutil.cpu_percent(0.3, percpu=True)) if core in allocated]
+    if loads and mean(loads) <= MAX_IDLE_PERCENT:
+        os.environ.setdefault("GOMP_SPINCOUNT", str(SPIN_COUNT))
