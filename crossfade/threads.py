@@ -4,9 +4,11 @@ On a CPU, torch splits every operation among its threads and then waits for all 
 of one frame, the cores idle for much of the time. One frame for each core keeps them busy.
 """
 
+import copy
+import threading
 from collections import deque
-from collections.abc import Callable, Iterable, Iterator, Sequence
-from concurrent.futures import Future, ThreadPoolExecutor
+from collections.abc import Callable, Iterable, Iterator
+from concurrent.futures import CancelledError, Future, ThreadPoolExecutor
 from contextlib import contextmanager
 from typing import TypeVar
 
@@ -19,14 +21,14 @@ MAX_WORKERS = 4
 """The largest number of items that are worked on at once, which bounds the memory."""
 
 
-def parallel_map(function: Callable[[Item], Result], items: Sequence[Item], device: torch.device) -> Iterator[Result]:
-    """Yield `function` of each item in order, without gradients; on a CPU, the items share torch's threads.
+def parallel_map(function: Callable[[Item], Result], items: Iterable[Item], parallel: bool) -> Iterator[Result]:
+    """Yield `function` of each item in order, without gradients; if `parallel`, the items share torch's threads.
 
-    The function must be thread-safe and draw no random numbers. Its first error is raised here.
+    The function must then be thread-safe and draw no random numbers. Its first error is raised here.
     """
     threads, function = torch.get_num_threads(), torch.no_grad()(function)
-    workers = min(threads, len(items), MAX_WORKERS) if device.type == "cpu" else 1
-    if workers <= 1:
+    workers = min(threads, MAX_WORKERS) if parallel else 1
+    if workers == 1:
         yield from map(function, items)
         return
     pool = ThreadPoolExecutor(workers, "frame", _use_threads, (threads // workers,))
@@ -43,21 +45,41 @@ def parallel_map(function: Callable[[Item], Result], items: Sequence[Item], devi
         torch.set_num_threads(threads)  # the workers have also changed the number that new threads start with
 
 
-@contextmanager
-def in_background(tasks: Iterable[Callable[[], object]]) -> Iterator[None]:
-    """Run tasks one after another in a thread during a `with` block, and wait for them at its end.
+def per_thread(value: Item) -> Callable[[], Item]:
+    """Return a function that gives each thread its own deep copy of a value, such as a network with feature hooks."""
+    template, copies = copy.deepcopy(value), threading.local()
 
-    The tasks must draw no random numbers. Their first error is raised at the end of the block. If the block fails, the
-    tasks that have not begun are dropped.
+    def own() -> Item:
+        if not hasattr(copies, "value"):
+            copies.value = copy.deepcopy(template)
+        found: Item = copies.value
+        return found
+
+    return own
+
+
+@contextmanager
+def in_background(task: Callable[[Callable[[], None]], object]) -> Iterator[None]:
+    """Run a task in a thread during a `with` block; at its end, wait for the task and raise any error of it.
+
+    The task must draw no random numbers. It gets a function to call now and then, which ends it if the block fails.
     """
-    pool = ThreadPoolExecutor(1, "background")
-    try:
-        futures = [pool.submit(task) for task in tasks]
-        yield
-        for future in futures:
+    ended = threading.Event()
+
+    def check() -> None:
+        if ended.is_set():
+            raise CancelledError
+
+    with ThreadPoolExecutor(1, "background") as pool:
+        try:
+            future = pool.submit(task, check)
+            pool.shutdown(
+                wait=False
+            )  # the thread ends with the task; until then, OpenMP counts the cores as overloaded
+            yield
             future.result()
-    finally:
-        pool.shutdown(cancel_futures=True)
+        finally:
+            ended.set()
 
 
 def _use_threads(count: int) -> None:

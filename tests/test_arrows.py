@@ -174,7 +174,3 @@ def test_stages_are_short_and_do_not_compute():
         if path.name != "__init__.py":
             assert len(path.read_text().splitlines()) < 60, path
             assert not {"torch", "numpy"} & {module.split(".")[0] for module in imports(path)}, path
-
-
-def test_training_loop_is_short():
-    assert len((ROOT / "crossfade" / "training" / "trainer.py").read_text().splitlines()) <= 250

@@ -10,11 +10,10 @@ import math
 import os
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
-from functools import partial
 from pathlib import Path
 from typing import Any
 
-from crossfade.adaptation.compare import compare, compared_frames
+from crossfade.adaptation.compare import compare, encoding_ahead
 from crossfade.adaptation.config import DEFAULT_MODEL, RECIPE, AdaptConfig
 from crossfade.adaptation.forecast import Forecast
 from crossfade.adaptation.own_labels import check_labels
@@ -39,8 +38,6 @@ from crossfade.models.own import with_distinct_classes
 from crossfade.models.understood import understood
 from crossfade.pipeline.named_models import load_named_model
 from crossfade.teachers.config import TeacherOptions
-from crossfade.teachers.teach import load_fitted
-from crossfade.threads import in_background
 from crossfade.training.config import Runtime
 
 RECIPES = (RECIPE,)
@@ -159,11 +156,8 @@ def adapt_footage(
     pseudo_labels = label(fitted, start, frames, config, work)
     config = config.with_steps(steps or steps_within(minutes, start, frames, pseudo_labels, config, work))
 
-    # The teacher encodes the held-out frames for the comparison while the student trains; a GPU has no time to spare.
-    context, answered = work.context(config), [point.place for point in points.values()]
-    judge = load_fitted(fitted, context)
-    ahead = compared_frames(frames, answered) if context.device.type == "cpu" else []
-    with in_background([partial(judge.embed, frames.held_out, place) for place in ahead] if judge else []):
+    answered = [point.place for point in points.values()]
+    with encoding_ahead(fitted, frames, answered, work.context(config)):
         student = fit_student(start, frames, pseudo_labels, config, work)
 
     forecast.announce("compare")
@@ -174,7 +168,7 @@ def adapt_footage(
         size=config.size,
         description=describe_adapted(start, paths, pseudo_labels, config, work),
     )
-    findings, predictions = compare(before, after, judge, frames, paths, config, work, answered)
+    findings, predictions = compare(before, after, fitted, frames, paths, config, work, answered)
     shown = write_before_after(paths[0], before, after, out / "before_after.mp4", runtime.device)
 
     loaded = write_models(out, before, after, given, work)

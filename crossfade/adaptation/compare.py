@@ -1,6 +1,7 @@
 """Compare the adapted model with the source model without labels, on clips that no training has seen."""
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
+from contextlib import AbstractContextManager, nullcontext
 from pathlib import Path
 
 import numpy as np
@@ -17,10 +18,12 @@ from crossfade.datasets.street.towns import rendered_towns, street_classes
 from crossfade.device import choose_device
 from crossfade.metrics.confusion import ConfusionMatrix
 from crossfade.models.checkpoint_io import Model
+from crossfade.models.frame.own import can_run_in_threads
 from crossfade.review.clips import Moment
 from crossfade.review.predictions import Predictions, Reviewed, fingerprint, last_labels, thumbnail
-from crossfade.teachers.base import Teacher
-from crossfade.threads import parallel_map
+from crossfade.teachers.base import Teacher, TeacherContext
+from crossfade.teachers.teach import load_fitted
+from crossfade.threads import in_background, parallel_map
 
 MAX_HELD_OUT_FRAMES, MAX_SOURCE_FRAMES = 8, 4
 """The largest numbers of held-out frames and of source frames that the two models are compared on."""
@@ -32,34 +35,47 @@ LIGHTS = (((0.5, 0.55, 0.7), 1.6, 0.0), ((1.0, 0.95, 0.85), 0.6, 0.15))
 """Dusk and glare, each as the gains of red, green and blue, a gamma, and an offset. Frames get them in turns."""
 
 
-def compared_frames(frames: Frames, taught: Sequence[Place] = ()) -> list[Place]:
-    """Choose the held-out frames that the two models are compared on.
-
-    Clips with a frame among `taught`, on which the teacher has learned from answers, are used only if no other is left.
-    """
+def _compared_frames(frames: Frames, taught: Sequence[Place] = ()) -> list[Place]:
+    """Choose the held-out frames that the two models are compared on."""
     used, clips = {clip.name for clip, _ in taught}, frames.held_out.videos
     return _spread([clip for clip in clips if clip.name not in used] or clips, MAX_HELD_OUT_FRAMES)
+
+
+def encoding_ahead(
+    fitted: Path, frames: Frames, taught: Sequence[Place], context: TeacherContext
+) -> AbstractContextManager[None]:
+    """Cache the teacher's features of the compared frames during a `with` block; a GPU has no time to spare for it."""
+    teacher = load_fitted(fitted, context) if context.device.type == "cpu" else None
+    if teacher is None:
+        return nullcontext()
+
+    def encode(check: Callable[[], None]) -> None:
+        for place in _compared_frames(frames, taught):
+            check()
+            teacher.embed(frames.held_out, place)
+
+    return in_background(encode)
 
 
 def compare(
     before: Model,
     after: Model,
-    teacher: Teacher | None,
+    fitted: Path,
     frames: Frames,
     videos: Sequence[Path],
     config: AdaptConfig,
     work: Work,
     taught: Sequence[Place] = (),
 ) -> tuple[Findings, Predictions]:
-    """Compare two models with the teacher, if there is one; also return their predictions, for a review.
+    """Compare two models with the teacher in the folder `fitted`; also return their predictions, for a review.
 
-    `taught` is as in `compared_frames`.
+    Clips with a frame among `taught`, on which the teacher has learned from answers, are used only if no other is left.
     """
     models, device, classes, domain = (before, after), work.runtime.device, before.classes, frames.held_out
-    places = compared_frames(frames, taught)
+    places = _compared_frames(frames, taught)
     clips = [_frames_until(domain, place, before) for place in places]
     labels, reference, agreement, other_light = _segment(models, clips, device), None, None, None
-    if teacher is not None:
+    if (teacher := load_fitted(fitted, work.context(config))) is not None:
         reference = _reference(teacher, domain, places, labels[0])
         agreement = _mean_iou(labels, reference, len(classes))
         relit = [[_change_light(frame, k) for frame in clip] for k, clip in enumerate(clips)]
@@ -104,7 +120,8 @@ def _segment(models: Sequence[Model], clips: Sequence[Sequence[np.ndarray]], dev
     def segment_all(model: Model) -> list[np.ndarray]:
         return [last_labels(model, clip, device) for clip in clips]
 
-    return np.array([*parallel_map(segment_all, models, choose_device(device))])
+    parallel = choose_device(device).type == "cpu" and can_run_in_threads(models[0].network)
+    return np.array([*parallel_map(segment_all, models, parallel)])
 
 
 def _reference(teacher: Teacher, domain: Domain, places: Sequence[Place], source: np.ndarray) -> np.ndarray:

@@ -169,11 +169,12 @@ class AdaptConfig:
         return replace(self, size=size, source=source, training=updated(self.training, crop=crop))
 
     def with_data(self, source: str | Path | None, labels: Path | None, table: str | None = None) -> Self:
-        """Replace the towns by the user's labeled source (a folder, or "none"), and add labels of some frames.
+        """Set the source domain (a labeled folder, or "none"), and add `labels` of some target frames.
 
-        Without a choice, the towns are the source only if they show all classes of the model. They would teach it that
-        another class, such as a lane marking, is road. `table` says what the ids of `labels` mean or, without those,
-        the ids of `source`. By default a list of classes in their folder says it, or they are the model's.
+        If `source` is None, rendered street scenes are the source, but only if they contain all classes of the model:
+        their labels would mark any other class, such as a lane marking, as road. `table` is the label mapping of
+        `labels` if these are given, and otherwise of `source`. It defaults to a class list in the labels' folder, and
+        then to the model's class ids.
         """
         config = self
         if table is not None and labels is None and source in (None, NO_SOURCE):

@@ -19,6 +19,7 @@ from crossfade.inference.predict import FOLDER_RATE
 from crossfade.inference.stream import Prediction, prefetched, segment
 from crossfade.io.files import atomic_path, write_png
 from crossfade.models.checkpoint_io import Model
+from crossfade.models.frame.own import can_run_in_threads
 from crossfade.report.page import PictureRow, environment
 from crossfade.report.tables import Cell, Column, Row, Table
 
@@ -66,11 +67,13 @@ def write_before_after(video: Path, before: Model, after: Model, out: Path, devi
     """Write the beginning of a video beside its segmentation before and after the adaptation."""
     counts = np.zeros((2, len(after.classes)), np.int64)
     rate = _shown_rate(open_frames(video, partly=True))
-    predictions = zip(*(prefetched(_predictions(video, model, device), 1) for model in (before, after)), strict=True)
+    streams = [_predictions(video, model, device) for model in (before, after)]
+    if can_run_in_threads(before.network):
+        streams = [prefetched(stream, 1) for stream in streams]
     differing: dict[int, tuple[float, PictureRow]] = {}
     flicker = Flicker()
     with VideoWriter(out, rate, BROWSER_CODEC) as writer:
-        for k, (first, second) in enumerate(predictions):
+        for k, (first, second) in enumerate(zip(*streams, strict=True)):
             painted = [visualization.overlay(p.frame, p.labels, after.colors) for p in (first, second)]
             panels = dict(zip(("video", "before", "after"), (first.frame, *painted), strict=True))
             writer.add(visualization.strip([*panels.values()], [*panels], height=240))

@@ -127,8 +127,8 @@ def select_frames(config: AdaptConfig, work: Work) -> Frames:
         if config.past and all(len(video.frames) == 1 for video in source.videos):
             raise UserError("the model reads several frames, and --source has single images: give it frames of videos")
     target = replace(clips, manifest=footage.with_labels_of(()))
-    chosen = varied_frames(target, config.teacher.frames)
-    return Frames(source, target, clips if has_labels else None, replace(target, splits=("val",)), chosen)
+    held_out, chosen = replace(target, splits=("val",), optical_flow=None), varied_frames(target, config.teacher.frames)
+    return Frames(source, target, clips if has_labels else None, held_out, chosen)
 
 
 def teach(frames: Frames, config: AdaptConfig, work: Work, points: Sequence[LabeledPoint] = ()) -> Path:
@@ -152,7 +152,7 @@ def teach(frames: Frames, config: AdaptConfig, work: Work, points: Sequence[Labe
             fit_teacher(teacher, *domains, context, folder, work.seed, log, points, frames.chosen)
 
     discard_stand_in(folder, teacher)
-    with in_background([lambda: _estimate_optical_flow(frames, config, work)]):
+    with in_background(lambda check: _estimate_optical_flow(frames, config, work, check)):
         make_once(folder, inputs, fit)
     return folder
 
@@ -162,6 +162,7 @@ def label(teacher: Path, start: Model, frames: Frames, config: AdaptConfig, work
     folder, context = work.folder / "labels", work.context(config)
     inputs = {"teacher": inputs_of(teacher), "fitted": fitted_version(teacher), "start": module_hash(start.network)}
     inputs["network"] = options_of(start.config)  # which has the colors that a model of another library expects
+    inputs["frames"] = [[clip.name, k] for clip, k in frames.chosen]  # only their clips have optical flow
 
     def write() -> None:
         work.announce("label")
@@ -237,7 +238,7 @@ def _prepare_data_set(config: Any, folder: Path, work: Work) -> Manifest:
     return Manifest.load(folder)
 
 
-def _estimate_optical_flow(frames: Frames, config: AdaptConfig, work: Work) -> None:
+def _estimate_optical_flow(frames: Frames, config: AdaptConfig, work: Work, check: Callable[[], None]) -> None:
     """Estimate the optical flow of the clips that get labels, or of all for a model that takes several frames."""
     clips, chosen = frames.labeled_target or frames.target, {clip.name for clip, _ in frames.chosen}
     needed = tuple(
@@ -247,7 +248,7 @@ def _estimate_optical_flow(frames: Frames, config: AdaptConfig, work: Work) -> N
     )
     assert clips.optical_flow is not None
     manifest, workers = replace(clips.manifest, videos=needed), work.workers // 2  # the teacher needs cores too
-    estimate_data_set(manifest, config.optical_flow, clips.optical_flow, workers, progress=False)
+    estimate_data_set(manifest, config.optical_flow, clips.optical_flow, workers, after_each=check)
 
 
 def _inputs(frames: Frames, config: AdaptConfig, work: Work) -> dict[str, Any]:

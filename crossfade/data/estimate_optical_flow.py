@@ -81,14 +81,14 @@ def estimate_data_set(
     folder: Path,
     workers: int = 1,
     device: str = "cpu",
-    progress: bool = True,
+    after_each: Callable[[], None] | None = None,
 ) -> None:
     """Write `folder`/<split>/<video>.optical_flow for every video, and `folder`/index.json.
 
     The index is {data_set, estimator, parameters, spans, videos: {"split/video": {file, sha256, pairs}}}. Existing
     archives are kept if they were made from the same frames with the same parameters, so that an interrupted call
     continues where it stopped. The number of processes, `workers`, changes no result; only one uses a GPU as `device`.
-    `progress` draws a progress bar.
+    `after_each` is called after each video, in place of drawing a progress bar.
 
     Raises a UserError if a frame cannot be read or differs in size from its video, exact optical flow is configured but
     the data set has none, optical flow is too large to be stored, or the estimator's weights are missing.
@@ -114,9 +114,9 @@ def estimate_data_set(
         if config.estimator not in ARCHIVE_FILLERS:
             build_estimator(config, device)  # raises an error for missing weights before any work
         title, done = f"optical flow of {manifest.data_set}", len(jobs) - len(missing)
-        with ProgressBar(title, len(jobs), completed=done, shown=progress) as bar:
+        with ProgressBar(title, len(jobs), completed=done, shown=after_each is None) as bar:
             for _ in _run(missing, workers):
-                bar.advance()
+                (after_each or bar.advance)()
     made = {f"{job.video.split}/{job.video.name}": job for job in jobs}
     hashes = hash_files({name: str(job.path) for name, job in made.items()}, hash_cache(folder))
     videos = {

@@ -7,6 +7,7 @@ A *ref* names one file: a path ("clips/a.png", absolute or relative to a root), 
 import io
 import logging
 import os
+import threading
 import zipfile
 from collections.abc import Iterator
 from functools import lru_cache
@@ -321,7 +322,7 @@ def _read_bytes(root: Path, ref: str) -> bytes:
     try:
         if member is None:
             return path.read_bytes()
-        return _open_archive(str(path), path.stat().st_mtime_ns, os.getpid()).read(member)
+        return _open_archive(str(path), path.stat().st_mtime_ns, os.getpid(), threading.get_ident()).read(member)
     except FileNotFoundError as error:
         raise UserError(f"{path} is missing: restore it, or run the download stage again") from error
     except OSError as error:
@@ -331,6 +332,6 @@ def _read_bytes(root: Path, ref: str) -> bytes:
 
 
 @lru_cache(maxsize=64)
-def _open_archive(path: str, _changed: int, _process: int) -> zipfile.ZipFile:
-    """Open a zip file once per process: opening is slower than reading a frame, and forks must not share a handle."""
+def _open_archive(path: str, _changed: int, _process: int, _thread: int) -> zipfile.ZipFile:
+    """Open a zip file once per process and thread, which must not share a handle; opening is slower than reading."""
     return zipfile.ZipFile(path)

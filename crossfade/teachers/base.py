@@ -110,8 +110,7 @@ class Teacher(ABC):
     def predict(self, domain: Domain, place: Place) -> Tensor:
         """Predict the class probabilities (K, H, W) of a frame, at the domain's size.
 
-        `domain.image(*place)` is the frame; its neighbors in the video can be read in the same way. On a CPU, this
-        method and `embed` are called for several frames at once, from several threads.
+        `domain.image(*place)` is the frame; its neighbors in the video can be read in the same way.
         """
 
     def embed(self, domain: Domain, place: Place) -> Tensor | None:

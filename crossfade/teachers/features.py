@@ -6,6 +6,7 @@ other seeds, other settings and the pseudo-labels need no further forward pass t
 
 import hashlib
 import os
+import threading
 from functools import cached_property
 from pathlib import Path
 from typing import final
@@ -29,7 +30,7 @@ VARIABLE = "CROSSFADE_FEATURES"
 class FeatureCache:
     """A folder with one file for each frame that an encoder has read, named by a hash of all that determines it.
 
-    The folder may be removed at any time, and damaged files in it are computed again.
+    The folder may be removed at any time, and damaged files in it are computed again. Several threads may use it.
     """
 
     def __init__(self, model: FrozenViT, folder: Path, precision: Precision | None = None) -> None:
@@ -37,6 +38,7 @@ class FeatureCache:
         self.model, self.folder = model, expanded(os.environ.get(VARIABLE) or folder)
         self.precision = precision or Precision()
         self._key = f"{module_hash(model.encoder)} {self.precision}".encode()
+        self._lock = threading.Lock()  # so that the encoder is converted only once
 
     @cached_property
     def _encoder(self) -> ReducedEncoder:
@@ -51,7 +53,9 @@ class FeatureCache:
                 return torch.from_numpy(arrays["features"])
         except DAMAGED_ZIP:  # or missing
             _, frame = frame_to_tensor(image, (image.shape[0], image.shape[1]))
-        features = self._encoder(frame)[0].to("cpu", torch.float16).contiguous()
+        with self._lock:
+            encoder = self._encoder
+        features = encoder(frame)[0].to("cpu", torch.float16).contiguous()
         with atomic_path(file) as temporary, temporary.open("wb") as opened:
             np.savez(opened, features=features.numpy())
         return features

@@ -163,7 +163,7 @@ class FoundationTeacher(Teacher):
     def _patches(self, domain: Domain, places: Sequence[Place], name: str) -> Patches:
         """Collect the patches of some frames of a domain, with their labels where there are any."""
         domain, parts = self._fitted(domain), []
-        encoded = parallel_map(lambda place: self.features.of(domain.image(*place)), places, self.device)
+        encoded = parallel_map(lambda place: self.features.of(domain.image(*place)), places, self.device.type == "cpu")
         with ProgressBar(f"teacher: features of the {name}", len(places)) as bar:
             for (video, k), features in zip(places, encoded, strict=True):
                 labels = None if video.frames[k].label is None else domain.label_of(video, k)

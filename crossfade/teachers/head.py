@@ -97,7 +97,7 @@ class Patches:
         return Patches(self.features[indices], self.labels[indices])
 
     def weights(self, power: float) -> Tensor:
-        """Compute sampling weights (N,): the inverse frequency of each patch's classes, raised to a power."""
+        """Compute sampling weights (N,): inverse class frequencies to a power, averaged over each patch's quarters."""
         counts = torch.bincount(self.labels.flatten(), minlength=IGNORE + 1).clamp(min=1e-3 * self.labels.numel())
         weights = counts**-power
         weights[IGNORE] = 1e-12  # not 0, because there may be no other patch

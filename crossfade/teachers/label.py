@@ -22,7 +22,6 @@ from crossfade.teachers.base import Teacher
 from crossfade.teachers.config import RefinementConfig
 from crossfade.teachers.images import with_label_images
 from crossfade.teachers.refine import Refiner
-from crossfade.threads import parallel_map
 
 MIN_TRACKED_SHARE = 0.7
 """Share of a frame's pixels that optical flow has to reach. With less, frames are too far apart for it to be right."""
@@ -50,7 +49,7 @@ def write_pseudo_labels(
     missing = {image: place for image, place in wanted.items() if not files[image].is_file()}
     if missing:
         refiner = Refiner(teacher, start, domain, places, config)
-        refined = parallel_map(refiner.labels, [*missing.values()], next(start.parameters()).device)
+        refined = refiner.label_all(missing.values())
         with ProgressBar(title, len(wanted), completed=len(wanted) - len(missing), shown=bool(title)) as bar:
             for (image, (video, _)), labels in zip(missing.items(), refined, strict=True):
                 _write(files[image], labels, domain, video)

@@ -4,8 +4,8 @@ What two different models agree on is right more often than what either says. Be
 the target mostly has them, and small regions of one stuff class within another are mistakes.
 """
 
-from collections.abc import Collection, Sequence
-from functools import partial, reduce
+from collections.abc import Collection, Iterable, Iterator, Sequence
+from functools import reduce
 from typing import final
 
 import cv2
@@ -19,12 +19,13 @@ from crossfade.data.dataset import Domain, Place, frame_to_tensor
 from crossfade.data.spacing import spread_evenly
 from crossfade.inference.averaging import AveragingConfig
 from crossfade.models.frame.base import best_classes
+from crossfade.models.frame.own import can_run_in_threads
 from crossfade.models.video_network import VideoNetwork
 from crossfade.teachers.base import Teacher
 from crossfade.teachers.config import RefinementConfig
 from crossfade.teachers.edges import snapped_to_edges
 from crossfade.teachers.model import probabilities
-from crossfade.threads import parallel_map
+from crossfade.threads import parallel_map, per_thread
 
 PRIOR_FRAMES = 100
 """The largest number of frames that the spatial prior is estimated on."""
@@ -42,7 +43,7 @@ SURROUNDED = 0.7
 
 @final
 class Refiner:
-    """Labels frames of a domain with a teacher, and refines what it predicts."""
+    """Pseudo-labels frames: the teacher's probabilities are snapped to edges and ensembled with the source model's."""
 
     def __init__(
         self, teacher: Teacher, start: VideoNetwork, domain: Domain, places: Sequence[Place], config: RefinementConfig
@@ -56,13 +57,25 @@ class Refiner:
 
     def labels(self, place: Place) -> NDArray[np.uint8]:
         """Compute the refined pseudo-labels (H, W) of a frame."""
-        config, unknown = self.config, self.teacher.unknown
-        scores = self.teacher.predict(self.domain, place).to(self.prior.device)
+        return self._refine(place, self.teacher.predict(self.domain, place), self.start)
+
+    def label_all(self, places: Iterable[Place]) -> Iterator[NDArray[np.uint8]]:
+        """Yield the `labels` of frames; the teacher predicts them one at a time, and several are refined at once."""
+        if not can_run_in_threads(self.start):
+            return map(self.labels, places)
+        predicted, start = (
+            ((place, self.teacher.predict(self.domain, place)) for place in places),
+            per_thread(self.start),
+        )
+        return parallel_map(lambda both: self._refine(*both, start()), predicted, True)
+
+    def _refine(self, place: Place, scores: Tensor, start: VideoNetwork) -> NDArray[np.uint8]:
+        config, unknown, scores = self.config, self.teacher.unknown, scores.to(self.prior.device)
         if config.edges:
             _, frame = frame_to_tensor(self.domain.image(*place), self.domain.size)
             scores = snapped_to_edges(scores, frame[0].contiguous().to(scores.device), config.edges)
         weight = config.start_weight
-        own = probabilities(self.start, self.domain, place, MIRRORED) if weight > 0 or unknown else None
+        own = probabilities(start, self.domain, place, MIRRORED) if weight > 0 or unknown else None
         if config.surfaces_only:
             factors = self.prior if own is None else self.prior * own**weight
             scores, weight = weighed_among(scores, factors, [k for k in self.surfaces if k not in unknown]), 0.0
@@ -76,7 +89,9 @@ class Refiner:
 
 def spatial_prior(network: VideoNetwork, domain: Domain, places: Sequence[Place]) -> Tensor:
     """Estimate the ratio (K, H, W) of each class's local frequency to its overall frequency, from predictions."""
-    predicted = parallel_map(partial(probabilities, network, domain), places, next(network.parameters()).device)
+    parallel = can_run_in_threads(network)
+    own = per_thread(network) if parallel else lambda: network
+    predicted = parallel_map(lambda place: probabilities(own(), domain, place), places, parallel)
     total: Tensor = reduce(torch.add, predicted)
     around = domain.size[0] // NEIGHBORHOOD
     padded = F.pad((total / len(places))[None], (around,) * 4, mode="replicate")

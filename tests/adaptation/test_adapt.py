@@ -139,9 +139,9 @@ def test_optical_flow_is_estimated_only_in_clips_with_pseudo_labels(out):
 def test_the_verdict_sees_no_frame_that_was_trained_on(out, monkeypatch):
     seen, compare = {}, adapt.compare
 
-    def compared(before, after, teacher, frames, *more):
+    def compared(before, after, fitted, frames, *more):
         seen.update({name: {video.name for video in getattr(frames, name).videos} for name in ("target", "held_out")})
-        return compare(before, after, teacher, frames, *more)
+        return compare(before, after, fitted, frames, *more)
 
     monkeypatch.setattr(adapt, "compare", compared)
     assert main(ADAPT) == 0

@@ -76,7 +76,7 @@ class DilatedDepthwise(nn.Conv2d):
                 layer.__class__ = cls
 
     def forward(self, input: Tensor) -> Tensor:
-        """Convolve (B, C, H, W), with the same result as `nn.Conv2d`."""
+        """Convolve (B, C, H, W) as `nn.Conv2d` does, in a form whose gradient is faster when training on a CPU."""
         d = self.dilation[0]
         # With sub-images of one or two rows, the dilated convolution is the faster one.
         if not _trains_on_cpu(input) or min(input.shape[2:]) <= 2 * d:
@@ -114,11 +114,13 @@ class LargeDepthwise(nn.Conv2d):
                 layer.__class__ = cls
 
     def forward(self, input: Tensor) -> Tensor:
-        """Convolve (B, C, H, W), with the same result as `nn.Conv2d`."""
+        """Convolve (B, C, H, W) as `nn.Conv2d` does, in a form whose gradient is faster when training on a CPU."""
         if not _trains_on_cpu(input) or not self.weight.requires_grad:
             return super().forward(input)
-        output = F.conv2d(input, self.weight.detach(), self.bias, padding=self.padding, groups=self.groups)
-        return _WeightGradient.apply(output, input.detach(), self.weight, self.padding)
+        output = F.conv2d(input, self.weight.detach(), padding=self.padding, groups=self.groups)
+        output = _WeightGradient.apply(output, input.detach(), self.weight, self.padding)
+        # The gradient of a convolution's own bias would run the slow kernel too.
+        return output if self.bias is None else output + self.bias.to(output.dtype)[:, None, None]
 
 
 class _WeightGradient(torch.autograd.Function):

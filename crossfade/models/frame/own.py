@@ -230,3 +230,12 @@ _BUILDERS: dict[str, Callable[[Mapping[str, Any]], nn.Module]] = {
     "smp": _build_smp,
     "module": _copy_loaded,
 }
+
+
+def can_run_in_threads(network: nn.Module) -> bool:
+    """Return whether copies of a network should run at the same time: on a CPU, unless it has the user's own code.
+
+    Such code may keep the state of a forward pass in global variables.
+    """
+    is_users = any(isinstance(part, OwnModel) and part.config.library == "module" for part in network.modules())
+    return not is_users and all(weight.is_cpu for weight in network.parameters())
