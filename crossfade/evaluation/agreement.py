@@ -30,7 +30,7 @@ class nearly everywhere is no evidence."""
 
 @torch.inference_mode()
 def predictions_by_id(model: Model, examples: Sequence[Example]) -> np.ndarray:
-    """Count how often a model predicts each of its K classes at the pixels of each id: (256, K)."""
+    """Count how often a model predicts each of its K classes at the pixels of each label id; returns (256, K)."""
     counts, device = np.zeros((256, len(model.classes)), np.int64), next(model.network.parameters()).device
     for example in examples:
         shape = (example.ids.shape[0], example.ids.shape[1])

@@ -46,7 +46,10 @@ class Difference:
 
     @property
     def words(self) -> str:
-        """The conclusion, see `in_words`. It is clear above half the margin, where 4 of 5 signs are right."""
+        """The conclusion, from "better" to "worse"; see `in_words`.
+
+        A difference counts as clear if it exceeds half the margin, where its sign is right in 4 of 5 cases.
+        """
         return in_words(self.gain, self.margin, abs(self.gain) > self.margin / 2)
 
 

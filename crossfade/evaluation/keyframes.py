@@ -142,7 +142,7 @@ def _score_video(
     labeled = {k for k, frame in enumerate(video.frames) if frame.label is not None}
 
     def leads_to_label(first: int, now: int) -> bool:
-        """Return whether a run that begins at `first` has a labeled frame to score at `now` or later."""
+        """Return whether a stream whose key frame is `first` has a labeled frame to score at frame `now` or later."""
         return any(first + d >= now and first + d in labeled for d in matrices)
 
     runs: list[tuple[int, AnyStream]] = []

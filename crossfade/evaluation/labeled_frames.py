@@ -66,7 +66,8 @@ class LabeledFrames:
         """Write the labeled frames, and the preceding frames that a model needs, as a data set; return its domain.
 
         Args:
-            model: sets their size, as for `crossfade predict`, and whether frames before the labeled ones are read.
+            model: sets the size of the frames, as for `crossfade predict`, and whether frames before the labeled ones
+                are read.
             folder: an empty folder, which has to exist as long as the domain is read.
             optical_flow: an estimator. With one, frames before the labeled ones are read for every model, and temporal
                 consistency is measured along its optical flow. None: "dis" where the network uses optical flow.
@@ -88,7 +89,10 @@ class LabeledFrames:
         return Domain(manifest, archives, self.label_space, size, (SPLIT,))
 
     def _write_videos(self, v: int, memory: int, reader: LabelReader, folder: Path) -> list[Video]:
-        """Write the labeled frames of a source, each after up to `memory` others; a gap or a cut begins a new video."""
+        """Write the labeled frames of source `v` as videos, each frame preceded by up to `memory` earlier ones.
+
+        A gap or a scene cut begins a new video.
+        """
         source, labels = self.sources[v], self.labels[v]
         videos: list[list[Frame]] = []
         last, before = -1, np.empty(0, np.float32)
@@ -177,5 +181,5 @@ def _find_class_list(frames: Path, labels: Path | None) -> Path | None:
 
 
 def _mapping_name(reader: LabelReader) -> str:
-    """Return the words that complete "the label mapping is"."""
+    """Name the label mapping for a message, in words that follow "the label mapping is"."""
     return reader.table.where.removeprefix("the label mapping ")

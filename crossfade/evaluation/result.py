@@ -67,12 +67,12 @@ class SampleWriter:
     clip: list[np.ndarray] = field(default_factory=list)
 
     def wants(self, position: int) -> bool:
-        """Return whether the frame at this position appears in a strip or in the video."""
+        """Return whether the frame at this position in the evaluation is shown in a sample image or in the video."""
         return position in self.picks or position < self.clip_frames
 
     @property
     def last(self) -> int:
-        """The last position that is shown; -1 if none is."""
+        """The position, in evaluation order, of the last frame that is visualized; -1 if no frame is."""
         return max([*self.picks, self.clip_frames - 1, -1])
 
     def add(

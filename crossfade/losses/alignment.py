@@ -63,8 +63,8 @@ def combine_spans(
 ) -> tuple[Tensor, Tensor]:
     """Average the spans' centroids (K, C) with `weights`; also returns which classes (K,) occur in any span.
 
-    The mean of a class is taken over the spans that have it; without `skip_absent` over all of them, where the others
-    count as rows of zeros (published).
+    With `skip_absent`, a class is averaged over the spans in which it occurs. Otherwise it is averaged over all spans,
+    with a zero centroid where it is absent (published).
     """
     rows = torch.stack([c for c, _ in centroids])
     present = torch.stack([p for _, p in centroids])

@@ -45,9 +45,10 @@ def pair_distillation(
 def self_distillation(
     student: Sequence[Tensor], teacher: Sequence[Tensor], pool: int = 2, weights: Sequence[float] = (1.0, 0.4, 0.4)
 ) -> Tensor:
-    """Compute Σ wᵢ·MSE between the student's and the teacher's self-affinities of each frame, pooled by `pool`.
+    """Compute the weighted sum over frames of the MSE between the student's and the teacher's self-affinities.
 
-    The newest frame comes first; `weights` has a wᵢ for each frame.
+    Feature maps are first average-pooled with kernel size `pool`. The newest frame comes first, and `weights` has one
+    entry per frame.
     """
     maps = zip(weights, (pooled(f, pool) for f in student), (pooled(f, pool) for f in teacher), strict=True)
     return torch.stack([weight * F.mse_loss(affinity(s, s), affinity(t, t)) for weight, s, t in maps]).sum()

@@ -12,11 +12,12 @@ from crossfade.optical_flow.warp import warp
 
 
 def confident_consistency(now: Tensor, propagated: Tensor) -> Tensor:
-    """Compute DA-VSN's loss |q_t − q̃| where the propagated prediction q̃ is the more confident one (ICCV 2021).
+    """Compute DA-VSN's L1 loss between the current and the propagated prediction where the latter is more confident.
 
-    It is the mean over samples, classes and pixels of w · |q_t − q̃|, w = (Σ_k q̃_k) · [H(q̃) < H(q_t)], with H the
-    entropy. Only q_t carries a gradient. `now` are logits (B, K, h, w), `propagated` the probabilities of the previous
-    frame on this frame's grid; 0 for all classes where no prediction was propagated to.
+    With q_t the current and q̃ the propagated probabilities (ICCV 2021), the loss is the mean over samples, classes and
+    pixels of w · |q_t − q̃|, w = (Σ_k q̃_k) · [H(q̃) < H(q_t)], with H the entropy. Only q_t carries a gradient. `now`
+    are logits (B, K, h, w), `propagated` the probabilities of the previous frame on this frame's grid; 0 for all
+    classes where no prediction was propagated to.
     """
     propagated = propagated.detach().float()
     probabilities = now.float().softmax(1)
@@ -30,9 +31,10 @@ IMAGENET_STD: Final = (0.229, 0.224, 0.225)
 
 
 def likeness(now: Tensor, neighbor: Tensor, flow: Tensor) -> Tensor:
-    """Compute ETC's occlusion weight V = exp(−|Σ_c (I_t − W(I_{t+k}))_c|) on normalized images, (B, 1, H, W).
+    """Compute ETC's occlusion weight (B, 1, H, W), which is low where a frame and its warped neighbor differ.
 
-    Images are (B, 3, H, W) RGB in [0, 1]; `flow` leads from now to the neighbor, in pixels.
+    The weight is exp(−|d|), where d is the difference of the normalized images, summed over the color channels. Images
+    are (B, 3, H, W) RGB in [0, 1]; `flow` leads from now to the neighbor, in pixels.
     """
     difference = (now - warp(neighbor, flow)[0]) / constant(IMAGENET_STD, now.device, now.dtype).view(1, 3, 1, 1)
     return torch.exp(-difference.sum(1, keepdim=True).abs())
@@ -46,11 +48,12 @@ def temporal_loss(
     compat: bool = False,
     align_corners: bool = False,
 ) -> Tensor:
-    """Compute ETC's temporal loss MSE(V·z_t, V·W(z_{t+k})) on logits (B, K, h, w), with gradients to both frames.
+    """Compute ETC's temporal loss, the MSE between a frame's logits (B, K, h, w) and its neighbor's warped logits.
 
-    W warps by the optical flow from the current frame to its neighbor, and V is `likeness`. The logits are first
-    upsampled to the size of the two `images` (B, 3, H, W). Only pixels with valid optical flow count, and the loss is 0
-    if there are none. With `compat`, occluded pixels count too, as published.
+    Both are multiplied by the occlusion weight `likeness`, and both get gradients. The optical flow leads from the
+    current frame to its neighbor. The logits are first upsampled to the size of the two `images` (B, 3, H, W). Only
+    pixels with valid optical flow count, and the loss is 0 if there are none. With `compat`, occluded pixels count too,
+    as published.
     """
     size = images[0].shape[-2:]
     both = (now, neighbor)

@@ -6,6 +6,6 @@ from torch import Tensor, nn
 
 
 def weight_discrepancy(one: nn.Module, other: nn.Module) -> Tensor:
-    """Average cos(W, W') + 1 over the parameter tensors of two networks; it is 2 if their weights are parallel."""
+    """Average 1 + the cosine similarity over two networks' parameter tensors; it is 2 for parallel weights."""
     pairs = zip(one.parameters(), other.parameters(), strict=True)
     return torch.stack([F.cosine_similarity(a.flatten(), b.flatten(), dim=0) + 1 for a, b in pairs]).mean()

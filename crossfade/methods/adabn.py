@@ -17,8 +17,8 @@ class AdaBNConfig(MethodConfig):
     """Options of `adabn`.
 
     Attributes:
-        batch_norm: The statistics: "target" as in the paper, or "blend" with a share of the source's; the options
-            `student` and `momentum` have no effect here.
+        batch_norm: Which BatchNorm statistics are used: "target" as in the paper, or "blend" with a share of the
+            source's; the options `student` and `momentum` have no effect here.
     """
 
     name: Literal["adabn"] = "adabn"
@@ -34,7 +34,7 @@ class AdaBNConfig(MethodConfig):
 
 @final
 class AdaBN(Method):
-    """Re-estimates the statistics on the target; there is nothing to train."""
+    """AdaBN, which re-estimates the BatchNorm statistics on target frames and trains no weights."""
 
     config_class = AdaBNConfig
     config: AdaBNConfig
@@ -43,16 +43,19 @@ class AdaBN(Method):
 
     @property
     def source_needs(self) -> ClipNeeds | None:
-        """None, because the source is not used."""
+        """Return None, because AdaBN needs no source clips."""
         return None
 
     @property
     def target_needs(self) -> ClipNeeds | None:
-        """The unlabeled frames that the network's BatchNorm statistics depend on."""
+        """Describe the unlabeled target frames on which the BatchNorm statistics are estimated."""
         return statistics_needs(self.network)
 
     def prepare(self, source: Iterable[Clip] | None, target: Iterable[Clip] | None) -> None:
-        """Estimate the statistics on `batches` batches of the target; without BatchNorm, this is a UserError."""
+        """Estimate the BatchNorm statistics on `config.batch_norm.batches` batches of target frames.
+
+        Raises a UserError if the network has no BatchNorm layers.
+        """
         assert target is not None
         p = self.config.batch_norm
         estimate_between(self.network, target, p.batches, p.share)
@@ -63,5 +66,5 @@ class AdaBN(Method):
 
     @property
     def rule(self) -> str:
-        """There is no training, hence no choice of a checkpoint."""
+        """How the deployed weights are chosen, for the report; always "no training"."""
         return "no training"

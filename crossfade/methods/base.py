@@ -176,12 +176,18 @@ class Method(ABC):
 
     @property
     def source_needs(self) -> ClipNeeds | None:
-        """The source clips that a step needs, by default as long as the network's input; None: no source."""
+        """Describe the source clips that a step needs, or return None if the method does not use the source.
+
+        By default, the clips are as long as the network's input.
+        """
         return ClipNeeds.of(self.network.past, labels=True, optical_flow=self.network.uses_optical_flow)
 
     @property
     def target_needs(self) -> ClipNeeds | None:
-        """The target clips that a step needs. They have no labels, except for the oracle; None: no target."""
+        """Describe the target clips that a step needs, or return None if the method does not use the target.
+
+        The clips have no labels, except for the oracle, which trains on the target's ground truth.
+        """
         return ClipNeeds.of(self.network.past, labels=False, optical_flow=self.network.uses_optical_flow)
 
     def prepare(self, source: Iterable[Clip] | None, target: Iterable[Clip] | None) -> None:  # noqa: B027
@@ -213,7 +219,7 @@ class Method(ABC):
         """Run after the last step, with batches as in `prepare`; runs again if a finished training is resumed."""
 
     def state_dict(self) -> dict[str, Any]:
-        """Return the state that resuming needs besides the network and the optimizer, as tensors and plain numbers."""
+        """Return the method's state for resuming, as tensors and numbers, excluding the network and the optimizer."""
         return {}
 
     def load_state_dict(self, state: dict[str, Any]) -> None:
@@ -235,7 +241,7 @@ class Method(ABC):
 
     @property
     def rule(self) -> str:
-        """How the deployed weights are chosen, for the report."""
+        """A phrase for the report that says how the deployed weights are chosen, such as "last step, teacher"."""
         return "last step"
 
 

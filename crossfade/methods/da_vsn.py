@@ -38,11 +38,11 @@ from crossfade.optical_flow.warp import splat, warp
 
 
 class DAVSNConfig(AdversarialConfig):
-    """Options of `da_vsn`; see also AdversarialConfig. `weight` is λ_u.
+    """Options of `da_vsn`; see also AdversarialConfig. `weight` is the paper's λ_u.
 
     Attributes:
         spatial: λ_sa, weight of the spatial discriminator relative to the spatio-temporal one.
-        discrepancy: λ_wd, weight of the cosine between the weights of the two.
+        discrepancy: λ_wd, weight of the cosine between the weights of the two discriminators.
         intra_domain: Whether to use the consistency loss within the target.
         cross_domain: Whether to use the discriminators across the domains.
         propagate: How the previous prediction reaches the current frame: "warp" samples it backward along the optical
@@ -74,12 +74,12 @@ class DAVSN(AdversarialMethod):
 
     @property
     def source_needs(self) -> ClipNeeds | None:
-        """At least a pair of frames, with labels."""
+        """Describe the source clips that a step needs: at least two frames, with labels."""
         return ClipNeeds.of(self.past, labels=True, optical_flow=self.network.uses_optical_flow)
 
     @property
     def target_needs(self) -> ClipNeeds | None:
-        """At least a pair of frames, without labels."""
+        """Describe the target clips that a step needs: at least two frames, without labels."""
         return ClipNeeds.of(self.past, labels=False)
 
     def step(self, step: int, total: int, source: Clip | None, target: Clip | None, draw: bool = False) -> StepOutput:

@@ -87,12 +87,15 @@ class TrainDAVSS(Method):
 
     @property
     def source_needs(self) -> ClipNeeds | None:
-        """Clips of the source if `domain` is the source, with labels for the correction stage."""
+        """Describe the source clips that a step needs, with labels for the correction stage.
+
+        Returns None unless the option `domain` is "source".
+        """
         return self._needs if self.config.domain == "source" else None
 
     @property
     def target_needs(self) -> ClipNeeds | None:
-        """Clips of the target if `domain` is the target, without labels."""
+        """Describe the unlabeled target clips that a step needs; None unless the option `domain` is "target"."""
         return self._needs if self.config.domain == "target" else None
 
     def stage_at(self, step: int, total: int) -> Stage:

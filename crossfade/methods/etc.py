@@ -127,7 +127,7 @@ class ETCConfig(MethodConfig):
 
     @property
     def other_teacher(self) -> TeacherSource | None:
-        """See MethodConfig."""
+        """The distillation teacher's options if it is a separate model, not a copy of the student; otherwise None."""
         distillation = self.distillation
         return distillation.teacher if distillation.on and distillation.teacher.is_another else None
 
@@ -158,14 +158,18 @@ class ETC(Method):
 
     @property
     def source_needs(self) -> ClipNeeds | None:
-        """Clips with labels; with their neighbors if the source is among `clips`."""
+        """Describe the labeled source clips, with neighboring frames if the temporal loss is computed on the source."""
         if self.config.clips == "target":
             return needs_of(self.network, labels=True)
         return self._with_neighbors(labels=True)
 
     @property
     def target_needs(self) -> ClipNeeds | None:
-        """Unlabeled clips with neighbors; if the target is not in `clips`, only frames for BatchNorm statistics."""
+        """Describe the unlabeled target clips that the temporal loss needs.
+
+        If that loss is computed only on the source, describe the frames on which BatchNorm statistics are estimated, or
+        return None if none are estimated.
+        """
         if self.config.clips != "source":
             return self._with_neighbors(labels=False)
         return statistics_needs(self.network) if self.config.batch_norm.estimated else None

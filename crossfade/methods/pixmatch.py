@@ -68,7 +68,7 @@ class PixMatch(PseudoLabelMethod):
 
     @property
     def target_needs(self) -> ClipNeeds | None:
-        """Unlabeled clips that are long enough for both the student and the labeler."""
+        """Describe unlabeled target clips that are long enough both for training and for pseudo-labeling."""
         labels, network = self.config.labels, self.network
         return ClipNeeds.of(
             labels.past(network.past), False, network.uses_optical_flow or labels.over_optical_flow != "now"

@@ -1,10 +1,11 @@
 """QuadMix on images (arXiv 2311.13254 v2 and later; TPAMI 2025): two mixed batches that share their patches.
 
 Training begins with ClassMix and an EMA teacher, like `self_training`. After the fraction `switch` of the steps, two
-mixed batches replace the ClassMix batch, each with half of its weight: S~ on source frames and T~ on target frames. The
-same patches are pasted onto both, in this order: two classes of the previous source batch, two classes of the previous
-target batch where its pseudo-labels are confident, and two patches of rare classes. This form uses no optical flow,
-feature blending or category alignment; for QuadMix on video, use the method `stcl`.
+mixed batches replace the ClassMix batch, each with half of its weight: the mixed source domain, built on source frames,
+and the mixed target domain, built on target frames. The same patches are pasted onto both, in this order: two classes
+of the previous source batch, two classes of the previous target batch where its pseudo-labels are confident, and two
+patches of rare classes. This form uses no optical flow, feature blending or category alignment; for QuadMix on video,
+use the method `stcl`.
 
 These settings are as published: the number and order of the patches, a confidence above 0.9 for pasted pixels, and
 MIC's teacher and weights of pseudo-labels (see `mic`). The published switch is after 6,000 (GTA) or 10,001 (SYNTHIA) of
@@ -49,8 +50,8 @@ class QuadMixConfig(SelfTrainingMethodConfig, WeightingConfig, MICPartsConfig):
         long_tail: How many patches of rare classes are pasted; 0: none.
         tail_classes: Names of the rare classes; empty: those below 2 % of all source pixels seen so far.
         tail_min_pixels: The number of pixels of a rare class that a frame needs to enter the bank for that class.
-        source_fused: Loss weight of S~; ClassMix has the sum of both weights.
-        target_fused: Loss weight of T~.
+        source_fused: Loss weight of the mixed source domain; ClassMix has the sum of both weights.
+        target_fused: Loss weight of the mixed target domain.
     """
 
     name: Literal["quadmix"] = "quadmix"
@@ -69,13 +70,17 @@ class QuadMixConfig(SelfTrainingMethodConfig, WeightingConfig, MICPartsConfig):
 
     @property
     def mixing(self) -> MixingConfig:
-        """The options that `choose_patches` reads."""
+        """The patch-mixing options that correspond to this configuration, in the form that `choose_patches` takes."""
         return MixingConfig(source_classes=2, tail_always=False, target_threshold=self.target_threshold)
 
 
 @final
 class QuadMix(SelfTrainingMethod):
-    """Adds cross-entropy on ClassMix frames or, after the switch, on S~ and T~ to the source loss."""
+    """Adds cross-entropy on mixed frames to the source loss.
+
+    The mixed frames come from ClassMix at first, and from the mixed source and target domains after the fraction
+    `switch` of the steps.
+    """
 
     config_class = QuadMixConfig
     config: QuadMixConfig
@@ -90,12 +95,12 @@ class QuadMix(SelfTrainingMethod):
 
     @property
     def source_needs(self) -> ClipNeeds | None:
-        """Single frames with labels."""
+        """Describe the source data that a step needs: single frames with labels."""
         return ClipNeeds(labels=True)
 
     @property
     def target_needs(self) -> ClipNeeds | None:
-        """Single frames without labels."""
+        """Describe the target data that a step needs: single frames without labels."""
         return ClipNeeds()
 
     def student_terms(self, batch: LabeledBatch) -> tuple[Terms, Figures]:
@@ -121,7 +126,7 @@ class QuadMix(SelfTrainingMethod):
         return terms, self.figures(batch, "mixed", pictures)
 
     def fused(self, templates: Templates, source: Clip, target: Clip, weight: Tensor) -> dict[str, Mixed]:
-        """Build the two mixed batches, S~ and T~, with patches from `templates`, the previous step's clips.
+        """Build the mixed source and target batches, with patches from `templates`, the previous step's clips.
 
         `target` carries pseudo-labels, whose loss weights are `weight` (B, H, W).
         """

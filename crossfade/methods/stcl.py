@@ -1,10 +1,11 @@
 """STCL (spatio-temporal consistency learning; DA-STC, arXiv 2311.13254 v1): video mixing and category alignment.
 
-STCL builds two mixed ("fused") domains between source and target. S~ consists of source clips onto which patches from
-other source and target clips are pasted, and T~ of target clips with the same patches. At each step, a labeler (by
-default the EMA teacher) pseudo-labels the target, and the student trains on the source, on S~ and on T~. In addition,
-the class centroids of the student's source and target predictions are aligned over two temporal spans. The first span
-uses the unpasted target pixels of T~, and the second a pair of unaugmented target frames.
+STCL builds two mixed ("fused") domains between source and target. The mixed source domain consists of source clips onto
+which patches from other source and target clips are pasted, and the mixed target domain of target clips with the same
+patches. At each step, a labeler (by default the EMA teacher) pseudo-labels the target, and the student trains on the
+source and on both mixed domains. In addition, the class centroids of the student's source and target predictions are
+aligned over two temporal spans. The first span uses the unpasted target pixels of the mixed target domain, and the
+second a pair of unaugmented target frames.
 
 Each of these inputs has its own forward pass, so that BatchNorm normalizes it by its own statistics. The published code
 has one more pass, on the augmented target without patches, for its self-training term and the first span;
@@ -68,26 +69,28 @@ class STCLConfig(PseudoLabelMethodConfig, MICPartsConfig):
     """Options of `stcl`; see also SelfTrainingMethodConfig, LabelConfig and MICPartsConfig.
 
     Attributes:
-        mixing: Which patches are pasted onto the two mixed domains, S~ (on source clips) and T~ (on target clips).
-        feature_blend: Blending of the encoder features of S~ into those of T~.
+        mixing: Which patches are pasted onto source clips and onto target clips, which gives the mixed source domain
+            and the mixed target domain.
+        feature_blend: Blending of the encoder features of the mixed source domain into those of the mixed target
+            domain.
         alignment: Alignment of the class centroids of source and target.
         source_weight: Weight of the supervised source loss. 0 skips its forward pass, and the alignment then uses the
-            unpasted source pixels of S~.
-        source_fused: Loss weight of S~.
-        target_fused: Loss weight of T~.
+            unpasted source pixels of the mixed source domain.
+        source_fused: Loss weight of the mixed source domain.
+        target_fused: Loss weight of the mixed target domain.
         self_training: Loss weight of the augmented target without patches (published: 1).
         target_weight: λ_T, a further factor of `target_fused` and `self_training`.
         color_transfer_probability: Probability that a source clip is histogram-matched to a target frame (published:
             1).
-        augment: Where strong color augmentation is applied. "mix": to both mixed domains; "by_domain": the same, but S~
-            uses `source_photometric`; "base": only to the target frames, before patches are pasted; "legacy_wrap": like
-            "base", with the value-range bug of the published code (see `wrapped`).
+        augment: Where strong color augmentation is applied. "mix": to both mixed domains; "by_domain": the same, but
+            the mixed source domain uses `source_photometric`; "base": only to the target frames, before patches are
+            pasted; "legacy_wrap": like "base", with the value-range bug of the published code (see `wrapped`).
         clips_every: Only every n-th step trains on whole clips; the others train on the newest frame alone, as at the
             start of a video. They have the same loss terms, and with `temporal: fusion` half the forward passes.
-        alternate: Whether steps alternate between S~ and T~, which saves one forward pass per step. With
-            `source_weight: 0`, the alignment is computed only in the steps of S~.
-        dice_weight: Weight of a Dice loss that is added to the cross-entropy of S~, T~ and the unmixed target. It helps
-            thin and rare classes; 0: off.
+        alternate: Whether steps alternate between the two mixed domains, which saves one forward pass per step. With
+            `source_weight: 0`, the alignment is computed only in the steps of the mixed source domain.
+        dice_weight: Weight of a Dice loss that is added to the cross-entropy of both mixed domains and of the unmixed
+            target. It helps thin and rare classes; 0: off.
     """
 
     name: Literal["stcl"] = "stcl"
@@ -136,16 +139,16 @@ class STCLConfig(PseudoLabelMethodConfig, MICPartsConfig):
 
     @property
     def has_source_fused(self) -> bool:
-        """Whether the student learns from S~."""
+        """Whether the student trains on the mixed source domain (source clips with pasted patches)."""
         return self.mixing.onto("S") and self.source_fused > 0
 
     @property
     def has_target_fused(self) -> bool:
-        """Whether the student learns from T~."""
+        """Whether the student trains on the mixed target domain (target clips with pasted patches)."""
         return self.mixing.onto("T") and self.target_fused * self.target_weight > 0
 
     def fused_domains(self, step: int) -> tuple[bool, bool]:
-        """Return whether the student trains on S~, and whether on T~, at a step."""
+        """Return whether a step trains on the mixed source domain, and whether it trains on the mixed target domain."""
         if self.alternate and self.has_source_fused and self.has_target_fused:
             return step % 2 == 0, step % 2 == 1
         return self.has_source_fused, self.has_target_fused
@@ -153,7 +156,7 @@ class STCLConfig(PseudoLabelMethodConfig, MICPartsConfig):
 
 @final
 class STCL(PseudoLabelMethod):
-    """Combines cross-entropy on the source, S~ and T~ with the category alignment."""
+    """Combines cross-entropy on the source and on both mixed domains with the alignment of class centroids."""
 
     config_class = STCLConfig
     config: STCLConfig
@@ -175,12 +178,12 @@ class STCL(PseudoLabelMethod):
 
     @property
     def source_needs(self) -> ClipNeeds | None:
-        """Labeled clips as long as the network's input, with optical flow."""
+        """Describe the labeled source clips of a step: as long as the network's input, with optical flow."""
         return ClipNeeds.of(self.network.past, labels=True)
 
     @property
     def target_needs(self) -> ClipNeeds | None:
-        """Unlabeled clips that are long enough for mixing, for the labeler and for the alignment's spans."""
+        """Describe unlabeled target clips that are long enough for mixing, pseudo-labeling and category alignment."""
         wide = 2 in self.aligner.spans
         past = max(self.config.labels.past(self.network.past), 2 if wide else 0)
         needs = ClipNeeds.of(past, labels=False)
@@ -208,7 +211,7 @@ class STCL(PseudoLabelMethod):
         return self.labels_by(self.labeler(step, total), target, min(self.network.past + 1, target.length))
 
     def student_terms(self, batch: LabeledBatch) -> tuple[Terms, Figures]:
-        """Compute all loss terms. With `templates: previous`, the first step has none for S~ and T~."""
+        """Compute all loss terms. With `templates: previous`, the first step has none for the mixed domains."""
         p, source = self.config, batch.source
         target = newest(batch.target, self.network.past + 1)
         same_pairs = {pair: target.optical_flow[pair] for pair in source.optical_flow}

@@ -86,12 +86,15 @@ class Supervised(Method):
 
     @property
     def source_needs(self) -> ClipNeeds | None:
-        """The source's clips with labels; nothing for the oracle."""
+        """Describe the labeled source clips that a step needs; None for the oracle, which trains on the target."""
         return self._needs if self.config.domain == "source" else None
 
     @property
     def target_needs(self) -> ClipNeeds | None:
-        """Labeled target clips for the oracle, single unlabeled frames for `target_style`, and otherwise None."""
+        """Describe the target data that a step needs, or return None if it needs none.
+
+        The oracle needs labeled clips, and style transfer (`target_style`) needs single unlabeled frames.
+        """
         if self.config.domain == "target":
             return self._needs
         return None if self.config.target_style is None else ClipNeeds()
@@ -125,7 +128,7 @@ class Supervised(Method):
             update_ema(self._average, self.network, ramped_decay(step, self.config.ema_decay), buffers=True)
 
     def finish(self, source: Iterable[Clip] | None, target: Iterable[Clip] | None) -> None:
-        """Restore the statistics that the network started with, if configured."""
+        """Restore the BatchNorm statistics that the network started with, if the options ask for that."""
         self.statistics.finish(self.deployed(), target, source)
 
     def state_dict(self) -> dict[str, Any]:
@@ -143,5 +146,5 @@ class Supervised(Method):
 
     @property
     def rule(self) -> str:
-        """The last step's weights, or their average."""
+        """A phrase for the report that says whether the last step's weights or their EMA are deployed."""
         return "last step" if self._average is None else "last step, moving average"

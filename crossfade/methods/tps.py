@@ -34,7 +34,7 @@ class TPSConfig(PseudoLabelMethodConfig):
     Attributes:
         labels: Pseudo-labels; `labeler` is "self" (published) or "ema".
         teacher: The EMA teacher, and which network is deployed.
-        target_weight: λ_T (published: 1 for SYNTHIA, 0.1 for VIPER).
+        target_weight: Weight of the target loss, λ_T in the paper (published: 1 for SYNTHIA, 0.1 for VIPER).
         color_transfer_probability: Probability that a source clip is histogram-matched to a target frame.
         target_photometric: Strong color augmentation of the target frames that the student learns from.
     """
@@ -61,7 +61,7 @@ class TPS(PseudoLabelMethod):
 
     @property
     def target_needs(self) -> ClipNeeds | None:
-        """Unlabeled clips that are long enough for both the student and the labeler."""
+        """Describe unlabeled target clips that are long enough both for training and for pseudo-labeling."""
         return ClipNeeds.of(self.config.labels.past(self.network.past), labels=False)
 
     def student_terms(self, batch: LabeledBatch) -> tuple[Terms, Figures]:

@@ -55,7 +55,7 @@ class MeanIoUOverOtherClasses(ConfusionMetric):
 
     @classmethod
     def numbers(cls) -> tuple[Number, ...]:
-        """Declare both means for comparison.csv and MLflow; the report's tables do not show them."""
+        """Declare the mIoU variants "either" and "all" for comparison.csv and MLflow; the report does not show them."""
         return (
             Number("miou_over_either", "miou_over.either", "mIoU over labeled or predicted classes", tables=()),
             Number("miou_over_all", "miou_over.all", "mIoU over all classes", tables=()),

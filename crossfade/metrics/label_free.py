@@ -61,7 +61,7 @@ class LabelFreeScores(Metric):
 
     @classmethod
     def numbers(cls) -> tuple[Number, ...]:
-        """Declare both columns; the main table shows them only if the target has no labels."""
+        """Declare the entropy and density columns, which the main table shows only if the target has no labels."""
         unlabeled: tuple[TableName, ...] = ("results without labels",)
         density = "neighborhood_density"
         return (

@@ -30,7 +30,7 @@ NUMBERS: dict[str, Number] = {}
 
 
 def collect() -> None:
-    """Rebuild `NUMBERS` from `METRICS`, to which extensions may have added metrics."""
+    """Rebuild the table of scalar results, `NUMBERS`, from `METRICS`, to which extensions may have added metrics."""
     NUMBERS.clear()
     for group in (*(metric.numbers() for metric in METRICS.values()), GAP_NUMBERS, SPEED_NUMBERS):
         NUMBERS.update((number.name, number) for number in group)

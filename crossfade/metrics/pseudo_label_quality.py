@@ -24,7 +24,9 @@ def best_of(own: Tensor, warped: Tensor, truth: Tensor) -> Tensor:
 
 
 def refinement(before: Tensor, after: Tensor, truth: Tensor) -> dict[str, int]:
-    """Count how many correct pseudo-labels a refinement step keeps; 255 marks unlabeled pixels in all inputs.
+    """Count how many pseudo-labels that were correct `before` a filtering or fusion step still are `after` it.
+
+    255 marks unlabeled pixels in all inputs.
 
     Returns:
         Pixel counts that can be summed over batches. `known`: pixels with ground truth. `labeled`: those of them with a

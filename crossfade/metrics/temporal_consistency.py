@@ -80,7 +80,7 @@ class TemporalConsistency(Metric):
 
     @classmethod
     def numbers(cls) -> tuple[Number, ...]:
-        """Declare the masked variant for the main table, and all variants for a separate table."""
+        """Declare the report's columns: the occlusion-masked TC in the main table, and all variants in another."""
         temporal: tuple[TableName, ...] = ("temporal",)
         return (
             Number(cls.name, f"{cls.name}.value", "TC", tables=("results", "temporal"), marked=False, brief=True),

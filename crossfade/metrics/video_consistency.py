@@ -26,7 +26,7 @@ MAX_GAP_SECONDS = 0.25
 
 @final
 class VideoConsistency(Metric):
-    """VC_C and VEC_C of any number of videos.
+    """Video consistency over windows of C frames: VC requires a constant prediction, and VEC also a correct one.
 
     A window is C consecutive labeled frames; let g be the pixels whose true class is the same in all of them, and p the
     pixels whose predicted class is.

@@ -76,7 +76,7 @@ def set_statistics(module: nn.Module, statistics: Statistics) -> None:
 
 @torch.no_grad()
 def blend_statistics(module: nn.Module, other: Statistics, share: float) -> None:
-    """Move the running statistics to (1 − share) · own + share · other, means and variances alike.
+    """Blend a module's BatchNorm means and variances with `other`: (1 − share) · its own + share · other.
 
     Few or uniform target frames give a poor estimate of the target's statistics; the source's are a prior for them
     (Schneider et al., NeurIPS 2020, equation 3, share = N / (N + n)).

@@ -70,16 +70,16 @@ class Model:
 
     @property
     def checkpoint(self) -> dict[str, str]:
-        """{"which": step or file of the weights, "rule": how they were chosen}; empty where that is unknown."""
+        """Which step or file the weights are from ("which"), and how they were chosen ("rule"); empty if unknown."""
         return dict(self.description.get("checkpoint", {}))
 
     @property
     def steady(self) -> bool:
-        """Whether its predictions for a video are blended along optical flow, which lessens flicker."""
+        """Whether the model's predictions for a video are smoothed over time along optical flow, to reduce flicker."""
         return bool(self.description.get("steady", False))
 
     def with_steady(self, steady: bool | None) -> "Model":
-        """Return the model with `steady` on or off, or unchanged for None. The network is shared, not copied."""
+        """Return the model with temporal smoothing on or off, or unchanged for None; the network is not copied."""
         return self if steady is None else replace(self, description=self.description | {"steady": steady})
 
 

@@ -25,14 +25,14 @@ _OUTPUTS = {
 
 @dataclass(frozen=True)
 class Origin:
-    """Where a fact about a model comes from ("from config.json"), or the reason for which it is assumed."""
+    """Where a model setting comes from ("from config.json"), or the reason for which it is assumed."""
 
     source: str
     assumed: bool = False
 
 
 def origins_of(model: Model) -> dict[str, Origin]:
-    """Return the origins of a model's facts, by the name of the argument of `crossfade.load_model` that sets each."""
+    """Return where each of a model's settings comes from, keyed by the argument of `crossfade.load_model` for it."""
     return {name: Origin(**origin) for name, origin in model.description.get("origins", {}).items()}
 
 
@@ -56,7 +56,7 @@ def understood(model: Model, name: str = "", option: str = "--{}") -> str:
 
 
 def assumptions(model: Model, option: str = "{}=") -> list[str]:
-    """Return the lines of `understood` that rest on an assumption."""
+    """Return a line of text for each of a model's settings, such as its input size, that is only assumed."""
     frame = _own_frame(model)
     lines = () if frame is None else _summary_lines(model, frame, option)
     return [f"{topic}: {text}" for topic, text, assumed in lines if assumed]

@@ -89,7 +89,7 @@ class VideoNetwork(nn.Module):
         return FrameOutput.without_head({1: image} | model.encode(image, edits))
 
     def forward(self, frames: Tensor, optical_flow: dict[tuple[int, int], OpticalFlow]) -> VideoOutput:
-        """Same as `unroll`."""
+        """Segment the newest frame of a clip; see `unroll` for the arguments."""
         return self.unroll(frames, optical_flow)
 
     def unroll(
@@ -142,7 +142,7 @@ class VideoNetwork(nn.Module):
         return self.temporal.read(now, slots)
 
     def stream(self) -> "Stream":
-        """Start a stream over one video."""
+        """Start frame-by-frame inference on one video."""
         return Stream(self)
 
     def _past_grad(self) -> torch.set_grad_enabled:

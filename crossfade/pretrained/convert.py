@@ -108,7 +108,7 @@ def converted(system: System, state: State, where: str) -> Imported:
 
 
 def _check_signature(system: str, state: State, file: Path) -> None:
-    """Refuse a file that lacks the system's identifying keys; the message names systems whose keys it has."""
+    """Raise a UserError if a checkpoint lacks the keys that identify `system`, naming the systems that do match."""
     chosen = IMPORTERS[system]
     lacking = [key for key in (*chosen.sign, chosen.classifier) if key not in state]
     if lacking:

@@ -312,7 +312,7 @@ def _join_names(names: set[str]) -> str:
 
 
 def _differences(a: Recipe, b: Recipe, number: Number) -> list[float | None]:
-    """Return a's value minus b's value for each seed that both have."""
+    """Return recipe `a`'s value of the metric `number` minus recipe `b`'s, for each seed that both have."""
     seeds = sorted(set(a.runs) & set(b.runs))
     return [_difference(number.read(a.runs[seed]), number.read(b.runs[seed])) for seed in seeds]
 

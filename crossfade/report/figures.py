@@ -217,7 +217,7 @@ def _read_cloud(arrays: Mapping[str, np.ndarray], metrics: Mapping[str, Any], wh
 
 
 def gap_figure(clouds: list[Cloud], classes: list[str], colors: Mapping[str, tuple[int, int, int]]) -> "Figure":
-    """Draw one t-SNE panel per cloud, with circles for source features and triangles for target features."""
+    """Draw a t-SNE panel for each set of class features, with circles for the source and triangles for the target."""
     from matplotlib.backends.backend_agg import FigureCanvasAgg
     from matplotlib.figure import Figure
     from matplotlib.lines import Line2D

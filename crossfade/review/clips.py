@@ -78,7 +78,10 @@ def read_clips(moments: Sequence[Moment], rate: float) -> Iterator[ClipAround]:
 def _take_clip(
     video: str, window: Sequence[tuple[int, float, np.ndarray]], times: deque[float], reach: int
 ) -> ClipAround:
-    """Cut the clip of the first of `times` out of the window, and remove all times that fall on its frame."""
+    """Cut the clip around `times[0]` out of the decoded frames in `window`.
+
+    All times that fall on the clip's center frame are removed from `times`.
+    """
     center = next(k for k, (_, seconds, _) in enumerate(window) if seconds >= times[0] - TIME_TOLERANCE)
     (index, seconds, _), first = window[center], max(0, center - reach)
     while times and times[0] - TIME_TOLERANCE <= seconds:
@@ -90,7 +93,7 @@ def _take_clip(
 def _sample_frames(
     source: FrameSource, times: Sequence[float], rate: float, reach: int
 ) -> Iterator[tuple[int, float, np.ndarray]]:
-    """Yield the frames as `FrameSource.sampled` does; of a folder, only those near the times are opened."""
+    """Yield frames at `rate` per second like `FrameSource.sampled`; in a folder, open only those near `times`."""
     if not isinstance(source, FolderFrames):
         return source.sampled(rate)
     wanted = {round(seconds * rate) + offset for seconds in times for offset in range(-reach, reach + 1)}

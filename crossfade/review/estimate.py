@@ -1,8 +1,9 @@
 """Estimate the gain in mIoU of one model over another from the true classes of a few points.
 
-Draws from the prior (`crossfade.review.prior`) give the mean and the covariance of the gain and of the answers in each
-stratum. The estimate is the linear regression of the gain on the answers that were given, as in a Kalman filter. Its
-variance does not depend on what the answers are, so the most informative order of the strata is known beforehand.
+Pixels are grouped into strata by what the models predict. Samples from a prior over the true classes of each stratum
+(`crossfade.review.prior`) give the mean and the covariance of the gain and of the answers in each stratum. The estimate
+is the linear regression of the gain on the answers that were given, as in a Kalman filter. Its variance does not depend
+on what the answers are, so the most informative order of the strata is known beforehand.
 
 People stop when they like the result, and an ordinary interval then misses the truth too often. The margin is therefore
 that of a confidence sequence, which is meant to hold after all answers at once: the normal mixture boundary of Robbins,
@@ -65,14 +66,17 @@ class Estimate:
 
 @final
 class GainEstimator:
-    """Chooses the strata to ask about, and turns the answers into estimates.
+    """Chooses the groups of pixels (strata) that a person labels points in, and estimates the mIoU gain from them.
 
     Attributes:
         asked: the strata that points may be drawn from, in which the two models differ.
     """
 
     def __init__(self, strata: Strata) -> None:
-        """Compute the prior's mean and covariance, which takes about a second."""
+        """Estimate the prior mean and covariance of the mIoU gain and of the answers in each stratum.
+
+        They are computed from random samples of the ground truth, which takes about a second.
+        """
         self._labels = strata.labels
         self.asked = np.flatnonzero(strata.labels[:, 0] != strata.labels[:, 1])[:MAX_SAMPLED_STRATA]
         rng, gains, parts = np.random.default_rng(0), [], []
@@ -90,9 +94,9 @@ class GainEstimator:
         self._noise = (mean + 1e-6) * np.eye(_OUTCOMES) - mean * mean.mT - self._covariance_blocks()
 
     def plan(self, count: int) -> np.ndarray:
-        """Choose the strata of `count` points, each the one whose answer narrows the interval most.
+        """Choose the stratum of each of `count` points to label, greedily narrowing the gain's confidence interval.
 
-        There are none if the models agree everywhere.
+        The result is empty if the models agree everywhere.
         """
         if not len(self.asked):
             return self.asked
@@ -111,7 +115,7 @@ class GainEstimator:
         return np.asarray(self.asked[chosen])
 
     def follow(self, strata: np.ndarray, answers: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
-        """Estimate the gain after each answer.
+        """Estimate the model's mIoU gain over the baseline after each point that a person has labeled.
 
         Args:
             strata: (n,) the strata of the points, which are among `asked`.
@@ -136,6 +140,6 @@ class GainEstimator:
         return gains, np.sqrt(variances * (np.log(prior / variances) - 2 * math.log(ERROR_RATE)))
 
     def _covariance_blocks(self) -> np.ndarray:
-        """Return the covariance of the outcomes' probabilities within each stratum, (S, 4, 4)."""
+        """Return the covariance (S, 4, 4) of the probabilities of four possible answers, within each of S strata."""
         count = len(self.asked)
         return np.asarray(self._covariance.reshape(count, _OUTCOMES, count, _OUTCOMES)[range(count), :, range(count)])

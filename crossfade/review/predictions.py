@@ -62,7 +62,7 @@ class Predictions:
 
     @cached_property
     def id(self) -> str:
-        """A hash of everything that decides which points are drawn."""
+        """A hash of everything that determines which pixels a person is asked to label."""
         digest = hashlib.sha256(repr((self.classes, self.moments)).encode() + self.labels.tobytes())
         digest.update(b"" if self.teacher is None else self.teacher.tobytes())
         return digest.hexdigest()[:12]
@@ -76,7 +76,7 @@ class Predictions:
 
     @classmethod
     def load(cls, path: Path) -> Self:
-        """Read what `save` has written; a damaged file is a UserError."""
+        """Read the predictions of both models from a file; raises a UserError if the file is damaged."""
         try:
             with np.load(path) as file:
                 about = json.loads(str(file["about"]))

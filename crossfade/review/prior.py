@@ -1,4 +1,4 @@
-"""Draw samples from the prior distribution over the true classes of the strata.
+"""Sample plausible ground truths for the pixels of a review, from a prior over each stratum's true classes.
 
 A pixel's true class is one of five outcomes: the model's class, the baseline's, the teacher's, none (the person cannot
 tell, and the mIoU ignores the pixel), or another class. The logits of the outcomes have a mean that favors neither
@@ -32,7 +32,7 @@ MIN_CLASS_SHARE = 5e-4
 
 @dataclass(frozen=True)
 class Draws:
-    """D samples from the prior.
+    """D samples from the prior over the true classes of S strata (groups of pixels with the same predictions).
 
     Attributes:
         gains: (D,) the model's gain over the baseline in points of mIoU.
@@ -44,7 +44,10 @@ class Draws:
 
 
 def draw_truths(strata: Strata, count: int, rng: np.random.Generator) -> Draws:
-    """Draw `count` samples of the ground truth from the prior."""
+    """Sample `count` plausible ground truths from a prior over the true classes of each stratum of pixels.
+
+    Returns, for each sample, the model's mIoU gain over the baseline and the probabilities of a person's answers.
+    """
     size, classes = strata.neighbors.shape
     votes = np.eye(IGNORE + 1, classes, dtype=np.float32)[strata.labels.T]  # (3, S, K)
     named = votes * (votes.cumsum(0) == 1)  # a class that several predict is the outcome of the first

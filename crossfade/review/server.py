@@ -64,7 +64,7 @@ class ReviewServer(ThreadingHTTPServer):
         super().server_close()
 
     def state(self) -> dict[str, Any]:
-        """Return all that the page shows."""
+        """Return the current state of the review for the web page to display."""
         predictions, estimate, points = self.review.predictions, self.review.estimate(), self.review.open_points()
         answers, names = self.review.answers(), [model.name for model in predictions.models]
         return {
@@ -120,7 +120,7 @@ class _Handler(BaseHTTPRequestHandler):
             self._refuse(HTTPStatus.NOT_FOUND, "There is no such page.")
 
     def do_POST(self) -> None:
-        """Take an answer, undo one, or finish."""
+        """Handle a request from the web page to record an answer, undo the last one, or finish the review."""
         if (route := self._route()) is None:
             return
         if route not in ("answer", "undo", "finish"):

@@ -23,7 +23,7 @@ MAX_POINTS = 300
 
 
 class Point(NamedTuple):
-    """A pixel of the predictions: the position of its frame among them, its row and its column."""
+    """A pixel that a person is asked to label: the index of its frame among the reviewed ones, its row and column."""
 
     frame: int
     row: int
@@ -32,7 +32,7 @@ class Point(NamedTuple):
 
 @final
 class Review:
-    """The review of some predictions, whose answers are kept in a folder."""
+    """A comparison of two models' predictions with points that a person labels; the answers are kept in a folder."""
 
     def __init__(self, predictions: Predictions, folder: Path) -> None:
         self.predictions, self.file = predictions, folder / ANSWERS
@@ -42,7 +42,7 @@ class Review:
 
     @cached_property
     def points(self) -> list[Point]:
-        """All points in the order in which they are asked; none if the models agree everywhere."""
+        """The pixels that the person is asked to label, in order; empty if the models agree everywhere."""
         rng = np.random.default_rng(int(self.predictions.id, 16))
         drawn = self._strata.draw(self._estimator.plan(MAX_POINTS), rng)
         return list(dict.fromkeys(Point(*place) for place in drawn.tolist()))
@@ -94,7 +94,7 @@ class Review:
         return None if frame is None else Point(frame, *answer.pixel(self._size))
 
     def _stratum(self, answer: Answer) -> int | None:
-        """Find the stratum of an answer; None if an edit has moved it to where no point is drawn."""
+        """Return the stratum of an answer's pixel; None if a manual edit moved it to where no points are drawn."""
         if (point := self._point(answer)) is None:
             return None
         stratum = self._strata.at(*point)

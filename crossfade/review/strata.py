@@ -25,7 +25,7 @@ _KEY_SHAPE = (IGNORE + 1, IGNORE + 1, IGNORE + 1, 4)
 
 @dataclass(frozen=True)
 class Strata:
-    """The S strata of some frames, those that matter most for the mIoU first.
+    """The pixels of some frames, grouped into S strata by what the models predict; the most important come first.
 
     Attributes:
         labels: (S, 3) the class ids of the model, the baseline and the teacher; 255 where there is no teacher.
@@ -45,7 +45,7 @@ class Strata:
 
     @classmethod
     def of(cls, model: np.ndarray, baseline: np.ndarray, teacher: np.ndarray | None, classes: int) -> Self:
-        """Build the strata of predictions (N, H, W), which are uint8 ids below `classes`."""
+        """Group pixels into strata by the predictions (N, H, W) of the models, which are uint8 ids below `classes`."""
         step = math.ceil(math.sqrt(model.size / MAX_PIXELS))
         maps = np.stack([model, baseline, np.full_like(model, IGNORE) if teacher is None else teacher])
         maps = maps[:, :, step // 2 :: step, step // 2 :: step]
@@ -85,7 +85,7 @@ class Strata:
 
 
 def _neighbor_classes(maps: np.ndarray) -> np.ndarray:
-    """Return the classes (8 M, P) that M maps (M, N, h, w) have in eight directions from each of their P pixels."""
+    """Return the classes (8·M, P) found in eight directions around the P pixels of M label maps (M, N, h, w)."""
     height, width = maps.shape[2:]
     reach, found = max(1.0, NEIGHBOR_DISTANCE * math.hypot(height, width)), []
     for angle in np.arange(8) * math.pi / 4:

@@ -97,7 +97,7 @@ class Checkpoints:
 
     @cached_property
     def fingerprint(self) -> str:
-        """The digest of `inputs`."""
+        """A short hash of the training's inputs, which identifies its checkpoint files."""
         return fingerprint(self.inputs, self.folder)
 
     def save(self, step: int, state: Mapping[str, Any]) -> Path:

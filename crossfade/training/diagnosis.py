@@ -136,7 +136,7 @@ class DeployedModelProbe:
         self.every, self.look = every, look
 
     def take(self, done: int, total: int, method: Method, finish: Callable[[Method], object]) -> None:
-        """Call the callback if it is due; the training loop calls this after every step.
+        """Pass a copy of the deployable network to the callback if that is due; called after every training step.
 
         `finish` is applied to a copy of the method first, as it would be after the last step.
         """

@@ -36,7 +36,7 @@ class TrainingPair(Protocol):
 
 
 class Domains(NamedTuple):
-    """Two domains as a `TrainingPair`."""
+    """A source and a target domain, in the form that the trainer takes (`TrainingPair`)."""
 
     source: Domain | WithFewLabels | None
     target: Domain
@@ -55,11 +55,11 @@ def set_class_pixels(method: Method, pair: TrainingPair) -> None:
 
 
 def with_pseudo_labels(method: Method, pair: TrainingPair, target: Domain, by_another: bool) -> Domains:
-    """Return a pair's domains with `target`, which has offline pseudo-labels, and pass their frequencies on.
+    """Return a pair's domains with the target replaced by `target`, which has offline pseudo-labels.
 
-    Without a source, the target also acts as the source, so that its classes are pasted onto other target frames. Rare
-    classes are upweighted only if the labels were made `by_another` model, because the student's own errors would
-    reinforce themselves.
+    Without a source, the target also acts as the source, so that its classes are pasted onto other target frames. The
+    method gets the pseudo-labels' class frequencies, to upweight rare classes, only if another model made them
+    (`by_another`), because the student's own errors would reinforce themselves.
     """
     pixels = tuple(ClipDataset(target, labels=True).class_counts().sum(0).tolist())
     if by_another and isinstance(method, SelfTrainingMethod):

@@ -68,7 +68,7 @@ class _Mirror:
         self._files.makedirs(self._root, exist_ok=True)
 
     def fetch(self) -> None:
-        """Download the files that the folder lacks."""
+        """Download the checkpoint files that the remote mirror has and the local folder lacks."""
         for name in self._remote_sizes():
             if not (self._folder / name).exists():
                 with atomic_path(self._folder / name) as temporary:
@@ -89,7 +89,7 @@ class _Mirror:
                 return
 
     def clear(self) -> None:
-        """Remove all copies."""
+        """Remove this training's files from the remote mirror."""
         for name in self._remote_sizes():
             self._files.rm_file(f"{self._root}/{name}")
 

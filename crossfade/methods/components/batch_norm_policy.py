@@ -43,8 +43,8 @@ class BatchNormConfig(Section):
             methods do.
         source_share: Weight of the source statistics in "blend", in [0, 1); see `blend_statistics`.
         student: "batch": the student normalizes by batch statistics, as usual in training. "fixed": its statistics are
-            frozen at their initial values. Its weights then fit those, so the teacher and the deployed network keep
-            them too.
+            frozen at their initial values. Its weights then adapt to these frozen statistics, so the teacher and the
+            deployed network keep them too.
         batches: The number of batches per domain over which statistics are estimated.
         momentum: Momentum with which the teacher's statistics track each batch of target frames, in (0, 1].
     """
@@ -68,12 +68,12 @@ class BatchNormConfig(Section):
 
     @property
     def followed(self) -> bool:
-        """Whether the statistics are estimated again as the weights change."""
+        """Whether BatchNorm statistics that were estimated on the target are updated as the weights change."""
         return self.estimated and self.student == "batch"
 
     @property
     def share(self) -> float:
-        """The weight of the source statistics in estimated statistics."""
+        """The weight of the source's BatchNorm statistics when they are blended with the target's."""
         return self.source_share if self.statistics == "blend" else 0.0
 
 
@@ -91,12 +91,12 @@ class BatchNormPolicy(nn.Module):
 
     @property
     def origin(self) -> Statistics:
-        """The statistics of the source model."""
+        """The BatchNorm statistics of the source model, from before the adaptation."""
         values = list(self.buffers())
         return list(zip(values[::2], values[1::2], strict=True))
 
     def start(self, network: VideoNetwork, target: Iterable[Clip] | None) -> None:
-        """Give the network its initial statistics; called before the first step."""
+        """Set the BatchNorm statistics with which the network starts training; called before the first step."""
         if self.config.estimated and self.origin:
             assert target is not None
             estimate_between(network, target, self.config.batches, self.config.share)
@@ -109,13 +109,13 @@ class BatchNormPolicy(nn.Module):
                 layer.eval()
 
     def following(self, teacher: VideoNetwork) -> AbstractContextManager[None]:
-        """Return a context in which the teacher's statistics track the frames that it labels, if so configured."""
+        """Return a context in which the teacher's BatchNorm statistics track its input frames, if so configured."""
         if not self.config.followed:
             return nullcontext()
         return following_statistics(teacher, self.config.momentum, self.origin, self.config.share)
 
     def finish(self, network: VideoNetwork, target: Iterable[Clip] | None, source: Iterable[Clip] | None) -> None:
-        """Give the deployed network its final statistics; called after the last step.
+        """Set the deployed network's final BatchNorm statistics; called after the last step.
 
         For "blend", the source statistics are estimated again too, because training has changed them. If `source` is
         None, the source model's statistics are used instead.
@@ -144,7 +144,7 @@ def estimate_statistics(network: VideoNetwork, clips: Iterable[Clip], batches: i
 def estimate_between(
     network: VideoNetwork, target: Iterable[Clip], batches: int, share: float, source: Iterable[Clip] | None = None
 ) -> None:
-    """Set a network's statistics to a blend of the target's and, with weight `share`, the source's.
+    """Set a network's BatchNorm statistics to a blend of the target's and, with weight `share`, the source's.
 
     Each is estimated on `batches` batches. If `source` is None, the network's current statistics count as the source's.
     """

@@ -96,15 +96,15 @@ class CategoryAlignment:
             check_features(network, "alignment.kind")
 
     def source(self, output: VideoOutput, shown: Clip) -> View:
-        """Build the source's view from the network's output for a labeled clip."""
+        """Build the source's input to the alignment loss from a labeled clip, `shown`, and the network's `output`."""
         return View([self.pair(output, shown)], trusted=True)
 
     def target(self, output: VideoOutput, shown: Clip, clean: Clip, labels: Tensor) -> View:
-        """Build the target's view.
+        """Build the target's input to the alignment loss: one pair of frames for each temporal span (frame distance).
 
-        `shown` is the student's input and `output` its output. It is either T~ with the pasted pixels ignored, or the
-        augmented target without patches. Span 2 uses `clean`, the target without color augmentation, and its
-        pseudo-labels `labels` (B, H, W).
+        `shown` is the student's input and `output` its output. `shown` is either a clip of the mixed target domain
+        whose pasted pixels are ignored, or the augmented target without patches. Span 2 uses `clean`, the target
+        without color augmentation, and its pseudo-labels `labels` (B, H, W).
         """
         pairs = [self.pair(output, shown)] if 1 in self.spans else []
         if 2 in self.spans and clean.length > 1:
@@ -155,7 +155,7 @@ class CategoryAlignment:
         return combine_spans(centroids, weights, skip_absent=self.config.absent == "skip")
 
     def _fill_from_memory(self, side: str, centroids: Tensor, present: Tensor) -> tuple[Tensor, Tensor]:
-        """Fill in absent classes from the stored centroids, then update those with the present classes."""
+        """Replace the centroids of absent classes by stored ones, and update the stored ones of the present classes."""
         memory = self.memory.get(f"{side}_centroids", torch.zeros_like(centroids)).to(centroids.device)
         known = self.memory.get(f"{side}_known", torch.zeros_like(present)).to(present.device)
         filled = torch.where(present[:, None], centroids, memory)

@@ -90,7 +90,7 @@ class CollapseMonitor:
 
     @property
     def rule(self) -> str:
-        """Which step's weights are deployed, for the report."""
+        """A phrase for the report that says which step's weights are deployed."""
         return f"step {self.good_step}, before a class collapsed" if self.stopped else "last step"
 
     def observe(self, labels: Tensor) -> None:

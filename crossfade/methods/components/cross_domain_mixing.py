@@ -1,8 +1,8 @@
 """The mixed ("fused") domains of STCL (arXiv 2311.13254): which patches are pasted onto source and target clips.
 
-The same patches are pasted onto a source clip, which gives S~, and onto a target clip, which gives T~. From bottom to
-top, they are classes of another source clip; still patches of rare classes, each cut from a single source frame; and
-confidently pseudo-labeled classes of another target clip.
+The same patches are pasted onto a source clip, which gives the mixed source domain, and onto a target clip, which gives
+the mixed target domain. From bottom to top, the patches are classes of another source clip; still patches of rare
+classes, each cut from a single source frame; and confidently pseudo-labeled classes of another target clip.
 """
 
 from collections.abc import Callable, Mapping, Sequence
@@ -54,8 +54,9 @@ class MixingConfig(Section):
     """Which patches are pasted onto which domain.
 
     Attributes:
-        directions: "A->B" pastes patches of domain A onto clips of domain B, with S for source and T for target. S~ or
-            T~ is used only if some direction ends in it.
+        directions: "A->B" pastes patches of domain A onto clips of domain B, with S for source and T for target. The
+            mixed source domain is used only if a direction ends in S, and the mixed target domain only if one ends in
+            T.
         templates: The clips that patches are cut from. "batch": each clip's neighbor in the batch. "previous": the
             previous step's clips (published, for a batch size of 1); the first step then has no mixed domains.
         source_classes: How many random classes the source patch has (published: 2), or "half" of those in it.
@@ -99,7 +100,10 @@ SHALLOW_STRIDE = 4
 
 
 class BlendConfig(Section):
-    """Options for blending S~'s features into T~'s on the union U of their common patches: G_T ← G_T + U·w·(G_S − G_T).
+    """Options for blending the encoder features of the mixed source domain into those of the mixed target domain.
+
+    The target features G_T become G_T + U·w·(G_S − G_T), where G_S are the source features, and U is the mask of the
+    patches that are pasted onto both domains.
 
     Attributes:
         level: "shallow": at stride 4 (the paper's text); "last": at the last stage (published code); "off".
@@ -124,7 +128,7 @@ class BlendConfig(Section):
 class Templates:
     """The clips that patches are cut from: labeled source clips and pseudo-labeled target clips.
 
-    `confidence` (B, T, H, W) belongs to the pseudo-labels.
+    `confidence` (B, T, H, W) is the confidence of the target's pseudo-labels.
     """
 
     source: Clip
@@ -132,7 +136,7 @@ class Templates:
     confidence: Tensor
 
     def rolled(self) -> "Templates":
-        """Return the templates with each sample replaced by its neighbor in the batch."""
+        """Return these clips shifted by one along the batch, so that each sample gets patches from another one."""
         if len(self.confidence) < 2:
             raise UserError(
                 "templates: batch needs a batch of at least 2 clips: set templates: previous, or a larger batch"
@@ -156,10 +160,10 @@ class Templates:
 
 @dataclass(frozen=True)
 class Patches:
-    """The patches of a step.
+    """The patches that are pasted onto the source and target clips in one training step.
 
     Attributes:
-        config: Which of them each fused domain gets (`directions`), and how they are pasted.
+        config: Which patches each mixed domain gets (`directions`), and how they are pasted.
         source: The patch from another source clip; its mask is empty where that clip lacks the classes.
         still: The still patches of rare classes, which are pasted onto both domains.
         target: The patch from another target clip.
@@ -184,10 +188,10 @@ class Patches:
         return compose(whole(clip, weight), self.of(domain), m.mix_optical_flow, m.optical_flow_mask, m.check_origin)
 
     def shared(self, own: PseudoLabels | None) -> Tensor:
-        """Return a 0/1 mask (B, 1, H, W) of the newest frame's pixels where S~ and T~ have the same patch.
+        """Return a 0/1 mask (B, 1, H, W) of where both mixed domains have the same patch in the newest frame.
 
-        If `own`, the pseudo-labels of T~'s base clips, is given, the target patch counts where those labels show its
-        classes, instead of where it was pasted.
+        `own` are the pseudo-labels of the target clips before pasting. If they are given, the target patch counts where
+        they confidently show one of the patch's classes, instead of where the patch was pasted.
         """
         union = torch.zeros_like(self.source.mask[:, -1])
         others = {id(layer) for layer in self.of("T")}
@@ -208,7 +212,7 @@ class Patches:
         return replace(self, source=source, still=still)
 
     def still_sum(self) -> Tensor:
-        """Count the still patches that cover each pixel; returns (B, 1, H, W) float."""
+        """Count the still patches (cut from single frames) that cover each pixel; returns (B, 1, H, W) float."""
         return torch.stack([layer.mask[:, -1:] for layer in self.still]).sum(0).float()
 
 
@@ -253,10 +257,11 @@ def check_fusion(config: MixingConfig, temporal: TemporalModule) -> None:
 
 
 def blend_edits(config: BlendConfig, features: dict[int, Tensor], patches: Patches, own: PseudoLabels) -> Edits:
-    """Return the edit for T~'s encoder that blends in S~'s `features` (by stride), with gradients to both.
+    """Return {stride: function} that blends the mixed source domain's `features` into the mixed target domain's.
 
-    The published code blends on a grid of a quarter of the frame and resizes back; this one uses the stage's own grid.
-    `own` are the pseudo-labels of the clips of T~.
+    `features` are encoder features by stride, and gradients flow to both domains. The published code blends on a grid
+    of a quarter of the frame and resizes back; this function uses the grid of the encoder stage. `own` are the
+    pseudo-labels of the target clips before pasting.
     """
     union = patches.shared(own if config.mask == "current" else None)
     shallow = SHALLOW_STRIDE if SHALLOW_STRIDE in features else min(s for s in features if s > 1)
@@ -294,7 +299,7 @@ class LongTailBank:
             num_classes: The number of classes, K.
             listed: Ids of the rare classes; empty: those with a share of the pixels under `below`.
             min_pixels: Pixels of a class that a frame needs to be kept for it.
-            class_pixels: The same for single classes, by id.
+            class_pixels: Overrides of `min_pixels`, by class id.
             capacity: Frames kept for each class.
         """
         self.num_classes, self.listed, self.below, self.capacity = num_classes, tuple(listed), below, capacity

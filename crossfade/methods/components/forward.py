@@ -45,7 +45,10 @@ def newest(clip: Clip, count: int) -> Clip:
 
 
 def with_now_labels(clip: Clip, labels: Tensor) -> Clip:
-    """Give all frames of a clip the labels (B, H, W) of its newest frame, the only ones that losses use."""
+    """Return the clip with the newest frame's `labels` (B, H, W) repeated for all frames.
+
+    The losses use only the labels of the newest frame.
+    """
     return replace(clip, labels=labels[:, None].expand(-1, clip.length, -1, -1))
 
 
@@ -166,7 +169,7 @@ def fuse(
     optical_flow: OpticalFlow | None,
     still: Tensor | None = None,
 ) -> Tensor:
-    """Return a frame's logits fused with those of one neighbor at any distance; `past` is None without a neighbor.
+    """Fuse a frame's logits with those of a neighboring frame, `past`, which is None if there is no neighbor.
 
     With `still`, a mask L (B, 1, H, W), the neighbor's warped logits w become (1 − L)·w + L·z, where z are the frame's
     own logits. This is the published `tail_mask: sum`, in which L may exceed 1. It works only with score fusion.
@@ -204,7 +207,7 @@ def supervised_terms(
         weights: (B, H, W) weights of the pixels.
         factor: Factor of all terms.
         denominator: See `cross_entropy`.
-        dice_weight: Loss weight `name`_dice, which ignores `weights`; 0: none.
+        dice_weight: Weight of the Dice term, `name`_dice, which ignores `weights`; 0: none.
     """
 
     def mean(logits: Tensor) -> Tensor:

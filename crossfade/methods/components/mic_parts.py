@@ -65,7 +65,7 @@ MIN_THING_SHARE = 0.75
 
 
 class FeatureDistanceConfig(Section):
-    """Options of the feature distance.
+    """Options of DAFormer's loss on the distance between the student's features and a frozen encoder's.
 
     Attributes:
         weight: Loss weight (published: 0.005).
@@ -105,7 +105,8 @@ class FeatureDistance(nn.Module):
     def term(self, output: FrameOutput, image: Tensor, labels: Tensor) -> Tensor:
         """Compute weight · mean ‖F(x) − F₀(x)‖₂ over the cells of thing classes; 0 if there are none.
 
-        `output` is the student's output for `image` (B, 3, H, W), its augmented input. The norm is taken over channels.
+        F are the student's deepest features, and F₀ the frozen encoder's. `output` is the student's output for `image`
+        (B, 3, H, W), its augmented input. The norm is taken over channels.
         """
         features = output.features[self.stride]
         with torch.no_grad():
@@ -155,9 +156,9 @@ class MICPartsConfig(Section):
 def rare_class_weights(counts: np.ndarray, pixels: int, config: RareClassConfig) -> np.ndarray:
     """Return each frame's sampling probability (N,): a class is drawn first, and then a frame that contains it.
 
-    P(c) = softmax((1 − f_c) / T) over the classes that occur, f_c being the share of all labeled pixels; P(frame) = Σ_c
-    P(c) · [frame shows c] / |frames that show c|. If no frame shows enough of a class, all frames with any pixel of it
-    count. `counts` (N, K) are the pixels of each class in each frame, out of `pixels`.
+    P(c) = softmax((1 − f_c) / T) over the classes that occur, with f_c the class's share of all labeled pixels and T
+    the temperature; P(frame) = Σ_c P(c) · [frame shows c] / |frames that show c|. If no frame shows enough of a class,
+    all frames with any pixel of it count. `counts` (N, K) are the pixels of each class in each frame, out of `pixels`.
     """
     occurs = counts.sum(0) > 0
     counts = counts[:, occurs].astype(np.float64)

@@ -50,7 +50,10 @@ def class_mask(labels: Tensor, classes: Tensor) -> Tensor:
 
 
 def clip_mask(labels: Tensor, classes: Tensor, sure: Tensor | None = None) -> Tensor:
-    """Return `class_mask` for clips (B, T, H, W), limited to `sure`; unlabeled frames get the newest frame's mask."""
+    """Return a mask of the pixels in `labels` (B, T, H, W) that have one of the `classes` and are set in `sure`.
+
+    Frames without labels get the mask of the newest frame.
+    """
     mask = class_mask(labels, classes)
     mask = mask if sure is None else mask & sure
     unlabeled = (labels == IGNORE).flatten(2).all(2)[:, :, None, None]
@@ -95,7 +98,7 @@ class Layer:
 
 @dataclass(frozen=True)
 class Mixed:
-    """The result of pasting layers.
+    """The clip that results from pasting patches (layers) onto a base clip.
 
     Attributes:
         frames: (B, T, 3, H, W).
@@ -119,7 +122,7 @@ def compose(
     optical_flow_mask: str = "now",
     check_origin: bool = True,
 ) -> Mixed:
-    """Paste layers over a base, in order: x ← m·layer + (1 − m)·x on frames, labels, weights and optical flow.
+    """Paste layers over a base clip, in order, replacing its frames, labels, loss weights and optical flow.
 
     Args:
         base: The lowest layer, whose mask is not used and whose optical flow must not be None.
@@ -167,13 +170,19 @@ def _mixed_optical_flow(
 
 
 def within_origin(optical_flow: OpticalFlow, here: Tensor, there: Tensor) -> OpticalFlow:
-    """Invalidate optical flow i→j that leads from one layer into another; both layer maps are (B, H, W)."""
+    """Mark the optical flow as invalid where it leads from one pasted layer into another.
+
+    `here` and `there` (B, H, W) give each pixel's layer in the frames where the optical flow starts and ends.
+    """
     reached, inside = warp(there[:, None].float(), optical_flow.flow, "nearest")
     return OpticalFlow(optical_flow.flow, optical_flow.valid & inside & (reached.round() == here[:, None]))
 
 
 def whole(clip: Clip, weight: Tensor | None) -> Layer:
-    """Turn a labeled clip into the base layer, with the loss weights `weight` (B, H, W) in all frames; None: 1."""
+    """Turn a labeled clip into the layer that patches are pasted onto.
+
+    All its frames get the loss weights `weight` (B, H, W), or 1 if that is None.
+    """
     assert clip.labels is not None
     spread = None if weight is None else weight[:, None].expand(-1, clip.length, -1, -1)
     everywhere = torch.ones_like(clip.labels, dtype=torch.bool)

@@ -76,11 +76,11 @@ class LabelConfig(WeightingConfig):
 
     @property
     def needs_own(self) -> bool:
-        """Whether the labeler predicts the newest frame itself."""
+        """Whether pseudo-labeling needs a prediction for the newest frame, and not only the warped previous one."""
         return self.over_optical_flow != "warped" or self.fill == "own"
 
     def without_frozen(self, method: str) -> "LabelConfig":
-        """Return the options after checking that they ask for no frozen labeler, which `method` lacks."""
+        """Return these options, after checking that `labeler` names no frozen model, which `method` does not keep."""
         if self.labeler not in ("self", "ema"):
             raise ValueError(f"{method} has no labeler '{self.labeler}': choose self or ema")
         return self
@@ -144,7 +144,7 @@ def pseudo_labels(
     size = (clip.frames.shape[-2], clip.frames.shape[-1])
 
     def fused(at: int) -> Tensor:
-        """Return the logits (B, K, H, W) of the frame at a position, still flipped if the input was."""
+        """Return the labeler's logits (B, K, H, W) for frame `at` of the clip, still flipped if its input was."""
         reading = reading_at(network, outputs, seen.frames, seen.optical_flow, at)
         return network.enlarged(reading.logits.float(), size)
 
@@ -272,7 +272,7 @@ class ConfidenceWeighting(nn.Module):
         self.register_buffer("thresholds", torch.full((num_classes,), config.threshold))
 
     def weigh(self, labels: Tensor, confidence: Tensor) -> tuple[Tensor, Tensor]:
-        """Return the `confidence_weight` of pseudo-labels (B, H, W), and update the adaptive thresholds."""
+        """Return the loss weights of pseudo-labels (B, H, W) as `confidence_weight` does, and update the thresholds."""
         p = self.config
         if p.class_decay == 0:
             return confidence_weight(confidence, p.threshold, p.weighting)
@@ -284,8 +284,8 @@ class ConfidenceWeighting(nn.Module):
 def running_thresholds(thresholds: Tensor, labels: Tensor, confidence: Tensor, ceiling: float, decay: float) -> Tensor:
     """Move per-class thresholds (K,) toward each class's mean confidence, so that hard classes get labels too.
 
-    t_k ← decay·t_k + (1 − decay)·min(ceiling, mean confidence of the pixels labeled k); classes that a batch lacks keep
-    theirs. `labels` and `confidence` are (B, H, W).
+    The threshold of class k is updated as t_k ← decay·t_k + (1 − decay)·min(ceiling, mean confidence of the pixels
+    labeled k); classes that a batch lacks keep their thresholds. `labels` and `confidence` are (B, H, W).
     """
     classes = len(thresholds)
     pixels = class_counts(labels, classes).sum(0)

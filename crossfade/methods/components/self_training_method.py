@@ -288,7 +288,7 @@ class SelfTrainingMethod(Method, ABC):
 
     @property
     def finished(self) -> bool:
-        """Whether a collapse has ended the run."""
+        """Whether the collapse monitor has stopped training because a class vanished from the pseudo-labels."""
         return self.monitor is not None and self.monitor.stopped
 
     def finish(self, source: Iterable[Clip] | None, target: Iterable[Clip] | None) -> None:
@@ -317,12 +317,12 @@ class SelfTrainingMethod(Method, ABC):
         return self.teacher.deployed(self.network)
 
     def kept_step(self, total: int) -> int:
-        """Return the last step, or the last good one if a collapse ended the run."""
+        """Return the step whose weights are deployed: the last one, or after a class collapse the last good one."""
         return self.monitor.good_step if self.monitor is not None and self.monitor.stopped else total
 
     @property
     def rule(self) -> str:
-        """The last step's teacher or student, unless a collapse ended the run."""
+        """A phrase for the report: the last step's teacher or student is deployed, unless a collapse ended the run."""
         step = "last step" if self.monitor is None else self.monitor.rule
         return f"{step}, {self.config.teacher.deploy}"
 

@@ -110,7 +110,7 @@ class Correction(FrameModel):
         return FrameOutput(self.predict_cc(x), features, x)
 
     def parameter_groups(self) -> dict[str, list[nn.Parameter]]:
-        """Put all parameters into the group "head", since none is pretrained."""
+        """Put all parameters into the optimizer group "head", since none is pretrained."""
         return {"encoder": [], "head": list(self.parameters())}
 
 

@@ -59,7 +59,7 @@ class DeepLab(EncoderNetwork):
         self.classifier = nn.Conv2d(channels, num_classes, 1)
 
     def decode(self, features: dict[int, Tensor]) -> FrameOutput:
-        """Apply the ASPP, refine through the skip connections, and predict logits."""
+        """Apply the ASPP, upsample its output and merge it with the skip connections, and predict logits."""
         deep = features[self.deep]
         pooled = self.pooled(deep.mean((2, 3), keepdim=True)).expand(-1, -1, *deep.shape[-2:])
         x = self.project(torch.cat([*(branch(deep) for branch in self.branches), pooled], 1))

@@ -76,7 +76,7 @@ class Encoder(nn.Module):
         return [parameter for parameter in self.parameters() if id(parameter) not in new]
 
     def freeze(self, stride: int) -> None:
-        """See `FrameModel.freeze`."""
+        """Freeze the encoder's stages up to this stride; see `FrameModel.freeze`."""
         stages = [] if is_plain_vit(self.name) else sorted(self.stages)
         if stride not in stages:
             raise UserError(
@@ -132,19 +132,19 @@ class EncoderNetwork(FrameModel, ABC):
 
     @property
     def channels(self) -> dict[int, int]:
-        """See FrameModel."""
+        """Return the number of channels of the encoder's feature map at each stride."""
         return self.encoder.channels
 
     def encode(self, image: Tensor, edits: Edits | None = None) -> dict[int, Tensor]:
-        """See FrameModel."""
+        """Run the encoder on images, and return the feature maps by stride; see `FrameModel.encode`."""
         return self.encoder(image, edits)
 
     def parameter_groups(self) -> dict[str, list[nn.Parameter]]:
-        """See FrameModel."""
+        """Split the parameters into the optimizer groups "encoder" (pretrained) and "head" (new)."""
         return encoder_groups(self, self.encoder.pretrained_parameters())
 
     def freeze(self, stride: int) -> None:
-        """See FrameModel."""
+        """Freeze the encoder's stages up to this stride."""
         self.encoder.freeze(stride)
 
 

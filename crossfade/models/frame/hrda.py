@@ -78,13 +78,13 @@ class HRDA(FrameModel):
         return self.inner.embedding_channels
 
     def encode(self, image: Tensor, edits: Edits | None = None) -> dict[int, Tensor]:
-        """Encode the context, which is the frame at half resolution."""
+        """Run the inner encoder on the whole frame at half resolution, which HRDA calls the context."""
         halved = {stride // 2: edit for stride, edit in check_edits(edits, self.channels).items()}
         features = self.inner.encode(_halve_resolution(_resize_to_multiple(image, self.unit)), halved)
         return {2 * stride: maps for stride, maps in features.items()}
 
     def decode(self, features: dict[int, Tensor]) -> FrameOutput:
-        """Predict the detail crops from the frame under key 1, and fuse them with the context prediction."""
+        """Segment high-resolution crops of the frame, `features[1]`, and fuse them with the half-resolution result."""
         image = _resize_to_multiple(features[1], self.unit)
         halved = {stride // 2: maps for stride, maps in features.items() if stride != 1}
         context = self.inner.decode({1: _halve_resolution(image), **halved})

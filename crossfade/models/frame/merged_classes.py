@@ -47,34 +47,34 @@ class MergedClasses(FrameModel):
 
     @property
     def channels(self) -> dict[int, int]:
-        """See FrameModel."""
+        """Return the number of channels of the inner model's feature map at each stride."""
         return self.inner.channels
 
     @property
     def embedding_channels(self) -> int:
-        """See FrameModel."""
+        """Return the number of channels of the inner model's last feature map before the classifier."""
         return self.inner.embedding_channels
 
     def encode(self, image: Tensor, edits: Edits | None = None) -> dict[int, Tensor]:
-        """See FrameModel."""
+        """Run the inner model's encoder, and return the feature maps by stride; see `FrameModel.encode`."""
         return self.inner.encode(image, edits)
 
     def decode(self, features: dict[int, Tensor]) -> FrameOutput:
-        """See FrameModel."""
+        """Apply the inner model's head, and merge its logits into the new classes."""
         output = self.inner.decode(features)
         aux = None if output.aux is None else self._merge(output.aux)
         return FrameOutput(self._merge(output.logits), output.features, output.embedding, aux)
 
     def parameter_groups(self) -> dict[str, list[nn.Parameter]]:
-        """See FrameModel."""
+        """Return the inner model's parameters, split into the optimizer groups "encoder" and "head"."""
         return self.inner.parameter_groups()
 
     def freeze(self, stride: int) -> None:
-        """See FrameModel."""
+        """Freeze the stages of the inner model's encoder up to this stride."""
         self.inner.freeze(stride)
 
     def published_encoder(self) -> nn.Module | None:
-        """See FrameModel."""
+        """Build a new copy of the inner model's encoder with its ImageNet weights; None if there are none."""
         return self.inner.published_encoder()
 
     def _merge(self, logits: Tensor) -> Tensor:

@@ -47,12 +47,15 @@ def output_at(output: Any, key: Key) -> Tensor:
 
 
 def key_text(key: Key) -> str:
-    """Write a key as Python code, such as `output[1]`."""
+    """Format the path to one of a module's outputs as Python code, such as `output[1]`."""
     return "output" + "".join(f"[{step!r}]" for step in key)
 
 
 def as_logits(maps: Tensor, activation: str, binary: bool) -> Tensor:
-    """Undo the "softmax" or "sigmoid" of maps (B, K, h, w). The one map x of a binary model becomes the two (0, x)."""
+    """Convert maps (B, K, h, w) to logits by undoing their "softmax" or "sigmoid" activation.
+
+    The single logit x of a binary model becomes the two logits (0, x).
+    """
     if activation == "softmax":
         maps = maps.float().clamp(min=_TINY).log()
     elif activation == "sigmoid":

@@ -31,7 +31,7 @@ GIVEN = "as given"
 
 @dataclass(frozen=True)
 class Found:
-    """The facts about a module; None stands for an unknown one. `OwnModelConfig` explains most of them.
+    """The settings ("facts") of a third-party module; None means unknown. `OwnModelConfig` explains most of them.
 
     Sources are applied one after the other with `stated` and `assumed`, from the least reliable one to the user's
     options, and each replaces what was there.
@@ -53,11 +53,11 @@ class Found:
     origins: Mapping[str, Origin] = field(default_factory=dict)
 
     def stated(self, source: str, **facts: Any) -> Self:
-        """Return a copy with the facts that a source states; those that are None are skipped."""
+        """Return a copy with the given settings, recorded as coming from `source`; None values are skipped."""
         return self._with(Origin(source), facts)
 
     def assumed(self, reason: str, **facts: Any) -> Self:
-        """Return a copy with facts that are guesses; those that are None are skipped."""
+        """Return a copy with the given settings, recorded as assumed for `reason`; None values are skipped."""
         return self._with(Origin(reason, assumed=True), facts)
 
     def _with(self, origin: Origin, facts: Mapping[str, Any]) -> Self:
@@ -66,7 +66,7 @@ class Found:
 
 
 def with_defaults(found: Found) -> Found:
-    """Assume a size and a normalization, for the case that no source states them."""
+    """Return the settings with a default input size and ImageNet's normalization, both marked as assumed."""
     size = InputSize(Resizing(rule="shrink", size=SIZE))
     found = found.assumed("nothing states the size that it was trained at", size=size)
     return found.assumed("nothing states a normalization, so colors are normalized as for ImageNet", mean=MEAN, std=STD)
@@ -81,7 +81,7 @@ def checked_facts(
     output: Any = None,
     activation: Any = None,
 ) -> dict[str, Any]:
-    """Convert the values that a user gives, as arguments or in `SETTINGS`, to facts of `Found`.
+    """Validate the model settings from a user's arguments or settings file, and return them as fields of `Found`.
 
     Raises:
         UserError: a value has the wrong form or is out of range.

@@ -160,7 +160,7 @@ def library_of(module: nn.Module) -> str:
 
 
 def inspect_module(module: Any) -> Found:
-    """Collect the facts that a module's configuration states, on top of the default assumptions."""
+    """Collect the settings that a module's configuration states, with defaults for those that it does not state."""
     name, source = library_of(module), f"from {CONFIG}"
     if name == "transformers":
         config = json.loads(module.config.to_json_string(use_diff=False))
@@ -185,7 +185,10 @@ def configured_size(config: Mapping[str, Any]) -> tuple[int, int] | None:
 
 
 def with_outputs(found: Found, number: int) -> Found:
-    """Correct the number of outputs in a configuration, which neither library updates for a replaced last layer."""
+    """Return the settings with `number` classes in the library's configuration.
+
+    Neither transformers nor smp updates its configuration when a model's last layer is replaced.
+    """
     if found.library == "smp" and "classes" in found.config:
         return replace(found, config={**found.config, "classes": number})
     if found.library == "transformers" and len(found.config.get("id2label") or ()) != number:
@@ -195,7 +198,10 @@ def with_outputs(found: Found, number: int) -> Found:
 
 
 def registered(found: Found, module: nn.Module) -> Found:
-    """Register a module that no library can build, so that copies of it are built while the program holds it."""
+    """Register a module that no library can rebuild, and return the settings with its name in the registry.
+
+    Copies of the module can then be built from that name for as long as the program holds the module.
+    """
     shapes = [(name, tuple(value.shape)) for name, value in module.state_dict().items()]
     plain = [  # what `forward` may depend on, and the printed form need not show
         {key: value for key, value in vars(part).items() if isinstance(value, int | float | str) and key != "training"}

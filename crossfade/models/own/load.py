@@ -111,7 +111,7 @@ def _with_given(found: Found, processor: Any, facts: Mapping[str, Any]) -> Found
 
 
 def _with_settings(found: Found, settings: Any) -> Found:
-    """Add what `SETTINGS` records."""
+    """Return `found` updated with `settings`, the content of a model's crossfade_inference.json."""
     known = ("steady", "assumed", *SETTINGS_KEYS)
     if not isinstance(settings, dict) or not isinstance(settings.get("steady"), bool | None):
         raise UserError(f'{SETTINGS} is damaged: write {{"steady": true}} into it, or delete it')
@@ -128,7 +128,10 @@ def _with_settings(found: Found, settings: Any) -> Found:
 def _wrap_module(
     module: nn.Module, found: Found, processor: Any, files: Mapping[str, Any], unchanged: bool = False
 ) -> Model:
-    """Probe a module and wrap it; `unchanged` means that its library has just built it, so it may be modified."""
+    """Run a third-party module on test images, and wrap it as a `Model`.
+
+    `unchanged` means that its library has just built the module, so it may be modified in place.
+    """
     fixed = [size for size in (found.size or SIZE, libraries.configured_size(found.config)) if size is not None]
     frame, origins = probe(module.eval(), found, fixed)
     config, number = frame.config, frame.num_classes
@@ -172,7 +175,7 @@ def _with_names(found: Found, number: int, binary: bool) -> Found:
 
 
 def _match_label_space(names: tuple[str, ...]) -> tuple[str, tuple[str, ...], np.ndarray]:
-    """Find the label space that has these classes in this order, or `OWN`; return its name, classes and colors."""
+    """Find the label space with these classes in this order, or else "own"; return its name, classes and colors."""
     for space in map(load_label_space, label_space_names()):
         if [*map(plain, names)] == [*map(plain, space.classes)]:
             return space.name, space.classes, space.colors

@@ -32,7 +32,10 @@ smp would download these values, and a model's normalization must not depend on 
 
 
 def with_processor(found: Found, does: Mapping[str, Any], source: str) -> Found:
-    """Add the size and the normalization of an image processor of transformers, given as its dictionary."""
+    """Return `found` with the input size and normalization of a transformers image processor.
+
+    `does` is the processor's configuration as a dictionary.
+    """
     try:
         resizing = _processor_resizing(does)
         factor = 255 * does.get("rescale_factor", 1 / 255) if does.get("do_rescale", True) else 255
@@ -51,7 +54,7 @@ def with_processor(found: Found, does: Mapping[str, Any], source: str) -> Found:
 
 
 def _processor_resizing(does: Mapping[str, Any]) -> Resizing | None:
-    """Translate the size entries of a processor to a rule; None if it has none."""
+    """Translate the size entries of an image processor's configuration to a resizing rule; None if it has none."""
     sides = does.get("size") or {}
     if isinstance(sides, int):  # as earlier versions of transformers wrote it
         sides = {"height": sides, "width": sides}
@@ -73,7 +76,7 @@ def _processor_resizing(does: Mapping[str, Any]) -> Resizing | None:
 
 
 def _with_normalization(found: Found, source: str, mean: Any, std: Any, top: float, normalizes: bool = True) -> Found:
-    """Add a normalization that is applied to colors from 0 to `top`, converted to one for colors from 0 to 1."""
+    """Return `found` with a mean and std for pixel values from 0 to `top`, rescaled for values from 0 to 1."""
     highest = max(as_color(mean))
     if min(as_color(std)) <= 0:
         raise UserError(f"std is {std}")
@@ -160,7 +163,7 @@ def with_encoder_colors(found: Found, options: Mapping[str, Any]) -> Found:
 
 
 def differences(stored: Found, used: Found) -> set[str]:
-    """Find out whether the "size" and the "colors" that are used differ from those that a library's files state."""
+    """Return which preprocessing differs between two sets of settings: "size" (resizing), "colors" (normalization)."""
     differing = set()
     if getattr(stored.size, "resizing", None) != getattr(used.size, "resizing", None):
         differing.add("size")
@@ -171,7 +174,10 @@ def differences(stored: Found, used: Found) -> set[str]:
 
 
 def processor_entries(used: Found, parts: set[str]) -> dict[str, Any]:
-    """Translate the "size" and the "colors" of a model, as far as they are in `parts`, to entries of a processor."""
+    """Translate a model's preprocessing to configuration entries of a transformers image processor.
+
+    `parts` selects what is translated: "size" for the resizing, and "colors" for the normalization.
+    """
     entries: dict[str, Any] = {}
     if "size" in parts and used.size is not None:
         entries["do_resize"] = not isinstance(used.size, InputSize) or used.size.resizing.rule == "stretch"
@@ -184,7 +190,7 @@ def processor_entries(used: Found, parts: set[str]) -> dict[str, Any]:
 
 
 def transforms_file(used: Found, channels: int) -> dict[str, Any]:
-    """Write the size and the colors of a model as the content of a file that albumentations loads."""
+    """Return a model's resizing and normalization as the content of a file that albumentations loads."""
     steps: list[dict[str, Any]] = []
     resizing = used.size.resizing if isinstance(used.size, InputSize) else Resizing(size=used.size)  # type: ignore[arg-type]
     height, width = resizing.size

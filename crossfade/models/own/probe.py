@@ -22,7 +22,9 @@ PROBE_SIZES = ((101, 163), (104, 168), (112, 176), (96, 160), (128, 192), (98, 1
 
 
 def probe(module: nn.Module, found: Found, fixed: Sequence[tuple[int, int]]) -> tuple[OwnModel, dict[str, Origin]]:
-    """Wrap a module as a frame model that fits it, and say where the choice of its output and activation comes from.
+    """Run a module on test images and wrap it as a frame model.
+
+    Also returns the reasons for which its output and its activation were chosen.
 
     Args:
         module: in eval mode; its weights and statistics stay as they are.
@@ -92,7 +94,7 @@ def _trial_image(size: tuple[int, int], device: torch.device | str | None) -> Te
 def _find_accepted_input(
     module: nn.Module, config: OwnModelConfig, channels: Sequence[int], fixed: Sequence[tuple[int, int]]
 ) -> tuple[OwnModelConfig, Tensor, Any]:
-    """Find images that a module accepts; return the configuration that says so, an image, and the output for it."""
+    """Find an input size and channel count that a module accepts; return the configuration, test image and output."""
     places = {str(value.device) for value in (*module.parameters(), *module.buffers())}
     if len(places) > 1 or "meta" in places:
         raise UserError(f"the model's weights are on {' and '.join(sorted(places))}: move all of them to one device")
@@ -116,7 +118,7 @@ def _find_accepted_input(
 
 
 def _choose_output(output: Any, found: Found) -> tuple[Key, Origin | None]:
-    """Choose the result among the tensors that a module returns; the origin is None if there is nothing to choose."""
+    """Choose the segmentation among a module's outputs; return its key, and the reason if there was a choice."""
     maps = maps_in(output)
     listed = ", ".join(f"{key_text(key)} {tuple(value.shape[1:])}" for key, value in maps.items())
     if found.output is not None:
@@ -153,7 +155,10 @@ def _check_logits(logits: Tensor, module: nn.Module) -> Tensor:
 
 
 def _detect_activation(frame: OwnModel, image: Tensor, found: Found) -> tuple[str, Origin | None]:
-    """Find out whether a module ends in a softmax or a sigmoid; the origin is None for plain logits."""
+    """Detect whether a module ends in a softmax or a sigmoid; return the activation and the reason for it.
+
+    The reason is None if the module is found to return plain logits.
+    """
     if found.activation is not None:
         return found.activation, found.origins["activation"]
     # Logits can lie between 0 and 1 by chance, but hardly also for colors far beyond black and white.
@@ -187,7 +192,11 @@ def _training_branches(module: nn.Module) -> Iterator[None]:
 
 
 def _find_training_output(frame: OwnModel, image: Tensor, result: Tensor) -> Key | None:
-    """Find the result among the outputs in training mode, where many modules add auxiliary heads; None: no change."""
+    """Return the key of the training-mode output that is closest to `result`, the prediction in eval mode.
+
+    Many modules add auxiliary outputs in training mode. Returns None if the key is the same in both modes, or if no
+    such output is found.
+    """
     try:
         with _training_branches(frame.module):
             maps = maps_in(frame.run(torch.cat([image, image])))

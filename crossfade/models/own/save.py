@@ -63,7 +63,7 @@ def trained_own_model(model: Model, network: VideoNetwork) -> Model:
 
 
 def write_start(folder: Path, model: Model) -> None:
-    """Write any loaded model as a model folder of crossfade, from which trainings start; see `save_model`."""
+    """Write any loaded model as a crossfade model folder, so that a training can start from its weights."""
     frame = model.network.frame
     if isinstance(frame, OwnModel):
         frame.remember(first=True)
@@ -112,7 +112,7 @@ def _choose_format(frame: OwnModel) -> str:
 
 
 def _collect_settings(model: Model, frame: OwnModel) -> dict[str, Any]:
-    """Collect the content of `SETTINGS`."""
+    """Collect the inference settings that are saved with the model in crossfade_inference.json."""
     config, size, origins = frame.config, model.size, origins_of(model)
     settings: dict[str, Any] = {"steady": model.steady, "mean": config.mean, "std": config.std, "bgr": config.bgr}
     if isinstance(size, InputSize):

@@ -33,7 +33,10 @@ class Reading:
 
 
 class TemporalModule(nn.Module, ABC):
-    """Base class: `encode` a frame into a slot, `advance` the slot to the next frame, `read` slots at a frame.
+    """The base class of temporal modules, which store a state (a "slot") for past frames and use it at later ones.
+
+    `encode` builds a frame's slot, `advance` aligns a slot with the next frame, and `read` combines slots with the
+    current frame's output.
 
     A subclass is constructed as `Module(config, frame_model, num_classes)`.
     """
@@ -70,15 +73,15 @@ class TemporalModule(nn.Module, ABC):
 
     @property
     def light(self) -> FrameModel | None:
-        """The frame model for frames at which slots are read (between key frames); None: the usual frame model."""
+        """The lightweight frame model that runs between key frames; None if the main one runs on every frame."""
         return None
 
     @abstractmethod
     def encode(self, output: FrameOutput) -> Slot:
-        """Build the slot of a frame from the frame model's output for that frame."""
+        """Build a frame's slot, the state that is stored for later frames, from the frame model's output."""
 
     def advance(self, slot: Slot, image: Tensor, optical_flow: OpticalFlow | None) -> Slot:
-        """Align the slot of the previous frame with the next one, an image (B, 3, H, W); by default it stays unchanged.
+        """Align a stored state (`slot`) with the next frame, `image` (B, 3, H, W); by default it stays unchanged.
 
         The optical flow leads from the next frame to the previous one, at any size; None: unknown.
         """
@@ -86,13 +89,13 @@ class TemporalModule(nn.Module, ABC):
 
     @abstractmethod
     def read(self, output: FrameOutput, slots: list[Slot]) -> Reading:
-        """Combine the frame model's output for a frame with the slots that are aligned with it, oldest first.
+        """Combine the frame model's output with the aligned states of earlier frames (`slots`), oldest first.
 
-        At the beginning of a video there are fewer than the schedule asks for.
+        At the beginning of a video there are fewer slots than the schedule asks for.
         """
 
     def mismatch(self, slot: Slot, image: Tensor) -> Tensor:
-        """Score how poorly an aligned slot fits a frame, as a scalar; adaptive key-frame schedules use this."""
+        """Score how poorly a stored state fits the current frame, as a scalar, for adaptive key-frame schedules."""
         return image.new_zeros(())
 
 
@@ -108,7 +111,7 @@ class NoMemory(TemporalModule):
         self.schedule = SlidingMemory(())
 
     def encode(self, output: FrameOutput) -> Slot:
-        """Return an empty slot."""
+        """Return an empty state, because nothing is stored for later frames."""
         return {}
 
     def read(self, output: FrameOutput, slots: list[Slot]) -> Reading:

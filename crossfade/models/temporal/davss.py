@@ -99,15 +99,18 @@ class DAVSS(TemporalModule):
         return Reading(self.blend(**maps, size=_size(image)), maps=maps)
 
     def mismatch(self, slot: Slot, image: Tensor) -> Tensor:
-        """Return the mean distortion."""
+        """Return the mean predicted distortion between the warped key frame in `slot` and the current `image`."""
         return self.distorted(slot, image).mean()
 
     def distorted(self, slot: Slot, image: Tensor) -> Tensor:
-        """Predict the distortion between the slot's image and this one, (B, 1, h, w) in [0, 1]."""
+        """Predict where the warped key frame in `slot` differs from `image`, as a map (B, 1, h, w) in [0, 1]."""
         return self.distortion(self.quarter(image), slot["small"])
 
     def blend(self, propagated: Tensor, distortion: Tensor, correction: Tensor, size: tuple[int, int]) -> Tensor:
-        """Blend (1 − ↑D)·↑S̃ + ↑D·↑CF, ↑ resizing to `size`; S̃ and CF are (B, K, …, …), D is (B, 1, …, …)."""
+        """Blend logits as (1 − distortion) · propagated + distortion · correction, after resizing all three to `size`.
+
+        `propagated` and `correction` have K channels, and `distortion` has one.
+        """
         share = self.resized(distortion, size)
         return torch.lerp(self.resized(propagated, size), self.resized(correction, size), share)
 
@@ -126,7 +129,7 @@ def _size(maps: Tensor, stride: int = 1) -> tuple[int, int]:
 
 
 def _block(inputs: int, outputs: int) -> nn.Sequential:
-    """Build a separable 3x3 convolution, BatchNorm and ReLU after each half, and both once more at the end."""
+    """Build a depthwise 3x3 and a 1x1 convolution, each with BatchNorm and ReLU, then another BatchNorm and ReLU."""
     return nn.Sequential(
         nn.Conv2d(inputs, inputs, 3, padding=1, groups=inputs),
         nn.BatchNorm2d(inputs),
@@ -141,7 +144,10 @@ def _block(inputs: int, outputs: int) -> nn.Sequential:
 
 @final
 class Distortion(nn.Module):
-    """½ − ½·cosine similarity of the features of both images; 764 parameters (Zhuang et al., TCSVT 2021)."""
+    """DAVSS's distortion network, which computes ½ − ½·cosine similarity between the features of two images.
+
+    It has 764 parameters (Zhuang et al., TCSVT 2021).
+    """
 
     def __init__(self) -> None:
         super().__init__()

@@ -76,14 +76,14 @@ class DTERN(TemporalModule):
         self.classifier = nn.Conv2d(frame.embedding_channels + config.channels, num_classes, 1)
 
     def encode(self, output: FrameOutput) -> Slot:
-        """Store the exemplars of both layers, (B, E, C) each, computed from the frame's trunk."""
+        """Store the frame's exemplars (weighted means of its pixel features) for both layers, (B, E, C) each."""
         trunk = self._trunk(output)
         first = self.first.assign(trunk)
         second = self.second.assign(trunk, first)
         return {"first": gather(trunk, first), "second": gather(trunk, second)}
 
     def read(self, output: FrameOutput, slots: list[Slot]) -> Reading:
-        """Refine the frame's features with the exemplars of earlier frames, and classify them."""
+        """Let the frame's features attend over its own exemplars and those of earlier frames, and classify them."""
         if not slots:
             return Reading(output.logits)
         x = self._trunk(output)
@@ -101,7 +101,7 @@ class DTERN(TemporalModule):
         )
 
     def _trunk(self, output: FrameOutput) -> Tensor:
-        """Compute the trunk X, (B, C, H, W), at the size of the pyramid's second level."""
+        """Fuse the encoder's feature pyramid into one map (B, C, H, W), at the size of its second level."""
         size = output.features[self.levels[1]].shape[-2:]
         maps = [embed(output.features[s]) for embed, s in zip(self.embed, self.levels, strict=True)]
         maps = [F.interpolate(x, size, mode="bilinear", align_corners=False) for x in maps]
@@ -142,8 +142,10 @@ class Context(nn.Module):
 
 @final
 class Gate(nn.Module):
-    """Mᵀ(a · clamp(cos(a, p), 0, 1)) at each pixel: weights an assignment by its similarity to a learned prompt
-    (step 3)."""
+    """Weights each pixel's assignment to the exemplars by its similarity to a learned prompt (DTERN, step 3).
+
+    It computes Mᵀ(a · clamp(cos(a, p), 0, 1)), with a the assignment, p the prompt, and M a learned matrix.
+    """
 
     def __init__(self, exemplars: int) -> None:
         super().__init__()
@@ -187,7 +189,10 @@ class LocalExemplarLayer(nn.Module):
         return (self.below(below) + self.own(own)) / 2
 
     def forward(self, x: Tensor, own: Tensor, past: Sequence[Tensor]) -> Tensor:
-        """Refine features (B, C, H, W) with their exemplars (B, K, C) and those of earlier frames (steps 5 to 7)."""
+        """Update features (B, C, H, W) by attention over their exemplars (B, K, C) and those of earlier frames.
+
+        These are steps 5 to 7 of DTERN.
+        """
         merged = own
         for other in past:
             likeness = F.cosine_similarity(own, other, dim=-1)

@@ -49,20 +49,20 @@ class SlidingMemory(Schedule):
         self.start = start
 
     def reads(self, t: int, stored: Sequence[int], mismatch: Callable[[int], float]) -> list[int]:
-        """See Schedule. All frames that the offsets reach are stored."""
+        """Return the indices of the earlier frames that frame `t` uses; all frames within the offsets are stored."""
         if t >= self.past or self.start == "present":
             return [t + offset for offset in self.steady if t + offset >= 0]
         count = len(self.steady)
         return [] if t < count else [math.ceil(k * t / count) for k in range(count)]
 
     def keeps(self, t: int, stored: Sequence[int], read: Sequence[int]) -> list[int]:
-        """See Schedule: the newest `past` frames."""
+        """Return the indices of the newest `past` frames, whose states are kept after frame `t`."""
         return [k for k in [*stored, t] if k > t - self.past]
 
 
 @final
 class KeyFrames(Schedule):
-    """A key frame reads nothing; all frames until the next key frame read its slot."""
+    """A schedule in which key frames are segmented alone, and every other frame uses the last key frame's state."""
 
     def __init__(self, interval: int, reach: int = 2, threshold: float | None = None) -> None:
         """Set the rule by which key frames are chosen.
@@ -79,7 +79,7 @@ class KeyFrames(Schedule):
         self.steady = (-min(reach, interval - 1),) if interval > 1 else ()
 
     def reads(self, t: int, stored: Sequence[int], mismatch: Callable[[int], float]) -> list[int]:
-        """See Schedule: the last key frame, or nothing if frame `t` is a key frame."""
+        """Return the index of the last key frame, whose state frame `t` uses, or nothing if `t` is a key frame."""
         if not stored or t - stored[-1] >= self.interval:
             return []
         if self.threshold is not None and mismatch(stored[-1]) > self.threshold:
@@ -87,5 +87,5 @@ class KeyFrames(Schedule):
         return [stored[-1]]
 
     def keeps(self, t: int, stored: Sequence[int], read: Sequence[int]) -> list[int]:
-        """See Schedule: the last key frame."""
+        """Return the index of the last key frame, the only frame whose state is kept after frame `t`."""
         return list(read) or [t]

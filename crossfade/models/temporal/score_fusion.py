@@ -30,10 +30,10 @@ class ScoreFusionConfig(Arguments):
 class ScoreFusion(TemporalModule):
     """Fuses the logits of a frame with the propagated logits of the previous one.
 
-    p_t = sf([z_t ; warp(z_{t-1}, F)]), where sf is a 1x1 convolution 2K → K without bias, initialized to
-    [identity | 0]. Untrained, it returns the frame's own logits. Where the optical flow is not valid, the frame's own
-    logits replace those of the previous frame. Without a slot it returns the frame's own logits. Optical flow that is
-    valid nowhere counts as unknown.
+    p_t = sf([z_t ; warp(z_{t-1}, F)]), where z_t are the logits of frame t, F is the optical flow, and sf is a 1x1
+    convolution 2K → K without bias, initialized to [identity | 0]. Untrained, it returns the frame's own logits. Where
+    the optical flow is not valid, the frame's own logits replace those of the previous frame. Without a slot it returns
+    the frame's own logits. Optical flow that is valid nowhere counts as unknown.
     """
 
     config_class = ScoreFusionConfig
@@ -67,7 +67,7 @@ class ScoreFusion(TemporalModule):
         return {"logits": moved, "valid": valid & slot["valid"]}
 
     def read(self, output: FrameOutput, slots: list[Slot]) -> Reading:
-        """Fuse the newest slot with the frame's own logits."""
+        """Fuse the frame's own logits with the previous frame's warped logits, which the last of the `slots` holds."""
         if not slots:
             return Reading(output.logits)
         slot = slots[-1]
