@@ -95,7 +95,7 @@ class PredictedFrame:
     dropped: int = 0
 
     def __iter__(self) -> Iterator["PredictedFrame"]:
-        """The frame alone, so that one image can be treated like a video."""
+        """Yield this result once, so that the result for one image can be iterated over like those for a video."""
         yield self
 
 
@@ -218,8 +218,9 @@ def predict(
 
     Args:
         model: from `load_model`; its network is moved to the device.
-        video: a video file, a folder of frames, any iterable of frames, (H, W, 3) uint8 RGB or images of PIL, or one of
-            these. Or live video: a camera's number, the address of a stream, or "-" for standard input.
+        video: a video file, a folder of frames, any iterable of frames, (H, W, 3) uint8 RGB or images of PIL, or a
+            single such image. For live video, give a camera's number, the address of a stream, or "-" for standard
+            input.
         optical_flow: "dis", "farneback" or "none"; None: "dis" where the network uses optical flow.
         device: a torch device such as "cuda:1"; None: a GPU if there is one.
         flip: test-time augmentation with the flipped frame: often more accurate, and half as fast.
@@ -343,12 +344,12 @@ def evaluate(
 
 @dataclass(frozen=True)
 class AdaptedModel(Generic[AnyModel]):
-    """A model after its adaptation, and whether that helped.
+    """The result of `adapt`: the model, and a report on whether the adaptation improved it.
 
     Attributes:
-        model: a copy of the one that was given, with the adapted weights if they are better.
-        report: `.summary` says in a sentence whether the adapted model is better, `.deployed` whether `model` has its
-            weights, `.page` where the reasons and a video before and after are.
+        model: a copy of the model that was passed to `adapt`, with the adapted weights if they are better.
+        report: `.summary` says in a sentence whether the adapted model is better, `.deployed` whether `model` has the
+            adapted weights, and `.page` is the HTML page with the reasons and a video before and after adaptation.
     """
 
     model: AnyModel

@@ -76,7 +76,7 @@ def _why_no_cuda() -> str:
 
 
 def _reason(error: Exception) -> str:
-    """Return the first sentence of torch's message; the following ones advertise downloads."""
+    """Return the first sentence of a torch error message, without the installation advice that follows it."""
     return first_line(error).partition(". ")[0].removesuffix(".")
 
 

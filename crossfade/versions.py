@@ -55,7 +55,10 @@ RELEASED_LABEL_SPACES = {
 
 
 def name_of(what: str, number: int) -> str:
-    """Return the string under which a version is recorded, such as "index 1", or its hash from release 0.1.0."""
+    """Return the string under which a code version is recorded, such as "index 1" for `what` "index" and `number` 1.
+
+    For a version that release 0.1.0 recorded as a hash, that hash is returned.
+    """
     name = f"{what} {number}"
     return _RELEASED.get(name, name)
 

@@ -76,7 +76,7 @@ def alone() -> Iterator[None]:
 
 
 def complete(run: Callable[[], Any]) -> str:
-    """Run a flow against the configured Prefect server, or one of its own.
+    """Run a flow against the configured Prefect server, or against a temporary one if none is configured.
 
     Args:
         run: calls the flow and returns its final state.
@@ -108,7 +108,7 @@ def _check_answer(address: str) -> None:
     """Check that the server answers an API request, which Prefect itself would report with chained tracebacks.
 
     Raises:
-        ServerError: there is another server, none, or one that refuses this user.
+        ServerError: no Prefect server answers at the address, or it refuses this user.
     """
     from prefect.client.orchestration import get_client
     from prefect.settings import PREFECT_CLIENT_MAX_RETRIES, temporary_settings

@@ -29,7 +29,7 @@ RECIPES = ("dinov2_stcl", "self_training")
 
 @flow(name="adapt-footage", validate_parameters=False)
 def adapt_footage(recipe: str, seed: int, workers: int | None = None, gpus: int | None = None) -> State[Any]:
-    """Run the pair's part of the graph, then register one model.
+    """Run the DVC stages of the pair `street_footage`, then register one model in MLflow.
 
     Args:
         recipe: the recipe whose model is registered.
@@ -79,7 +79,7 @@ def _params() -> dict[str, Any]:
 
 
 def _check_registered(parser: argparse.ArgumentParser, recipe: str, seed: int) -> None:
-    """Check that the model which is to be registered will be trained; params.yaml is valid by now."""
+    """Exit with an error unless params.yaml has the recipe and the seed of the model that is to be registered."""
     params = _params()
     recipes = [*params["recipes"], *(continued["name"] for continued in params["continued"])]
     if recipe not in recipes:

@@ -21,7 +21,7 @@ from tasks.timeline import Timeline
 
 
 def _nothing_to_do(targets: tuple[str, ...], expect: str | None) -> bool:
-    """Return whether all stages are up to date, and print so; this avoids starting Prefect for nothing."""
+    """Return whether all stages are up to date, and print a message if they are, so that Prefect need not start."""
     update_versions()  # reports mistakes in params.yaml, and finds that files of the user's data have changed
     names = [stage.name for stage in read_graph(targets)]
     Timeline(names, expect)  # reports a wrong file before a server is started
@@ -32,7 +32,7 @@ def _nothing_to_do(targets: tuple[str, ...], expect: str | None) -> bool:
 
 
 def main() -> None:
-    """Parse the command line and run the flow against the configured Prefect server, or one of its own."""
+    """Parse the command line and run the flow against the configured Prefect server, or against a temporary one."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("targets", nargs="*", metavar="target", help="as for `dvc repro`; default: the whole graph")
     parser.add_argument(

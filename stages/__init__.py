@@ -112,7 +112,7 @@ def runtime(options: argparse.Namespace) -> "Runtime":
 
 
 def load(options: argparse.Namespace) -> "Params":
-    """Read params.yaml, check all of it, and return what dvc.yaml declares for this stage.
+    """Read and validate params.yaml, and return the parameters that dvc.yaml declares for this stage.
 
     Raises:
         UserError: the file is not valid, or it lacks an entry that an option names; or the library or paths.yaml

@@ -29,7 +29,7 @@ class Engine(ABC):
     """Executes stages. The flow calls `run` in a separate thread for each stage whose dependencies are done."""
 
     def prepared(self) -> AbstractContextManager[None]:
-        """Return a context in which stages start faster; it may be entered early, and more than once."""
+        """Return a context manager in which stages start faster; it may be entered early, and more than once."""
         return nullcontext()
 
     @abstractmethod
@@ -65,7 +65,7 @@ def environment(cpus: int) -> dict[str, str]:
 
 
 class Log:
-    """Reads a file that another machine writes."""
+    """Incrementally reads a log file while another machine appends to it."""
 
     def __init__(self, path: Path) -> None:
         """Begin at the start of the file, which need not exist yet."""

@@ -213,7 +213,7 @@ def _sections(stage: Any) -> Iterator[Any]:
 
 
 def _read_by(graph: nx.DiGraph, stage: Any) -> Iterator[str]:
-    """Yield the stages whose outputs a stage reads, following those marked `refers` to their own inputs."""
+    """Yield the stages whose outputs a stage reads, and recursively the inputs of those with `meta: {refers: true}`."""
     for need in graph.successors(stage):
         if isinstance(need, PipelineStage):
             yield need.addressing

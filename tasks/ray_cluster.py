@@ -38,7 +38,7 @@ class _OutputBuffer:
         self._lines: dict[str, list[str]] = defaultdict(list)
 
     def add(self, stage: str, lines: list[str]) -> None:
-        """Add lines."""
+        """Append output lines to the buffer of a stage."""
         self._lines[stage] += lines
 
     def take(self, stage: str) -> list[str]:
@@ -48,7 +48,10 @@ class _OutputBuffer:
 
 @final
 class Ray(Engine):
-    """Ray waits for free cores and GPUs, and starts a stage again on another machine if its own is lost."""
+    """The engine that runs stages on a Ray cluster.
+
+    Ray waits for free cores and GPUs, and restarts a stage on another machine if its machine is lost.
+    """
 
     def __init__(self, address: str = "", workers: int | None = None, shared_disk: bool = True) -> None:
         """Connect to a cluster.
@@ -87,7 +90,7 @@ class Ray(Engine):
         self._here = Threads(workers=1)
 
     def check(self, stages: Sequence[Stage]) -> None:
-        """Accept all stages, because a cluster may add machines; without a shared disk, fill DVC's remote."""
+        """Accept all stages, because a cluster may grow; without a shared disk, push outputs to DVC's remote."""
         self._stages = stages
         self._printed = self._ray.remote(_OutputBuffer).options(num_cpus=0, resources=HEAD).remote()
         if not self._shared_disk:

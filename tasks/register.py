@@ -64,7 +64,7 @@ def register(pair: str, recipe: str, seed: int) -> str:
 
 
 def _find(client: Any, name: str) -> str | None:
-    """Return the id of the run whose id or local name is `name`; None if the run is gone."""
+    """Return the id of the MLflow run whose id or run name tag equals `name`; None if there is no such run."""
     experiments = [experiment.experiment_id for experiment in client.search_experiments()]
     for condition in (f"attributes.run_id = '{name}'", f"tags.`{RUN_NAME_TAG}` = '{name}'"):
         for run in client.search_runs(experiments, condition, max_results=1):
@@ -73,7 +73,10 @@ def _find(client: Any, name: str) -> str | None:
 
 
 def _upload(client: Any, run_id: str, folder: Path, place: str) -> None:
-    """Upload a model folder as `mlflow.pyfunc.load_model` reads it: frames of one video in, their class ids out."""
+    """Upload a model folder to the artifact path `place` of an MLflow run, as an `mlflow.pyfunc` model.
+
+    The uploaded model maps the frames of one video to their class ids.
+    """
     import numpy as np
     from mlflow import pyfunc
     from mlflow.models import ModelSignature

@@ -66,7 +66,8 @@ class Slurm(Engine):
         """Prepare to submit.
 
         Args:
-            options: of sbatch, for all jobs: "partition=gpu,time=4:00:00". They take precedence over what stages need.
+            options: sbatch options for all jobs, such as "partition=gpu,time=4:00:00". They take precedence over the
+                resources that stages request.
             workers: jobs that wait or run at once; None = any number.
 
         Raises:
@@ -97,7 +98,7 @@ class Slurm(Engine):
                     raise _refusal(first, done.stderr)
 
     def run(self, stage: Stage) -> Iterator[str]:
-        """Submit the stage or reattach to its job, yield its log, and resubmit it after a timeout if it resumes."""
+        """Submit the stage or reattach to its job, and yield its log; resubmit a resumable stage after a timeout."""
         with self._places:
             while True:
                 number = self._find(stage.name) or (yield from self._submit(stage))

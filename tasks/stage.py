@@ -25,7 +25,10 @@ HINTS = ("To track the changes", "To enable auto staging", "Use `dvc push`", "Up
 
 
 def _worth_retrying(_task: Any, run: Any, state: State[Any]) -> bool:
-    """Return whether to retry. Retries are counted here because Prefect prints a traceback at its own limit."""
+    """Return whether to retry a failed stage: retries are left, and it was neither refused nor a user error.
+
+    Retries are counted here because Prefect prints a traceback when it reaches its own limit.
+    """
     return run.run_count <= RETRIES and state.name != REFUSED and USER_ERROR not in (state.message or "")
 
 

@@ -66,7 +66,10 @@ class Libraries:
         gc.freeze()
 
     def suit(self, variables: dict[str, str]) -> bool:
-        """Return whether the libraries would have loaded in the same way with these environment variables."""
+        """Return whether the preloaded libraries can serve a program with these environment variables.
+
+        They can if the variables would not have changed how the libraries load.
+        """
         names = {*variables, *self.given} - {*SHELL_VARIABLES}
         read = {name for name in names if not name.startswith(READ_LATER)}
         same = all(variables.get(name) in (self.given.get(name), os.environ.get(name)) for name in read)

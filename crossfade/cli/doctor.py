@@ -26,7 +26,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def main(options: argparse.Namespace) -> int:
-    """Print problems and their solutions, and write a sheet of pictures; return 1 if there are errors."""
+    """Print problems and their solutions, and write a preview image of the data; return 1 if there are errors."""
     from crossfade.config.schema import read_params
     from crossfade.pipeline.doctor import examine
     from crossfade.pipeline.workspace import Workspace

@@ -76,7 +76,10 @@ def main(options: argparse.Namespace) -> int:
 
 
 def _input_size(model: "Model", exported: "Exported", chosen: bool) -> str:
-    """Describe the input size of the graph's network, and when `predict` uses another one."""
+    """Describe the exported network's input size, and the `--size` to use if `predict` would resize differently.
+
+    `chosen` says that the user has set the size, in which case no other size is suggested.
+    """
     from crossfade.data.dataset import fitted_size
 
     if exported.size is None or exported.keeps_aspect:

@@ -65,7 +65,7 @@ def main(options: argparse.Namespace) -> int:
 
 
 def _plan(options: argparse.Namespace) -> "Experiment":
-    """Plan the experiment for the user's own data, check their labels, and print what was found."""
+    """Plan the experiment for the user's own data, check the labels, and print what was found."""
     from crossfade.config.own_data import Side, plan_experiment
     from crossfade.evaluation.own_domains import check_domains
     from crossfade.pipeline.named_models import load_named_model

@@ -143,7 +143,7 @@ def _required_arguments(parser: argparse.ArgumentParser) -> Iterable[str]:
 
 
 def _check_options(parser: argparse.ArgumentParser, words: Iterable[str]) -> None:
-    """Refuse unknown options before argparse complains about what is missing because of them."""
+    """Raise a UserError for an unknown option, before argparse can report a required argument as missing instead."""
     known = [option for action in parser._actions for option in action.option_strings]
     for word in words:
         option = word.split("=")[0]

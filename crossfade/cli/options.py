@@ -30,7 +30,7 @@ def at_least(least: int) -> Callable[[str], int]:
 
 
 def a_path(text: str) -> Path:
-    """Parse a path, which may begin with `~`."""
+    """Parse a path, and expand a leading `~` to the home folder."""
     return expanded(text)
 
 
@@ -99,9 +99,10 @@ def read_models(options: argparse.Namespace, *names: str | None) -> "list[Model 
 
 
 def read_models(options: argparse.Namespace, *names: str | None) -> "list[Model] | list[Model | None]":
-    """Load the models of a command, and print the detected settings of each; a name that is None gives None.
+    """Load the models of a command, and print the detected settings of each; None is returned for a name that is None.
 
-    The options of `add_model_options` apply to the first model, and to the others only in place of assumed settings.
+    The options of `add_model_options` apply to the first model, and to the other models only for settings that could
+    not be detected.
     """
     from crossfade.models.understood import origins_of, understood
     from crossfade.pipeline.named_models import load_named_model, own_source
@@ -144,7 +145,7 @@ def read_model_folders(options: argparse.Namespace, copies: Path, *names: str) -
 
 
 def add_runtime(parser: argparse.ArgumentParser) -> None:
-    """Add the options of a training that do not change its result."""
+    """Add the training options that do not affect the trained model, such as the device and the number of workers."""
     add_device(parser)
     workers = os.environ.get("CROSSFADE_WORKERS", str(available_cores()))  # checked like a typed value
     parser.add_argument("--workers", type=at_least(0), default=workers, help="processes that read or render data")

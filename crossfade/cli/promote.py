@@ -9,7 +9,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def main(options: argparse.Namespace) -> int:
-    """Decide, and print why."""
+    """Make the pair's newest registered model the champion if it is better, and print the decision and its reason."""
     from crossfade.adaptation.promote import promote
     from crossfade.config.schema import read_params
     from crossfade.pipeline.workspace import Workspace

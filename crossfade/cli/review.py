@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
 DEFAULT_FRAMES, MAX_FRAMES = 24, 200
 FRAME_RATE = 12.0
-"""The frames per second at which other footage is read."""
+"""The frames per second at which the videos named on the command line are read."""
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
@@ -42,7 +42,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def main(options: argparse.Namespace) -> int:
-    """Serve the page until the person finishes or presses Ctrl-C, and then record what the answers say."""
+    """Serve the review page until the user finishes or presses Ctrl-C, then report which model the answers favor."""
     from crossfade.adaptation.result import is_result, keep_model, take_review
     from crossfade.review.predictions import PREDICTIONS, Predictions
     from crossfade.review.session import Review
@@ -69,7 +69,11 @@ def main(options: argparse.Namespace) -> int:
 
 
 def _check(options: argparse.Namespace, is_result: bool, is_own: bool) -> None:
-    """Refuse options that do not go together."""
+    """Raise a UserError for options that cannot be combined.
+
+    `is_result` says that MODEL is an output folder of `crossfade adapt`. `is_own` says that neither videos nor
+    `--beside` were given, so that the two models of that adaptation are compared.
+    """
     if not is_result and not (options.videos and options.beside):
         raise UserError(
             f"{options.model} is not a finished result of this version's crossfade adapt: run that command, or name "
@@ -86,7 +90,10 @@ def _check(options: argparse.Namespace, is_result: bool, is_own: bool) -> None:
 
 
 def _predict(options: argparse.Namespace, result: Path | None, out: Path) -> "Predictions":
-    """Segment the frames with both models, and store the predictions in `out`; `result` is MODEL, if adapt wrote it."""
+    """Segment the frames to review with both models, and store the predictions in the folder `out`.
+
+    `result` is the folder MODEL if it is an output of `crossfade adapt`, and otherwise None.
+    """
     from crossfade.adaptation.result import is_result
     from crossfade.adaptation.write import model_folder
     from crossfade.datasets.footage.files import open_videos
@@ -139,7 +146,7 @@ def _open_browser(address: str, private: Path) -> None:
 
 
 def _conclude(review: "Review") -> None:
-    """Print the estimate, and record it in MLflow."""
+    """Print the estimated difference between the two reviewed models, and record it in MLflow."""
     from crossfade.review.estimate import MIN_ANSWERS
     from crossfade.tracking.reviews import record_review
 

@@ -44,7 +44,7 @@ def use(name: str | None, given: Sequence[str], force: bool = False) -> None:
 
     Args:
         name: the experiment; None keeps params.yaml.
-        given: words `data_set=PATH`; several of one data set are archives, or videos of footage.
+        given: arguments of the form `data_set=PATH`. Several paths for one data set are its archives or its videos.
         force: replace params.yaml even if it has been edited; the old file is kept as params.yaml.bak.
 
     Raises:

@@ -27,7 +27,10 @@ def originals(folder: Path) -> Iterator[Path]:
 
 
 def in_original(name: str, folder: Path) -> Path | None:
-    """Return the path of `name` (a file, folder or glob) in an original project, if only an original has it."""
+    """Look up the file, folder or glob `name` in the projects from which `folder` was copied.
+
+    Its path there is returned only if `folder` itself lacks it.
+    """
     for place in (folder, *originals(folder)):
         # Unlike those of Path, these functions accept any text.
         if os.path.exists(place / name) or next(iglob(name, root_dir=place), None) is not None:  # noqa: PTH110, PTH207
@@ -36,7 +39,10 @@ def in_original(name: str, folder: Path) -> Path | None:
 
 
 def with_originals(section: Any, folder: Path) -> Any:
-    """Rewrite a section of params.yaml so that files which only an original project has get absolute paths."""
+    """Return a section of params.yaml with absolute paths for the files that only an original project has.
+
+    An original project is one from which git or DVC copied `folder`.
+    """
     if isinstance(section, list):
         return [with_originals(value, folder) for value in section]
     if not isinstance(section, dict):

@@ -80,7 +80,7 @@ MAX_ORIENTATION_CHECKS = 2000
 
 @dataclass(frozen=True)
 class Side:
-    """The data of the source or the target.
+    """The location of the user's data for one domain, the source or the target.
 
     Attributes:
         root: the folder of its images or videos.
@@ -114,9 +114,11 @@ class Experiment(NamedTuple):
         paths: the entries of its paths.yaml.
         sentences: the lines to print about what was found and what was assumed.
         sheet: a picture of some frames with their labels, (H, W, 3) uint8.
-        street_space: the classes, if any of them occurs in a street, so that a street model can check the labels.
-        source: examples of the source, and their reader.
-        assumed_target: the same of the target, if its labels are assumed to use the source's ids.
+        street_space: the label space, if it has a class of street scenes, so that a model for street scenes can check
+            the labels.
+        source: sample frames of the source, and the reader of their labels.
+        assumed_target: sample frames and the label reader of the target, if its labels are assumed to use the source's
+            ids.
     """
 
     text: str
@@ -139,14 +141,14 @@ class _DomainSummary(NamedTuple):
 
 
 def own_experiment(source: Side, target: Side, classes: Path | None) -> tuple[str, Paths, list[str]]:
-    """Return the text, the paths and the sentences of `plan_experiment`."""
+    """Call `plan_experiment`, and return only its params.yaml text, paths.yaml entries and lines to print."""
     return plan_experiment(source, target, classes)[:3]
 
 
 def plan_experiment(source: Side, target: Side, classes: Path | None) -> Experiment:
     """Plan the adaptation from labeled images to images or videos whose labels, if any, are only used for scores.
 
-    `classes` is the file that lists the classes; None: the source has it.
+    `classes` is the file that lists the classes; with None, they are read from the source's files.
 
     Raises:
         UserError: something is missing, or labels and classes do not fit.
@@ -216,7 +218,10 @@ def plan_experiment(source: Side, target: Side, classes: Path | None) -> Experim
 
 
 def _classes(source: Side, reader: LabelReader, given: Path | None) -> tuple[ClassList, Path]:
-    """Return the classes and their origin: the given file, the source's export, or a list in its folders."""
+    """Return the class list and the file that it was read from.
+
+    That is the file `given`, or else the source's export from a labeling tool, or else a class list in its folders.
+    """
     export = read_annotations(given) if given and given.suffix.lower() in EXPORTS else None
     if given is None and reader.exports:
         export = reader.exports[0]
@@ -231,12 +236,15 @@ def _classes(source: Side, reader: LabelReader, given: Path | None) -> tuple[Cla
 
 
 def _with_names(space: LabelSpace, names: Mapping[str, str]) -> LabelSpace:
-    """Return a label space that knows its classes by further names, given as {further name: class}."""
+    """Return a copy of a label space with added synonyms for its classes; `names` is {synonym: class name}."""
     return replace(space, also={**space.also, **{plain(name): space.classes.index(own) for name, own in names.items()}})
 
 
 def _describe_synthetic_source(space: LabelSpace, street: Sequence[str], synonyms: Mapping[str, str]) -> str:
-    """Describe how synthetic street scenes supplement the source, given the classes that they show."""
+    """Return a sentence on whether rendered street scenes are used for training in addition to the user's source.
+
+    `street` lists the user's classes that these scenes contain.
+    """
     if not street:
         return "none of your classes is a street scene class, so the teacher is trained on your source alone"
     meant = ", ".join(f"{name} as {own}" for name, own in synonyms.items())
@@ -251,7 +259,10 @@ def _describe_synthetic_source(space: LabelSpace, street: Sequence[str], synonym
 
 
 def _target_synonyms(target: Side, space: LabelSpace, file: Path) -> dict[str, str]:
-    """Return {class of the target's labels: the user's class that is its synonym in a built-in label space}."""
+    """Map the class names of the target's labels that `space` lacks to their synonyms among the user's classes.
+
+    Synonyms come from the built-in label spaces. A name without one raises a UserError that names `file`.
+    """
     if target.table is None:
         return {}
     table = id_table(OwnFolderConfig(root=target.root, **target.section)).labels
@@ -307,7 +318,7 @@ def _describe_domain(name: str, found: _DomainSummary, space: LabelSpace) -> lis
 
 
 def _entries(space: LabelSpace) -> Iterator[dict[str, Any]]:
-    """Yield the classes as params.yaml has them."""
+    """Yield each class of a label space as an entry for params.yaml: its name, ids, color and synonyms."""
     for k, name in enumerate(space.classes):
         ids = [raw for raw, to in space.tables[OWN].items() if to == k]
         entry = {"name": name, "id": ids[0] if len(ids) == 1 else ids, "color": space.colors[k].tolist()}

@@ -78,9 +78,10 @@ def add_missing(data_sets: Iterable[str], path: Path = FILE) -> None:
 
 
 def location_keys(fields: Iterable[str]) -> list[str]:
-    """Return the keys of paths.yaml that apply to a data set with these config fields; the first has a default.
+    """Return the keys of paths.yaml that apply to a data set whose configuration has these `fields`.
 
-    A rendered data set has none. If there is a `root`, then `videos` is a subfolder of it and belongs in params.yaml.
+    The first key has a default location. A rendered data set has no such keys. If there is a `root`, then `videos` is a
+    subfolder of it and belongs in params.yaml.
     """
     fields = set(fields)
     return [key for key in (FOLDER_KEYS if "root" in fields else FOOTAGE_KEYS) if key in fields]

@@ -56,9 +56,10 @@ CAPTIONS = ("frame", "truth")
 
 
 def _or_extension(key: str, known: Mapping[str, Any], config: str) -> WrapValidator:
-    """Return a validator that accepts the sections of extensions as well as the built-in ones.
+    """Return a validator for a section of params.yaml that also accepts the kinds that the user's extensions register.
 
-    A section's `key` names an entry of the registry `known`, whose attribute `config` is its pydantic model.
+    The section's value under `key` names an entry of the registry `known`. `config` is the name of that entry's
+    attribute that holds its pydantic model.
     """
     included = frozenset(known)
 
@@ -192,8 +193,8 @@ class Recipe(_Section):
 
     Attributes:
         network: a key of `networks`; training starts from that network pretrained on the source.
-        temporal: a temporal module that is added to the pretrained network; only one that starts as the identity, or
-            one that the method trains.
+        temporal: a temporal module that is added to the pretrained network; it must either start as the identity or be
+            trained by the method.
         method: the method's name and its options.
         train_labels: how many labeled frames of the target the method learns from beside the source; evenly spread over
             those of the splits `adapt_on` other than `evaluate_on`. None: no label of the target is read, except by the
@@ -244,14 +245,14 @@ class Params(_Section):
     """The whole params.yaml.
 
     Attributes:
-        seeds: every recipe is trained once with each.
-        pairs, data_sets, optical_flow, networks, recipes: by name.
+        seeds: the random seeds; every recipe is trained once with each seed.
+        pairs, data_sets, optical_flow, networks, recipes: the entries of these sections, by name.
         pretraining: the supervised training of all networks on the source.
         adaptation: the training hyperparameters of all recipes, unless they override them.
         continued: recipes that start from another one's model.
-        extensions: modules of one's own that add methods, networks, teachers, kinds of data sets or metrics, found
+        extensions: the user's Python modules that add methods, networks, teachers, kinds of data sets or metrics, found
             in the project's folder or among installed packages.
-        label_spaces: classes of one's own, by names that pairs refer to.
+        label_spaces: user-defined class lists, by names that pairs refer to.
         teachers: models that write pseudo-labels of the target before a training, by names that recipes refer to.
     """
 

@@ -16,12 +16,13 @@ class Clip:
     """A batch of clips; all tensors are at the network's input size.
 
     Attributes:
-        frames: (B, T, 3, H, W) float32 RGB in [0, 1], oldest first, "now" last. Networks normalize them themselves.
+        frames: (B, T, 3, H, W) float32 RGB in [0, 1], oldest first and the current frame last. Networks normalize them
+            themselves.
         labels: (B, T, H, W) int64 class ids of the pair's label space, 255 = ignore; None for unlabeled clips.
         optical_flow: {(i, j): optical flow i→j}, where i and j are positions in the clip (0 = oldest). Where a neighbor
-            of "now" cannot be reached (the video begins, or frames are too far apart in time), another frame takes its
-            place; optical flow between frames that are not related is zero and nowhere valid.
-        names: one name per clip, "split/video/frame-of-now".
+            of the current frame cannot be reached (the video begins, or frames are too far apart in time), another
+            frame takes its place; optical flow between frames that are not related is zero and nowhere valid.
+        names: one name per clip, "split/video/frame", which names its current frame.
     """
 
     frames: Tensor
@@ -31,7 +32,7 @@ class Clip:
 
     @property
     def length(self) -> int:
-        """T, the number of frames."""
+        """The number of frames in each clip."""
         return self.frames.shape[1]
 
     @property
@@ -62,7 +63,7 @@ class Clip:
 
 @dataclass(frozen=True)
 class ClipNeeds:
-    """What a method needs of the clips of one domain.
+    """Specifies which frames, optical flow and labels an adaptation method needs in the clips of one domain.
 
     Attributes:
         offsets: Frames relative to the newest one, oldest first, the last one 0; (-1, 0) is a pair of frames.

@@ -27,9 +27,9 @@ CACHE_BYTES = 1 << 30
 RESIZE_VERSION = 2
 """The version of the resizing code; raising it invalidates existing shards."""
 MAX_STRETCH = 1.2
-"""The largest `stretch` at which a video is still resized to a model's own input size."""
+"""The largest factor of aspect ratio change with which a video is still resized to a model's own input size."""
 STRETCHED = 1.4
-"""Value of `stretch` from which the user is warned; video of 16:9 that is resized to 4:3 has 1.33."""
+"""The factor of aspect ratio change from which the user is warned; resizing 16:9 video to 4:3 gives 1.33."""
 
 Place = tuple[Video, int]
 """A video and the position of a frame in it."""
@@ -88,7 +88,7 @@ class Domain:
         return self._map_label(self.manifest.label(ref), ref)
 
     def label_of(self, video: Video, k: int) -> np.ndarray:
-        """Read the label of a labeled frame `k` of a video at the domain's size; otherwise as `label`."""
+        """Read the label of frame `k` of a video, resized to the domain's size; ids and errors are as in `label`."""
         ref, shard = video.frames[k].label, self._shard(video, f"{k:06d}-label.png")
         assert ref is not None
         # Mapping after resizing gives the same result for fewer pixels.
@@ -96,11 +96,11 @@ class Domain:
         return self._map_label(raw, ref)
 
     def at(self, size: tuple[int, int]) -> "Domain":
-        """Return the domain at another input size (H, W), without shards if the size changes."""
+        """Return a copy of the domain with the input size (H, W); pre-resized shards of another size are dropped."""
         return self if size == self.size else replace(self, size=size, shards=None)
 
     def without_shards(self) -> "Domain":
-        """Return the domain without its shards."""
+        """Return a copy of the domain that reads the original files instead of the pre-resized copies (shards)."""
         return replace(self, shards=None)
 
     def _map_label(self, raw: np.ndarray, ref: str) -> np.ndarray:
@@ -112,7 +112,7 @@ class Domain:
         return mapped
 
     def _shard(self, video: Video, member: str) -> tuple[Path, str] | None:
-        """Return the root and ref of a member of the video's shard; None if the video has none."""
+        """Return (shards folder, "archive!member") for a file in a video's shard, or None if the video has no shard."""
         archive = shard_of(video)
         if self.shards is None or not (self.shards / archive).is_file():
             return None
@@ -120,7 +120,7 @@ class Domain:
 
 
 def shard_of(video: Video) -> str:
-    """Return the path of a video's shard, relative to the folder of shards."""
+    """Return the path of a video's shard (its archive of pre-resized frames), relative to the folder of shards."""
     return f"{video.split}/{video.name}.zip"
 
 
@@ -156,7 +156,7 @@ def fitted_size(shape: tuple[int, int], size: tuple[int, int]) -> tuple[int, int
 
 
 def frame_to_tensor(image: np.ndarray, size: tuple[int, int]) -> tuple[np.ndarray, Tensor]:
-    """Resize an (H, W, 3) uint8 frame: the image at `size` (h, w), and the same as (1, 3, h, w) float32 in [0, 1]."""
+    """Resize an (H, W, 3) uint8 frame to `size` (h, w); return it as uint8, and as (1, 3, h, w) float32 in [0, 1]."""
     image = resize_frame(image, size)
     return image, torch.from_numpy(image).permute(2, 0, 1)[None].float() / 255
 
@@ -173,12 +173,11 @@ def resize_labels(labels: np.ndarray, size: tuple[int, int]) -> np.ndarray:
 
 @final
 class ClipDataset(Dataset[Clip]):
-    """Short clips, each with a newest frame ("now") and neighbors of it.
+    """A data set of short clips, each of which consists of a current frame and some of its neighbors.
 
-    With `labels`, only labeled frames are "now"; without, no label file is ever opened. In a video in which some frames
-    have all their neighbors, only those frames are "now". In a video in which none has, all frames are "now", and
-    neighbors that are missing or too far away in time are replaced by the oldest frame that can be reached (at worst
-    "now" itself).
+    With `labels`, only labeled frames serve as current frames; otherwise no label file is opened. If some frames of a
+    video have all their neighbors, only those serve as current frames. If none has, all frames do, and neighbors that
+    are missing or too far away in time are replaced by the oldest reachable frame, which may be the current one.
     """
 
     def __init__(
@@ -203,7 +202,7 @@ class ClipDataset(Dataset[Clip]):
             raise UserError(f"data set '{domain.manifest.data_set}' has no {what} in {'+'.join(domain.splits)}")
 
     def _newest_frames(self, v: int) -> list[int]:
-        """List the frames of a video that can be the newest frame ("now") of a clip."""
+        """List the indices of the frames of video number `v` that can be the newest frame of a clip."""
         video = self.videos[v]
         usable = [k for k, frame in enumerate(video.frames) if frame.label is not None or not self.labels]
         if self.offsets == (0,):
@@ -241,7 +240,10 @@ class ClipDataset(Dataset[Clip]):
         return [min(frame for frame in back if frame >= now + offset) for offset in self.offsets]
 
     def _reachable(self, frame: int, now: int, known: frozenset[tuple[int, int]], video: Video) -> bool:
-        """Whether a neighbor exists and can be reached by optical flow, directly or step by step."""
+        """Return whether `frame` exists and, if optical flow is needed, is linked to the frame `now` by optical flow.
+
+        `known` are the frame pairs that have optical flow. The link may be direct or through the frames in between.
+        """
         if not 0 <= frame < len(video.frames):
             return False
         if frame == now or not self.pairs:
@@ -255,9 +257,9 @@ class JoinedClips(Dataset[Clip]):
     """Concatenates a large data set with a small one, which is oversampled to make up a given share of all clips."""
 
     def __init__(self, many: ClipDataset, few: ClipDataset, share: float) -> None:
-        """Join two data sets of the same needs: each clip of `many` occurs once, and those of `few` are repeated.
+        """Join two data sets of clips: each clip of `many` occurs once, and those of `few` are repeated.
 
-        In an epoch they make up the `share`, in (0, 1), as well as whole repetitions allow.
+        The clips of `few` make up the fraction `share`, in (0, 1), of an epoch, as nearly as whole repetitions allow.
         """
         self.many, self.few = many, few
         self.repeats = max(1, round(share / (1 - share) * len(many) / len(few)))
@@ -302,7 +304,7 @@ class _Reader:
         return self.domain.videos
 
     def known(self, v: int) -> frozenset[tuple[int, int]]:
-        """Return the pairs of frames of a video for which there is optical flow."""
+        """Return the pairs of frame indices for which video number `v` has optical flow."""
         archive = self._archive(v)
         return frozenset() if archive is None else frozenset(archive.pairs)
 

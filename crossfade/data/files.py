@@ -25,7 +25,7 @@ FileState = tuple[str, int, int, str]
 
 
 def file_states(paths: Iterable[Path]) -> list[FileState]:
-    """List the states of all files at and below some paths, in order, without hidden and missing ones."""
+    """List the size, modification time and path of each file at or below the paths, except hidden and missing ones."""
     folders: list[str] = []
     states: list[FileState] = []
     for path in map(os.path.abspath, paths):  # Links are not resolved, because the files are named by them.
@@ -38,7 +38,8 @@ def file_states(paths: Iterable[Path]) -> list[FileState]:
 def have_changed(folder: Path, files: Sequence[FileState], result: str = FRAMES) -> bool:
     """Return whether the content of the files has changed since `folder` was built from them.
 
-    If there is no note of their earlier state, they count as changed unless they are older than `folder`/`result`.
+    If their earlier sizes and modification times were not recorded, the files count as changed unless they are older
+    than `folder`/`result`.
     """
     note, made = _note_path(folder), folder / result
     if not note.is_file():
@@ -59,8 +60,8 @@ def have_changed(folder: Path, files: Sequence[FileState], result: str = FRAMES)
 def files_version(folder: Path, files: Sequence[FileState], recorded: str | None = None) -> str:
     """Return a version string that changes whenever the content of a data set's files does.
 
-    Files that are not on this machine have no states and count as unchanged. `recorded` is the version from when they
-    were read; it is used if there is no note.
+    Files that are not on this machine are absent from `files` and count as unchanged. `recorded` is the version at the
+    time when they were read; it is used if no version is stored beside `folder`.
     """
     note = _note_path(folder)
     known = read_json(note) if note.is_file() else None
@@ -75,7 +76,8 @@ def files_version(folder: Path, files: Sequence[FileState], recorded: str | None
 def note_files(folder: Path, before: Sequence[FileState], after: Sequence[FileState]) -> None:
     """Record the state and the content hash of the files that `folder` was built from, for `have_changed`.
 
-    `before` and `after` are their states when reading began and ended. If these differ, the result is already stale.
+    `before` and `after` are the files' sizes and modification times when reading began and ended. If these differ, the
+    result is already stale.
     """
     if before:
         note, state, content = _note_path(folder), _hash_states(before), None
@@ -119,7 +121,10 @@ def _digest(values: Any) -> str:
 
 
 def _scan_states(path: str) -> Iterator[FileState]:
-    """Yield the state of a file, or of each one below a folder; a folder that links lead to twice is read once."""
+    """Yield the size, modification time and path of a file, or of each file below a folder.
+
+    A folder that several links lead to is read once.
+    """
     try:
         found = os.stat(path)  # noqa: PTH116 (for 100,000 files, making Path objects takes longer than all the rest)
     except OSError:

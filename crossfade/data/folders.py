@@ -96,7 +96,8 @@ def list_folders(folder: Path, hint: str) -> list[str]:
 def read_lines(path: Path, hint: str, key: Callable[[str], str] = str) -> list[tuple[int, str]]:
     """Read (number, text) of each line of a list file, see `listed_lines`; numbers count from 1, as in an editor.
 
-    Raises a UserError if two lines have the same `key`, or one that ends in `hint` if the file is missing or empty.
+    Raises a UserError if two lines have the same `key`, or if the file is missing or empty; in the latter cases, the
+    message ends in `hint`.
     """
     if not path.is_file():
         raise UserError(f"there is no list {path}: {hint}")

@@ -75,7 +75,7 @@ class InputSize(tuple[int, int]):
     frame: tuple[int, int] | None
 
     def __new__(cls, resizing: Resizing, frame: tuple[int, int] | None = None) -> Self:
-        """Apply a rule to frames of a size, or to frames of its nominal size."""
+        """Compute the input size that `resizing` gives for frames of size `frame`, by default `resizing.size`."""
         size = super().__new__(cls, resizing.apply(frame or resizing.size))
         size.resizing, size.frame = resizing, frame
         return size

@@ -54,7 +54,7 @@ class LabelSpace:
         tables: {name of a label mapping: {id: class id, or 255 = ignored}}.
         unscored: classes that are trained on but left out of the mean IoU; confusing their pixels with another class
             still counts as an error of that class.
-        also: {plain name: class id, or 255 = ignored} of other names that the user has given to classes.
+        also: the user's synonyms of classes, as {normalized name: class id, or 255 = ignored}.
     """
 
     name: str
@@ -100,7 +100,7 @@ class LabelSpace:
         return class_ids(known, self.names, where)
 
     def synonym(self, name: str) -> str | None:
-        """Return the class of this label space that a built-in label space calls `name`, or None."""
+        """Return the class of this label space that corresponds to the class `name` of a built-in one, or None."""
         for other in map(load_label_space, label_space_names()):
             theirs = other.names.get(plain(name), IGNORE)
             if theirs != IGNORE:
@@ -116,7 +116,7 @@ class LabelSpace:
         return next((own for own in self.classes if near and self.names[near[0]] == self.names[plain(own)]), None)
 
     def table(self, ids: str) -> np.ndarray:
-        """Return the label mapping `ids` as a (256,) uint8 lookup table; ignored and unlisted ids give 255."""
+        """Return the label mapping named `ids` as a (256,) uint8 lookup table; ignored and unlisted ids give 255."""
         lookup = np.full(256, IGNORE, np.uint8)
         for raw, mapped in self._mapping(ids).items():
             lookup[raw] = mapped
@@ -155,7 +155,7 @@ class LabelSpace:
         return np.where(unknown, np.uint8(IGNORE), found.astype(np.uint8))
 
     def knows(self, ids: str) -> bool:
-        """Return whether this label space can map labels that use the label mapping `ids`."""
+        """Return whether this label space can convert labels that use the label mapping named `ids`."""
         try:
             return bool(self._mapping(ids))
         except UserError:
@@ -209,8 +209,8 @@ def plain(name: str) -> str:
 def class_ids(table: Mapping[str, str | None], names: Mapping[str, int], where: str) -> dict[int, int]:
     """Convert a label mapping {"<id>": class name, or null = ignored} to {id: class id, or 255 = ignored}.
 
-    `names` are {plain name: class id} of a label space. Raises a UserError if an id is not a number from 0 to 255 or
-    occurs twice, or if a class is unknown; `where` names the mapping in the message.
+    `names` are {normalized name: class id} of a label space. Raises a UserError if an id is not a number from 0 to 255
+    or occurs twice, or if a class is unknown; `where` names the mapping in the message.
     """
     ids: dict[int, int] = {}
     for key, name in table.items():
@@ -256,7 +256,11 @@ def usual_colors(names: Sequence[str], taken: Iterable[Sequence[int]] = ()) -> n
 
 @cache
 def published_table(ids: str) -> dict[str, str | None]:
-    """Return a built-in mapping as {"<id>": class or None}, in its finest label space; raises UserError if unknown."""
+    """Return the built-in label mapping named `ids` as {"<id>": class name, or None = ignored}.
+
+    The names are those of the built-in label space that distinguishes the most of these ids. An unknown mapping raises
+    a UserError.
+    """
     spaces = [load_label_space(name) for name in label_space_names()]
     known = {OWN, *(table for space in spaces for table in space.tables)}
     if ids not in known - {OWN}:

@@ -27,7 +27,7 @@ UNLABELED = "none"
 
 @dataclass(frozen=True)
 class Frame:
-    """One frame: the refs of its image and its label (None if it is unlabeled), and its timestamp in seconds."""
+    """One frame: the file references of its image and its label (None if unlabeled), and its timestamp in seconds."""
 
     image: str
     label: str | None
@@ -40,7 +40,7 @@ class Video:
 
     Attributes:
         name: unique within its split ("train", "val", …).
-        truth: ref of an archive with the exact optical flow, where it is known.
+        truth: file reference of an archive with the exact optical flow, where it is known.
         content: hash of its frames, so that optical flow of other frames is detected; None until the manifest is saved.
     """
 
@@ -99,7 +99,7 @@ class Manifest:
     bases: Mapping[str, Path] = field(default_factory=dict)
 
     def image(self, ref: str, shrink: int = 1) -> np.ndarray:
-        """Read one frame, (H, W, 3) uint8 RGB; arguments and errors as in `read_image`."""
+        """Read the image file `ref` as (H, W, 3) uint8 RGB; `shrink` and the errors are as in `read_image`."""
         image = read_image(self.root, ref, 1 if self.reading.crop_bottom else shrink)
         return image[: image.shape[0] - self.reading.crop_bottom]
 
@@ -118,7 +118,7 @@ class Manifest:
         return tuple(video for video in self.videos if video.split in names)
 
     def with_labels_of(self, labels: Collection[str | None]) -> "Manifest":
-        """Return a copy that keeps only the labels whose refs are given; all other frames become unlabeled."""
+        """Return a copy that keeps only the label files listed in `labels`; all other frames become unlabeled."""
 
         def kept(frame: Frame) -> Frame:
             return frame if frame.label is None or frame.label in labels else replace(frame, label=None)
@@ -152,7 +152,7 @@ class Manifest:
         return Manifest.load(folder)
 
     def saved_ref(self, ref: str | None) -> str | None:
-        """Return a ref as it is saved: a path below one of `bases` becomes @name/…, and any other is unchanged."""
+        """Return a file reference in its stored form, in which a leading folder from `bases` is replaced by @name."""
         if ref is None or not ref.startswith("/"):
             return ref
         for name, base in sorted(self.bases.items(), key=lambda item: -len(str(item[1]))):  # the innermost first
@@ -211,7 +211,7 @@ class Manifest:
 
 
 def _resolve_ref(bases: Mapping[str, str], ref: Any) -> Any:
-    """Expand a saved ref @name/… to its absolute path; this is the inverse of `Manifest.saved_ref`."""
+    """Expand a stored file reference "@name/…" to an absolute path, given `bases` as {name: folder}."""
     if not bases or ref is None or not ref.startswith("@"):
         return ref
     name, _, rest = ref.partition("/")

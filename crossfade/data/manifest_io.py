@@ -94,7 +94,7 @@ def write_tables(
 
 
 def read_about(folder: Path) -> dict[str, Any]:
-    """Read the description of a data set; its key "content" is a hash of everything but the place on disk."""
+    """Read a data set's metadata from its manifest; the key "content" is a hash of everything but its location."""
     return read_frames(folder, [])[0]
 
 

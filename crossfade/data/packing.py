@@ -18,7 +18,7 @@ PACKED = "packed"
 
 
 def pack(manifest: Manifest, folder: Path, workers: int = 1) -> Manifest:
-    """Copy all frames and labels that lie outside of a data set's folder into it, by `workers` threads.
+    """Copy all frames and labels that lie outside of `folder` into it, using `workers` threads.
 
     The manifest of the copies, which is returned, replaces the former one in `folder`.
     """

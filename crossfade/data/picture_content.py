@@ -67,7 +67,10 @@ def contents_of(files: Iterable[Path]) -> dict[Path, Content]:
 
 
 def masks_among(files: Sequence[Path]) -> set[Path]:
-    """Return the images that look like labels; without any photo among them, none is, as all may be flat renderings."""
+    """Return the images that look like label masks, or an empty set if none of the files looks like a photo.
+
+    Without a photo to compare with, images with flat colors may be rendered frames.
+    """
     contents = contents_of(file for file in files if not is_jpeg(file))
     has_photos = len(contents) < len(files) or "photo" in contents.values()
     return {file for file, content in contents.items() if has_photos and content == "mask"}

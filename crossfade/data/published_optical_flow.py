@@ -64,7 +64,10 @@ class FrameName:
 
 
 def templates(config: OpticalFlowConfig, family: str) -> tuple[str, ...]:
-    """Return the file name patterns of the flow, the preferred one first; for `family`, see `FrameName`."""
+    """Return the file name patterns of precomputed optical flow, the preferred one first.
+
+    `family` is the naming scheme of the frames, a key of `INT16X10_PATTERNS`.
+    """
     if config.names is not None:
         return (config.names,)
     return (INT16X10_PATTERNS[family],) if config.kind == "int16x10" else FRAME_NAME_PATTERNS[str(config.kind)]
@@ -99,7 +102,7 @@ def candidates(config: OpticalFlowConfig, i: str, j: str, backward: bool) -> lis
 
 
 def find(config: OpticalFlowConfig, i: str, j: str, backward: bool) -> Path | None:
-    """Return the first of the `candidates` that exists, or None."""
+    """Return the path of the optical flow file from frame `i` to frame `j`, or None if no such file exists."""
     return next((path for path in candidates(config, i, j, backward) if path.is_file()), None)
 
 
@@ -111,14 +114,14 @@ DIRECTION_CHECK_PAIRS = 6
 
 @dataclass(frozen=True)
 class Published:
-    """The published optical flow of one video."""
+    """The precomputed optical flow files of one video."""
 
     manifest: Manifest
     video: Video
     config: OpticalFlowConfig
 
     def frames(self, i: int, j: int) -> tuple[str, str]:
-        """Return the refs of frames i and j."""
+        """Return the file references of the images of frames `i` and `j`."""
         return self.video.frames[i].image, self.video.frames[j].image
 
     def path(self, i: int, j: int) -> Path | None:
@@ -154,7 +157,10 @@ class Published:
 
 
 def check_published(videos: Sequence[tuple[Published, Sequence[tuple[int, int]]]]) -> None:
-    """Raise a UserError unless every pair (later, earlier) has a file of its own, with flow in the right direction."""
+    """Check that each pair (later frame, earlier frame) of each video has its own precomputed optical flow file.
+
+    A UserError is raised if a file is missing, is shared by two pairs, or has flow in the wrong direction.
+    """
     missing: list[tuple[Published, int, int]] = []
     found: dict[Path, tuple[Published, int, int]] = {}
     for video, pairs in videos:
@@ -181,7 +187,7 @@ def check_published(videos: Sequence[tuple[Published, Sequence[tuple[int, int]]]
 
 
 def _check_direction(files: Sequence[tuple[Published, int, int]]) -> None:
-    """Raise a UserError if, for most sampled pairs, an alternative such as the reversed flow fits better."""
+    """Raise a UserError if a variant such as the reversed flow aligns most of the sampled frame pairs better."""
     checked = [files[k] for k in evenly_spaced(len(files), DIRECTION_CHECK_PAIRS)]
     found = []
     for video, i, j in checked:
@@ -200,7 +206,7 @@ def _check_direction(files: Sequence[tuple[Published, int, int]]) -> None:
 
 
 def read_published(path: Path, kind: str, size: tuple[int, int], cut: int) -> OpticalFlow:
-    """Read a file of this kind and resize its optical flow to frames of `size` (H, W): a batch of one, in pixels.
+    """Read an optical flow file of the format `kind`, resized to `size` (H, W), as a batch of one in pixel units.
 
     `cut` rows were cut off at the bottom of the frames, and are cut off here if the file has them. Raises a UserError
     if it is damaged, has the wrong format, or differs in shape from the frames.

@@ -39,7 +39,7 @@ def collate(clips: Sequence[Clip]) -> Clip:
 
 @dataclass(frozen=True)
 class StepSampler(Sampler[list[int]]):
-    """Endlessly yields the indices of each step, a pure function of (seed, stream, step, rank, world).
+    """Endlessly yields the clip indices of each training step; they depend only on the step and the attributes below.
 
     Each epoch is a new permutation, in which no clip occurs twice. With `weights` every clip is drawn independently
     instead. A resumed training starts at a later step.
@@ -212,7 +212,10 @@ def _collate_or_error(read: Sequence[Clip | Exception]) -> Clip | Exception:
 
 
 def _prepare_worker(_: int) -> None:
-    """Use one thread, and ignore signals to stop: the training process handles them, and needs this step's clips."""
+    """Limit a data loader worker to one thread, and make it ignore SIGINT and SIGTERM.
+
+    The training process handles these signals, and still needs the clips of its current step.
+    """
     for request in (signal.SIGINT, signal.SIGTERM):
         signal.signal(request, signal.SIG_IGN)
     cv2.setNumThreads(1)

@@ -14,9 +14,10 @@ def evenly_spaced(length: int, count: int) -> list[int]:
 
 
 def spread_evenly(items: Sequence[Item], count: int) -> list[Item]:
-    """Choose `count` of the items, or all of them if there are fewer: the middles of as many equal parts, in order.
+    """Choose up to `count` items, in order, by splitting the sequence into equal parts and taking the middle of each.
 
-    Unlike `evenly_spaced`, this leaves out the first and the last item where possible, because they often show less.
+    Unlike `evenly_spaced`, this leaves out the first and the last item where possible, because the ends of a video are
+    often less informative.
     """
     number = min(count, len(items))
     return [items[int((k + 0.5) * len(items) / number)] for k in range(number)]

@@ -41,10 +41,10 @@ class ValueRange:
 
 
 def value_range(images: Iterable[np.ndarray]) -> ValueRange | None:
-    """Find the range of some frames of one camera; None if they have no finite value.
+    """Find the range of pixel values to map to 0 … 255, from sample frames of one camera; None if no value is finite.
 
     Many cameras store 10, 12 or 14 bits in 16. Frames that span at least half of such a depth keep their 8 highest
-    bits. For all others, the band that they use is stretched.
+    bits. For other frames, the range is that of their values without outliers.
     """
     low, high, largest, is_uint16 = np.inf, -np.inf, 0.0, True
     for image in images:

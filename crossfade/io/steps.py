@@ -29,5 +29,5 @@ def make_once(folder: Path, inputs: Mapping[str, Any], make: Callable[[], object
 
 
 def inputs_of(folder: Path) -> Any:
-    """Return the inputs that `make_once` recorded for a folder, so that a later step can depend on them."""
+    """Return the inputs from which `make_once` built a cached folder, so that a later step can depend on them."""
     return read_json(folder / NOTE)["inputs"]

@@ -89,7 +89,7 @@ def _member(subject: str, kept: Kept) -> Any:
 
 
 def _with_both_calls(subject: str, kept: Kept, today: Function) -> Function:
-    """Wrap a function so that calls with the deprecated signature go to the old implementation, with a warning."""
+    """Wrap the function `today` so that calls with the deprecated signature go to the old code in `kept` and warn."""
     signature = inspect.signature(today)
 
     @wraps(today)

@@ -241,7 +241,7 @@ NAMES = {
     "tracking.send:MAKING": Kept("tracking.database:INITIALIZATION_SECONDS"),
     "tracking.send:PAUSES": Kept("legacy.kept.constants:PAUSES", "PAUSE is the longest pause"),
 }  # fmt: skip
-"""Names that have left a module."""
+"""Deprecated module-level names, each with the location of its implementation."""
 
 MEMBERS = {
     "adaptation.verdict:ComparisonFrames.of": Kept(
@@ -266,7 +266,7 @@ MEMBERS = {
     "tracking.send:Sender.end_in_time": Kept("legacy.kept.sender:end_in_time", "give wait_for_end to the Sender"),
     "tracking.spool:Spool.is_closed": Kept("legacy.kept.sender:is_closed"),
 }
-"""Members that have left a class."""
+"""Deprecated class members, each with the location of its implementation."""
 
 CALLS = {
     "adaptation.adapt:Adapted.__init__": Kept("legacy.kept.adapt_footage:adapted", "give loaded too"),
@@ -337,8 +337,8 @@ CALLS = {
 }
 """Functions and methods whose signature has changed, each with an implementation of the old signature.
 
-That one gets the calls that do not fit the current signature, and those that `when` selects. A class is listed by its
-`__init__`.
+The old implementation gets the calls that do not fit the current signature, and those that `when` selects. A class is
+listed by its `__init__`.
 """
 
 RESULTS = {

@@ -1,4 +1,4 @@
-"""Projects of earlier releases, which run today's experiments with their own copy of dvc.yaml."""
+"""Support for projects of earlier releases, which run the current experiments with an older copy of dvc.yaml."""
 
 from pathlib import Path
 

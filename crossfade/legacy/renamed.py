@@ -228,8 +228,8 @@ def _present(value: Any, place: str, changes: dict[str, str], named: Iterable[st
 
     Args:
         place: the dotted path of `value`, for errors.
-        changes: receives the earlier names that were found, and the present ones.
-        named: keys of `value` whose own keys are names of the user.
+        changes: receives each old name that was found, with its replacement.
+        named: keys of `value` whose own keys are names chosen by the user.
     """
     if isinstance(value, list):
         return [_present(entry, place, changes) for entry in value]

@@ -120,7 +120,7 @@ def _download(file: RemoteFile, path: Path, done: Callable[[int], None]) -> None
 def _download_part(url: str, path: Path, part: Path, done: Callable[[int], None]) -> None:
     """Resume downloading `url` into `part`, and retry after transient errors.
 
-    `done` is called with the bytes of each chunk. `path` is the final file, which only error messages name.
+    `done` is called with the size of each chunk in bytes. `path` is the final file, and is used only in error messages.
     """
     attempt, size = 0, _size(part)
     while True:
@@ -156,7 +156,7 @@ def _not_writable_error(path: Path, error: OSError) -> UserError:
 
 
 def _receive(url: str, part: Path, done: Callable[[int], None]) -> None:
-    """Receive the rest of a file, or all of it if the server cannot send a part; what was received is kept."""
+    """Append the rest of a download to the file `part`, or start over if the server does not support byte ranges."""
     size = _size(part)
     request = urllib.request.Request(url, headers={"Range": f"bytes={size}-"} if size else {})
     with urllib.request.urlopen(request, timeout=TIMEOUT) as response:

@@ -149,7 +149,7 @@ def check_free_space(folder: Path, needed: int) -> None:
 
 
 def _write_members(archive: Archive, names: list[str], to: _Target) -> int:
-    """Write some members of one archive and return how many were written."""
+    """Extract the members `names` of an archive into `to.folder`, and return the number of files written."""
     current = "its beginning"
     written = 0
     try:
@@ -196,7 +196,10 @@ State = Literal["write", "same", "compare", "edited"]
 
 
 def _classify_file(member: Member, to: _Target) -> State:
-    """Classify a member's file: to be written, unchanged, to be compared by content, or edited by the user."""
+    """Compare an archive member with its file on disk, and return "write", "same", "compare" or "edited".
+
+    "compare" means that only the content can decide, and "edited" that the user has changed the file.
+    """
     path = to.folder / to.selected[member.name]
     try:
         found = path.stat()

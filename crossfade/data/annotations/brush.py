@@ -1,8 +1,9 @@
 """The run-length code of Label Studio's brush masks, which is that of the package @thi.ng/rle-pack.
 
-It is a stream of bits. The header has the number of values (32 bits), the bits of a value less one (5), and four sizes
-of length fields less one (4 each). Each block then has a flag for "one value repeats" (1), the choice of a length field
-(2), its length less one, and one value or all of them. The values are the red, green, blue and alpha of each pixel.
+It is a stream of bits. The header has the number of values (32 bits), the bits per value minus 1 (5 bits), and four
+sizes of length fields, each minus 1 (4 bits each). Each block then has a flag for "one value repeats" (1 bit), the
+choice of a length field (2 bits), the block's length minus 1, and one value or all of them. The values are the red,
+green, blue and alpha of each pixel.
 """
 
 from collections.abc import Sequence

@@ -66,10 +66,10 @@ def _shapes(segmentation: Any) -> list[Shape]:
 
 
 def _decode_run_lengths(text: str) -> list[int]:
-    """Decode compressed run lengths.
+    """Decode COCO's compressed run-length string to the lengths of the runs.
 
-    Each character, less 48, holds five bits of a signed number, lowest first, and a sixth bit that says whether more
-    follow. From the fourth number on, each is the difference to the run before the previous one.
+    Each character's code minus 48 holds five bits of a signed number, lowest first, and a sixth bit that says whether
+    more follow. From the fourth number on, each is the difference to the run before the previous one.
     """
     runs: list[int] = []
     value = bits = 0

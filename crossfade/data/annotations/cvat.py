@@ -39,7 +39,7 @@ def read(tree: Tree) -> Annotations | None:
 
 
 def refuse_uncorrected(tree: Tree) -> None:
-    """Raise a UserError if the files hold the predictions that `to_xml` wrote."""
+    """Raise a UserError if the files are the uncorrected predictions that crossfade wrote for import into CVAT."""
     if files := _uncorrected(tree):
         raise UserError(
             f"{tree.where(files[0])} holds the teacher's masks, which nobody has corrected yet: import it into CVAT, "
@@ -80,7 +80,7 @@ def to_xml(labels: Iterable[tuple[str, NDArray[np.uint8]]], colors: Mapping[str,
 
 
 def to_labels(colors: Mapping[str, str]) -> list[dict[str, object]]:
-    """Describe the classes of `to_xml` as JSON for the tab "Raw" of CVAT's label editor."""
+    """Encode {class name: color as "#rrggbb"} as JSON for the tab "Raw" of CVAT's label editor."""
     return [{"name": name, "color": color, "type": "any", "attributes": []} for name, color in colors.items()]
 
 
@@ -89,7 +89,10 @@ def _uncorrected(tree: Tree) -> list[str]:
 
 
 def _read_tracks(root: Element, file: str, found: Collector) -> None:
-    """Add the frames of a video. CVAT writes a track's shape for every frame, also for the interpolated ones."""
+    """Add the annotated frames of a "CVAT for video" file to `found`.
+
+    CVAT writes a track's shape for every frame, including the interpolated ones.
+    """
     frames: dict[int, list[tuple[str, Element]]] = defaultdict(list)
     for track in root.iterfind("track"):
         for shape in track:

@@ -89,8 +89,8 @@ class Annotations:
     def has_background(self, names: Iterable[str] | None = None) -> bool:
         """Decide whether unannotated pixels are a class, for a model with the classes `names`.
 
-        They are if the model has a class "background". Without `names`, the export defines the classes, and they are
-        if it lists a background or has a single class, which could not be told from anything otherwise.
+        The result is True if `names` contains "background". Without `names`, it is True if the export lists a
+        background class, or has only one class, which needs a second one to be distinguished from.
         """
         if names is None:
             return len(self.classes) == 1 or self.has_background(self.classes)
@@ -155,10 +155,13 @@ class Annotations:
 
 @final
 class Collector:
-    """Gathers what the reader of a format finds, and checks what all formats have in common."""
+    """Collects the classes and annotated images of an export, and runs the checks that all formats share."""
 
     def __init__(self, tree: Tree, format_: str, overlaps: str | None, search: bool = True) -> None:
-        """Start an empty export. Without `search`, an image is looked up only where the format prescribes."""
+        """Start collecting the annotations of the files in `tree`.
+
+        Without `search`, an image file is looked up only at the path that the format prescribes.
+        """
         self.tree, self.format, self.overlaps, self.search = tree, format_, overlaps, search
         self.left_out: Counter[str] = Counter()
         self._classes: dict[str, str] = {}

@@ -52,7 +52,8 @@ def refuse_layers(tree: Tree) -> None:
 def original_names(names: Sequence[str]) -> list[str]:
     """Remove the folders and prefixes that Label Studio adds to names in its COCO and YOLO exports.
 
-    An upload gets eight random hexadecimal digits and a hyphen. If all prefixes are decimal, they are dates, and stay.
+    Label Studio prefixes an uploaded file with eight random hexadecimal digits and a hyphen. If all prefixes are
+    decimal, they are taken for dates and kept.
     """
     files = [_CACHE_PREFIX.sub("", re.split(r"[/\\=]", unquote(name))[-1]) for name in names]
     uploaded = any(_UPLOAD_PREFIX.match(file) and not file[:8].isdecimal() for file in files)
@@ -142,7 +143,7 @@ def _shape(value: dict[str, Any], size: Size | None) -> Shape | None:
 
 
 def _image_names(task: dict[str, Any]) -> tuple[str, str]:
-    """Find the name of a task's picture in Label Studio, and the one that it had before."""
+    """Return the path of a task's image in Label Studio, and the image's name before it was uploaded."""
     for address in (value for value in task["data"].values() if isinstance(value, str)):
         parts = urlsplit(address)
         path = parse_qs(parts.query).get("d", [unquote(parts.path)])[0]

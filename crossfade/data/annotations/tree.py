@@ -21,7 +21,7 @@ from crossfade.io.text import decoded
 
 PICTURES = (".jpg", ".jpeg", ".png", ".bmp", ".tif", ".tiff", ".webp")
 SAMPLED_FILES = 20
-"""A folder's files of one suffix are passed over if none of this many is of the wanted format."""
+"""Number of files sampled per folder and suffix; if none has the wanted format, the rest are skipped."""
 PEEKED_BYTES = 1 << 16
 """Number of bytes at each end of a file by which its format is recognized."""
 
@@ -33,7 +33,7 @@ class Tree:
     def __init__(self, path: Path, archives: bool = False) -> None:
         """List the files; UserError if an archive is damaged.
 
-        With `archives`, these are the members of the zip archives that lie directly in the folder `path`.
+        With `archives`, the files are the members of the zip archives that lie directly in the folder `path`.
         """
         self.path, self.root = path, path if path.is_dir() else path.parent
         self._members: dict[str, tuple[zipfile.ZipFile, str]] = {}
@@ -94,8 +94,8 @@ class Tree:
     def picture(self, name: str, near: str) -> str | None:
         """Find the picture that the annotation file `near` calls `name`; None if the export does not include it.
 
-        Exports often state no folders, or those of another machine. Of several pictures with the name, as in train/
-        and val/, the one counts whose folders have the most in common with those of `near` and `name`.
+        Exports often state no folders, or folders of another machine. If several pictures have the name, as in train/
+        and val/, the one whose folders best match those of `near` and `name` is chosen.
         """
         folder = near[: near.rfind("/") + 1]
         for path in (folder + name, f"{folder}images/{name}", name):
@@ -144,7 +144,7 @@ class Tree:
 
 @contextmanager
 def understanding(where: str, format_: str) -> Iterator[None]:
-    """Turn the errors that content of an unexpected structure causes into a UserError that names the file."""
+    """Turn parsing errors in a `with` block into a UserError saying that the file `where` is not valid `format_`."""
     try:
         yield
     except (LookupError, TypeError, ValueError, AttributeError, OverflowError, ParseError, YAMLError) as error:

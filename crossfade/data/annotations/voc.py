@@ -69,7 +69,7 @@ def _voc_color(index: int) -> Color:
 
 
 def _read_ids(tree: Tree, classes: Mapping[str, Color | None], file: str) -> NDArray[np.uint8]:
-    """Decode a mask to positions in the label map. A mask with one gray channel holds these positions already."""
+    """Decode a mask image to class indices in labelmap.txt. A single-channel gray mask holds these indices already."""
     try:
         image = Image.open(io.BytesIO(tree.read(file)))
         image.load()

@@ -21,7 +21,10 @@ _CLASS_FILES = ("classes.txt", "obj.names")
 
 
 def read(tree: Tree, names: Mapping[int, str | None] | None) -> Annotations | None:
-    """Read all YOLO labels of an export, or return None if there are none; `names` is used if it lists no classes."""
+    """Read all YOLO labels of an export, or return None if there are none.
+
+    `names`, {class number: name}, is used if the export has no class list.
+    """
     recognized = tree.matching(".txt", _FIRST_LINE)
     if not recognized:
         return None
@@ -82,9 +85,9 @@ def _regions(file: str, names: Mapping[int, str | None], found: Collector) -> It
 
 
 def _read_metadata_files(tree: Tree) -> Iterator[tuple[str, str, str]]:
-    """Yield (name, place, text) of the files that may describe the data set, the outermost of the export first.
+    """Yield (file name, location, text) of the files that may list the classes, starting with the least nested.
 
-    If the export is a data set's labels/, train/ or train/labels/, they are in the folders above it.
+    If the export is a data set's labels/, train/ or train/labels/, its parent folders are searched too.
     """
     for file in sorted(tree.names, key=lambda file: file.count("/")):
         if (name := file.rpartition("/")[2]) in (*_CLASS_FILES, "notes.json") or name.endswith((".yaml", ".yml")):

@@ -11,7 +11,10 @@ KEYS = ("id2label", "names", "label2id", "classes", "categories", "labels", "idT
 
 
 def from_structure(raw: Any, where: str) -> list[Entry]:
-    """Read a list of names or objects, or a mapping between names and ids or colors, which may be under one of `KEYS`.
+    """Read class entries from parsed JSON or YAML; `where` names the file in error messages.
+
+    The content is a list of names or objects, or a mapping between names and ids or colors. It may be nested under one
+    of the keys in `KEYS`.
 
     Raises:
         UserError: the content has another form.

@@ -83,7 +83,7 @@ def from_table(rows: Sequence[Mapping[str, Any]], where: str) -> list[Entry]:
 
 
 def _id_column(numbers: Mapping[str, Sequence[Any]], where: str) -> Sequence[Any]:
-    """Return the integer column that holds the class ids, or nothing; raises UserError if that is ambiguous."""
+    """Return the integer column that holds the class ids, or () if none does; raises UserError if that is ambiguous."""
     named = [title for title in numbers if _ID.fullmatch(plain(title))]
     named = named or [title for title in numbers if not plain(title)]  # the index that pandas writes
     rival = next((t for t in named if [*map(whole_number, numbers[t])] != [*map(whole_number, numbers[named[0]])]), "")

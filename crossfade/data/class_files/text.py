@@ -163,7 +163,7 @@ def _drop_titles(lines: list[_Line], where: str) -> list[_Line]:
 
 
 def _read_numbers(lines: Sequence[_Line], where: str) -> None:
-    """Turn the numbers of each line into an id and a color."""
+    """Interpret the numbers in each line of a class list as its id and its color, and store them in the line."""
     fours = [[float(value.rstrip("%")) for value in run] for line in lines for run in line.runs if len(run) == 4]
     rising = [len(fours) > 1 and all(a[k] < b[k] for a, b in pairwise(fours)) for k in (0, 3)]
     has_alpha = all(run[3] in (0, 1, 255) for run in fours) and not rising[1]

@@ -71,7 +71,7 @@ def crop(clip: Clip, windows: Windows) -> Clip:
 def crop_randomly(
     clip: Clip | None, size: tuple[int, int] | None, balanced: bool = False, device: torch.device | None = None
 ) -> tuple[Clip | None, Windows | None]:
-    """Crop each clip at random to `size` (None: not at all), and return the result and the crop windows.
+    """Crop each clip at random to `size` (None: no crop), and return the clips and the crop windows.
 
     With a `device`, the clips are moved there after the windows are drawn, which reads their labels on the host.
     """

@@ -53,7 +53,7 @@ def geometric(clip: Clip, config: GeometricConfig) -> Clip:
 
 
 def randomly_placed(clip: Clip, config: GeometricConfig) -> tuple[Clip, Placement]:
-    """Apply `geometric`, and also return the flips, zooms and shifts that were drawn."""
+    """Flip and zoom each clip at random; return the clips, and the flips, zooms and shifts that were drawn."""
     placement = draw_placement(clip, config)
     if config.scale == (1, 1):
         return _flip_clips(clip, placement.mirror), placement
@@ -76,8 +76,8 @@ def transform(clip: Clip, mirror: Tensor, scale: Tensor, shift: Tensor) -> Clip:
 
     Frames are sampled bilinearly (reflected beyond the border), labels by nearest neighbor (ignored beyond it), and
     optical flow bilinearly, multiplied by the zoom factor, with x negated under a flip. Optical flow is valid where all
-    the pixels it was interpolated from are valid, and where it still leads into the frame. For the arguments see
-    `Placement`.
+    the pixels it was interpolated from are valid, and where it still leads into the frame. `mirror` (B,) says which
+    clips are flipped, `scale` (B,) is the zoom factor, and `shift` (B, 2) is x and y in input pixels.
     """
     device = clip.frames.device
     mirror, scale, shift = mirror.to(device), scale.to(device), shift.to(device)

@@ -26,13 +26,14 @@ class PhotometricConfig(BaseModel):
 
     Attributes:
         probability: probability that a clip gets color jitter (brightness, contrast, saturation, hue and gamma).
-        brightness, contrast, saturation: x; the factor is drawn from [1 - x, 1 + x].
-        hue: x; the angle is drawn from ±x of a full turn.
-        gamma: x; the exponent is drawn log-uniformly from [1 / (1 + x), 1 + x].
+        brightness, contrast, saturation: a strength x, for which the factor is drawn from [1 - x, 1 + x].
+        hue: a strength x, for which the hue rotation is drawn from ±x of a full turn.
+        gamma: a strength x, for which the exponent is drawn log-uniformly from [1 / (1 + x), 1 + x].
         grayscale: probability of removing all color.
         blur: probability of a Gaussian blur.
         blur_sigma: range of the standard deviation of the blur, pixels.
-        noise: x; the standard deviation of Gaussian noise per pixel is drawn from [0, x], for values in [0, 1].
+        noise: a strength x, for which the standard deviation of Gaussian noise per pixel is drawn from [0, x], for
+            values in [0, 1].
         shared: whether all frames of a clip get the same augmentation; False: each frame gets its own.
     """
 
@@ -161,8 +162,8 @@ def wrapped(images: Tensor) -> Tensor:
 def as_input(values: Tensor) -> Tensor:
     """Return the image that becomes `values` when a network scales it by 255 and subtracts the Caffe mean.
 
-    This is the other half of the range bug: the published code feeds them into a network that expects mean-subtracted
-    values in [0, 255].
+    Together with `wrapped`, this reproduces a bug of the published TPS and STCL code, which feeds `values` in [0, 1]
+    into a network that expects mean-subtracted values on a scale of 0 to 255.
     """
     mean = _caffe_mean(values.device)
     return ((values.to(mean.dtype) + mean) / 255).to(values.dtype)

@@ -54,7 +54,8 @@ def matching_table(source: Tensor, template: Tensor) -> Tensor:
     """Compute the lookup table that gives the source the histogram of the template.
 
     Levels that occur in the source are mapped by their quantile, with linear interpolation between the quantiles of the
-    levels that occur in the template. Both are (N, 256) counts of each level; new values are (N, 256) floats.
+    levels that occur in the template. `source` and `template` are histograms, (N, 256); the result holds each level's
+    new value, as (N, 256) floats.
     """
     wide = widest_float(source.device)
     # The counts are summed as integers, because cumulative sums of floats are not deterministic on a GPU.
@@ -87,7 +88,10 @@ def match_histograms(frames: Tensor, template: Tensor) -> Tensor:
 
 
 def transfer_color(frames: Tensor, template: Tensor, probability: float) -> Tensor:
-    """Match the histograms of each clip to those of its template with a probability (from torch's global generator)."""
+    """Match each clip's color histograms to those of its template image, with the given probability per clip.
+
+    Random numbers come from torch's global generator.
+    """
     if probability <= 0:
         return frames
     changed = match_histograms(frames, template)

@@ -71,7 +71,7 @@ class RgbConverter:
 
     Args:
         first: the first frame.
-        name: of the video, for the notes.
+        name: the name of the video, which is used in `notes`.
         others: further frames from which to find that band; they are read for such video only.
 
     Attributes:

@@ -49,12 +49,14 @@ def extract_frames(
 def check_shift(
     video: Path, source: FrameSource, stills: Mapping[int, np.ndarray], remedy: Callable[[int], str]
 ) -> None:
-    """Raise a UserError if stills are, on average, more similar to frames nearby than to those they belong to.
+    """Check that a data set's published still images match the video frames with which they are paired.
+
+    A UserError is raised if the stills are, on average, more similar to nearby frames than to those frames.
 
     Args:
         video: the video file, for the error; `source`: its frames.
         stills: {index of the frame it belongs to: (H, W, 3) uint8 RGB}; a few are enough.
-        remedy: function from the number that must be added to the indices to what the user should do.
+        remedy: a function that takes the offset to be added to the indices, and returns advice for the error message.
     """
     thumbnails = {k: thumbnail(still) for k, still in stills.items()}
     shifts = range(-SEARCH_RADIUS, SEARCH_RADIUS + 1)

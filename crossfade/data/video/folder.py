@@ -26,7 +26,7 @@ _NO_PHOTO = re.compile(
 
 
 class _Kind(NamedTuple):
-    """What distinguishes a picture from others of the same frame."""
+    """The parts of a file name that distinguish a frame's photo from its other images, such as its mask."""
 
     head: str
     tail: str
@@ -97,7 +97,7 @@ def _parse_names(files: Sequence[Path]) -> list[tuple[str, _Kind]]:
 
 
 def in_order(files: Sequence[Path]) -> list[Path]:
-    """Sort frames by their times if all names end in seconds as programs write them, else in natural order."""
+    """Sort frame files by time if all names end in seconds (such as 0.95), and otherwise in natural order (2, 10)."""
     times = [re.fullmatch(r"(.*[^\d.])?(\d+(?:\.0|\.\d*[1-9])?)", file.stem) for file in files]
     seconds = {file: Decimal(time[2]) for file, time in zip(files, times, strict=True) if time is not None}
     if len(seconds) == len(files) and len({time and time[1] for time in times}) == 1:

@@ -134,7 +134,7 @@ class LiveVideo:
 
     @staticmethod
     def name(index: int) -> str:
-        """Return a file name, without suffix, for what is made from a frame; names sort in order for years."""
+        """Return a frame's index padded to ten digits, as the stem of output file names that sort in order."""
         return f"{index:010d}"
 
     def __iter__(self) -> Iterator[tuple[np.ndarray, Position]]:
@@ -190,7 +190,7 @@ class LiveVideo:
         return "check the address and the password, and that the stream is running"
 
     def _read_connection(self) -> str:
-        """Open the source and read it to its end; return the reason in case no frame came."""
+        """Open the source and read it to its end; return the explanation to show if it delivered no frame."""
         try:
             container = av.open(**self._arguments)
         except av.FFmpegError as error:  # not re-raised, because it contains the address with its password
@@ -202,7 +202,7 @@ class LiveVideo:
         return "no frame could be decoded"
 
     def _read_frames(self, container: InputContainer) -> None:
-        """Publish the frames of one connection."""
+        """Decode the frames of one connection, and hand each one to the thread that iterates over the video."""
         stream = max(container.streams.video, key=lambda stream: stream.width * stream.height)
         stream.thread_type = "SLICE"  # threads for whole frames would each hold one back
         frames = decode(container, stream)
@@ -238,7 +238,7 @@ class LiveVideo:
             )
 
     def _check_length(self, container: InputContainer, stream: VideoStream, seconds: float) -> None:
-        """Report a recording that ended early: by a UserError, or by a warning if its sound may just be longer."""
+        """Raise a UserError if a recording ended before its stated duration; only warn if that may be the audio's."""
         own = float((stream.duration or 0) * (stream.time_base or 0))
         stated = own or (container.duration or 0) / av.time_base
         if stated - seconds > (max(0.1, 3 / (self.rate or DEFAULT_FRAME_RATE)) if own else 1.0):
@@ -248,7 +248,7 @@ class LiveVideo:
             _log.warning("%s: the results are incomplete, unless the rest is audio only", ended)
 
     def _describe(self, container: InputContainer, first: VideoFrame, rate: float) -> None:
-        """Set the attributes from the first frame."""
+        """Set the frame size, the frame rate, `recorded` and `drops` from the container and its first frame."""
         self._to_rgb = RgbConverter(first, self.title)
         self.size = self._to_rgb.size
         self.rate = rate if 0 < rate <= 1000 else None

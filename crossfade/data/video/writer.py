@@ -1,4 +1,4 @@
-"""Writing of mp4 videos, and the encoding that it shares with live video."""
+"""Write mp4 videos, and provide the encoding functions that the writers of live video also use."""
 
 import os
 from fractions import Fraction
@@ -94,7 +94,7 @@ class VideoWriter:
                 self._part.unlink(missing_ok=True)
 
     def _publish(self, earlier: BaseException | None) -> None:
-        """Move the video to its path; an error also names `earlier`, a result that could not be moved before."""
+        """Move the finished video to its path; if that fails, the error includes the message of the error `earlier`."""
         try:
             publish(self._part, self._path)
         except NotReplacedError as error:
@@ -133,10 +133,10 @@ def add_video_stream(
     frame: np.ndarray,
     time_base: Fraction | None = None,
 ) -> VideoStream:
-    """Add a stream for frames like `frame`, whose time stamps count frames, or else units of `time_base` seconds.
+    """Add a video stream of the size of `frame`; its time stamps count frames, or units of `time_base` seconds.
 
-    The stream is tagged with its colors. Its YUV matrix is also the one that players assume if they ignore the tag:
-    BT.709 for HD, and BT.601 below.
+    The stream is tagged with its color space. Its YUV matrix is also the one that players assume if they ignore the
+    tag: BT.709 for HD, and BT.601 below.
     """
     stream = container.add_stream(encoder[0], rate, encoder[1])
     assert isinstance(stream, VideoStream)

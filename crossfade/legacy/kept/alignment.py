@@ -20,17 +20,20 @@ def category_alignment(self: CategoryAlignment, config: AlignmentConfig, num_cla
 
 
 def terms(self: CategoryAlignment, network: VideoNetwork, source: View, target: View) -> dict[str, Tensor]:
-    """Compute the weighted alignment losses of one training step with the given network."""
+    """Compute the weighted category alignment losses of one training step with the given network."""
     aligner = copy.copy(self)  # The copy shares the memory of class centroids.
     aligner.network = network
     return aligner.terms(source, target)
 
 
 def pair(self: STCL, output: VideoOutput, shown: Clip) -> Pair:
-    """Pair a frame with the previous one for the alignment; a per-frame network gets the frame alone."""
+    """Pair the newest frame with the previous one for STCL's category alignment loss.
+
+    `output` is the network's output for the clips `shown`. For a per-frame network, the newest frame is used alone.
+    """
     return self.aligner.pair(output, shown)
 
 
 def target_view(self: STCL, output: VideoOutput, shown: Clip, batch: LabeledBatch) -> View:
-    """Collect the target domain's input to the alignment, over all temporal spans."""
+    """Collect the target domain's input to STCL's category alignment loss, for all frame distances."""
     return self.aligner.target(output, shown, batch.target, batch.labels)

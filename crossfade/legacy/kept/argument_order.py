@@ -1,4 +1,4 @@
-"""Calls of release 0.1.0 whose arguments all exist today, but in another order."""
+"""Wrappers that accept the argument order of release 0.1.0 for calls whose arguments have been reordered."""
 
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any

@@ -46,7 +46,10 @@ def unmixed(target: Clip, pseudo: Tensor, weight: Tensor) -> Mixed:
 
 
 def _whole(target: Clip, pseudo: Tensor, weight: Tensor) -> Layer:
-    """Turn target clips into a layer; older frames repeat the newest frame's labels, which no loss uses there."""
+    """Convert target clips into a mixing `Layer` that covers the whole frame.
+
+    The pseudo-labels and weights of the newest frame are repeated for the older frames, where no loss reads them.
+    """
     labels, weight = (each[:, None].expand(-1, target.length, -1, -1) for each in (pseudo, weight))
     return Layer(target.frames, labels, torch.ones_like(labels, dtype=torch.bool), target.optical_flow, weight)
 

@@ -1,4 +1,4 @@
-"""Constants of release 0.1.0 that nothing reads today."""
+"""Constants of release 0.1.0 that crossfade does not use, kept for programs that import them."""
 
 RENAMED = {"motion": "optical_flow"}
 """Former names of sections."""

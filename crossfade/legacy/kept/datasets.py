@@ -1,4 +1,4 @@
-"""Calls of release 0.1.0 into the data sets: the survey of footage, and a texture of the renderer."""
+"""Deprecated interfaces of release 0.1.0: the constructor of `Survey`, and the renderer's texture of joints."""
 
 import numpy as np
 
@@ -14,7 +14,11 @@ def survey(self: Survey, indices: np.ndarray, times: np.ndarray, change: np.ndar
 def joints(
     self: Surface, u: Floats, v: Floats, size: tuple[float, float], width: float, amount: float, bond: float = 0.0
 ) -> None:
-    """Draw dark joints of slabs or bricks; each row is shifted by `bond` of a length against the previous one."""
+    """Darken a rendered surface along the joints between slabs or bricks, at the texture coordinates `u` and `v`.
+
+    `size` is that of one brick, `width` that of a joint, and `amount` the strength of the darkening. Each row is
+    shifted against the previous one by the fraction `bond` of a brick's length.
+    """
     row = np.floor(v / size[1])
     across = (u + row * (bond * size[0])) / size[0]
     du, dv = (across - np.rint(across)) * size[0], (v / size[1] - np.rint(v / size[1])) * size[1]

@@ -17,11 +17,11 @@ CHECKED_FRAMES = 4
 class Decoder:
     """Reads frames one by one, and notices when OpenCV does not convert them.
 
-    Some releases cannot convert interlaced frames, and silently return the picture before, or an unwritten one. A still
-    scene looks the same, but only until another frame is encoded on its own.
+    Some releases of OpenCV cannot convert interlaced frames to BGR, and silently return the previous frame or an
+    uninitialized buffer. A static scene also repeats its frames, but only until the next intra-coded frame.
 
     Attributes:
-        stuck: whether the last frame was not converted, so that it is the picture before.
+        stuck: whether the last frame was not converted, and therefore repeats the previous one.
     """
 
     def __init__(self, capture: cv2.VideoCapture, packets: Iterator[bytes]) -> None:

@@ -1,4 +1,4 @@
-"""The linear estimator of the gain in mIoU, for label-free model selection, that both releases offered.
+"""The linear estimator of the gain in mIoU that earlier releases offered for label-free model selection.
 
 Its fitted weights did not generalize to real drives. The two JSON files therefore encode the rule of the current
 `decide`, with a margin that means "not checked". A user's own estimator works as before.
@@ -51,7 +51,11 @@ class Estimator(Section):
 
 
 def counted(evidence: Mapping[str, float]) -> dict[str, float]:
-    """Select the scores that enter the estimate; flip consistency can count only against a model."""
+    """Select the label-free scores that enter the estimated mIoU gain.
+
+    The score against a reference model is used alone if there is one. Flip consistency is capped at 0, so that it can
+    only lower the estimate.
+    """
     if "reference" in evidence:
         return {"reference": evidence["reference"]}
     return {name: min(evidence[name], 0.0) if name == "mirrored" else evidence[name] for name in REASONS}
@@ -65,7 +69,10 @@ def estimator(with_reference: bool = False) -> Estimator:
 
 
 def decide(evidence: Mapping[str, float], known: Estimator | None = None) -> Verdict:
-    """Decide with an estimator whether an adapted model should replace its source model."""
+    """Decide from the label-free scores in `evidence` whether an adapted model should replace its source model.
+
+    `known` is the linear estimator of the mIoU gain; with None, `crossfade.adaptation.verdict.decide` decides.
+    """
     if known is None:
         return verdict.decide(evidence)
     contributions = {name: points for name, points in known.contributions(evidence).items() if not math.isnan(points)}

@@ -1,4 +1,4 @@
-"""The experiment `footage` with the user's videos, as `crossfade adapt` edited it in both releases."""
+"""Builds the parameters of the experiment `footage` for the user's videos, as earlier releases' `adapt` did."""
 
 import math
 from collections.abc import Sequence

@@ -1,4 +1,8 @@
-"""STCL's mixed domains with their interface of release 0.1.0: S~ has a source clip as its base, T~ a target clip."""
+"""STCL's cross-domain mixing with its interface of release 0.1.0.
+
+The mixed source domain S~ is a source clip with patches pasted onto it, and the mixed target domain T~ is a target clip
+with patches pasted onto it.
+"""
 
 from dataclasses import replace
 from typing import Literal, final
@@ -39,9 +43,10 @@ def shared(self: Patches, directions: tuple[Direction, ...]) -> list[Layer]:
 
 
 def blend_edits(config: BlendConfig, features: dict[int, Tensor], union: Tensor) -> Edits:
-    """Build the encoder edit for feature mixing, which blends the features of S~ into T~ with gradients to both.
+    """Build the function that blends encoder features of mixed source clips (S~) into those of mixed target clips (T~).
 
-    The published code blends on a grid of a quarter of the frame and resizes back; this one uses the stage's own grid.
+    Gradients flow to both. The published code blends on a grid of a quarter of the frame and resizes back; this one
+    uses the stage's own grid.
 
     Args:
         config: Level (not "off") and weight.
@@ -60,7 +65,7 @@ def blend_edits(config: BlendConfig, features: dict[int, Tensor], union: Tensor)
 
 @final
 class FusedDomains:
-    """The mixed source domain S~ and the mixed target domain T~ of one training step."""
+    """The source clips (S~) and the target clips (T~) of one STCL training step, with patches pasted onto them."""
 
     def __init__(
         self,
@@ -70,12 +75,13 @@ class FusedDomains:
         patches: Patches,
         pseudo: PseudoLabels,
     ) -> None:
-        """Store the parts of a step.
+        """Store the network, the mixing options, the patches and the pseudo-labels of one training step.
 
         Args:
             network: The student, in train mode.
             mixing: Which patches are pasted onto which domain.
-            blend: How S~'s features are blended into T~'s; None: not at all.
+            blend: How features of the mixed source clips are blended into those of the mixed target clips; None turns
+                this off.
             patches: The patches.
             pseudo: Pseudo-labels of the step's own target clips.
         """
@@ -87,7 +93,7 @@ class FusedDomains:
 
         Args:
             base: A clip with labels, true or pseudo.
-            domain: "S": S~, over a source clip; "T": T~, over a target clip.
+            domain: "S" if `base` is a source clip, and "T" if it is a target clip.
             weight: (B, H, W) weights of the clip's own pixels; None: 1.
         """
         m = self.mixing
@@ -101,12 +107,12 @@ class FusedDomains:
     def cross_entropy(
         self, frames: Tensor, mixed: Mixed, source_output: VideoOutput | None = None
     ) -> tuple[VideoOutput, Tensor]:
-        """Run the student on a fused domain.
+        """Run the student on mixed clips, and compute its cross-entropy loss.
 
         Args:
             frames: (B, T, 3, H, W), the mixed frames after their color changes.
-            mixed: The fused domain.
-            source_output: The output for S~, whose features are blended in; None: no blend.
+            mixed: The mixed clips, with their labels and weights.
+            source_output: The output for the mixed source clips, whose features are blended in; None: no blend.
 
         Returns:
             The output, and the weighted cross-entropy of the newest frame.
@@ -118,14 +124,17 @@ class FusedDomains:
         return output, loss
 
     def _logits(self, output: VideoOutput, last: int, mixed: Mixed) -> Tensor:
-        """Return the temporally fused logits; with `tail_mask: sum`, fuse them again under the still patches' mask."""
+        """Return the temporally fused logits of mixed clips.
+
+        With `tail_mask: sum`, the last two frames' logits are fused again under the mask of the pasted still patches.
+        """
         if self.mixing.tail_mask != "sum" or not self.patches.still or -1 not in output.past:
             return output.logits
         optical_flow = mixed.optical_flow[last, last - 1]
         return fuse(self.network, output.now, output.past[-1], optical_flow, self.patches.still_sum())
 
     def _edits(self, source_output: VideoOutput | None) -> Edits | None:
-        """Return the encoder edit that blends the features of S~ into T~, or None if feature mixing is off."""
+        """Return the function that blends mixed source features into mixed target features; None if it is off."""
         if source_output is None or self.blend is None:
             return None
         return blend_edits(self.blend, source_output.now.features, self._union(self.blend))

@@ -80,9 +80,9 @@ def accuracy_by_interval(
 class PropagationDistance:
     """mIoU by the number of frames since the last key frame, each over all labeled frames scored at that distance.
 
-    Published: every labeled frame is scored once at each distance, as the last of a run that begins d frames before. A
-    video streamed once gives each labeled frame one distance: cheaper, and the same where key frames are unrelated to
-    labels.
+    In the published protocol, every labeled frame is scored at each distance d, with a key frame d frames before it.
+    Streaming a video once scores each labeled frame at only one distance. That is cheaper, and equivalent if the choice
+    of key frames does not depend on which frames are labeled.
 
     >>> import torch
     >>> metric = PropagationDistance(num_classes=2, distances=(0, 1))
@@ -142,7 +142,7 @@ class CurveAndMetric(dict[int, float], PropagationDistance):
         self.present, self.leave_out, self._matrices = "either", curve.leave_out, dict(sorted(curve.matrices.items()))
 
     def update(self, *arguments: Any, **named: Any) -> None:
-        """Add a labeled frame, as the metric does; with other arguments, add entries, as a mapping does."""
+        """Score a labeled frame if given (prediction, label, distance); with other arguments, act as `dict.update`."""
         if "distance" in named or len(arguments) == 3:
             PropagationDistance.update(self, *arguments, **named)
             dict.update(self, self.compute())

@@ -1,4 +1,4 @@
-"""The parts of MIC as functions, as in release 0.1.0; today, `SelfTrainingMethod` has them."""
+"""The parts of Masked Image Consistency (MIC) as the functions of release 0.1.0; `SelfTrainingMethod` has them now."""
 
 from collections.abc import Sequence
 

@@ -34,7 +34,7 @@ def update(self: Discriminators) -> None:
 
 
 def load_discriminators(self: Discriminators, state: dict[str, Any]) -> None:
-    """Restore a `state_dict`; one of release 0.1.0 has the optimizer too."""
+    """Restore the discriminators from a `state_dict`, and their optimizer too if the state includes it."""
     if "optimizer" in state:
         self.optimizer.load_state_dict(state["optimizer"])
     self.load_state_dict(state.get("discriminators", state))
@@ -47,5 +47,5 @@ def weighting(self: ConfidenceWeighting, config: WeightingConfig, num_classes: i
 
 
 def load_weighting(self: ConfidenceWeighting, state: dict[str, Tensor]) -> None:
-    """Restore a `state_dict`."""
+    """Restore the confidence thresholds of a `ConfidenceWeighting` from its `state_dict`."""
     self.load_state_dict(state)

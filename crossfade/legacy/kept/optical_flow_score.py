@@ -50,7 +50,11 @@ def score_against_truth(manifest: Manifest, folder: Path) -> dict[str, float]:
 
 
 def _score_video(root: Path, video: Video, folder: Path) -> list[NDArray[np.float64]]:
-    """Sum, for each frame pair: pixels, visible, marked valid, both, error, error where marked valid, and outliers."""
+    """Compare a video's estimated optical flow with the exact one, and return seven sums for each frame pair.
+
+    They are the numbers of all pixels, of visible ones, of those marked valid, and of those that are both; the
+    end-point error over the visible pixels and over those that are both; and the number of visible outliers.
+    """
     if video.truth is None:
         return []
     rows = []

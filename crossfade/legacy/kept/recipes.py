@@ -25,7 +25,7 @@ def model_of_recipe(params: Params, recipe: Recipe, start: Model) -> VideoNetwor
 
 
 def teacher_folder(pair: DomainPair, recipe: Recipe, seed: int) -> Path | None:
-    """Return the model folder of a recipe's teacher, or None if the student teaches itself or label images do."""
+    """Return the model folder of a recipe's teacher, or None if pseudo-labels come from the student or files."""
     source = recipe.method.other_teacher
     if source is None or source.kind == "labels":
         return None

@@ -1,4 +1,4 @@
-"""The pixel counts of a pseudo-label refinement, as the object that release 0.1.0 returned."""
+"""The pixel counts of pseudo-label filtering, as the object that release 0.1.0 returned."""
 
 import math
 from collections.abc import Mapping
@@ -7,13 +7,13 @@ from dataclasses import dataclass
 
 @dataclass(frozen=True)
 class Refinement:
-    """Pixel counts of a pseudo-label refinement, over the pixels whose truth is known; counts of batches add up.
+    """Pixel counts before and after filtering pseudo-labels, over pixels with ground truth; `+` adds up batches.
 
     Attributes:
         pixels: pixels whose truth is known.
         labels: of these, the pixels that keep a label.
-        before: pixels whose label was true before refinement, which an oracle would keep.
-        still: of these, the pixels that are kept with their true label.
+        before: pixels whose pseudo-label was correct before filtering.
+        still: of these, the pixels that keep their correct label.
     """
 
     pixels: int = 0
@@ -31,7 +31,7 @@ class Refinement:
 
     @property
     def found(self) -> float:
-        """Fraction of the labels that an oracle would keep that are kept, in [0, 1]; nan without any."""
+        """Fraction of the correct pseudo-labels that survive filtering, in [0, 1]; nan if none was correct."""
         return _share(self.still, self.before)
 
 

@@ -1,4 +1,4 @@
-"""The content of the page of an adaptation, and the headings of a table, as in release 0.1.0."""
+"""The HTML report of an adaptation, and the column headings of a table, with their interfaces of release 0.1.0."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass

@@ -27,7 +27,7 @@ class _Given(Run):
 
 
 def _give(run: Run, **values: Any) -> Run:
-    """Set attributes of a run in place, although it is frozen."""
+    """Turn a frozen `Run` into a `_Given` and set its attributes to `values`, in place."""
     object.__setattr__(run, "__class__", _Given)
     vars(run).update(values)
     return run

@@ -9,7 +9,7 @@ from crossfade.tracking.spool import Spool
 
 
 def is_closed(self: Spool) -> bool:
-    """Return whether the spool is finished: its last entry ends the run, or its file is gone."""
+    """Return whether a run's spool (its file of entries for MLflow) records the end of the run, or is gone."""
     if not self.path.exists():
         return True
     with self.path.open("rb") as file:
@@ -18,7 +18,7 @@ def is_closed(self: Spool) -> bool:
 
 
 def sender(self: Sender, uri: str, spool: Spool) -> None:
-    """Initialize a `Sender` that treats its run as ended once the spool is closed."""
+    """Initialize an MLflow `Sender` that treats its run as ended once the spool file records the end or is deleted."""
 
     def wait_for_end(seconds: float) -> bool:
         limit = time.monotonic() + seconds
@@ -30,7 +30,7 @@ def sender(self: Sender, uri: str, spool: Spool) -> None:
 
 
 def end_in_time(self: Sender, patience: float) -> None:
-    """Exit this process when the recording process ends, or when the server has not answered in time after the run.
+    """Exit this process when the training process ends, or when the MLflow server does not answer after the run.
 
     Args:
         patience: seconds that a closed run waits for the server, besides those for importing MLflow.
