@@ -1,4 +1,4 @@
-"""BDD100K: the 10,000 labeled stills ("10k") beside the videos they were taken from.
+"""BDD100K: the 10,000 labeled single images ("stills", the subset "10k") and the videos they were taken from.
 
 `images/10k/<split>/<id>.jpg`, `labels/sem_seg/masks/<split>/<id>.png` (train ids of Cityscapes, 255 = ignored) and
 `videos/<split>/<id>.mov`. A still was taken at about the tenth second of its 40-second video. On average, frame 307
@@ -53,7 +53,7 @@ class BddConfig(FolderConfig):
             it or in a folder per split.
         lists: {split: list file}, relative to `root` or absolute, with lines "<id>" or "<id>_307". UnifiedVideoDA's
             "train" and "val" are both taken from 10k's train.
-        listed_from: the split of 10k that listed stills belong to.
+        listed_from: the split of the 10k image subset that the stills in `lists` belong to.
         labeled: which image the label belongs to. "still": the still; "video": frame `frame` of the video, which may be
             slightly off (UnifiedVideoDA adapts on these frames and evaluates on stills).
         frame: the frame of the video that shows what the still shows, counted from 0.
@@ -78,16 +78,16 @@ class BddConfig(FolderConfig):
 
     @property
     def indices(self) -> tuple[int, ...]:
-        """The numbers of the video frames that are indexed for each still, in order."""
+        """The numbers of the video frames that are indexed around each labeled image, in order."""
         return tuple(self.frame + self.stride * k for k in range(-self.before, self.after + 1))
 
     def folder_of(self, split: Split) -> str:
-        """Return the subfolder of `images` and `labels` that contains a split's stills."""
+        """Return the subfolder of `images` and `labels` that contains a split's labeled images."""
         return self.listed_from if split in self.lists else split
 
 
 def prepare(config: BddConfig, folder: Path, workers: int = 1) -> Manifest:
-    """Index BDD100K: write `folder`/manifest.parquet. Only frames of videos are extracted."""
+    """Index BDD100K by writing `folder`/manifest.parquet; the needed video frames are extracted into `folder`."""
     if config.frame < config.before * config.stride:
         raise UserError(f"the video has no {config.before} frames before frame {config.frame}: lower `before`")
     root = existing_folder(config.root)

@@ -102,7 +102,7 @@ class Still:
     digits: int
 
     def name_of(self, number: int) -> str:
-        """Return the name that the frame with this number has in the still's sequence."""
+        """Return the file name of the frame with the given number in the same video sequence as this labeled image."""
         return f"{self.sequence}_{self.letter}{number:0{self.digits}d}"
 
 
@@ -156,7 +156,7 @@ def _last_parts(line: str) -> str:
 
 
 def _index_full(root: Path, folder: Path, config: CamvidConfig) -> Manifest:
-    """Index the 701 stills: as one video per sequence, or with neighboring frames as one video per still."""
+    """Index CamVid's 701 labeled images: one video per sequence or, with neighboring frames, one video per image."""
     stills = _find_stills(root, config)
     labels = _prepare_labels(root, folder, stills, config)
     division = _assign_splits(root, stills, config)
@@ -295,7 +295,7 @@ def _find_neighbors(
 def _extract_neighbors(
     root: Path, folder: Path, video: Path, own: Sequence[Still], wanted: set[int], shift: int, size: Sequence[int]
 ) -> dict[int, str]:
-    """Extract the wanted frames from a video, after checking that its frames line up with the stills."""
+    """Extract the `wanted` frames from a video, after checking that it lines up with its labeled images `own`."""
     source = open_frames(video)
     sequence = own[0].sequence
     compared = [own[k] for k in evenly_spaced(len(own), OFFSET_CHECK_STILLS)]
@@ -314,7 +314,10 @@ def _extract_neighbors(
 
 
 def _list_neighbors(folder: Path, own: Sequence[Still], wanted: set[int], shift: int) -> dict[int, str]:
-    """Find frames that the user has extracted, named like the stills or by index in a folder per sequence."""
+    """Find the `wanted` frames among those that the user has already extracted into `folder`.
+
+    They are named like CamVid's labeled images, or by their index in the video within a folder per sequence.
+    """
     sequence = own[0].sequence
     inside = folder / sequence if (folder / sequence).is_dir() else folder
     listed = set(list_files(inside, ".png", "put the frames of the videos there"))

@@ -40,16 +40,17 @@ class DatasetSpec(Generic[Config]):
     Attributes:
         config: the model of its section of `data_sets` in params.yaml; a subclass of `FolderConfig` if the files lie in
             one folder, which makes the keys `root`, `archives` and `fetch` available.
-        prepare: (configuration, folder, workers) → the manifest. Renders or indexes the data set: afterwards
-            `folder`/manifest.parquet exists. The last part of `folder` is the data set's name; the number of worker
-            processes changes no result. Raises UserError if a file is missing or damaged.
+        prepare: a function of (configuration, folder, workers) that renders or indexes the data set and returns its
+            manifest; afterwards `folder`/manifest.parquet exists. The last part of `folder` is the data set's name; the
+            number of worker processes changes no result. Raises UserError if a file is missing or damaged.
         selection: which members of its archives are needed.
         instructions: how to obtain data that crossfade does not download, shown when their folder is missing or empty;
             {name} stands for the data set's name, {root} for its folder.
-        inputs: configuration → (key, path) of everything that `prepare` reads.
+        inputs: a function of the configuration that yields (key, path) for everything that `prepare` reads.
         version: the version of `prepare`. Increase it when the same files or parameters give different frames or
             labels, so that data sets are rebuilt.
-        check_classes: (configuration, label space of a pair) raises UserError if the user's labels have other classes.
+        check_classes: a function of (configuration, label space of a pair) that raises UserError if the user's labels
+            have other classes.
     """
 
     config: type[Config]

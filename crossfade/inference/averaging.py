@@ -18,14 +18,14 @@ Size = tuple[int, int]
 
 
 class AnyStream(Protocol):
-    """A video network applied to one video, frame by frame, as `Stream` does it."""
+    """The interface of a stream: an object that segments one video frame by frame and keeps the temporal state."""
 
     @property
     def network(self) -> VideoNetwork:
         """The video network, in eval mode."""
 
     def step(self, frame: Tensor, optical_flow: OpticalFlow | None) -> Tensor:
-        """See `Stream.step`."""
+        """Segment the next frame (B, 3, H, W), given its optical flow to the previous frame, and return the logits."""
 
 
 class AveragingConfig(Section):
@@ -41,7 +41,7 @@ class AveragingConfig(Section):
 
     @property
     def forms(self) -> list[tuple[float, bool]]:
-        """The scale of each view, and whether it is flipped."""
+        """The (scale factor, whether it is flipped) of each augmented view of a frame."""
         return [(scale, mirrored) for scale in self.scales for mirrored in ((False, True) if self.flip else (False,))]
 
 
@@ -73,7 +73,7 @@ class AveragedStream:
 
 
 def _rescale(frame: Tensor, optical_flow: OpticalFlow | None, scale: float) -> tuple[Tensor, OpticalFlow | None]:
-    """Resize a frame and its optical flow."""
+    """Resize a frame and its optical flow by the factor `scale`."""
     if scale == 1:
         return frame, optical_flow
     height, width = (max(32, 32 * round(side * scale / 32)) for side in frame.shape[-2:])

@@ -51,8 +51,8 @@ class Agreement:
 
     Attributes:
         calibrated: the number of frames that the graph was calibrated on.
-        compared: the number of other frames, on which it was compared.
-        pixels: the share of their pixels that get the same class.
+        compared: the number of held-out frames on which the graph was compared with the network.
+        pixels: the fraction of the held-out pixels for which both predict the same class.
         iou: by class name, against the original's predictions, for the classes with at least 0.1 % of the pixels.
     """
 
@@ -67,10 +67,10 @@ class Exported:
     """The result of an export.
 
     Attributes:
-        files: the graphs (`step`, or the only one, first) and the description.
+        files: the graph files, with the main graph first, and the JSON file that describes them.
         frames: number of frames over which graphs and network were compared.
-        difference: the largest difference, relative to the largest logit; None where the graphs could not be run.
-            For an int8 graph, this is measured before the quantization.
+        difference: the largest difference between the logits of graphs and network, relative to the largest logit; None
+            where the graphs could not be run. For an int8 graph, this is measured before the quantization.
         size: (H, W), the network's input size.
         keeps_aspect: whether the graph adapts that size to each frame's aspect ratio, as `predict` does.
         agreement: how well an int8 graph agrees with the network; None for float32.
@@ -133,7 +133,7 @@ def export(
 
 
 def _check_output(form: str, out: Path) -> Path:
-    """Check that a graph and its description can be written; return the path of the latter."""
+    """Check that the graph file `out` and its JSON description can be written, and return the description's path."""
     if form not in FORMATS:
         raise unknown_name("format", form, FORMATS)
     suffix = FORMATS[form][0]
@@ -172,7 +172,10 @@ def _sample_calibration_images(
 
 @torch.no_grad()
 def _quantize_and_compare(model: Model, file: Path, images: Sequence[np.ndarray]) -> Agreement:
-    """Quantize a graph in place on every other image, and compare it with the network on the rest."""
+    """Overwrite the ONNX graph `file` with an int8 version, and measure how well it agrees with the original.
+
+    Half of the `images` are used for calibration, and the other half for the comparison.
+    """
     size, count = (images[0].shape[0], images[0].shape[1]), len(model.classes)
     calibration, held_out = images[::2], images[1::2]
     original = load_onnx(file, ["frame"])  # it equals the network, and is faster
@@ -202,7 +205,7 @@ def runner_for(
     Args:
         network: in eval mode, on its device.
         size: (H, W), its input size; None: several sizes.
-        frames: how many there are; None: unknown.
+        frames: the number of frames in the video, or None if it is unknown.
         runtime: "torch", "onnx" or "openvino". None: ONNX Runtime where that saves time, and else torch. OpenVINO is
             never chosen automatically, because its bfloat16 arithmetic changes the result.
 
@@ -282,9 +285,10 @@ def _write_as_onnx(
 
 
 def _write_for_any_aspect(model: Model, files: dict[str, Path]) -> Written | None:
-    """Write an ONNX graph that chooses its input size as `predict` does; None if this model does not allow it.
+    """Write an ONNX graph that adapts the network's input size to each frame's aspect ratio; None if that fails.
 
-    Only tracing can record such a graph, and a trace may hold for one size only, so other shapes are compared too.
+    Only tracing can record such a graph, and a trace may hold for one size only, so the graph is also compared with the
+    network on other frame shapes.
     """
     if isinstance(model.size, InputSize) or missing_packages(*ONNX_RUNTIME):
         return None
@@ -341,7 +345,10 @@ def _write_graphs(
 
 
 def _encode_slot(network: VideoNetwork, frame: Tensor) -> Slot:
-    """Return what the temporal module stores for one frame; it must have the same tensors at every frame."""
+    """Return the tensors that the temporal module stores for one frame.
+
+    Raises a UserError if the set of tensors changes from frame to frame, because such a network cannot be exported.
+    """
     slot = network.temporal.encode(network.segmented(frame))
     extra = sorted(network.temporal.advance(slot, frame, None).keys() ^ slot.keys())
     if extra:

@@ -39,21 +39,21 @@ class OnnxFrameModel(FrameModel):
 
     @property
     def channels(self) -> dict[int, int]:
-        """Return no strides, because the graph does not expose features."""
+        """Return an empty {stride: number of channels} mapping, because the graph exposes no feature maps."""
         return {}
 
     def load(self) -> Run:
-        """Load the graph into `runtime`, once."""
+        """Load the ONNX graph into `runtime` on the first call, and return the function that runs it."""
         if self.runtime not in self._runs:
             self._runs[self.runtime] = load_onnx(self.file, ["frame"], self.runtime)
         return self._runs[self.runtime]
 
     def encode(self, image: Tensor, edits: Edits | None = None) -> dict[int, Tensor]:
-        """Return no features; `decode` runs the whole graph."""
+        """Return no feature maps, because the graph has no separate encoder; `decode` runs the whole graph."""
         return {}
 
     def decode(self, features: dict[int, Tensor]) -> FrameOutput:
-        """Run the graph on each image, which is resized to the graph's input size if it has another."""
+        """Run the graph on the input images `features[1]`, resized to the graph's input size, and return the logits."""
         images = features[1]
         if images.shape[-2:] != self.size:
             images = F.interpolate(images, self.size, mode="bilinear", antialias=True)

@@ -27,7 +27,10 @@ Run = Callable[..., Sequence[Tensor]]
 
 @dataclass(frozen=True)
 class Turn:
-    """What runs at one frame: "start", or "step" with the entries of the memory (0: its oldest frame) that it reads."""
+    """The exported graph that runs at one frame: "start" (without memory) or "step" (with memory of past frames).
+
+    `reads` lists the memory entries that "step" reads, where 0 is the oldest frame.
+    """
 
     graph: str
     reads: tuple[int, ...] = ()
@@ -35,10 +38,10 @@ class Turn:
 
 @dataclass(frozen=True)
 class Plan:
-    """Which graph runs at which frame, and the size of the memory.
+    """Which exported graph runs at which frame of a video, and how many past frames the memory holds.
 
     Attributes:
-        turns: for the first frames of a video.
+        turns: the graph to run, with the memory entries it reads, for each of the first frames of a video.
         repeat: number of turns at the end of `turns` that repeat for all later frames.
         places: number of frames in the memory.
     """
@@ -48,13 +51,16 @@ class Plan:
     places: int
 
     def turn(self, t: int) -> Turn:
-        """Return the turn of frame `t` of a video, counted from 0."""
+        """Return which graph runs at frame `t` of a video, counted from 0, and which memory entries it reads."""
         over = t - len(self.turns)
         return self.turns[t] if over < 0 else self.turns[len(self.turns) - self.repeat + over % self.repeat]
 
 
 def plan_of(network: VideoNetwork) -> Plan:
-    """Convert the network's schedule to a `Plan`; raises a UserError if it depends on the content of the video."""
+    """Work out which exported graph runs at which frame, from the schedule of the network's temporal module.
+
+    Raises a UserError if the schedule cannot be exported, as when it depends on the content of the video.
+    """
     schedule = network.temporal.schedule
     if isinstance(schedule, KeyFrames):
         if schedule.threshold is not None:
@@ -79,11 +85,14 @@ def plan_of(network: VideoNetwork) -> Plan:
 
 @final
 class Graph(nn.Module):
-    """One of the graphs of a network: (frame, [flow, valid], [reads], *state) → (logits, *state).
+    """A stateless module for export that segments one frame, taking and returning the temporal state as tensors.
 
-    The state is one tensor (places, B, …) for each named tensor of the temporal module's slots, oldest frame first.
-    With `labeled`, frames of any size are resized to that (h, w), and class ids (B, H, W), uint8, replace the logits.
-    With `keeps_aspect` too, they are resized to the `fitted_size` of it, as in `predict`.
+    Its inputs are the frame, the optical flow and its validity mask (if used), the indices of the memory entries to
+    read (if there is a choice), and the state. Its outputs are the logits and the next state. The state has one tensor
+    (memory length, B, …) for each tensor that the temporal module stores per frame, oldest frame first.
+
+    If `labeled` is a size (h, w), frames of any size are resized to it, and class ids (B, H, W), uint8, replace the
+    logits. With `keeps_aspect` too, that size is adapted to the frame's aspect ratio, as in `predict`.
     """
 
     def __init__(
@@ -126,7 +135,7 @@ class Graph(nn.Module):
     def arguments(
         self, turn: Turn, frame: Tensor, optical_flow: OpticalFlow | None, state: Sequence[Tensor]
     ) -> Tensors:
-        """Return the inputs in order for a turn of the plan; unknown optical flow is passed as valid nowhere."""
+        """Return the graph's input tensors for one frame, in order; missing optical flow is passed as all invalid."""
         given = [frame]
         if "flow" in self.inputs:
             if optical_flow is None:
@@ -138,7 +147,7 @@ class Graph(nn.Module):
         return (*given, *state)
 
     def forward(self, *given: Tensor) -> Tensors:
-        """Run the graph; inputs and outputs as in `inputs` and `outputs`."""
+        """Segment one frame; the properties `inputs` and `outputs` name the tensors that are taken and returned."""
         temporal, named = self.network.temporal, dict(zip(self.inputs, given, strict=True))
         frame = named["frame"]
         shown = frame.shape[-2:]
@@ -186,7 +195,7 @@ class Graphs:
 
     @property
     def align_corners(self) -> bool:
-        """See `VideoNetwork.align_corners`."""
+        """The `align_corners` setting with which the network's logits are resized."""
         return self.network.align_corners
 
     def stream(self) -> "GraphStream":
@@ -203,7 +212,7 @@ class GraphStream:
         self._graphs, self._state, self._position = graphs, graphs.state, 0
 
     def step(self, frame: Tensor, optical_flow: OpticalFlow | None) -> Tensor:
-        """Segment the next frame; arguments and result as those of `Stream.step`, for one video."""
+        """Segment the next frame, given its optical flow to the previous frame, and return the logits."""
         turn = self._graphs.plan.turn(self._position)
         name = turn.graph if self._graphs.plan.places else "step"
         given = self._graphs.graphs[name].arguments(turn, frame, optical_flow, self._state)

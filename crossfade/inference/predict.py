@@ -55,7 +55,8 @@ class Request:
         rate: frames per second of the overlay; None: as the video, or `FOLDER_RATE`.
         browser: write VP9, which web browsers play.
         averaging: the test-time augmentation.
-        beside: a second model, which the overlay shows at the lower right of a diagonal; None: the model alone.
+        beside: a second model for comparison. The overlay is then split diagonally and shows its prediction in the
+            lower right half.
         runtime: the runtime that runs the network; see `runner_for`.
         drop_frames, reconnect: as in `LiveVideo`.
 
@@ -89,7 +90,7 @@ class Request:
 
 @dataclass(frozen=True)
 class Summary:
-    """What a prediction did.
+    """Statistics of segmenting one video: frame counts, timings, and notes for the user.
 
     Attributes:
         frames: how many were segmented.
@@ -229,7 +230,11 @@ def overlay_writer(
 
 @contextmanager
 def _label_folder(path: Path, video: FrameSource | LiveVideo) -> Iterator[Path]:
-    """Yield the folder in which to write labels: for live video the final one, so that they can be used at once."""
+    """Yield the folder in which to write label images.
+
+    For live video it is `path` itself, so that labels can be used at once. Otherwise it is a temporary folder that
+    becomes `path` at the end.
+    """
     if isinstance(video, LiveVideo):
         check_folder(path)
         with writing(path):

@@ -69,9 +69,9 @@ def quantize(file: Path, out: Path, inputs: Iterable[np.ndarray]) -> None:
 
 
 def _inner_nodes(graph: Any) -> set[str]:
-    """Return the names of the nodes from the first layer with weights up to, but without, the last one.
+    """Return the names of the nodes to quantize: from the first layer with weights up to, but excluding, the last.
 
-    The others stay in floating point: the resizing of frames, and the classifier, whose rounded logits would tie.
+    The other nodes stay in floating point: the resizing of frames, and the classifier, whose rounded logits would tie.
     """
     computed: set[str] = set()  # the tensors that come from a layer with weights
     for node in graph.node:

@@ -45,9 +45,9 @@ class SteadyStream:
     """Wraps the stream of one video to reduce its flicker.
 
     The logits of the inner stream pass unchanged at the first frame, after `forget`, at a change of size, and wherever
-    optical flow does not explain a frame by the one before: at cuts, and between unrelated photos. A series of cuts
-    means that frames are far apart in time, also those that look alike because the camera stands still for a while:
-    blending resumes once as many neighbors have followed.
+    optical flow does not explain a frame by the one before: at cuts, and between unrelated photos. Repeated cuts
+    suggest that all frames are far apart in time, even similar ones. Each cut therefore increments a counter, each
+    frame without a cut decrements it, and blending resumes when it is back at zero.
     """
 
     def __init__(self, inner: AnyStream) -> None:
@@ -57,7 +57,7 @@ class SteadyStream:
         self._cuts = 0  # recent cuts, minus the neighboring frames since then
 
     def forget(self) -> None:
-        """Blend nothing into the next frame; the memory of the network's own temporal module stays."""
+        """Skip temporal smoothing for the next frame; the memory of the network's own temporal module is kept."""
         self._previous = None
 
     def step(self, frame: Tensor, optical_flow: OpticalFlow | None) -> Tensor:
@@ -112,7 +112,8 @@ def _color_difference(frame: Tensor, warped: Tensor) -> Tensor:
 def _edge_error(frame: Tensor, warped: Tensor) -> float:
     """Compare the edges of two frames (1, 3, H, W): 0 if they are the same, about 0.7 if they are unrelated.
 
-    Colors would not tell a cut: two dark streets differ less in them than neighboring frames of a sunny one.
+    Edges detect cuts better than colors do: two different dark scenes can be closer in color than consecutive frames of
+    a sunny scene.
     """
     gray = F.avg_pool2d(torch.cat([frame, warped]).mean(1), 2)  # which averages noise away
     edges = torch.cat([gray.diff(dim=1).flatten(1), gray.diff(dim=2).flatten(1)], dim=1)

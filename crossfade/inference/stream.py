@@ -214,7 +214,7 @@ class _Segmenter:
         self._runtime = computes.runtime if isinstance(computes, Graphs | OnnxFrameModel) else "torch"
 
     def skip_blending(self) -> None:
-        """Blend nothing into the next frame."""
+        """Skip temporal smoothing for the next frame, so that it is not blended with the previous prediction."""
         if isinstance(self._state, SteadyStream):
             self._state.forget()
 
@@ -306,7 +306,8 @@ def estimated_optical_flow(
 ) -> OpticalFlowBetween:
     """Make a function that estimates optical flow between two frames, which is returned on the CPU.
 
-    Without `validity` it counts as valid everywhere: to check it forward and backward takes more than twice as long.
+    If `validity` is False, all pixels are marked valid. This skips the forward-backward consistency check, which more
+    than doubles the time.
 
     Raises:
         UserError: the estimator does not read frames, or its weights are missing.
@@ -340,5 +341,8 @@ def prefetched(items: Iterable[Item], ahead: int) -> Generator[Item, None, None]
 def prepared(
     frames: Iterable[np.ndarray], size: tuple[int, int], optical_flow: OpticalFlowBetween | None
 ) -> Iterator[tuple[np.ndarray, Tensor, OpticalFlow | None]]:
-    """Yield every frame, also as (1, 3, h, w) at the network's size, and its optical flow; arguments as in `stream`."""
+    """Yield (original frame, frame as a (1, 3, h, w) tensor at the network's size, optical flow) for every frame.
+
+    The optical flow leads to the previous frame, and is None for the first frame or without an estimator.
+    """
     yield from map(_Preparer(size, optical_flow), frames)

@@ -48,7 +48,7 @@ DEFLATE_LEVEL = 3
 
 
 class VideoLike(Protocol):
-    """The properties of a video that decide whether an archive belongs to it."""
+    """The properties of a video that are checked to tell whether an optical flow archive was made for it."""
 
     @property
     def name(self) -> str:
@@ -56,15 +56,15 @@ class VideoLike(Protocol):
 
     @property
     def size(self) -> tuple[int, int]:
-        """(H, W) of its frames."""
+        """The size (H, W) of the video's frames."""
 
     @property
     def frames(self) -> tuple[Any, ...]:
-        """Its frames."""
+        """The video's frames, in order."""
 
 
 def pack(flow: NDArray[np.float32], valid: NDArray[np.bool_]) -> bytes:
-    """Encode optical flow, without compression.
+    """Encode optical flow and its validity mask as bytes for an archive, before compression.
 
     Args:
         flow: (2, H, W) pixels, within ±`MAX_FLOW_PIXELS`.
@@ -81,7 +81,10 @@ def pack(flow: NDArray[np.float32], valid: NDArray[np.bool_]) -> bytes:
 
 
 def unpack(payload: bytes, size: tuple[int, int]) -> tuple[NDArray[np.float32], NDArray[np.bool_]]:
-    """Decode what `pack` encoded, of `size` (H, W); ValueError if the number of bytes does not fit it."""
+    """Decode the bytes of an archive member into optical flow (2, H, W) and its validity mask, for `size` (H, W).
+
+    Raises a ValueError if the number of bytes does not fit that size.
+    """
     pixels = size[0] * size[1]
     if len(payload) != 4 * pixels + (pixels + 7) // 8:
         raise ValueError(f"{len(payload)} bytes do not hold optical flow of {size[0]}x{size[1]}")
@@ -205,8 +208,8 @@ class OpticalFlowArchive:
     def read(self, i: int, j: int, half: bool = False) -> tuple[NDArray[np.float32], NDArray[np.bool_]]:
         """Read the optical flow i→j, (2, H, W) float32 pixels on frame i's grid, and where it is valid, (H, W) bool.
 
-        With `half`, it is read at half the size of the frames; the archive must have `halves`. UserError if the archive
-        is damaged or does not contain the pair.
+        With `half`, it is read at half the size of the frames; the archive must store such half-size copies. Raises a
+        UserError if the archive is damaged or does not contain the pair.
         """
         if (i, j) not in self.pairs:
             raise UserError(

@@ -36,7 +36,10 @@ def read_int16x10(path: Path) -> Field:
 
 
 def read_kitti(path: Path) -> tuple[NDArray[np.float32], NDArray[np.bool_]]:
-    """Read KITTI's 16-bit PNG: ``u = (R - 2^15) / 64``, ``v = (G - 2^15) / 64``, known where B > 0; errors as above."""
+    """Read optical flow from KITTI's 16-bit PNG: ``u = (R - 2^15) / 64``, ``v = (G - 2^15) / 64``, valid if B > 0.
+
+    A UserError is raised if the file is missing, damaged, or in a different format.
+    """
     try:
         raw = np.frombuffer(path.read_bytes(), np.uint8) if path.is_file() else np.empty(0, np.uint8)
         image = cv2.imdecode(raw, cv2.IMREAD_UNCHANGED)

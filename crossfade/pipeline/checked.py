@@ -54,7 +54,10 @@ def check(workspace: Workspace) -> None:
 
 
 def _state(workspace: Workspace, names: Iterable[str]) -> str:
-    """Return a hash of the name, size and modification time of every file that the check uses, then `names`."""
+    """Return a hash of the names, sizes and modification times of all files that the configuration check uses.
+
+    `names` are the paths that params.yaml refers to. They are included in the hash, and listed after it, one per line.
+    """
     written = (workspace.versions, workspace.data(NO_SOURCE), workspace.optical_flow(NO_SOURCE))
     read = (workspace.root / FILE, workspace.root / PATHS, LIBRARY, *map(expanded, names))
     files = [file[:3] for file in file_states([*written, *read]) if "__pycache__" not in file[0]]

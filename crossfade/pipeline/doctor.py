@@ -56,14 +56,14 @@ class Finding:
 
 @dataclass
 class Report:
-    """The result of an examination: findings, lines that say what was examined, and pictures of a few clips."""
+    """The result of `crossfade doctor`: the problems found, a summary of what was checked, and pictures of clips."""
 
     findings: list[Finding] = field(default_factory=list)
     looked_at: list[str] = field(default_factory=list)
     rows: list[np.ndarray] = field(default_factory=list)
 
     def add(self, kind: str, sentence: str, severity: Literal["error", "warning"] = "error") -> None:
-        """Add a finding."""
+        """Record a problem of the category `kind`, with `sentence` as its message."""
         self.findings.append(Finding(kind, severity, sentence))
 
     def attempt(self, kind: str, check: Callable[..., object], *arguments: object) -> bool:
@@ -93,7 +93,7 @@ class Report:
                 yield f"… and {count - MAX_SHOWN_FINDINGS} more of the kind '{kind}'"
 
     def sheet(self) -> np.ndarray | None:
-        """The pictures below each other, (H, W, 3) uint8; None without any."""
+        """The pictures of the clips, stacked vertically into one (H, W, 3) uint8 image; None if there are none."""
         return visualization.stacked(self.rows, gap=6) if self.rows else None
 
 
@@ -140,7 +140,7 @@ def examine(
 
 
 def _examine_shape(report: Report, domain: Domain) -> None:
-    """Warn of frames whose aspect ratio changes much at the pair's size."""
+    """Warn if resizing a domain's frames to the pair's training size distorts their aspect ratio strongly."""
     height, width = domain.size
     for rows, columns in sorted({video.size for video in domain.videos}):
         factor = stretch((rows, columns), domain.size)
@@ -165,7 +165,7 @@ def _examine_files(report: Report, domain: Domain, optical_flow: Path) -> None:
 
 
 def _examine_frames(report: Report, domain: Domain, labeled: bool, sample: int | None) -> None:
-    """Decode images and labels of one domain; of a labeled one, also look for classes that no frame shows."""
+    """Decode `sample` frames of a domain with their labels, and report errors; if `labeled`, also absent classes."""
     manifest, space, name = domain.manifest, domain.label_space, domain.manifest.data_set
     counts = np.zeros(len(space.classes), np.int64)
     frames = [(video, frame) for video in domain.videos for frame in video.frames]
@@ -209,7 +209,7 @@ def _examine_time(report: Report, domain: Domain, max_gap: float) -> None:
 
 
 def _draw(report: Report, domain: Domain, optical_flow: Path, labeled: bool, clips: int) -> None:
-    """Draw a few clips, and report optical flow that would fit the frames better in another convention."""
+    """Add pictures of a few clips to the report, and report optical flow with a wrong sign, axis order or scale."""
     manifest, moving = domain.manifest, []
     for video in domain.videos:
         with OpticalFlowArchive(optical_flow_file(optical_flow, video)) as archive:

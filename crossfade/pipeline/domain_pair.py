@@ -91,12 +91,15 @@ class DomainPair:
 
     @cached_property
     def labeled_target(self) -> Domain:
-        """Return the target's adaptation splits with labels, minus the evaluation split; for oracle and diagnosis."""
+        """Return the target's adaptation splits with their labels, except for the evaluation split.
+
+        They are used to train the supervised upper bound (the oracle) and to diagnose pseudo-labels.
+        """
         splits = tuple(split for split in self.config.adapt_on if split != self.config.evaluate_on)
         return self._domain(TARGET, splits)
 
     def few_labels(self, count: int) -> Domain:
-        """Return `labeled_target` with only `count` labeled frames, evenly spaced among those that have labels.
+        """Return the target's adaptation splits, keeping the labels of only `count` evenly spaced labeled frames.
 
         Raises:
             UserError: fewer frames have labels, or a labeled frame is a duplicate of an evaluation frame.
@@ -147,7 +150,7 @@ class DomainPair:
         return {side: {key: self._index(side)[key] for key in keys} for side in sides}
 
     def indexed(self, side: str) -> Domain:
-        """Return all indexed splits of the domain "source" or "target", read from the data set and not from shards."""
+        """Return all indexed splits of the domain "source" or "target", read from the data set, not resized copies."""
         return self._unsharded(side, tuple(self._index(side)["splits"]))
 
     def _domain(self, side: str, splits: tuple[str, ...]) -> Domain:

@@ -106,7 +106,7 @@ def score_folder(
 ) -> Evaluation:
     """Evaluate any model folder, also an imported one, on a pair's evaluation split, after updating the pair.
 
-    `steady` is as in `Model.with_steady`.
+    `steady` turns temporal smoothing on or off; None keeps the model's own setting.
 
     Raises:
         UserError: the pair does not exist, is not indexed or has no labels in that split; or the folder holds no model,
@@ -147,7 +147,7 @@ def score_frames(
 def score_labeled(
     models: Sequence[Model], found: LabeledFrames, device: str | None = None, steady: bool | None = None
 ) -> list[Evaluation]:
-    """Evaluate models on what `find_labeled_frames` has found; the other arguments are those of `score_frames`."""
+    """Evaluate models on the labeled frames `found`; `steady` turns temporal smoothing on or off."""
     chosen = choose_device(device)
     optical_flow = "dis" if steady is not None or any(model.steady for model in models) else None
     results = []
@@ -181,7 +181,7 @@ def _evaluate_network(
     reference: VideoNetwork | None = None,
     options: Options | None = None,
 ) -> Evaluation:
-    """Run `evaluate` on a model's network, whose classes may be merged, and add the mIoU by key frame distance."""
+    """Evaluate a model's network on a domain, and add the mIoU by distance from the last key frame, if it has any."""
     result = evaluate(
         network,
         domain,
@@ -195,7 +195,10 @@ def _evaluate_network(
 
 
 def measure_gaps(pair: DomainPair, reference: Model, model: Model, device: torch.device) -> Gaps:
-    """Measure the domain gap before and after adaptation; the source model's gap is cached for other recipes."""
+    """Measure the domain gap (proxy A-distance) in the features of the source model `reference` and of `model`.
+
+    The source model's gap is cached for other recipes.
+    """
     assert pair.source is not None
     sides = [sha256(pair.workspace.side(pair.name, side)) for side in pair.sides]
     inputs = [

@@ -18,7 +18,7 @@ NO_COMMON_CLASS = "no pixel of '{}' has a class of label space '{}': choose anot
 
 
 def index_pair(workspace: Workspace, name: str, pair: Pair) -> list[str]:
-    """Check both domains, write source.json and target.json to the pair's folder, and return the lines to print.
+    """Check a pair's source and target data, write source.json and target.json, and return the lines to print.
 
     Class statistics are recorded for the source only. The target's labels are checked for unknown ids, and nothing
     about them is recorded. The first problem found raises a UserError.

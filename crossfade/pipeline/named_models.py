@@ -29,7 +29,7 @@ _TINY_SPACE, _TINY_SIZE = "camvid11", (96, 128)
 
 @dataclass(frozen=True)
 class NamedModel:
-    """An entry of `crossfade models`: a summary, and the model's folder, which is None for `TINY`."""
+    """An entry of `crossfade models`: a summary, and the model's folder (None for the built-in "tiny-random")."""
 
     summary: str
     folder: Path | None
@@ -113,7 +113,7 @@ def own_source(name: str | Path, workspace: Workspace) -> str | None:
 
 
 def _find(name: str | Path, workspace: Workspace) -> Path | None:
-    """Find the path that a name stands for; return None for `TINY`."""
+    """Find the path that a model name stands for; return None for "tiny-random", which has no files."""
     if str(name).startswith(MODEL_URI_PREFIX):
         return download_model(str(name))
     path = expanded(name)

@@ -156,7 +156,7 @@ class Run:
 
     @property
     def prefix(self) -> str:
-        """Return the title's prefix, which distinguishes pretraining from a recipe of the same name."""
+        """Return "pretrain " for a pretraining run and "" otherwise, to tell it from a recipe of the same name."""
         return "pretrain " if self.stage == "pretrain" else ""
 
     @property
@@ -208,7 +208,7 @@ class Run:
         return {"label_space": label_space_version(space)} if OWN in space.tables else {}
 
     def card(self, method: Method) -> dict[str, Any]:
-        """Return the model card's description of the run; `method` is the method after its last step."""
+        """Return the model card's description of the run; `method` is the training method in its final state."""
         pair, steps = self.pair, method.kept_step(self.training.steps)
         manifests = [getattr(pair, side).manifest for side in self.sides]
         card: dict[str, Any] = {

@@ -1,4 +1,4 @@
-"""The stages of an entry of `teachers`: `teach` fits the teacher, and `label` writes its pseudo-labels."""
+"""The pipeline stages for the `teachers` in params.yaml: `teach` fits one, and `label` writes its pseudo-labels."""
 
 from pathlib import Path
 
@@ -45,7 +45,7 @@ def teach(workspace: Workspace, params: Params, pair_name: str, teacher: str, se
 def label(
     workspace: Workspace, params: Params, pair_name: str, teacher: str, network: str, seed: int, runtime: Runtime
 ) -> Path:
-    """Write a teacher's pseudo-labels for the students of one source model, and return their folder.
+    """Pseudo-label the target with a fitted teacher and the source model `network`, and return the labels' folder.
 
     Raises:
         UserError: the pair is not indexed, the teacher is not fitted, or the network is not pretrained.

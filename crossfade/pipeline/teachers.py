@@ -34,7 +34,8 @@ class Teacher:
         sha256: hash of its weights or of its label images.
         kept: the cache of the network's logits, shared between runs; None if nothing is cached, as for a teacher that
             may be retrained.
-        is_another: False for pseudo-labels that the source model wrote in place of an optional teacher.
+        is_another: whether the teacher differs from the source model. It is False if the source model wrote the
+            pseudo-labels because an optional teacher was unavailable.
         train_labels: how many labeled frames of the target an entry of `teachers` was trained on.
     """
 
@@ -110,8 +111,8 @@ def labeled_offline(
 
     Args:
         network: the teacher, with the classes of the domain; it is used in eval mode.
-        domain: its own labels are not read, and the result has the new ones alone.
-        folder: gets a label image for each frame; images that it has already are kept.
+        domain: the frames to label. Its ground truth is not read, and the result has only the pseudo-labels.
+        folder: where one label image per frame is written; existing images are kept.
         title: the title of the progress bar; no bar is drawn if it is empty.
         start: the source model, which is ensembled with `network` by the weight `config.start_weight`.
         kept: the cache of `network`'s logits from earlier runs.

@@ -40,7 +40,7 @@ def train_recipe(
 
     Args:
         pair: a key of `pairs` in params.yaml.
-        recipe: a key of its `recipes`, or the name of one of `continued`.
+        recipe: the name of a recipe in `recipes` or `continued` of params.yaml.
         seed: the random seed.
         workers: processes that render and read data; their number changes no result.
 
@@ -88,7 +88,8 @@ def pretrain(
 ) -> Path:
     """Train a network on the labeled source of a pair, from ImageNet weights or from the model that it names.
 
-    It returns the model folder, and raises a UserError if the pair is not indexed. For `keep`, see `train_run`.
+    It returns the model folder, and raises a UserError if the pair is not indexed. With `keep`, an existing finished
+    model is reused.
     """
     pair = indexed_pair(workspace, params, pair_name)
     return train_run(Run.pretraining(pair, params, network, seed), runtime, keep)
@@ -103,7 +104,7 @@ def adapt(
     runtime: Runtime,
     keep: bool = False,
 ) -> Path:
-    """Adapt a pretrained network, or the model of another recipe, to the target of a pair; otherwise as `pretrain`.
+    """Adapt a pretrained network, or the model of another recipe, to a pair's target; return the model folder.
 
     A recipe that needs labels which the target does not have is left out: its model folder then contains only
     left_out.json, with the reason. With CROSSFADE_DIAGNOSE=on the pseudo-labels are compared with the ground-truth
@@ -124,7 +125,7 @@ def adapt(
 
 
 def train_run(run: Run, runtime: Runtime, keep: bool = False) -> Path:
-    """Train what a run describes, and return its model folder; with `keep`, a finished model is reused.
+    """Carry out a training run, and return its model folder; with `keep`, a finished model is reused.
 
     Errors are those of `Trainer.fit`; a LeftOutError if the target lacks labels that the method needs.
     """
@@ -163,10 +164,11 @@ def _pseudo_label_target(run: Run, offline: OfflineConfig, start: VideoNetwork, 
 
 
 def _labeled_domains(pair: DomainPair, method: Method, train_labels: int | None) -> TrainingPair:
-    """Return the domains with the ground truth that a method may use: the pair, or a labeled target for the oracle.
+    """Return the training domains, with only those ground-truth labels that the method may use.
 
-    `train_labels` labeled target frames join the source, or are those that the oracle is limited to. If the method
-    needs labels that the target does not have, this is a LeftOutError.
+    A supervised target baseline (the oracle) gets the labeled target, limited to `train_labels` frames if that is
+    given. For other methods, `train_labels` labeled target frames are added to the source. Raises a LeftOutError if the
+    method needs labels that the target does not have.
     """
     few = None if train_labels is None else pair.few_labels(train_labels)
     if method.target_needs is None or not method.target_needs.labels:
@@ -193,9 +195,9 @@ def _class_pixels(domain: Domain) -> tuple[int, ...]:
 
 
 def train(run: Run, trainer: Trainer, method: Method, domains: TrainingPair) -> Path:
-    """Train, write the model folder with the records of the run, release the checkpoints, and return the folder.
+    """Train a model, write its folder with the run's records, mark the checkpoints for deletion; return the folder.
 
-    The trainer gets the run's tracker and title, and `method` is built around the network; errors as of `Trainer.fit`.
+    `method` already holds the network to train. Errors are those of `Trainer.fit`.
     """
     inputs = run.inputs()
     every = training_inputs(method, trainer.config, run.seed, trainer.accelerator, inputs)

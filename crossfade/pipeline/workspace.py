@@ -64,7 +64,7 @@ class Workspace:
         return self.pretrained(pair, f"{teacher}.teacher", seed)
 
     def pseudo_labels(self, pair: str, teacher: str, network: str, seed: int) -> Path:
-        """Return the folder of a teacher's pseudo-labels, refined with one source model."""
+        """Return the folder of the target pseudo-labels made by a teacher together with the source model `network`."""
         return self.pretrained(pair, f"{teacher}.{network}.labels", seed)
 
     def model(self, pair: str, recipe: str, seed: int) -> Path:

@@ -48,7 +48,7 @@ class Tracker:
 
 
 class NoTracker(Tracker):
-    """A tracker that records nothing. Subclass it to capture only one kind of entry."""
+    """A tracker that records nothing. Subclass it to record only some calls, such as `metrics`."""
 
 
 def flattened(values: Mapping[str, Any], prefix: str = "") -> dict[str, Any]:

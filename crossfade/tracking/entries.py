@@ -27,7 +27,7 @@ def _run(
     memo: str | None = None,
     time: int | None = None,
 ) -> None:
-    """Start a run, or continue the run whose id or provisional name is `id`.
+    """Start an MLflow run, or continue the one whose id, or locally assigned provisional name, is `id`.
 
     Entries that release 0.1.0 queued have no `time`, and their `id` is missing or stored in the file `memo`.
     """

@@ -129,7 +129,7 @@ def _now() -> int:
 
 
 def _name(memo: Path) -> str:
-    """Return the provisional name of a training's run, which does not depend on MLflow being reachable.
+    """Return a provisional name that identifies a training's MLflow run, even while the server is unreachable.
 
     The same training in the same project always gets the same name. It is stored in `memo` for other machines.
     """
@@ -146,7 +146,7 @@ def _name(memo: Path) -> str:
 
 @dataclass
 class TrackedRun:
-    """The tracker of a run, and the identifier that `Tracker.close` returned once the run is over."""
+    """The tracker of a run; `name` is set to the run's MLflow id or provisional name once the run has finished."""
 
     tracker: Tracker
     name: str | None = None

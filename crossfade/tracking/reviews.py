@@ -14,7 +14,8 @@ EXPERIMENT = "reviews"
 def record_review(title: str, fingerprints: Sequence[str], metrics: Mapping[str, float], answers: Path) -> bool:
     """Record a review as a run with its answers file, and return whether MLflow is in use here.
 
-    It is if MLFLOW_TRACKING_URI is set or the current folder has a project's database; no database is created.
+    MLflow is in use if MLFLOW_TRACKING_URI is set or the current folder has a project's database; no database is
+    created.
     """
     in_use = "MLFLOW_TRACKING_URI" in os.environ or Path(DATABASE).is_file()
     tags = {"stage": "review", "model": fingerprints[0], "baseline": fingerprints[1]}
@@ -25,7 +26,9 @@ def record_review(title: str, fingerprints: Sequence[str], metrics: Mapping[str,
 
 
 def find_review(model: str, baseline: str) -> dict[str, float] | None:
-    """Return the metrics of the newest review of two models, with the gain of `model`; None if there is none.
+    """Return the metrics of the newest `crossfade review` that compared two models, or None if there is none.
+
+    The models are given by their fingerprints. The metric "gain" is that of `model` over `baseline`.
 
     Raises:
         UserError: MLflow does not answer.

@@ -51,7 +51,7 @@ class Sender:
         self._warned = False
 
     def run(self) -> None:
-        """Upload until the run has ended. Any exception becomes one warning, as MLflow's have no common base."""
+        """Upload until the run has ended; any exception is caught and reported as a single warning."""
         try:
             self._client = _connect(self.uri)
             for spool in chain(left_behind(self.spool.path.parent), [self.spool]):

@@ -58,7 +58,7 @@ class Spool:
         self.run, self._taken = None, 0
 
     def remove(self) -> None:
-        """Delete the files."""
+        """Delete the queue file and the file that stores its upload offset."""
         self.path.unlink(missing_ok=True)
         self._mark.unlink(missing_ok=True)
 

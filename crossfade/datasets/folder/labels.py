@@ -57,7 +57,7 @@ def id_table(config: OwnFolderConfig) -> IdTable:
 
 
 def table_of(config: OwnFolderConfig) -> str:
-    """Return the label mapping in the form that `LabelSpace.table` takes: a built-in name, or JSON text for a file."""
+    """Return the configured label mapping for `LabelSpace.table`: a built-in mapping's name, or a file's as JSON."""
     return config.table if config.table_file is None else id_table(config).labels
 
 

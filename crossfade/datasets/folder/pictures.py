@@ -117,7 +117,9 @@ def sort_out(paths: Sequence[str], chosen: str | None) -> tuple[list[Picture], l
 
 
 def match(images: Sequence[Picture], labels: Sequence[Picture]) -> dict[str, str]:
-    """Return {path of an image: path of its label}, by split, folder and name, or by as many of these as both have.
+    """Pair images with their labels, and return {path of an image: path of its label}.
+
+    They are matched by split, folder and name, or by as many of these three as both paths contain.
 
     If a folder has several labels for one image, the one with ids is preferred to the color-coded one.
 

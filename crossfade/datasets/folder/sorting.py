@@ -19,7 +19,7 @@ class Sorted:
         labels: the files whose paths mark them as labels.
         masks: the files that look like labels, although their paths do not say so.
         others: the rest, such as depth maps.
-        are_flat: whether all frames look like labels, as flat renderings do too.
+        are_flat: whether all frames consist of a few flat colors, like label images or untextured renderings.
     """
 
     images: Sequence[Picture]

@@ -76,7 +76,7 @@ def find_videos(config: OwnFolderConfig, files: Files) -> list[tuple[str, Sequen
 
 
 def _assign_splits(config: OwnFolderConfig, files: Files) -> dict[str, Sequence[Picture]]:
-    """Assign the images to splits by `config.splits`, by folder names, by list files, or else by `SHARES`."""
+    """Assign the images to splits by `config.splits`, folder names or list files, or else by default fractions."""
     found: dict[str, Sequence[Picture]] = {}
     named = {picture.split for picture in files.images if picture.split}
     if not config.splits and "train" in named and len(named) > 1:

@@ -17,8 +17,8 @@ class FootageLabels(BaseModel):
         table: what the ids mean: a built-in label mapping (`crossfade labels NAME` lists them:
             "cityscapes_ids", "camvid11", …), "own" for the ids of the pair's `label_spaces` entry, or a file that lists
             classes, in any of the forms of crossfade/data/class_list.py.
-        for_oracle: share of the labeled clips, the first ones, that go to split "train" instead of "val"; only the
-            oracle reads labels there.
+        for_oracle: the fraction of the labeled clips, taken from the start, that go to the split "train" instead of
+            "val". Only the oracle, the baseline that trains on target labels, reads their labels.
     """
 
     model_config = ConfigDict(extra="forbid", frozen=True)
@@ -34,7 +34,8 @@ class FootageConfig(BaseModel):
     Attributes:
         videos: a pattern ("drives/*.mp4"), one video, a folder of videos or of frames, or a list of these. What a
             pattern or a folder contains is read in order of name.
-        found: the result of `listing` when `videos` was set; it is recorded only so that DVC detects changed files.
+        found: a fingerprint of the video files, taken when `videos` was set; it is recorded only so that DVC detects
+            changed files.
         rate: frames per second within a clip (of a folder of frames: the rate at which it was recorded).
         clip_frames: frames per clip; shorter remainders of a shot are left out. Clips are shorter if there would be too
             few otherwise.
@@ -42,9 +43,9 @@ class FootageConfig(BaseModel):
         height: larger frames are reduced to this height, pixels.
         cut: a cut is detected where the frame difference is this many times its local median. A false cut loses a clip;
             a missed cut leads to optical flow between unrelated images.
-        still: parts in which nothing moves are left out (a parked car, frames that were stored twice): those whose
-            image changes by less than this on average, in gray levels of 255 from frame to frame, and no spot of it by
-            five times as much. 0 keeps them.
+        still: the motion threshold below which parts of a video are left out as static (a parked car, duplicated
+            frames). A part is static if consecutive frames differ by less than this many gray levels (of 255) on
+            average, and nowhere by five times as much. 0 keeps all parts.
         validation: share of the clips that form the split "val", the last ones; they are never trained on.
         validation_of_each: whether "val" takes the last clips of each video, proportionally, not the last overall.
         labels: label images for some frames. Clips around these are kept in addition, for evaluation, and no other clip
@@ -77,7 +78,7 @@ class FootageConfig(BaseModel):
 
     @property
     def patterns(self) -> tuple[str, ...]:
-        """`videos` as a tuple."""
+        """The paths or glob patterns in `videos`, always as a tuple."""
         return (self.videos,) if isinstance(self.videos, str) else self.videos
 
 

@@ -112,7 +112,7 @@ def prepare(config: FootageConfig, folder: Path, workers: int = 1) -> Manifest:
 
 
 def _describe_unread(kind: str, paths: Sequence[Path]) -> str:
-    """Return the note on entries of a folder that are not read; `kind` is their plural name from `left_out`."""
+    """Return a note for the user that lists the skipped `paths` of a folder; `kind` is a plural noun for them."""
     if len(paths) == 1:
         kind = kind.replace("files", "file").replace("folders", "folder").replace(" are ", " is ")
         kind = kind.replace("videos", "a video")

@@ -160,13 +160,13 @@ def _assign_labels(
 
 
 def _joined_names(folder: Path, name: str) -> list[str]:
-    """Return a name prefixed with more and more parent folders, as `crossfade pick` does: "0", "day_0", "a_day_0"."""
+    """Return `name` prefixed with none, one, two, … of its parent folders, such as "0", "day_0" and "a_day_0"."""
     parts = [*folder.absolute().parts[1:], name]
     return [_normalize_unicode("_".join(parts[k:])) for k in reversed(range(len(parts)))]
 
 
 def _flat_names(photos: Mapping[Place, Path]) -> dict[str, Place]:
-    """Return {folder-prefixed name: frame} for those names of `_joined_names` that identify exactly one frame."""
+    """Map each frame name, with any number of its parent folders as a prefix, to its frame, unless it is ambiguous."""
     names: dict[str, list[Place]] = defaultdict(list)
     for frame, file in photos.items():
         for name in _joined_names(file.parent, file.stem)[1:]:

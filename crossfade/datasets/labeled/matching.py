@@ -93,7 +93,7 @@ def short(path: Path) -> Path:
 
 
 def left_out(files: Sequence[Path], noun: str, reason: str) -> list[str]:
-    """Return a list with one note that says why files were skipped, or an empty list if `files` is empty."""
+    """Return a list with one note that says why `files` were skipped, or an empty list if `files` is empty."""
     return [f"left out {counted(len(files), noun)}, first {short(files[0])}: {reason}"] if files else []
 
 

@@ -83,7 +83,10 @@ def classes_of(example: Example, reader: LabelReader, space: LabelSpace) -> np.n
 
 
 def is_black_and_white(examples: Sequence[Example], reader: LabelReader, space: LabelSpace | None = None) -> bool:
-    """Return whether the labels are black-and-white masks; a given `space` must have two classes and ignore white."""
+    """Return whether the labels are black-and-white masks.
+
+    If `space` is given, the result is True only if it also has two classes and maps white to the ignore label.
+    """
     present = np.flatnonzero(np.sum([example.counts for example in examples], 0)).tolist()
     is_binary = {*map(reader.stored_as, present)} in ({"0", "255"}, {"#000000", "#ffffff"})
     if space is None or not is_binary:

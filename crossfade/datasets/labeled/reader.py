@@ -66,14 +66,14 @@ class LabelReader:
         return self.labels_by(self.table)
 
     def labels_by(self, table: IdTable) -> str:
-        """Return the label mapping that the property `labels` would give if `table` replaced the current one."""
+        """Return the label mapping of the ids from `read`, as it would be with `table` in place of `self.table`."""
         if not self.is_named:
             return table.labels
         colors = {f"#{color.hex()}": name for color, name in table.colors.items()}
         return json.dumps({str(k): colors.get(name) or table.renamed(name) for name, k in self._ids.items()})
 
     def stored_as(self, k: int) -> str:
-        """Return what stands for an id in the user's files: the id itself, a color, or a class name."""
+        """Return how the id `k` appears in the user's label files: as the number itself, a color, or a class name."""
         return [*self._ids][k] if self.is_named and k < len(self._ids) else str(k)
 
     def read(self, path: Path, size: tuple[int, int]) -> np.ndarray:
@@ -102,7 +102,7 @@ class LabelReader:
         return True
 
     def sentences(self) -> list[str]:
-        """Return notes on how the labels are encoded, unless as plain ids, and whether they were rotated."""
+        """Return notes for the user on how the labels are encoded, if not as plain ids, and on any rotation."""
         said = []
         if self._channel is None:
             said.append("the labels store a color for each class")
@@ -196,7 +196,7 @@ class LabelReader:
 
     @cached_property
     def _ambiguous(self) -> list[Label]:
-        """The labels of rotated photos whose size does not reveal whether they must be rotated, too."""
+        """The labels whose photo has an EXIF rotation, and whose size does not reveal whether they need it too."""
         shapes = {label: self._shapes(label) for label in self._exif_orientations}
         return [
             label

@@ -1,4 +1,4 @@
-"""The parameters of a video's appearance: its town, its light and its camera."""
+"""The parameters of a rendered video's appearance: its street environment (`Town`), its lighting and its camera."""
 
 from dataclasses import dataclass, field
 
@@ -16,14 +16,13 @@ TWO_LANE_WIDTH = 5.0
 
 @dataclass(frozen=True)
 class Variety:
-    """How much the objects of one town differ from each other. Probabilities and fractions are in [0, 1].
+    """How much the objects of one rendered street scene vary. Probabilities and fractions are in [0, 1].
 
     Attributes:
         spread: standard deviation of the logarithm of an instance's lightness.
         contact_shade: share of the ambient light that does not reach the ground under a vehicle.
-        thin: range of the factor on the thickness of lamp posts and masts; `lamp_height`: on their height; `sign_size`:
-            on the size of signs and traffic lights; `tree_size`: on that of trees; `hedge_height`: on the height of
-            hedges.
+        thin: range of the factor on the thickness of lamp posts and masts; `lamp_height`, `sign_size` (of signs and
+            traffic lights), `tree_size` and `hedge_height` are ranges of scale factors too.
         lane_place: range of the camera's distance from the middle of the road, as a share of the width of one lane.
         boards: chance, per possible place, of a board on legs or a row of bollards on the sidewalk.
         shop_signs: chance, per three meters of wall, of a sign that projects from it.
@@ -43,7 +42,9 @@ class Variety:
 
 @dataclass(frozen=True)
 class Town:
-    """Buildings, vehicles and people of a town. Colors are linear albedos; pairs are ranges in meters.
+    """The parameters from which a street scene's road, buildings, vehicles and people are randomly generated.
+
+    Colors are linear albedos, and pairs of numbers are (minimum, maximum) ranges in meters.
 
     Attributes:
         traffic_side: −1 for traffic on the right side of the road, +1 for traffic on the left.
@@ -126,15 +127,15 @@ class Light:
 
     Attributes:
         sun: (3,) unit vector towards the sun, in world coordinates.
-        clouds: share of the sky that they cover, roughly.
+        clouds: approximate fraction of the sky that clouds cover.
         cloud_shade: brightness of the clouds relative to the horizon.
         relief: standard deviation, roughly, of the logarithm of the clouds' brightness; 0: they are flat.
         haze: distance at which 1/e of the contrast remains, meters.
         shadows: whether the sun casts shadows.
-        texture: contrast of the surfaces' textures, 1 as in nature.
-        overhead: share of the ambient light that walls lack, compared with ground; surfaces that face down lack twice
-            as much.
-        mottle: contrast of additional stains of all sizes (1/f), which differ on every instance; 0: none.
+        texture: factor on the contrast of surface textures; 1 is realistic, and 0 removes the texture noise.
+        overhead: fraction by which walls receive less ambient light than the ground; for surfaces that face down, the
+            reduction is twice as large.
+        mottle: contrast of additional stains of all sizes (1/f noise), which differ on every object; 0: none.
         uneven: standard deviation of the logarithm of an instance's texture contrast.
         wet: how much wet ground mirrors the sky, in [0, 1].
     """
@@ -175,7 +176,7 @@ class Sensor:
         noise: strength of the noise; its standard deviation is noise · (0.35 + √b) at the linear brightness b.
         vignette: share of the light that is lost in the corners.
         dirt, flare: strength of the veils that dust on the glass and stray light cause.
-        quality: step of the block code's quantization relative to JPEG's tables at quality 50.
+        quality: quantization step of the simulated JPEG compression, relative to JPEG's tables at quality 50.
         drift: amplitude of slow changes of the exposure.
         target: mean linear brightness that the exposure aims at; 0: the exposure is fixed.
         black: linear level below which everything is black.
@@ -206,7 +207,7 @@ class Sensor:
 
 @dataclass(frozen=True)
 class Look:
-    """The appearance of one video: its town, its lighting and its camera."""
+    """The rendering style of one video: the parameters of its street environment (`Town`), lighting and camera."""
 
     town: Town
     light: Light

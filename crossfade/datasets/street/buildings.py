@@ -1,4 +1,4 @@
-"""Meshes of buildings, walls, fences and street furniture. A front runs along +x from the origin and faces −y."""
+"""Meshes of buildings, walls, fences and street furniture; a facade runs along +x from the origin and faces −y."""
 
 from dataclasses import replace
 
@@ -79,7 +79,7 @@ def wall(length: float, height: float, color: ArrayLike, material: int, seed: in
 
 
 def fence(length: float, height: float, color: ArrayLike, style: int) -> Mesh:
-    """Build a fence: style 0 pickets, 1 railings, 2 boards (nearly closed), with posts."""
+    """Build the mesh of a fence with posts; `style` is 0 for pickets, 1 for railings, or 2 for close-set boards."""
     corners = [[0, 0, 0.03], [length, 0, 0.03], [length, 0, height], [0, 0, height]]
     texture = [[0, 0, style], [length, 0, style], [length, height, style], [0, height, style]]
     parts, darker = [quads(corners, c.RAILING, color, c.FENCE, np.array(texture))], np.asarray(color) * 0.85
@@ -139,7 +139,7 @@ def bollard(color: ArrayLike) -> Mesh:
 
 
 def road_sign(rng: np.random.Generator, color: ArrayLike) -> Mesh:
-    """Build one or two signs on a post: discs, triangles, rectangles, diamonds; gray from behind."""
+    """Build the mesh of a post with one or two traffic signs (round, triangular, rectangular or diamond-shaped)."""
     height, kind = rng.uniform(2.3, 2.9), int(rng.integers(4))
     size = rng.uniform(0.42, 0.58)
     parts = [_pole((0, 0, 0), (0, 0, height + size), (0.055, 0.055), color)]
@@ -190,7 +190,7 @@ def _text_plate(low: ArrayLike, high: ArrayLike, rng: np.random.Generator) -> Me
 
 
 def direction_sign(rng: np.random.Generator, color: ArrayLike) -> Mesh:
-    """Build a large board on two posts."""
+    """Build the mesh of a direction sign, which is a large board on two posts."""
     width, height, low = rng.uniform(1.6, 2.6), rng.uniform(0.9, 1.4), rng.uniform(2.0, 2.4)
     seed = 8 * int(rng.integers(64)) + 5
     board = box((-0.12, -width / 2, low), (-0.06, width / 2, low + height), c.SIGN_FACE, SIGN_BACK_COLOR, c.SIGN, seed)

@@ -1,4 +1,4 @@
-"""The ids of Cityscapes' 19 classes, in which the street is labeled, and the ids of its materials."""
+"""The ids of the 19 Cityscapes classes that label the rendered street scenes, and the ids of surface materials."""
 
 ROAD, SIDEWALK, BUILDING, WALL, FENCE, POLE, LIGHT, SIGN, VEGETATION, TERRAIN, SKY = range(11)
 PERSON, RIDER, CAR, TRUCK, BUS, TRAIN, MOTORCYCLE, BICYCLE = range(11, 19)

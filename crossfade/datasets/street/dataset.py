@@ -1,4 +1,4 @@
-"""The street as a data set on disk: a manifest, and for each video an archive of PNGs and one of exact optical flow."""
+"""Writes rendered street scenes as a data set: a manifest, and per video archives of PNGs and exact optical flow."""
 
 import json
 import multiprocessing
@@ -42,10 +42,11 @@ class StreetConfig(BaseModel):
     """Configuration of a rendered data set.
 
     Attributes:
-        look: "plain" (a clean simulator), "camera" (a dash cam in another town), "night" (the same in the dark, with
-            much noise), or "varied" (each video with its own town, weather and camera).
-        one_town: whether all videos show one town, in one weather, through one camera, like footage of a single drive;
-            False: each video has its own, as far as the look varies.
+        look: the rendering style: "plain" (clean, like a simulator), "camera" (other buildings and colors, filmed by a
+            simulated dash cam), "night" (like "camera", but dark and noisy), or "varied" (a random environment, weather
+            and camera for each video).
+        one_town: whether all videos share one environment, weather and camera, like footage of a single drive. If
+            False, these are drawn anew for each video, within the ranges of the rendering style.
         size: (H, W).
         rate: frames per second.
         seed: determines everything random; data sets with different seeds have no scene in common.
@@ -65,7 +66,7 @@ class StreetConfig(BaseModel):
 
     @property
     def town_seed(self) -> tuple[int, ...] | None:
-        """The seed of the town that all videos share; None: each has its own."""
+        """The seed of the environment, weather and camera that all videos share; None if each video draws its own."""
         return (self.seed,) if self.one_town else None
 
 

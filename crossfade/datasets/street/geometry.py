@@ -1,4 +1,4 @@
-"""Meshes: triangles with texture coordinates, and the solids that everything is built from."""
+"""Textured triangle meshes, and the primitive solids (boxes, tubes, ellipsoids) from which objects are built."""
 
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
@@ -18,7 +18,7 @@ QUAD_TRIANGLES = np.array([[0, 1, 2], [0, 2, 3]])
 
 @dataclass(frozen=True)
 class Mesh:
-    """N triangles.
+    """A mesh of N triangles with their texture coordinates, colors, materials and class labels.
 
     Attributes:
         corners: (N, 3, 3) float32, meters; counter-clockwise seen from outside.
@@ -55,7 +55,7 @@ class Mesh:
         return self.reshaped(self.corners * np.asarray(factor, np.float32))
 
     def seeded(self, seed: int) -> "Mesh":
-        """Return a copy with one seed for all triangles."""
+        """Return a copy of the mesh in which all triangles have the given texture seed."""
         return replace(self, seed=np.full(len(self), seed, np.int32))
 
 
@@ -138,7 +138,7 @@ def loft(sections: ArrayLike, material: int, color: ArrayLike, label: int, caps:
 
 
 def _box_template() -> tuple[Indices, Indices]:
-    """Return the indices into the 13 values of `box` that give its 12 triangles' corners and texture coordinates."""
+    """Return the index arrays (12, 3, 3) with which `box` gathers its triangles' corners and texture coordinates."""
     base = [(0, 0), (1, 0), (1, 1), (0, 1)]
     sides = [[(*base[k], 0), (*base[(k + 1) % 4], 0), (*base[(k + 1) % 4], 1), (*base[k], 1)] for k in range(4)]
     ends = [[(*corner, 0) for corner in reversed(base)], [(*corner, 1) for corner in base]]
@@ -216,7 +216,10 @@ def disc(
     seed: int = 0,
     turn: float = 0.5,
 ) -> Mesh:
-    """Build a flat cylinder about the x or y axis; `turn` rotates it by that fraction of one of its `sides`."""
+    """Build a flat cylinder around the x or y axis, as a prism with `sides` sides.
+
+    `turn` rotates it around that axis, in units of the angle between two neighboring corners.
+    """
     angle = (np.arange(sides) + turn) * 2 * np.pi / sides
     rings = np.zeros((2, sides, 3))
     across, along = (0, 1) if axis == "y" else (1, 0)
@@ -263,12 +266,15 @@ def outline(place: Floats, heading: float, size: tuple[float, float]) -> Array:
 
 
 def nearby(outlines: Array, place: Floats) -> Array:
-    """Select the vehicle footprints (V, 6) that are within `HORIZON` of a position (3,)."""
+    """Select the vehicle footprints (V, 6) that are within `HORIZON` meters of the world position `place` (3,)."""
     return outlines[np.hypot(outlines[:, 0] - place[0], outlines[:, 1] - place[1]) < HORIZON]
 
 
 def covered(points: Floats, outlines: Array) -> Array:
-    """Compute the ambient occlusion of ground points (n, 2) by vehicles: (n,) in [0, 1], where 1 is under a vehicle."""
+    """Compute how much the vehicle footprints `outlines` (V, 6) shade the ground points (n, 2) from ambient light.
+
+    The result is (n,) in [0, 1], where 1 means that the point is under a vehicle.
+    """
     total = np.zeros(len(points), np.float32)
     x, y = points[:, 0].astype(np.float32), points[:, 1].astype(np.float32)
     for middle_x, middle_y, cos, sin, length, width in outlines:

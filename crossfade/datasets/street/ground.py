@@ -42,11 +42,14 @@ class Route:
         return place
 
     def put(self, mesh: Mesh, s: float, d: float, turn: float = 0.0, z: float = 0.0) -> Mesh:
-        """Return a mesh moved to (s, d) and rotated by `turn` radians relative to the road's direction."""
+        """Return a mesh placed `s` meters along the road and `d` meters left of its center line, at the height `z`.
+
+        The mesh is rotated by `turn` radians relative to the road's direction.
+        """
         return mesh.moved(self.place(s, d, z), rotation_z(float(self.direction(s)) + turn))
 
     def bend(self, mesh_sd: Floats) -> Doubles:
-        """Convert points (..., 3), given as (s, d, height), to world coordinates."""
+        """Convert points (..., 3) of (distance along the road, leftward offset, height) to world coordinates."""
         return self.place(mesh_sd[..., 0], mesh_sd[..., 1], mesh_sd[..., 2])
 
 
@@ -89,9 +92,10 @@ def strip(
     pieces: int = 1,
     seed: int = 0,
 ) -> Mesh:
-    """Build a strip of ground between two offsets from the center line; it faces up or, if vertical, the road.
+    """Build the mesh of a strip of ground that follows the road; it faces up or, if it is vertical, toward the road.
 
-    Texture coordinates are (s, d, 0), so markings and slabs follow the bend.
+    `along` is its range of distances along the road. `across` and `heights` are the leftward offsets and the heights of
+    its two edges. Its texture coordinates are road coordinates, so markings and slabs follow the bend.
     """
     count = max(1, int(np.ceil((along[1] - along[0]) / SEGMENT_LENGTH)))
     grid = np.empty((count + 1, pieces + 1, 3))
@@ -109,7 +113,11 @@ def strip(
 
 
 def cross_curb(route: Route, s: float, across: tuple[float, float], color: Color, ahead: bool) -> Mesh:
-    """Build the curb of a side street, across the main road's direction; it faces +s if `ahead`, else −s."""
+    """Build the curb of a side street, at right angles to the main road and `s` meters along it.
+
+    `across` is its range of offsets from the center line. It faces forward along the main road if `ahead`, else
+    backward.
+    """
     (start, end), top = across, CURB_HEIGHT
     corners = route.place(np.full(4, s), (start, end, end, start), (0, 0, top, top))
     texture = [[start, 0, 0], [end, 0, 0], [end, top, 0], [start, top, 0]]
@@ -119,7 +127,10 @@ def cross_curb(route: Route, s: float, across: tuple[float, float], color: Color
 
 
 def carriageway(route: Route, along: tuple[float, float], half: float, zebras: list[float], town: Town) -> Mesh:
-    """Build the main road with its markings; zebra crossings start at the given distances and are 3 m long."""
+    """Build the main road with its markings, over the range of distances `along` and with half-width `half`.
+
+    `zebras` are the distances along the road at which crosswalks, each 3 m long, start.
+    """
     cuts = [along[0]]
     parts = []
     for start in sorted(zebras):
@@ -168,7 +179,7 @@ def roadside(
 
 
 def side_street(route: Route, along: tuple[float, float], side: int, half: float, walk: float, town: Town) -> Mesh:
-    """Build a street leading away, with a sidewalk on both of its sides."""
+    """Build the mesh of a side street that branches off the main road, with a sidewalk on both of its sides."""
     (s0, s1), edge, far = along, side * half, side * 60
     k, outer = CURB_HEIGHT, side * (half + walk)
     parts = [strip(route, (s0 + walk, s1 - walk), (edge, far), (0, 0), c.ASPHALT, town.asphalt, c.ROAD, 6)]
@@ -181,7 +192,7 @@ def side_street(route: Route, along: tuple[float, float], side: int, half: float
 
 
 def hills(rng: np.random.Generator, color: ArrayLike) -> Mesh:
-    """Build a ring of wooded hills around everything, 1.2 km away, up to 6 degrees high, more or less blue."""
+    """Build a ring of wooded hills 1.2 km from the origin, up to 6 degrees high, with a random blue tint of haze."""
     count, distance = 72, 1200.0
     angle = np.linspace(0, 2 * np.pi, count + 1)
     waves = sum(np.sin(k * angle + rng.uniform(0, 6)) * rng.uniform(0, 1.5 / k) for k in range(2, 14))
@@ -195,7 +206,7 @@ def hills(rng: np.random.Generator, color: ArrayLike) -> Mesh:
 
 
 def horizon(route: Route, town: Town) -> Mesh:
-    """Build a wide plain under everything, up to the horizon."""
+    """Build the ground plane that lies under the whole scene and extends to the horizon."""
     size, z = 1500.0, -2.5
     corners = [[-size, -size, z], [size, -size, z], [size, size, z], [-size, size, z]]
     return quads([corners], c.GRASS, town.grass, c.TERRAIN, facing=(0, 0, 1))

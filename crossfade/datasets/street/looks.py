@@ -1,6 +1,7 @@
-"""The looks by name: "plain", a clean simulator; "camera", a dash cam in another town; "night", the same in the dark.
+"""The named rendering styles ("looks") of the synthetic street scenes.
 
-The fourth, "varied", is random in every respect.
+"plain" is clean, like a simulator. "camera" has other buildings and colors, and simulates a dash cam. "night" is like
+"camera", but dark. "varied" draws the environment, the weather and the camera at random.
 """
 
 from collections.abc import Callable
@@ -19,7 +20,7 @@ RURAL_SHARE = 0.12
 
 
 class Draw:
-    """Draws the random numbers of a look."""
+    """A random number generator with the distributions from which the parameters of a rendering style are sampled."""
 
     def __init__(self, rng: np.random.Generator) -> None:
         self.rng = rng
@@ -33,11 +34,11 @@ class Draw:
         return float(np.exp(self.rng.uniform(np.log(low), np.log(high))))
 
     def shares(self, **weights: float) -> dict[str, float]:
-        """Draw frequencies from a Dirichlet distribution with these parameters."""
+        """Sample one fraction per keyword from a Dirichlet distribution with the parameters `weights`."""
         return dict(zip(weights, self.rng.dirichlet(list(weights.values())).tolist(), strict=True))
 
     def gray(self, low: float, high: float, tint: float) -> Color:
-        """Draw a shade between two albedos, whose channels differ by about the share `tint`."""
+        """Sample a grayish RGB albedo between `low` and `high`; `tint` is the relative noise of each channel."""
         shade = self.ratio(low, high) * (1 + tint * self.rng.standard_normal(3))
         return _color(shade)
 
@@ -53,7 +54,7 @@ def _scaled(color: Color, factor: float) -> Color:
 
 
 def varied_look(rng: np.random.Generator) -> Look:
-    """Draw a look with a random town, weather, lighting and camera (domain randomization)."""
+    """Sample a rendering style with a random environment, weather, lighting and camera (domain randomization)."""
     draw = Draw(rng)
     weather = str(rng.choice(list(WEATHER), p=list(WEATHER.values())))
     town = _town(draw)
@@ -127,7 +128,7 @@ def _town(draw: Draw) -> Town:
 
 
 def _rural(town: Town, draw: Draw) -> Town:
-    """Turn a town into a country road or a highway with the same vehicles and plants."""
+    """Return a copy of the scene parameters `town` that describes a country road or a highway in place of a street."""
     assert town.variety
     return replace(
         town,
@@ -336,7 +337,10 @@ def _towards(azimuth: float, elevation: float) -> Doubles:
 
 
 def _plain_town(rng: np.random.Generator) -> Town:
-    """Draw the plain town with random ground colors, so that a network cannot recognize the ground by color alone."""
+    """Return the scene parameters of the style "plain" with random colors for the road and the sidewalk.
+
+    The colors vary so that a network cannot recognize the ground by its color alone.
+    """
     pavings = ((0.42, 0.36, 0.3), (0.5, 0.3, 0.22), (0.3, 0.3, 0.3), (0.17, 0.17, 0.175))
     red, green, blue = PLAIN_TOWN.asphalt
     worn = rng.uniform(0.7, 1.6)
@@ -423,7 +427,7 @@ def _camera_look(rng: np.random.Generator) -> Look:
 
 
 def _night_look(rng: np.random.Generator) -> Look:
-    """Draw a night look, so dark and noisy that one frame shows only large shapes and several frames show more."""
+    """Sample a night rendering style, so dark and noisy that details only show when several frames are combined."""
     sensor = replace(_camera_sensor(rng, "dusk"), noise=rng.uniform(*NIGHT_NOISE), target=0.12, dirt=0.0)
     return Look(CAMERA_TOWN, _camera_light(rng, "dusk"), sensor, "night")
 
@@ -437,7 +441,7 @@ LOOKS: dict[str, Callable[[np.random.Generator], Look]] = {
 
 
 def make_look(name: str, rng: np.random.Generator) -> Look:
-    """Draw an instance of a look: its town, light and sensor; UserError if there is no such look."""
+    """Sample the environment, lighting and camera of the rendering style `name`; raise a UserError if it is unknown."""
     if name not in LOOKS:
         raise unknown_name("look", name, LOOKS)
     return LOOKS[name](rng)

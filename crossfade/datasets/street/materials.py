@@ -82,7 +82,7 @@ def zebra(p: Surface) -> None:
 
 
 def paving(p: Surface) -> None:
-    """Texture a sidewalk with slabs, or with asphalt if the town has none."""
+    """Texture a sidewalk with paving slabs, or with asphalt if `p.slabs` is None."""
     if p.slabs is None:
         asphalt(p)
         return
@@ -121,7 +121,7 @@ def roof(p: Surface) -> None:
 
 
 def _decorate_facade(p: Surface, shop: Mask, glass: Mask, fascia: Mask) -> None:
-    """Add details to a facade: goods, posts and lettering on shop fronts, and pipes and ledges on walls."""
+    """Paint details on a facade: merchandise, posts and lettering on shop fronts, and pipes and ledges on walls."""
     look = character(p.seed + 517)
     below = np.flatnonzero(shop & ~fascia)
     for size, share in ((np.float32(0.8), 0.75), (np.float32(0.3), 0.45)):
@@ -203,7 +203,10 @@ def paint(p: Surface) -> None:
 
 
 def cabin(p: Surface) -> None:
-    """Texture a car's side windows and pillars; v runs from the belt line (0) to the roof (1)."""
+    """Texture a car's side windows and pillars.
+
+    The texture coordinate `p.v` is 0 at the lower edge of the windows and 1 at the roof.
+    """
     pillar = (p.v < 0.06) | (p.v > 0.93) | (np.abs(p.u + 0.25) < 0.06)
     p.color[~pillar] = 0.03
     p.gloss += np.where(pillar, 0.3, 0.6).astype(np.float32)
@@ -241,7 +244,10 @@ def coach(p: Surface) -> None:
 
 
 def body(p: Surface) -> None:
-    """Texture a car body with dark sills and door seams; u runs along the car, and w is the height above the road."""
+    """Texture a car body with dark sills and door seams.
+
+    The texture coordinate `p.u` runs along the car, and `p.w` is the height above the road.
+    """
     p.tint(p.blotches(0.06) * p.grain(0.02))
     flank = p.upright & (np.abs(p.v) > 0.5)
     p.tint(np.where(p.w < 0.26, np.float32(0.3), np.float32(1)))
@@ -251,7 +257,11 @@ def body(p: Surface) -> None:
 
 
 def windows(p: Surface) -> None:
-    """Texture a cabin's windows; u and v run along and up a side in [0, 1]; w is 0 (flank), 1 (end) or 2 (pillar)."""
+    """Texture the windows of a car's cabin.
+
+    The texture coordinates `p.u` and `p.v`, in [0, 1], run along and up each face. `p.w` is 0 on the car's sides, 1 on
+    the windshield and the rear window, and 2 on the corner pillars.
+    """
     inside = (p.v > 0.1) & (p.v < 0.95) & (p.u > 0.05) & (p.u < 0.95) & (p.w < 1.5)
     style = character(p.seed)
     first, second = 0.42 + 0.14 * style[:, 0], 0.8 * (style[:, 1] < 0.6)

@@ -19,7 +19,7 @@ SKINS = ((0.62, 0.44, 0.34), (0.48, 0.32, 0.24), (0.27, 0.17, 0.12), (0.7, 0.52,
 
 @dataclass(frozen=True)
 class Limbs:
-    """A jointed figure: part 0 is the trunk, then for each side thigh, shin, upper arm, forearm.
+    """A jointed human figure whose parts are the trunk and then, for each side, thigh, shin, upper arm and forearm.
 
     The parts lie in `mesh` one after another, each with its joint at the origin and hanging down, and `parts` are their
     numbers of triangles. `scale` is the height relative to 1.75 m.
@@ -65,7 +65,7 @@ def _trunk(label: int, skirt: bool, helmet: bool, bag: bool) -> Mesh:
 
 @cache
 def _body(label: int, skirt: bool, helmet: bool, bag: bool) -> tuple[Mesh, tuple[int, ...]]:
-    """Build a body with slot numbers in place of colors, and return it with the triangle count of each part."""
+    """Build a human body's mesh with placeholder colors, and return it with the triangle count of each body part."""
     trousers, shirt = _slot(TROUSERS_SLOT), _slot(SHIRT_SLOT)
     thigh = tube((0, 0, 0.03), (0, 0, -THIGH), (0.1, 0.072), c.CLOTH, trousers, label, sides=6)
     shin = tube((0, 0, 0.02), (0, 0, -SHIN + 0.06), (0.072, 0.055), c.CLOTH, trousers, label, sides=6)
@@ -139,7 +139,7 @@ def walking(limbs: Limbs, phase: float, stride: float = 1.0) -> tuple[Array, Arr
 
 
 def _solve_leg_angles(hip: Array, foot: Array) -> tuple[float, float]:
-    """Solve the leg's inverse kinematics: return the thigh and shin angles that put the ankle at `foot`, knee first."""
+    """Solve a leg's inverse kinematics: return the thigh and shin angles that put the ankle at `foot`, knee forward."""
     x, z = float(foot[0] - hip[0]), float(foot[2] - hip[2])
     distance = min(float(np.hypot(x, z)), THIGH + SHIN - 1e-3)
     straight = np.arctan2(-x, -z)
@@ -148,7 +148,7 @@ def _solve_leg_angles(hip: Array, foot: Array) -> tuple[float, float]:
 
 
 def pedaling(limbs: Limbs, phase: float) -> tuple[Array, Array]:
-    """Return the pose on a bicycle (`vehicles.bicycle`) at a phase of the crank."""
+    """Return the rotations and offsets of a cyclist's body parts when the pedal crank is at the angle `phase`."""
     hip = np.array((-0.2, 0, 1.02), np.float32)
     angles = []
     for turn in (phase, phase + np.pi):
@@ -158,7 +158,7 @@ def pedaling(limbs: Limbs, phase: float) -> tuple[Array, Array]:
 
 
 def seated(limbs: Limbs) -> tuple[Array, Array]:
-    """Return the pose on a motorcycle."""
+    """Return the rotations and offsets of the body parts of a person who sits on a motorcycle."""
     hip = np.array((-0.3, 0, 0.92), np.float32)
     angles = [((-1.1, 0.35), (-0.9, -1.2)) for _ in (-1, 1)]
     return _pose(limbs, angles, hip, 0.3)

@@ -1,4 +1,4 @@
-"""The plan of a town: its road, and the placement of objects beside it."""
+"""The layout of a street scene: its road, and the placement of objects beside it."""
 
 from collections.abc import Callable
 from dataclasses import dataclass, field, replace
@@ -28,17 +28,20 @@ from crossfade.datasets.street.vehicles import liveried_bus, round_car
 
 @dataclass
 class Plan:
-    """A town under construction. Positions are in road coordinates (s, d); see the module `ground`.
+    """The layout of a street scene, to which static objects are added one by one.
+
+    Positions are road coordinates in meters: s is the distance along the road, and d the offset to the left of its
+    center line.
 
     Attributes:
         reach: no tall vehicle is parked beside the camera's lane before this s.
         lane: width of one direction of the road, meters; `half`: half the width of the carriageway, parking included;
             `walk`: width of the sidewalk, `verge` included; `verge`: width of the grass beside the curb.
         parking: whether vehicles are parked along the curb.
-        junctions: (first s, last s, sides it opens to).
-        zebras: where crossings start.
+        junctions: for each junction, its first and last s and the sides of the road on which a street branches off.
+        zebras: the values of s at which crosswalks start.
         objects: everything that does not move, in world coordinates.
-        outlines: of the parked vehicles, see `geometry.outline`.
+        outlines: the ground footprints of the parked vehicles, see `geometry.outline`.
     """
 
     rng: np.random.Generator
@@ -58,12 +61,12 @@ class Plan:
     outlines: list[Array] = field(default_factory=list)
 
     def choose(self, options: dict[str, float]) -> str:
-        """Draw a key with a probability proportional to its value."""
+        """Sample a key of `options` with a probability proportional to its value."""
         weights = np.array(list(options.values()))
         return list(options)[self.rng.choice(len(options), p=weights / weights.sum())]
 
     def color(self, palette: tuple[Color, ...], spread: float = 1.0) -> np.ndarray:
-        """Draw one of the colors (3,) and vary it; `spread` is a factor on the town's `Variety.spread`."""
+        """Pick a random color (3,) from `palette` and jitter it; `spread` scales the scene's `Variety.spread`."""
         base = np.array(palette[self.rng.integers(len(palette))])
         if self.town.variety:
             sigma = spread * self.town.variety.spread
@@ -71,28 +74,31 @@ class Plan:
         return np.clip(base * self.rng.uniform(0.85, 1.15) + self.rng.normal(0, 0.01, 3), 0.01, 0.95)
 
     def drawn(self, name: Literal["thin", "lamp_height", "sign_size", "hedge_height"]) -> float:
-        """Draw a factor from the range `name` of the town's variety; 1, without a draw, if the town has none."""
+        """Sample a scale factor from the range `name` of the scene's `Variety`, or return 1 if it has none."""
         variety = self.town.variety
         return float(self.rng.uniform(*getattr(variety, name))) if variety else 1.0
 
     def build(self, make: Maker, color: ArrayLike) -> Mesh:
-        """Build a mesh in a color (3,); a town with `variety` reuses one of a few cached meshes instead."""
+        """Build a mesh of the given color with `make`; a scene with a `Variety` recolors a cached variant instead."""
         if not self.town.variety:
             return make(self.rng, color)
         return painted(model(make, int(self.rng.integers(MESH_VARIANTS))), color)
 
     def add(self, mesh: Mesh, s: float, d: float, turn: float = 0.0, z: float = 0.0) -> None:
-        """Put a mesh at (s, d)."""
+        """Add a mesh to the scene, `s` meters along the road and `d` meters left of its center, rotated by `turn`."""
         self.objects.append(self.route.put(mesh, s, d, turn, z))
 
     def add_vehicle(self, mesh: Mesh, s: float, d: float, turn: float, z: float = 0.0) -> None:
-        """Put a vehicle at (s, d), and record its footprint for the shade beneath it."""
+        """Add a vehicle to the scene as `add` does, and record its ground footprint for the shade beneath it."""
         self.add(mesh, s, d, turn, z)
         heading = float(self.route.direction(s)) + turn
         self.outlines.append(outline(self.route.place(s, d), heading, extent(mesh)))
 
     def front(self, mesh: Mesh, s: float, length: float, d: float, side: int, z: float = 0.0) -> None:
-        """Put a mesh (see `buildings`) beside the road and facing it, at the distance `d` > 0 from its middle."""
+        """Add a building or wall that faces the road, from `s` to `s + length` along it and `d` meters from its center.
+
+        `side` is +1 for the left side of the road and −1 for the right side.
+        """
         ends = self.route.place([s, s + length], side * d, z)[::side]
         chord = ends[1] - ends[0]
         middle, turn = ends.mean(0), rotation_z(float(np.arctan2(chord[1], chord[0])))
@@ -107,7 +113,7 @@ class Plan:
             self.front(make(float(np.hypot(*(ends[1] - ends[0])[:2]))), at, part, d, side, ground.CURB_HEIGHT)
 
     def curbside(self, mesh: Mesh, s: float, side: int, inset: float = 0.5) -> None:
-        """Put street furniture near the curb, facing the traffic on its side of the road."""
+        """Add street furniture near the curb, `s` meters along the road, facing the traffic on its `side`."""
         along = side == self.town.traffic_side
         if (side > 0) != along:  # mirror it
             corners = mesh.corners[:, ::-1] * np.array((1, -1, 1), np.float32)
@@ -115,7 +121,7 @@ class Plan:
         self.add(mesh, s, side * (self.half + inset), 0.0 if along else np.pi, ground.CURB_HEIGHT)
 
     def free(self, s: float, side: int, margin: float) -> bool:
-        """Return whether position `s` on one `side` is `margin` meters clear of junctions and crosswalks."""
+        """Return whether the point `s` meters along one `side` is `margin` meters clear of junctions and crosswalks."""
         junction = any(a - margin < s < b + margin and side in sides for a, b, sides in self.junctions)
         return not junction and not any(a - margin < s < a + 3 + margin for a in self.zebras)
 
@@ -125,7 +131,7 @@ LENGTHS = {"car": 4.8, "van": 5.4, "truck": 8.4, "bus": 12.0}
 
 
 def tree(plan: Plan) -> Mesh:
-    """Build a tree of a kind that is drawn from the town's kinds."""
+    """Build the mesh of a tree, whose kind and leaf color are sampled from the scene parameters `plan.town`."""
     rng, town = plan.rng, plan.town
     kind, leaf = plan.choose(town.trees), plan.color(town.leaves)
     if town.variety:

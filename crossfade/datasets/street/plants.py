@@ -13,7 +13,10 @@ TWIGS = 0.1
 def _cards(
     rng: np.random.Generator, centers: Floats, size: Floats, color: ArrayLike, heart: Floats, density: float
 ) -> Mesh:
-    """Build randomly oriented leaf cards; texture z encodes the height in the crown (0 … 1) and `density`."""
+    """Build randomly oriented leaf cards (flat quadrilaterals of foliage) at `centers`, facing away from `heart`.
+
+    The third texture coordinate encodes both the relative height in the crown and the leaf `density`.
+    """
     count = len(centers)
     a = rng.normal(size=(count, 3))
     a /= np.linalg.norm(a, axis=1, keepdims=True)
@@ -54,9 +57,9 @@ def _branches(
 def broad_tree(
     rng: np.random.Generator, leaf: ArrayLike, trunk: ArrayLike, bare: bool = False, twigs: bool = False
 ) -> Mesh:
-    """Build a street tree of 5 to 9 m with an irregular crown or, if `bare`, with branches and a haze of twigs.
+    """Build a street tree of 5 to 9 m with an irregular crown, which has sparse twigs in place of leaves if `bare`.
 
-    With `twigs`, the haze of a `bare` tree consists of many fine lines instead of a few clumps.
+    With `twigs`, the crown of a `bare` tree consists of many fine lines instead of a few clumps.
     """
     height, fork, width = rng.uniform(5, 9), rng.uniform(1.8, 2.8), rng.uniform(0.14, 0.26)
     spread = rng.uniform(1.4, 2.5)
@@ -88,7 +91,7 @@ def column_tree(rng: np.random.Generator, leaf: ArrayLike, trunk: ArrayLike) -> 
 
 
 def conifer(rng: np.random.Generator, leaf: ArrayLike, trunk: ArrayLike) -> Mesh:
-    """Build a conifer: skirts of branches, narrower towards the top."""
+    """Build the mesh of a conifer from stacked cones of foliage that get narrower toward the top."""
     height, radius = rng.uniform(5, 10), rng.uniform(1.1, 1.8)
     parts = [tube((0, 0, 0), (0, 0, height * 0.9), (0.14, 0.03), c.BARK, trunk, c.VEGETATION, sides=5)]
     for level in np.linspace(0.1, 0.85, 6):

@@ -25,9 +25,11 @@ class Triangles:
 
     Attributes:
         face: (T,) index of each in the mesh.
-        edges: (3, 3, T): bᵢ/t = edges[i] · (x, y, 1).
-        depth: (3, T): depth · (x, y, 1) orders them, the largest in front; in a perspective view it is 1/depth.
-        rows: (2, T) the first and last y they may touch, not rounded.
+        edges: (3, 3, T); edges[i] · (x, y, 1) is the barycentric coordinate of corner i at the pixel (x, y), divided by
+            the depth in a perspective view.
+        depth: (3, T); depth · (x, y, 1) is the z-buffer key, which is larger for nearer triangles. In a perspective
+            view it is the inverse of the depth.
+        rows: (2, T) the first and last image row that each triangle may touch, not rounded.
     """
 
     face: Indices

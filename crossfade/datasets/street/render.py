@@ -30,8 +30,8 @@ class RenderedFrame:
 
     Attributes:
         image: (H, W, 3) uint8 RGB.
-        labels: (H, W) uint8, Cityscapes ids 0 … 18. In the look "varied", gaps in crowns and fences have the label of
-            the crown or fence; depth and optical flow are those of the surface behind.
+        labels: (H, W) uint8, Cityscapes ids 0 … 18. In the rendering style "varied", gaps in tree crowns and fences
+            have the label of the crown or fence; depth and optical flow are those of the surface behind.
         depth: (H, W) float32 meters along the camera's axis, infinite for the sky.
         optical_flow: for each pair (i, j) of this frame and an earlier one, flow (2, H, W) float32, in pixels, and
             validity (H, W) bool.
@@ -46,7 +46,7 @@ class RenderedFrame:
 
 
 def _pixels_around(values: Array) -> tuple[Array, ...]:
-    """Return four arrays (H + 1, W + 1, ...) with the values of the four pixels around each pixel corner."""
+    """Return four arrays (H + 1, W + 1, ...) with the `values` (H, W, ...) of the four pixels around each corner."""
     padded = np.asarray(cv2.copyMakeBorder(values, 1, 1, 1, 1, cv2.BORDER_REPLICATE), np.float32)
     return padded[:-1, :-1], padded[1:, :-1], padded[:-1, 1:], padded[1:, 1:]
 
@@ -93,16 +93,16 @@ def render_video(
     spans: Sequence[int] = (1,),
     town_seed: Sequence[int] | None = None,
 ) -> Iterator[RenderedFrame]:
-    """Render one video.
+    """Render one synthetic street video, and yield its frames with their ground truth.
 
     Args:
         seed: determines everything random.
-        look_name: "plain", "camera", "night" or "varied".
+        look_name: the rendering style: "plain", "camera", "night" or "varied".
         frames: number of frames.
         size: (H, W).
         rate: frames per second.
         spans: distances in frames: the optical flow (i, i − span) and (i − span, i) comes with frame i.
-        town_seed: determines the town, the weather and the camera; None: `seed` does.
+        town_seed: the seed of the environment, the weather and the camera; if None, `seed` is used.
     """
     seeds = tuple(seed) if isinstance(seed, Sequence) else (int(seed),)
     appearance = make_look(look_name, np.random.default_rng([*(town_seed or seeds), 0]))

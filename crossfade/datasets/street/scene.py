@@ -1,4 +1,4 @@
-"""A scene: a town with its traffic, as triangles at any time."""
+"""A street scene with its moving traffic, whose triangles can be computed for any point in time."""
 
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -26,7 +26,7 @@ Pose = Callable[[float], tuple[Array, Array]]
 
 @dataclass(frozen=True)
 class Path:
-    """Motion at constant velocity in road coordinates (s, d): `speed` along the road and `drift` across it, in m/s."""
+    """Motion at constant velocity relative to the road: `speed` along it and `drift` across it, in m/s."""
 
     s: float
     d: float
@@ -43,7 +43,7 @@ class Path:
 
 @dataclass(frozen=True)
 class Actor:
-    """Something that moves along a path.
+    """A moving object of the scene, such as a vehicle or a person, that follows a path.
 
     Attributes:
         mesh: its rigid parts, one after another; `parts`: number of triangles of each.
@@ -72,15 +72,15 @@ def still(_: float) -> tuple[Array, Array]:
 
 @dataclass(frozen=True)
 class Scene:
-    """A town with its traffic.
+    """A street scene: the triangles of its static objects and of its moving objects (actors).
 
     Attributes:
         mesh: all triangles: first those that do not move, then the actors one after another.
-        starts: (O + 1,) first triangle of each object.
+        starts: the index of each object's first triangle, followed by the end of the last object.
         static: number of triangles that do not move.
-        parts: (P + 1,) first triangle of each part of the actors.
-        speed: of the camera's car, m/s.
-        lane_offset: d of the camera's car.
+        parts: the same indices for the rigid parts of the actors.
+        speed: the speed of the camera's car, m/s.
+        lane_offset: the offset of the camera's car to the left of the road's center line, meters.
     """
 
     look: Look
@@ -129,7 +129,7 @@ class Scene:
 
 
 def make_scene(seed: tuple[int, ...], look: Look, duration: float) -> Scene:
-    """Generate a town with traffic that is long enough for a drive of `duration` seconds; the seed determines it."""
+    """Generate a street scene with traffic from `seed`, with enough road for a drive of `duration` seconds."""
     rng = np.random.default_rng([*seed, 1])
     speed = rng.uniform(5, 9)
     end = speed * duration + AHEAD
@@ -155,7 +155,10 @@ def _camera_place(plan: Plan) -> float:
 
 
 def _headway(plan: Plan, speed: float, duration: float, least: float) -> tuple[float, float]:
-    """Draw the distance (m) and speed (m/s) of a vehicle ahead, such that it never comes nearer than `least`."""
+    """Sample the initial distance (m) and the speed (m/s) of a vehicle ahead of the camera.
+
+    The vehicle stays at least `least` meters away while the camera drives at `speed` for `duration` seconds.
+    """
     other = speed * plan.rng.uniform(0.6, 1.1)
     gap = least + plan.rng.uniform(0, 22) + max(0.0, (speed - other) * duration)
     return gap, other

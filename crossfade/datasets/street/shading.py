@@ -80,7 +80,7 @@ def shadow_map(scene: Scene, duration: float) -> ShadowMap:
 
 
 def instance_number(scene: Scene, face: Indices, salt: int = 0) -> Array:
-    """Return a pseudo-random number in [0, 1) for each triangle (n,), equal for all triangles of one object."""
+    """Return a pseudo-random number in [0, 1) for each triangle index in `face`, the same within one object."""
     which = scene.instance[face]
     return hashed(which, which, (scene.seed & 0xFFFF) + salt)
 
@@ -164,7 +164,10 @@ def _apply_textures(
 
 
 def _wet_ground(wet: float, ground: Mask, place: Floats, color: Array, gloss: Array) -> None:
-    """Wet the `ground` (n,) among the points `place` (3, n): darker, and mirroring the sky, most of all in puddles."""
+    """Make the points that the mask `ground` (n,) selects look wet, by lowering `color` and raising `gloss` in place.
+
+    `wet` in [0, 1] is the strength. The effect is strongest in puddles, which depend on the positions `place` (3, n).
+    """
     flat = np.flatnonzero(ground)
     x, y = place[:2, flat].astype(np.float32)
     water = noise(BLOTCH, x * 0.5, y * 0.5) + noise(BLOTCH, x * 0.11, y * 0.11 + 3)
@@ -177,7 +180,10 @@ def _wet_ground(wet: float, ground: Mask, place: Floats, color: Array, gloss: Ar
 def _ambient(
     scene: Scene, camera: Camera, place: Floats, upwards: Array, distance: Array, outlines: Array | None
 ) -> Array:
-    """Compute the ambient light (3, n) at points (3, n): most on upward faces, little on the ground under vehicles."""
+    """Compute the ambient light (3, n) at the world points `place` (3, n).
+
+    It is strongest on surfaces that face up, and reduced on the ground under the vehicle footprints `outlines`.
+    """
     light, variety = scene.look.light, scene.look.town.variety
     from_above = np.maximum((1 - light.overhead) + light.overhead * upwards, 0.05)
     ambient = _column(light.ambient) * from_above

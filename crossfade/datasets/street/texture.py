@@ -33,7 +33,10 @@ def _upsample(values: Array, factor: int) -> Array:
 
 @cache
 def tiles() -> Array:
-    """Generate the three standardized noise tiles, as (3, …), each flattened with all its mipmap levels."""
+    """Generate the grain, blotch and clump noise tiles, with zero mean and unit variance.
+
+    Each row of the result holds one tile, flattened and followed by its mipmap levels.
+    """
     rng = np.random.default_rng(20240229)
     kinds = []
     for octaves in OCTAVES.values():
@@ -90,7 +93,7 @@ def hashed(a: NDArray[np.integer], b: NDArray[np.integer], c: NDArray[np.integer
 
 @dataclass
 class Surface:
-    """Points on surfaces of one material.
+    """A batch of n visible surface points of one material, which a texture function modifies in place.
 
     Attributes:
         u, v, w: (n,) texture coordinates, meters.
@@ -100,10 +103,11 @@ class Surface:
         seed: (n,) seed of the instance, see `Mesh`.
         footprint: (n,) size of a pixel on the surface, meters.
         upright: (n,) whether the surface is steep.
-        contrast: contrast of textures, 1 as in nature.
+        contrast: factor on the contrast of textures; 1 is realistic, and 0 removes the texture noise.
         half: half the width of the carriageway, meters; `lane`: width of one direction of the road.
         slabs: length and width of the slabs of sidewalks, meters; None: sidewalks are of asphalt.
-        rich: whether to add details that only the look "varied" has: goods behind panes, arrows on the road.
+        rich: whether to add details that only the rendering style "varied" has, such as merchandise in shop windows and
+            arrows on the road.
     """
 
     u: Floats
@@ -138,7 +142,7 @@ class Surface:
         self.color *= np.maximum(factor, 0.05)[:, None]
 
     def paint(self, where: Mask, color: tuple[float, float, float]) -> None:
-        """Paint over the points where `where` (n,) is True."""
+        """Set the color of the points that the mask `where` (n,) selects to `color`."""
         self.color[where] = color
 
     def line(self, position: Floats, width: float) -> Floats:

@@ -1,4 +1,4 @@
-"""Town planning: the road with its junctions, then everything beside it that does not move."""
+"""Lays out a street scene: first the road with its junctions, then all static objects beside it."""
 
 import numpy as np
 
@@ -128,7 +128,7 @@ def park(plan: Plan, side: int) -> None:
 
 
 def line_side(plan: Plan, side: int) -> None:
-    """Place blocks and side streets along one side."""
+    """Fill one side of the road with blocks (houses, gardens, parks, parking lots or fields) and side streets."""
     openings = [(a, b) for a, b, sides in plan.junctions if side in sides]
     at = plan.start
     for a, b in [*openings, (plan.end, plan.end)]:
@@ -194,7 +194,7 @@ def _boundary(plan: Plan, s0: float, s1: float, side: int, d: float, kinds: dict
 
 
 def _garden(plan: Plan, s0: float, s1: float, side: int, edge: float) -> None:
-    """Place front gardens behind a wall or fence, houses set back."""
+    """Fill a block with front gardens behind a wall, fence or hedge, and with houses set back from the road."""
     rng = plan.rng
     _boundary(plan, s0 + 0.3, s1 - 0.3, side, edge + 0.25, {"wall": 0.52, "fence": 0.36, "hedge": 0.12})
     _row_of_houses(plan, s0 + 1, s1 - 1, side, edge + rng.uniform(4, 7), detail=False)
@@ -283,9 +283,10 @@ COUNTRY_ROAD_EXTENSION = 85.0
 
 
 def make_plan(rng: np.random.Generator, route: Route, town: Town, start: float, end: float, reach: float) -> Plan:
-    """Plan a town along a route: widths, junctions and crossings, then everything that does not move.
+    """Lay out a street scene along a route: its widths, junctions and crosswalks, and then all static objects.
 
-    Arguments and units as in `Plan`.
+    `start` and `end` are distances along the road in meters. No tall vehicle is parked beside the camera's lane before
+    the distance `reach`.
     """
     lane = rng.uniform(*town.lane)
     parking = bool(rng.random() < town.parking_lanes)

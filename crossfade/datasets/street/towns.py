@@ -1,4 +1,4 @@
-"""Provides rendered towns as a labeled source domain for any label space that has street classes."""
+"""Provides rendered street scenes as a labeled source domain for any label space that has street classes."""
 
 from dataclasses import replace
 from pathlib import Path
@@ -24,7 +24,7 @@ def street_classes(space: LabelSpace) -> list[tuple[int, ...]]:
 
 
 def rendered_towns(count: int, space: LabelSpace, folder: Path, workers: int = 1) -> Domain:
-    """Render one frame of each of `count` random towns into `folder`, unless cached, and return them as a domain."""
+    """Render one frame each of `count` random street scenes into `folder`, unless cached; return them as a domain."""
     splits = {"train": SplitConfig(videos=count, frames=1)}
     manifest = prepare(StreetConfig(look="varied", size=SIZE, rate=0.7, splits=splits, spans=()), folder, workers)
     return Domain(manifest, None, with_street_table(space), SIZE, ("train",))
@@ -39,7 +39,7 @@ def street_synonyms(space: LabelSpace) -> dict[str, str]:
 
 
 def with_street_table(space: LabelSpace) -> LabelSpace:
-    """Return the label space with an added label mapping for rendered labels."""
+    """Return the label space with an added mapping from the street renderer's class ids to its own classes."""
     return replace(space, tables=space.tables | {LABELS: dict(enumerate(_map_classes(space)))})
 
 

@@ -1,6 +1,6 @@
-"""Vehicles, standing at the origin and looking along +x: cars, vans, trucks, buses, motorcycles, bicycles.
+"""Meshes of cars, vans, trucks, buses, motorcycles and bicycles, each standing at the origin and facing +x.
 
-Their colors are those of the look, see `looks`.
+Their colors come from the rendering style; see the module `looks`.
 """
 
 from dataclasses import dataclass
@@ -70,7 +70,11 @@ def _body_section(x: float, low: float, belt: float, top: float, half: float) ->
 def _cabin(
     x: tuple[float, float, float, float], z: tuple[float, float], half: float, color: ArrayLike, label: int
 ) -> list[Mesh]:
-    """Build a cabin with windows; `x` is (rear foot, rear roof edge, front roof edge, front foot), `z` (foot, roof)."""
+    """Build a car's cabin with its windows and roof; `half` is half its width.
+
+    `x` holds the positions of its rear lower edge, rear roof edge, front roof edge and front lower edge along the car.
+    `z` holds the heights of its lower edge and its roof.
+    """
     (rear, rear_top, front_top, front), (z0, z1), top = x, z, half * 0.8
     low_left, low_right = [rear, half, z0], [rear, -half, z0]
     roof = [[rear_top, -top, z1], [front_top, -top, z1], [front_top, top, z1], [rear_top, top, z1]]
@@ -268,7 +272,7 @@ SHAPES = {
 
 
 def round_car(rng: np.random.Generator, color: ArrayLike) -> Mesh:
-    """Build a car of a random shape, its length, width and height varied a little."""
+    """Build the mesh of a car with a rounded body of a random shape, whose dimensions are varied slightly."""
     frequency = [shape.frequency for shape in SHAPES.values()]
     name = str(rng.choice(list(SHAPES), p=frequency))
     body = _body(name, int(rng.integers(BODY_VARIANTS)))
@@ -333,7 +337,11 @@ def _round_ring(x: tuple[float, float], half: float, z: float, cut: float) -> Do
 
 
 def _round_cabin(x: tuple[float, float, float, float], z: tuple[float, float], half: float, seed: int) -> list[Mesh]:
-    """Build a rounded cabin with windows, pillars and roof; `x` and `z` are as in `_cabin`."""
+    """Build a car's rounded cabin with windows, pillars and roof; `half` is half its width.
+
+    `x` holds the positions of its rear lower edge, rear roof edge, front roof edge and front lower edge along the car.
+    `z` holds the heights of its lower edge and its roof.
+    """
     rear, rear_top, front_top, front = x
     foot, roof = z
     band = [
@@ -390,7 +398,7 @@ def _rectangle(a0: float, a1: float, b0: float, b1: float) -> tuple[tuple[float,
 
 
 def _windows(rng: np.random.Generator, n: float, half: float, z: tuple[float, float]) -> list[Mesh]:
-    """Build a row of panes along both flanks, with a door of glass on one of them."""
+    """Build a row of windows along both sides of a bus of half-length `n`, with a glass door on one side."""
     panes = int(rng.integers(5, 9))
     edges = np.linspace(-n + 0.25, n - 0.25, panes + 1)
     corners, facing = [], []
@@ -422,7 +430,7 @@ def _front_and_rear(rng: np.random.Generator, n: float, roof: float, belt: float
 
 
 def _writing(rng: np.random.Generator, corners: list[list[float]], facing: ArrayLike) -> Mesh:
-    """Build a rectangle with lines of writing."""
+    """Build a rectangular sign on a bus, textured with lines of imitation text."""
     points = np.array(corners)
     along = points[:, :2].sum(1)
     texture = np.stack([np.full(4, -1.0), along, points[:, 2]], 1)

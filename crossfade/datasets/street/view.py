@@ -109,18 +109,22 @@ class View:
 
     @cached_property
     def hit(self) -> Indices:
-        """The pixels that see a triangle."""
+        """The flat indices of the pixels that show a triangle rather than the sky."""
         return np.flatnonzero(self.face >= 0)
 
     @cached_property
     def sky(self) -> tuple[Indices, Doubles]:
-        """The pixels that see the sky, and the directions (n, 3) in which they see it."""
+        """The flat indices of the pixels that show the sky, and the world directions (n, 3) of their rays."""
         pixels = np.flatnonzero(self.face < 0)
         return pixels, self.rays(pixels).T.astype(np.float64)
 
     @cached_property
     def _points(self) -> tuple[Floats, Indices, Doubles]:
-        """The points (3, n) that the pixels `hit` see; which of them move (m,), and their barycentric coordinates."""
+        """The world positions (3, n) of the surface points that the non-sky pixels show, and data on the moving ones.
+
+        The second and third results are the indices (m,) of the points on moving objects, and their barycentric
+        coordinates.
+        """
         face, weights = self.face[self.hit], self.weights(self.hit)
         moving = np.flatnonzero(face >= self.static)
         return blend(at_corners(self.corners, face), weights), moving, weights[moving]
@@ -140,7 +144,7 @@ class View:
         return labels.reshape(self.size)
 
     def _close_gaps(self, scene: Scene, labels: NDArray[np.uint8]) -> None:
-        """Give gaps in crowns and fences the label of the crown or fence, as annotators of photographs do."""
+        """Fill the holes of tree crowns and fences in `labels` with the object's class, as human annotators do."""
         cutout = self.triangles.subset(scene.cutout[self.triangles.face])
         with np.errstate(divide="ignore"):
             seen, _ = rasterize(cutout, self.size, background=1 / self.depth)
@@ -164,7 +168,7 @@ def _in_sight(scene: Scene, points: Array, camera: Camera) -> Indices:
 
 
 def project(scene: Scene, camera: Camera, corners: Array) -> Triangles:
-    """Project the scene's triangles, at the positions `corners`, into the camera, without those out of sight."""
+    """Project the scene's triangles, at the positions `corners`, into the camera; cull those that are out of view."""
     points = np.ascontiguousarray(corners.T)
     index = _in_sight(scene, points, camera)
     moved = points.take(index, axis=2).reshape(3, -1) - camera.place[:, None]
