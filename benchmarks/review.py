@@ -126,7 +126,7 @@ def plain(pair: Pair, people: Sequence[Person], trials: int, rng: np.random.Gene
 
 
 def print_tables(found: dict[str, list[Paths]], truth: np.ndarray) -> None:
-    """Print the results after fixed numbers of answers, and for a person who stops at the first sure result."""
+    """Print the results after fixed numbers of answers, and for a person who stops at the first significant result."""
     fixed, stopping, true = [], [], truth[:, None]
     for name, paths in found.items():
         gains, margins = (np.stack([getattr(each, key) for each in paths]) for key in ("gains", "margins"))
@@ -141,8 +141,13 @@ def print_tables(found: dict[str, list[Paths]], truth: np.ndarray) -> None:
         shares = held, holds[..., MIN_ANSWERS - 1 :].all(-1), was_sure & ~was_right
         stopping.append([name, *map(_percent, shares), f"{np.median(last[abs(truth) >= 5]) + 1:.0f}"])
     signs = ["right sign, gain ≥ 5", "gain ≥ 2"]
-    print_table(["estimator", "answers", *signs, "RMS error", "90 % interval", "holds the truth"], fixed)
-    header = ["holds when they stop", "holds at all times", "sure and wrong", "answers until sure, gain ≥ 5"]
+    print_table(["estimator", "answers", *signs, "RMS error", "90 % interval", "coverage"], fixed)
+    header = [
+        "coverage at stopping",
+        "time-uniform coverage",
+        "significant, wrong sign",
+        "answers until significant, gain ≥ 5",
+    ]
     print_table(["estimator", *header], stopping)
 
 
