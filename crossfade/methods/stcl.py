@@ -122,7 +122,7 @@ class STCLConfig(PseudoLabelMethodConfig, MICPartsConfig):
         read = self.has_source_fused and self.mixing.templates == "batch" and self.feature_distance is None
         if self.source_weight == 0 and not read:
             raise ValueError(
-                "with source_weight: 0, the source is used only in the mixed source domain S~: set source_fused above "
+                "with source_weight: 0, the source is used only in the mixed source domain: set source_fused above "
                 "0, leave S->S or T->S in mixing.directions, set mixing.templates: batch, and leave out "
                 "feature_distance"
             )
@@ -132,7 +132,7 @@ class STCLConfig(PseudoLabelMethodConfig, MICPartsConfig):
     def _check_feature_blend(self) -> Self:
         if self.alternate and self.feature_blend.begun(1, 1):
             raise ValueError(
-                "feature blending needs both mixed domains, S~ and T~, in the same step, and `alternate` trains on "
+                "feature blending needs both mixed domains in the same step, and `alternate` trains on "
                 "one at a time: set feature_blend.level: 'off'"
             )
         return self

@@ -71,15 +71,15 @@ def test_labels_are_the_networks_own(target, network, tmp_path):
     assert (labeled[1].labels_now == expected).float().mean() > 0.99
 
 
-def test_the_start_model_has_a_say_beside_another_teacher(target, network, tmp_path, monkeypatch):
+def test_the_source_model_is_ensembled_with_another_teacher(target, network, tmp_path, monkeypatch):
     """Its probabilities count with a power; it reads mirror images whatever the teacher does."""
     left = torch.zeros(2, *target.size)
     left[0], left[1] = 0.6, 0.4
     read = []
 
     def probabilities(asked, domain, place, averaging=None):
-        read.append((asked, averaging))
-        return left.clone() if asked is network else left.flip(0) ** 2
+        read.append((asked is teacher, averaging))
+        return left.flip(0) ** 2 if asked is teacher else left.clone()
 
     predicting(monkeypatch, probabilities)
     teacher = copy.deepcopy(network)
@@ -88,7 +88,7 @@ def test_the_start_model_has_a_say_beside_another_teacher(target, network, tmp_p
         labeled_offline(teacher, target, config, tmp_path / str(weight), start=network)
         (image,) = (tmp_path / str(weight)).iterdir()
         assert np.unique(read_label(image.parent, image.name)).tolist() == [expected]
-    assert {asked: len(averaging.forms) for asked, averaging in read} == {teacher: 1, network: 2}
+    assert {is_teacher: len(averaging.forms) for is_teacher, averaging in read} == {True: 1, False: 2}
 
 
 @pytest.mark.parametrize(("surfaces_only", "expected"), [(False, {"pavement"}), (True, {"pavement", "pole"})])
@@ -100,9 +100,10 @@ def test_the_start_model_may_choose_among_surfaces_alone(
     own, taught = torch.full((2, len(names), *target.size), 1e-3)
     own[names.index("pavement")], taught[names.index("pavement")] = 0.99, 0.3
     taught[names.index("road"), :, 8:] = taught[names.index("pole"), :, :8] = 0.69
-    predicting(monkeypatch, lambda asked, *_: (own if asked is network else taught).clone())
+    teacher = copy.deepcopy(network)
+    predicting(monkeypatch, lambda asked, *_: (taught if asked is teacher else own).clone())
     config = OfflineConfig(start_weight=0.5, surfaces_only=surfaces_only, frames=1)
-    labeled = labeled_offline(copy.deepcopy(network), target, config, tmp_path, start=network)
+    labeled = labeled_offline(teacher, target, config, tmp_path, start=network)
     assert {names[k] for k in ClipDataset(labeled, labels=True)[0].labels_now.unique()} == expected
 
 

@@ -143,7 +143,7 @@ def test_a_server_that_does_not_answer_costs_one_warning_and_no_entry(listens, m
         fill(tracker)
         assert time.monotonic() - start < 0.5
         assert tracker.close() is not None  # what it will be found by
-    assert capfd.readouterr().err.count("kept in artifacts/checkpoints/mlflow and sent later") == 1
+    assert capfd.readouterr().err.count("queued in artifacts/checkpoints/mlflow") == 1
     (kept,) = Path("artifacts/checkpoints/mlflow").rglob("*.jsonl")
     assert [json.loads(line)["kind"] for line in kept.open()][-3:] == ["figure", "table", "end"]
 
