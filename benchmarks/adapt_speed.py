@@ -109,14 +109,14 @@ def _command(videos: Sequence[Path], against: Path | None, times: int, keep: Pat
 
 
 def _growth(video: Path) -> None:
-    """Adapt to a video that is repeated more and more often, with a short training, whose time does not grow."""
+    """Adapt to a video that is repeated ever more often, with a small teacher and few steps, whose time is fixed."""
     rows = []
     for repeats in REPEATS:
         with TemporaryDirectory() as folder:
             longer = Path(folder) / f"longer{video.suffix}"
             loop = ["-stream_loop", str(repeats - 1), "-i", str(video), "-an", "-c", "copy"]
             subprocess.run(["ffmpeg", "-loglevel", "error", *loop, str(longer)], check=True)
-            seconds, _, peak = _adapt([longer], PROJECT, ["--steps", "20"])
+            seconds, _, peak = _adapt([longer], PROJECT, ["--steps", "20", "--teacher", "dinov2-small"])
         rows.append([f"{repeats} times", f"{seconds:.0f}", f"{peak:.0f}"])
     print_table(["video", "seconds", "peak memory, MiB"], rows)
 

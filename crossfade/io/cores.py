@@ -11,6 +11,8 @@ SPIN_COUNT = 10_000
 """How often an idle thread polls for work before it sleeps: about 0.2 ms, a thirtieth of OpenMP's own default."""
 MAX_IDLE_PERCENT = 20
 """The mean load up to which cores count as idle."""
+LOAD_SAMPLES = 10
+"""How often the load is measured at most, so that a short burst of another program does not count."""
 CPU_QUOTA = Path("/sys/fs/cgroup/cpu.max")
 """A container's limit of CPU time, which spinning would use up; it begins with "max" if there is none."""
 
@@ -34,6 +36,8 @@ def spin_on_idle_cores() -> None:
     if CPU_QUOTA.is_file() and not CPU_QUOTA.read_text(encoding="ascii").startswith("max"):
         return
     allocated = os.sched_getaffinity(0)
-    loads = [load for core, load in enumerate(psutil.cpu_percent(0.3, percpu=True)) if core in allocated]
-    if loads and mean(loads) <= MAX_IDLE_PERCENT:
-        os.environ.setdefault("GOMP_SPINCOUNT", str(SPIN_COUNT))
+    for _ in range(LOAD_SAMPLES):
+        loads = [load for core, load in enumerate(psutil.cpu_percent(0.2, percpu=True)) if core in allocated]
+        if loads and mean(loads) <= MAX_IDLE_PERCENT:
+            os.environ.setdefault("GOMP_SPINCOUNT", str(SPIN_COUNT))
+            return
