@@ -4,13 +4,12 @@ python docs/pictures.py                   the diagrams of the pipeline and of ST
 python docs/pictures.py project FOLDER    frames and predictions of the project in docs/simulator-to-table.md
 python docs/pictures.py report FOLDER     the report of the same project
 python docs/pictures.py adapted FOLDER    the page of the adaptation in docs/own-footage.md
-python docs/pictures.py rain FOLDER       the README's picture: that adaptation on the last frame of its drive
+python docs/pictures.py rain FOLDER       the README's picture: that adaptation, on drive.mp4 beside its folder
 python docs/pictures.py mlflow URL        MLflow's comparison for the same project, while `mlflow ui` serves it
 python docs/pictures.py prefect URL       Prefect's page of the latest flow run, for docs/thirty-runs.md
 """
 
 import html
-import importlib
 import io
 import json
 import re
@@ -197,17 +196,17 @@ def draw_project(folder: str) -> None:
 
 
 def draw_rain(folder: str) -> None:
-    """Draw the last frame of the rainy drive, which is held out, and how both models of an adaptation segment it."""
+    """Draw the middle frame of the rainy drive, and how both models of an adaptation segment it."""
     import crossfade as cf
+    from crossfade.data.video.reader import open_frames
     from crossfade.visualization import colorize
 
-    sys.path.append(str(PROJECT / "examples"))
-    *_, (frame, truth) = importlib.import_module("render_drive").drive(120, rain=True)
+    ((_, _, frame),) = open_frames(Path(folder).with_name("drive.mp4")).picked([60])
     row = {"rendered frame with rain": frame}
     for title, which in (("before adaptation", "source"), ("after adaptation, without labels", "adapted")):
         model = cf.load_model(Path(folder, "models", which))
         row[title] = colorize(next(iter(cf.predict(model, [frame]))).labels, model.colors)
-    save_grid([row | {"ground truth": colorize(truth, model.colors)}], "rain.jpg")
+    save_grid([row], "rain.jpg")
 
 
 def shoot_report(folder: str) -> None:

@@ -1,7 +1,7 @@
 """Render a drive through a town as a video. It stands in for dash-cam footage in the walkthroughs of the manual."""
 
 import argparse
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from pathlib import Path
 
 import cv2
@@ -25,23 +25,17 @@ def add_rain(image: np.ndarray, random: np.random.Generator) -> np.ndarray:
     return (image * (1 - share) + 235 * share).astype(np.uint8)
 
 
-def drive(frames: int, rain: bool) -> Iterator[tuple[np.ndarray, np.ndarray]]:
-    """Yield the frames of one street, seen through a simulated dash cam, with their true class ids."""
-    random = np.random.default_rng(0)
-    for frame in render_video((4, 0), "camera", frames, SIZE, spans=()):
-        yield add_rain(frame.image, random) if rain else frame.image, frame.labels
-
-
 def main(words: Sequence[str] | None = None) -> None:
-    """Write the video that the command line asks for."""
+    """Render one street, seen through a simulated dash cam, into the video that the command line names."""
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("video", nargs="?", type=Path, default=Path("drive.mp4"))
     parser.add_argument("frames", nargs="?", type=int, default=120)
     parser.add_argument("--rain", action="store_true", help="add rain, which the bundled models have never seen")
     options = parser.parse_args(words)
+    random = np.random.default_rng(0)
     with VideoWriter(options.video, RATE) as writer:
-        for image, _ in drive(options.frames, options.rain):
-            writer.add(image)
+        for frame in render_video((4, 0), "camera", options.frames, SIZE, spans=()):
+            writer.add(add_rain(frame.image, random) if options.rain else frame.image)
     print(f"{options.video}: {options.frames} frames")
 
 
