@@ -74,6 +74,8 @@ def _add_names(module: ModuleType, names: Mapping[str, Kept]) -> None:
         raise AttributeError(f"module '{module.__name__}' has no attribute '{name}'")
 
     vars(module)["__getattr__"] = earlier
+    if "__all__" in vars(module):
+        vars(module)["__all__"] = [*vars(module)["__all__"], *names]
 
 
 def _member(subject: str, kept: Kept) -> Any:

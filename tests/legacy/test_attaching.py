@@ -71,3 +71,10 @@ def test_present_calls_say_nothing_and_have_their_own_errors(shapes):
         assert shapes.area(shapes.Box((2, 3)).size, "cm") == 6
         with pytest.raises(TypeError, match="'size'"):
             shapes.area()
+
+
+def test_a_star_import_gives_earlier_names_of_a_module_that_lists_its_own():
+    names = {}
+    with pytest.warns(DeprecationWarning, match="crossfade.evaluation.labeled_frames"):
+        exec("from crossfade.evaluation.labeled_frames import *", names)
+    assert names["MEMORY"] == names["MAX_CONTEXT_FRAMES"]
