@@ -10,11 +10,12 @@ class Kept(NamedTuple):
     """A deprecated name, with the location of its implementation and advice on its replacement.
 
     Attributes:
-        place: "module:name" below `crossfade`, or a module alone; in `legacy.kept`, or wherever the name has moved.
+        place: where the implementation is, as "module:name" or "module", relative to the package `crossfade`.
         today: advice on what to use instead, which ends the warning; empty if there is no replacement.
-        kind: how a class member is bound. The function at `place` takes the instance or the class first.
-        when: a predicate for calls that fit both signatures, true if the deprecated one is meant. It gets the
-            arguments by their current names, without defaults.
+        kind: whether a deprecated class member is a method, a class method or a property. The function at `place`
+            takes the instance or the class first.
+        when: for a call that fits both the current and the deprecated signature, a predicate that is true if the
+            deprecated one is meant. It gets the arguments by their current names, without defaults.
     """
 
     place: str

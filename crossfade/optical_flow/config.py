@@ -94,5 +94,5 @@ class OpticalFlowConfig(BaseModel):
 
     @property
     def chosen_preset(self) -> str | None:
-        """The preset, or the estimator's first one; None if it has no presets."""
+        """The configured preset or, if none is set, the estimator's default; None if it has no presets."""
         return self.preset or next(iter(PRESETS[self.estimator]), None)

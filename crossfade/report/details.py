@@ -25,7 +25,10 @@ SCORES = {
 
 
 def detail_tables(comparison: Comparison) -> list[Table]:
-    """Build the detail tables, skipping those without data for this domain pair."""
+    """Build the report's tables on significance, consistency, key frames, domain gap, model selection and speed.
+
+    Tables without data for this domain pair are skipped.
+    """
     makers = (
         _significance_table,
         _temporal_consistency_table,

@@ -45,7 +45,10 @@ class Strata:
 
     @classmethod
     def of(cls, model: np.ndarray, baseline: np.ndarray, teacher: np.ndarray | None, classes: int) -> Self:
-        """Group pixels into strata by the predictions (N, H, W) of the models, which are uint8 ids below `classes`."""
+        """Group pixels for stratified sampling, by the classes that the three models predict at and around them.
+
+        The predictions (N, H, W) are uint8 class ids below `classes`.
+        """
         step = math.ceil(math.sqrt(model.size / MAX_PIXELS))
         maps = np.stack([model, baseline, np.full_like(model, IGNORE) if teacher is None else teacher])
         maps = maps[:, :, step // 2 :: step, step // 2 :: step]

@@ -60,13 +60,12 @@ class Refiner:
         return self._refine(place, self.teacher.predict(self.domain, place), self.start)
 
     def label_all(self, places: Iterable[Place]) -> Iterator[NDArray[np.uint8]]:
-        """Yield the `labels` of frames; the teacher predicts them one at a time, and several are refined at once."""
+        """Yield the pseudo-labels (H, W) of each frame in `places`; on a CPU, they are refined in parallel threads."""
         if not can_run_in_threads(self.start):
             return map(self.labels, places)
-        predicted, start = (
-            ((place, self.teacher.predict(self.domain, place)) for place in places),
-            per_thread(self.start),
-        )
+        start = per_thread(self.start)
+        # The teacher stays in this thread, because one of the user's own need not be thread-safe.
+        predicted = ((place, self.teacher.predict(self.domain, place)) for place in places)
         return parallel_map(lambda both: self._refine(*both, start()), predicted, True)
 
     def _refine(self, place: Place, scores: Tensor, start: VideoNetwork) -> NDArray[np.uint8]:

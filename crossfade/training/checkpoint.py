@@ -130,8 +130,8 @@ class Checkpoints:
     def newest(self, at_most: int | None = None) -> tuple[int, dict[str, Any]] | None:
         """Load the newest intact checkpoint of at most `at_most` steps; returns (step, state), or None without one.
 
-        A damaged checkpoint is skipped with a warning, and a UserError is raised if all are damaged. Checkpoints with
-        other inputs, as from before an edit of params.yaml, are ignored, but are found again if the edit is undone.
+        A damaged checkpoint is skipped with a warning, and a UserError is raised if all are damaged. Checkpoints that
+        were trained with other settings or data than this training's are ignored, but not deleted.
         """
         damaged = []
         for path in reversed(self.files()):

@@ -196,3 +196,16 @@ def test_what_a_teacher_has_predicted_is_kept(target, network, tmp_path, monkeyp
     assert len(asked) == 1
     labels("third", "another teacher")
     assert len(asked) == 1 + len(files)
+
+
+def test_frames_that_are_refined_at_once_get_the_labels_of_one_at_a_time(target, network, tmp_path):
+    config, before, found = OfflineConfig(scales=(1.0,), edges=2, start_weight=0.5), torch.get_num_threads(), []
+    try:
+        for threads in (1, 2):
+            torch.set_num_threads(threads)
+            labeled = labeled_offline(copy.deepcopy(network), target, config, tmp_path / str(threads), start=network)
+            found.append(torch.cat([clip.labels_now for clip in ClipDataset(labeled, labels=True)]))
+    finally:
+        torch.set_num_threads(before)
+    assert not torch.equal(found[0][0], found[0][-1])
+    assert (found[0] == found[1]).float().mean() > 0.999

@@ -155,7 +155,10 @@ class Annotations:
 
 @final
 class Collector:
-    """Collects the classes and annotated images of an export, and runs the checks that all formats share."""
+    """Collects the classes and annotated images while the files of a labeling tool, such as CVAT, are read.
+
+    It also validates them in the ways that do not depend on the file format.
+    """
 
     def __init__(self, tree: Tree, format_: str, overlaps: str | None, search: bool = True) -> None:
         """Start collecting the annotations of the files in `tree`.

@@ -131,7 +131,7 @@ def _assign_splits(groups: Sequence[int], held_out: int) -> list[str]:
 def _find_unlabeled_clips(
     config: FootageConfig, surveys: Sequence[Survey], labeled: Sequence[Labeled]
 ) -> list[Stretch]:
-    """List all candidate clips that do not overlap a clip around labeled frames."""
+    """List the clips that may be kept as unlabeled footage: those that overlap none of the `labeled` clips."""
     found = [stretch for v, survey in enumerate(surveys) for stretch in find_stretches(v, survey, config)]
     return [stretch for stretch in found if not any(clip.overlaps(stretch, surveys) for clip in labeled)]
 
