@@ -16,7 +16,8 @@ def main() -> None:
     config = params.optical_flow[options.data_set]
     device = str(choose_device(options.device)) if config.estimator == "raft" else "cpu"  # the others use no GPU
     estimate_data_set(manifest, config, folder, options.workers, device)
-    print(f"{options.data_set}: optical flow by {config.estimator} in {folder}")
+    made = "no optical flow is needed" if config.estimator == "none" else f"optical flow by {config.estimator}"
+    print(f"{options.data_set}: {made}; wrote {folder}")
 
 
 if __name__ == "__main__":

@@ -129,7 +129,7 @@ class Report(Section):
                 "Dusk and glare are simulated by changing the colors of the same frames. The mIoU on the source is "
                 "that of a few labeled source frames, which training may have seen.",
                 "Flicker is the share of the pixels that change their class between two frames of the video below.",
-                "The table lists the area of each class that has lost more than half of it."
+                "The table lists the area of each class that has lost more than half of it in the held-out frames."
                 if findings.shrunk
                 else "No class has lost more than half of its area.",
                 self.taught,

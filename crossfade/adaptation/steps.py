@@ -181,7 +181,7 @@ def steps_within(
     if note.is_file() and up_to_date((known := read_json(note))["inputs"], inputs):
         return int(known["steps"])
     work.announce("fit")
-    pace, runtime = _Pace(), replace(work.runtime, title="timing", log_every=1, figure_every=0)
+    pace, runtime = _Pace(), replace(work.runtime, title="trial to measure the speed", log_every=1, figure_every=0)
     Trainer(config.with_steps(TIMED_STEPS).training, runtime, pace).fit(*_build_student(start, frames, labels, config))
     fitting = int(60 * minutes / pace.seconds_per_step)
     steps = max(1, min(config.training.steps, fitting))
