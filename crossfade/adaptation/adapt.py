@@ -138,6 +138,7 @@ def adapt_footage(
     config = AdaptConfig.of_recipe(patterns).on_device(choose_device(runtime.device)).for_model(given)
     config = config.for_frames(shape).with_data(source, labels, table).with_teacher(teacher, out / WORK / "converted")
     config = config.lengthened(minutes / DEFAULT_MINUTES if steps is None else steps / config.training.steps)
+    config = config.with_steps(steps or config.training.steps)
     config.check_teachable()
     answers = read_answers(out / ANSWERS)
     runtime = replace(runtime, track="MLFLOW_TRACKING_URI" in os.environ)  # else a database would appear beside `out`

@@ -255,6 +255,12 @@ def test_only_the_steps_that_have_work_to_do_are_announced(out, caplog):
     assert re.findall(r"step (\d) of 5", caplog.text) == ["4", "5"]
 
 
+def test_the_forecast_counts_the_given_steps(out, monkeypatch):
+    monkeypatch.setattr(adapt.Forecast, "of", forecast := Mock(side_effect=UserError("enough")))
+    assert main([*ADAPT, "--steps", "2"]) == 2
+    assert forecast.call_args.args[0].training.steps == 2
+
+
 def test_every_step_is_announced_with_less_time_left(out, caplog):
     for step in ("source", "teacher", "labels", "student"):
         shutil.rmtree(out / ".work" / step)
