@@ -198,7 +198,12 @@ def test_what_a_teacher_has_predicted_is_kept(target, network, tmp_path, monkeyp
     assert len(asked) == 1 + len(files)
 
 
-def test_frames_that_are_refined_at_once_get_the_labels_of_one_at_a_time(target, network, tmp_path):
+def test_frames_that_are_refined_at_once_get_the_labels_of_one_at_a_time(target, network, tmp_path, monkeypatch):
+    def by_color(_, domain, place, averaging=None):
+        colors = torch.from_numpy(domain.image(*place)).permute(2, 0, 1).float()
+        return (colors - colors.mean((1, 2), keepdim=True)).softmax(0)
+
+    predicting(monkeypatch, by_color)
     config, before, found = OfflineConfig(scales=(1.0,), edges=2, start_weight=0.5), torch.get_num_threads(), []
     try:
         for threads in (1, 2):
@@ -208,4 +213,4 @@ def test_frames_that_are_refined_at_once_get_the_labels_of_one_at_a_time(target,
     finally:
         torch.set_num_threads(before)
     assert not torch.equal(found[0][0], found[0][-1])
-    assert (found[0] == found[1]).float().mean() > 0.999
+    assert torch.equal(*found)
