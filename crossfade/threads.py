@@ -73,9 +73,8 @@ def in_background(task: Callable[[Callable[[], None]], object]) -> Iterator[None
     with ThreadPoolExecutor(1, "background") as pool:
         try:
             future = pool.submit(task, check)
-            pool.shutdown(
-                wait=False
-            )  # the thread ends with the task; until then, OpenMP counts the cores as overloaded
+            # The thread must end with the task: as long as it lives, OpenMP counts the cores as overloaded.
+            pool.shutdown(wait=False)
             yield
             future.result()
         finally:

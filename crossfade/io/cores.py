@@ -8,7 +8,7 @@ from statistics import mean
 import psutil
 
 SPIN_COUNT = 10_000
-"""How often an idle thread polls for work before it sleeps: about 0.2 ms, a thirtieth of OpenMP's own default."""
+"""How often an idle thread polls for work before it sleeps; a thirtieth of GNU OpenMP's own default."""
 MAX_IDLE_PERCENT = 20
 """The mean load up to which cores count as idle."""
 LOAD_SAMPLES = 10
