@@ -22,6 +22,9 @@ INDEX = 1
 TRAINING = 1
 """The version of all trained models; it covers the networks, the methods, clip sampling and the trainer."""
 
+PRESETS = 1
+"""The version of the teachers and recipes in config/presets.yaml; only projects that name a preset depend on it."""
+
 _RELEASED = {
     "street 6": "be9d27589eaa776ab6f19ac27986b880952f2ed9055e73c94e56783925d9b409",
     "training 1": "04292d9d0720",

@@ -12,6 +12,7 @@ from pydantic import BaseModel
 from torch import nn
 
 from crossfade.config.experiments import experiment_text
+from crossfade.config.presets import read_presets
 from crossfade.config.schema import check_params
 from crossfade.data.class_list import find_classes
 from crossfade.data.dataset import fitted_size
@@ -53,8 +54,7 @@ OWN_MODEL_STEPS = 800
 TEACHER_PIXELS = 480 * 640, 512 * 1024
 """The smallest and the largest frames of the teacher: its patches are 16 pixels wide, and its time grows with the
 square of their number."""
-GPU_TEACHER = {"encoder": "dinov2-large", "frames": 300, "source_frames": 400, "size": [640, 848]}
-GPU_HEAD, GPU_TRAINING = {"source_steps": 2000, "target_steps": 400}, {"steps": 3000, "batch": 8}
+GPU_TEACHER, GPU_HEAD, GPU_TRAINING = (read_presets()["gpu"][part] for part in ("teacher", "head", "training"))
 """The budget on a GPU."""
 
 Config = TypeVar("Config", bound=BaseModel)

@@ -23,6 +23,10 @@ EARLIER_HASHES = frozenset(
         "b572e85abef295e55b9b127f8632056d6d96c53160ac62f54120c9bf396f8e22",  # street_model_large, 0.1.0
         "a2bccce0ed8cad595fbd41891b4c498ea459118517d3a67520d9f00686c20f26",  # footage, without teachers
         "14f685fb657ebe37651f7ba15c7337501c7d06fd356d6fa3315acef4d2674793",  # street_camvid, without teachers
+        "785cda77b64b818d0610dffd217ad99609110df6b1df28e8fc78a415d3cced59",  # footage, without presets
+        "fd62b5c4229e8c70ee7677685d48df2130f654d3ef7a9b6b1c7efd9fa9f28267",  # street_camvid, without presets
+        "a14bd227a2bf4e0273a128a52a05b6a227bd716c42beab251e636af183246da0",  # synthia_cityscapes_dinov2, likewise
+        "8256ea8cff6f6955b85b186123204a0dab9074c26af548f0d98605708a2a66d2",  # viper_cityscapes_dinov2, likewise
     }
 )
 """Hashes of earlier versions of the experiments; a params.yaml that matches one has not been edited by the user."""

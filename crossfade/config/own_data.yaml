@@ -21,13 +21,11 @@ networks:
 
 teachers:              # teachers write pseudo-labels for the target before a recipe is trained
   dinov2:
-    kind: foundation   # a frozen encoder, and a head that is trained on the source and adapts to the target
-    encoder: dinov2-base   # on a GPU, with the values "for real" below: dinov2-large
-    optional: true     # if it cannot be downloaded, fall back to dinov2-small, then to the source model
+    preset: dinov2     # a head on a frozen DINOv2-base; on a GPU, with the values "for real", add encoder: dinov2-large
     source_frames: 12  # for real: 400
     towns: 12          # synthetic street scenes, used if your classes occur in them; for real: 400
     frames: 32         # number of target frames to pseudo-label, chosen for diversity; for real: 300
-    refine: {edges: 5, spatial_prior: 0.0}
+    refine: {start_weight: 0.0, spatial_prior: 0.0, surfaces_only: false}   # the source model has no say in the labels
 
 pretraining:           # trains the source model on the augmented source; the report lists it as source_only
   method: {name: supervised, domain: source$method}
@@ -49,32 +47,13 @@ recipes:
     method: {name: supervised, domain: source}
     training: {steps: 0}
   dinov2_stcl:         # STCL on the teacher's pseudo-labels; mixing in source patches prevents forgetting
+    preset: dinov2_stcl   # its settings are in crossfade/config/presets.yaml; keys written here override them
     network: lite0
-    steady: true       # at inference, blend each prediction with the previous one, warped by optical flow
     method:
-      name: stcl
-      teacher: {kind: pseudo_labels, name: dinov2, class_balance: 0.25, deploy: student}
-      labels: {weighting: none}
-      self_training: 1.0   # every step trains on unmixed target frames,
-      alternate: true      # and on one of the two mixed domains in turn,
-      source_weight: 0.0   # but there is no loss on unmixed source frames
-      dice_weight: 1.0
-      class_balance: 0.25
-      mixing: {long_tail: 0}
-      feature_blend: {level: "off"}
-      alignment: {spans: [1]}
-      color_transfer_probability: 0.0
-      augment: by_domain   # strong color augmentation for the source, mild for the target
-      source_geometric: {scale: [1.0, 1.0]}
-      source_photometric: {brightness: 0.6, contrast: 0.5, saturation: 0.6, gamma: 0.6, noise: 0.02}
-      mix_photometric: {brightness: 0.2, contrast: 0.2, saturation: 0.2, hue: 0.02, gamma: 0.1, grayscale: 0.0, blur: 0.0, noise: 0.0}
-      batch_norm: {statistics: source, student: fixed}
       guards: {start_share: $start_share}   # the final weights are interpolated with the source model's
     training:
       steps: 300       # for real: 3000
-      batch: 2
-      balanced_crop: true
-      optimizer: {lr: $student_lr, head_multiplier: 3.0, clip_norm: 1.0}
+      optimizer: {lr: $student_lr}
   adabn_half:          # AdaBN that blends source and target BatchNorm statistics equally
     network: lite0
     method: {name: adabn, batch_norm: {statistics: blend}}

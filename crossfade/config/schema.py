@@ -27,6 +27,7 @@ from crossfade.config.load import parse, read_text
 from crossfade.config.paths import FILE as PATHS
 from crossfade.config.paths import NO_SOURCE as NO_SOURCE
 from crossfade.config.paths import Paths, read_paths, with_path
+from crossfade.config.presets import merged, with_presets
 from crossfade.config.published import read_published
 from crossfade.data.class_list import ClassList, find_label_space
 from crossfade.data.label_space import LabelSpace, label_space_names, load_label_space
@@ -291,7 +292,7 @@ class Params(_Section):
 
     def training_values(self, recipe: Recipe) -> dict[str, Any]:
         """Return the values of `training_of` as a dictionary, before validation."""
-        return _merged(self.adaptation.model_dump(), recipe.training)
+        return merged(self.adaptation.model_dump(), recipe.training)
 
     def start_of(self, recipe: Recipe) -> Recipe | None:
         """Return the recipe whose model this one continues, or None if it starts from the source model."""
@@ -320,11 +321,14 @@ def read_params(path: Path = FILE, only: Iterable[str] | None = None) -> Params:
 def check_params(text: str, paths: Paths | None = None, root: Path = Path()) -> Params:
     """Validate the text of a params.yaml with the content of paths.yaml; the first mistake raises a UserError.
 
-    Relative model folders are relative to the project's folder `root`.
+    Relative model folders are relative to the project's folder `root`. Presets are resolved first, so the result is
+    that of a file in which they are written out.
     """
     raw = parse(text)
     if not isinstance(raw, dict):
         raise UserError(f"{FILE} has no sections: it needs {', '.join(Params.model_fields)}")
+    with error_context(str(FILE)):
+        raw = with_presets(raw)
     raw = present_params(raw)
     with error_context(str(FILE)):
         import_extensions(raw, root)
@@ -386,15 +390,6 @@ def _restricted(sections: Mapping[str, Any], only: Iterable[str]) -> dict[str, A
         else:
             kept[section] = sections[section]
     return kept
-
-
-def _merged(base: Mapping[str, Any], over: Mapping[str, Any]) -> dict[str, Any]:
-    """Merge `over` into a copy of `base`, recursing into nested mappings."""
-    result = dict(base)
-    for key, value in over.items():
-        both = isinstance(value, Mapping) and isinstance(result.get(key), Mapping)
-        result[key] = _merged(result[key], value) if both else value
-    return result
 
 
 def _check_references(params: Params) -> None:

@@ -5,6 +5,10 @@ them. For a label space, it holds hashes of the classes and label mappings. For 
 initial weights and the version of the training code. Because of this file, dvc.yaml needs no path inside the library
 and dvc.lock no path of this machine. The stage `versions` and the commands write it; every other stage checks it before
 it starts.
+
+If params.yaml names a preset, the version of the presets is put before that of each pair's label space. The stage
+`index` then runs again and records it for the target, which every stage that reads a teacher or a recipe depends on.
+A key of its own would have to be declared in dvc.yaml, which would put the stages of all other projects out of date.
 """
 
 import hashlib
@@ -15,9 +19,10 @@ from typing import Any
 from pydantic import BaseModel
 
 from crossfade.config.copies import originals
-from crossfade.config.load import write_sections
+from crossfade.config.load import parse, read_text, write_sections
 from crossfade.config.paths import FILE as PATHS
 from crossfade.config.paths import add_missing, location_keys, read_paths
+from crossfade.config.presets import uses_presets
 from crossfade.config.schema import FILE as PARAMS
 from crossfade.config.schema import NO_SOURCE, Network, read_params
 from crossfade.data.estimate_optical_flow import is_estimated
@@ -31,7 +36,7 @@ from crossfade.models.weight_files import weights_hash
 from crossfade.pipeline.workspace import Workspace
 from crossfade.teachers import TEACHERS
 from crossfade.teachers.config import TeacherOptions
-from crossfade.versions import INDEX, RELEASED_LABEL_SPACES, TRAINED_BY, TRAINING, name_of
+from crossfade.versions import INDEX, PRESETS, RELEASED_LABEL_SPACES, TRAINED_BY, TRAINING, name_of
 
 Versions = dict[str, dict[str, Any]]
 """Section ("data_sets", "label_spaces", "networks", "teachers") → name → version.
@@ -50,11 +55,12 @@ def update_versions(workspace: Workspace) -> bool:
     write_sections(workspace.root / PARAMS.name)
     params = read_params(workspace.root / PARAMS.name)
     add_missing(params.data_sets, workspace.root / PATHS.name)
+    presets = presets_version(workspace)
     now = {
         "data_sets": {name: data_set_version(workspace, name, config) for name, config in params.data_sets.items()},
         "label_spaces": _nest_dotted_names(
             {name: label_space_version(load_label_space(name)) for name in label_space_names()}
-            | {pair.label_space: label_space_version(pair.space) for pair in params.pairs.values()}
+            | {p.label_space: f"{presets} {label_space_version(p.space)}".lstrip() for p in params.pairs.values()}
         ),
         "networks": {name: _network_version(network, workspace) for name, network in params.networks.items()},
     }
@@ -97,6 +103,12 @@ def data_set_version(workspace: Workspace, name: str, config: BaseModel) -> str:
 def teacher_version(config: TeacherOptions, workspace: Workspace) -> str:
     """Return a teacher's version, which covers the training code and the files that its options name."""
     return f"{TRAINED_BY} {TEACHERS[config.kind].version(config, workspace.root)}"
+
+
+def presets_version(workspace: Workspace) -> str:
+    """Return the version of the presets if the project's params.yaml names one, and otherwise an empty string."""
+    file = workspace.root / PARAMS.name
+    return name_of("presets", PRESETS) if file.is_file() and uses_presets(parse(read_text(file))) else ""
 
 
 def label_space_version(space: LabelSpace) -> str:

@@ -30,7 +30,7 @@ def small_experiment(name):
     source = raw["data_sets"][pair["source"]]
     pair["size"] = source["size"] = raw["adaptation"]["crop"] = [48, 64]
     source["splits"]["train"]["videos"] = 3
-    raw["recipes"]["dinov2_stcl"]["training"]["steps"] = 4
+    raw["recipes"]["dinov2_stcl"]["training"] = {"steps": 4}
     raw["teachers"]["dinov2"] |= TEACHER
     return yaml.safe_dump(raw, sort_keys=False)
 

@@ -26,16 +26,15 @@ networks:
 
 teachers:              # teachers write pseudo-labels for the target before a recipe is trained
   dinov2:
-    kind: foundation   # a frozen encoder, and a head that is trained on the source and adapts to the target
-    encoder: dinov2-large
+    preset: dinov2     # a head on a frozen DINOv2, which is trained on the source and adapts to the target
+    encoder: dinov2-large   # this and the next four keys: the budget of a GPU
     size: [512, 1024]
     source_frames: 1000
-    towns: 0           # no other data than the pair's source, as in the published settings
-    street_head: false
-    frames: 1000       # number of target frames to pseudo-label, chosen for diversity
+    frames: 1000
     head: {source_steps: 3000, target_steps: 400}
-    refine: {edges: 5, start_weight: 0.25, surfaces_only: true}
-    propagate: 2       # warp each pseudo-label to this many frames before and after, by optical flow
+    optional: false    # a result must not come from a smaller teacher
+    towns: 0           # no other data than the pair's source, as in the published settings,
+    street_head: false # and no head that was trained on other data
 
 pretraining:           # trains the source model on the augmented source; the report lists it as source_only
   method: {name: supervised, domain: source}
@@ -55,20 +54,12 @@ recipes:
     method: {name: supervised, domain: source}
     training: {steps: 0}
   dinov2_stcl:         # STCL on the teacher's pseudo-labels, with clips and optical flow of both domains mixed
+    preset: dinov2_stcl   # its settings are in crossfade/config/presets.yaml; keys written here override them
     network: lite0
-    temporal: fusion
-    steady: true
+    temporal: fusion   # both domains are videos, and the published results use two frames
     method:
-      name: stcl
-      teacher: {kind: pseudo_labels, name: dinov2, class_balance: 0.25, deploy: student}
-      labels: {weighting: none}
-      self_training: 1.0
-      alternate: true
-      source_weight: 0.0
-      dice_weight: 1.0
-      class_balance: 0.25
-      feature_blend: {level: "off"}
       guards: {start_share: 0.1}   # the source model's weight in the final interpolation; small, because a long training moves far from it
+    training: {steps: 10000, batch: 4}   # the budget of the oracle
   oracle:
     network: lite0
     method: {name: supervised, domain: target}

@@ -1,0 +1,61 @@
+"""Named settings of teachers and recipes, which an entry of params.yaml takes with `preset: NAME`."""
+
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Any
+
+from crossfade.config.load import parse
+from crossfade.errors import unknown_name
+
+FILE = Path(__file__).with_name("presets.yaml")
+KEY = "preset"
+SECTIONS = {"teachers": "teachers", "recipes": "recipes", "continued": "recipes"}
+"""The sections of params.yaml whose entries may name a preset, each with the section of `FILE` that has it."""
+
+
+def read_presets() -> dict[str, dict[str, Any]]:
+    """Return the sections of presets.yaml as they are written; the caller may modify them."""
+    presets: dict[str, dict[str, Any]] = parse(FILE.read_text(encoding="utf-8"), FILE.name)
+    return presets
+
+
+def with_presets(raw: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the content of a params.yaml with every entry merged over the preset that it names.
+
+    Malformed sections and entries are left for the validation to report.
+
+    Raises:
+        UserError: there is no such preset.
+    """
+    result = dict(raw)
+    for section, kind in SECTIONS.items():
+        entries = raw.get(section)
+        if isinstance(entries, dict):
+            result[section] = {name: _resolved(entry, kind, f"{section}.{name}") for name, entry in entries.items()}
+        elif isinstance(entries, list):
+            result[section] = [_resolved(entry, kind, f"{section}[{k}]") for k, entry in enumerate(entries)]
+    return result
+
+
+def uses_presets(raw: Any) -> bool:
+    """Return whether an entry in the content of a params.yaml names a preset; errors as in `with_presets`."""
+    return isinstance(raw, dict) and with_presets(raw) != raw
+
+
+def merged(base: Mapping[str, Any], over: Mapping[str, Any]) -> dict[str, Any]:
+    """Merge `over` into a copy of `base`, recursing into nested mappings; lists and other values are replaced."""
+    result = dict(base)
+    for key, value in over.items():
+        both = isinstance(value, Mapping) and isinstance(result.get(key), Mapping)
+        result[key] = merged(result[key], value) if both else value
+    return result
+
+
+def _resolved(entry: Any, kind: str, where: str) -> Any:
+    """Merge an entry over its preset from the section `kind` of presets.yaml, which may name a preset itself."""
+    if not isinstance(entry, dict) or KEY not in entry:
+        return entry
+    known, name = read_presets()[kind], str(entry[KEY])
+    if name not in known:
+        raise unknown_name(f"preset ({where}.{KEY})", name, known)
+    return merged(_resolved(known[name], kind, where), {key: value for key, value in entry.items() if key != KEY})

@@ -1,0 +1,47 @@
+# Named settings. An entry of `teachers`, `recipes` or `continued` in params.yaml takes them with `preset: NAME`, and then
+# lists only what differs. A preset can build on another one of its section in the same way.
+#
+# DVC does not read this file. After changing a value in `teachers` or `recipes`, raise PRESETS in crossfade/versions.py.
+
+teachers:
+  dinov2:
+    kind: foundation   # a frozen encoder, and a head that is trained on the source and adapts to the target
+    encoder: dinov2-base
+    optional: true     # if it cannot be downloaded, fall back to dinov2-small, then to the source model
+    source_frames: 16
+    frames: 40         # number of target frames to pseudo-label, chosen for diversity
+    refine: {edges: 5, start_weight: 0.25, surfaces_only: true}
+    propagate: 2       # warp each pseudo-label to this many frames before and after, by optical flow
+
+recipes:               # params.yaml adds the `network`
+  dinov2_stcl:         # STCL on the pseudo-labels of the entry `dinov2` of `teachers`; source patches prevent forgetting
+    steady: true       # at inference, blend each prediction with the previous one, warped by optical flow
+    method:
+      name: stcl
+      teacher: {kind: pseudo_labels, name: dinov2, class_balance: 0.25, deploy: student}
+      labels: {weighting: none}
+      self_training: 1.0   # every step trains on unmixed target frames,
+      alternate: true      # and on one of the two mixed domains in turn,
+      source_weight: 0.0   # but there is no loss on unmixed source frames
+      dice_weight: 1.0
+      class_balance: 0.25
+      mixing: {long_tail: 0}
+      feature_blend: {level: "off"}
+      alignment: {spans: [1]}
+      color_transfer_probability: 0.0
+      augment: by_domain   # strong color augmentation for the source, mild for the target
+      source_geometric: {scale: [1.0, 1.0]}
+      source_photometric: {brightness: 0.6, contrast: 0.5, saturation: 0.6, gamma: 0.6, noise: 0.02}
+      mix_photometric: {brightness: 0.2, contrast: 0.2, saturation: 0.2, hue: 0.02, gamma: 0.1, grayscale: 0.0, blur: 0.0, noise: 0.0}
+      batch_norm: {statistics: source, student: fixed}
+      guards: {start_share: 0.5}   # the final weights are interpolated with the source model's
+    training:          # these override `adaptation`, which has the crop and the rest of the optimizer
+      steps: 300
+      batch: 2
+      balanced_crop: true   # class-balanced crops: as many around a sign as around the road
+      optimizer: {lr: 4.0e-4, head_multiplier: 3.0, clip_norm: 1.0}
+
+gpu:                   # what `crossfade adapt` raises on a GPU; no stage of the pipeline reads it
+  teacher: {encoder: dinov2-large, frames: 300, source_frames: 400, size: [640, 848]}
+  head: {source_steps: 2000, target_steps: 400}
+  training: {steps: 3000, batch: 8}
