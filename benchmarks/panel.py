@@ -31,7 +31,7 @@ from crossfade.models.checkpoint_io import load_model, read_description
 from crossfade.models.shipped import model_path
 from crossfade.models.video_network import VideoNetwork
 from crossfade.pipeline.domain_pair import DomainPair
-from crossfade.pipeline.teachers import labeled_offline
+from crossfade.pipeline.offline import labeled_offline
 from crossfade.pipeline.train import adapt, train_recipe
 from crossfade.pipeline.workspace import Workspace
 from crossfade.training.config import Runtime

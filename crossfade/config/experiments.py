@@ -27,6 +27,8 @@ EARLIER_HASHES = frozenset(
         "fd62b5c4229e8c70ee7677685d48df2130f654d3ef7a9b6b1c7efd9fa9f28267",  # street_camvid, without presets
         "a14bd227a2bf4e0273a128a52a05b6a227bd716c42beab251e636af183246da0",  # synthia_cityscapes_dinov2, likewise
         "8256ea8cff6f6955b85b186123204a0dab9074c26af548f0d98605708a2a66d2",  # viper_cityscapes_dinov2, likewise
+        "bceedfa99d8813abc730d059d35a67d5860d04691899b6b4529503f1b6f362d0",  # footage_source_free, without teachers
+        "9ca0aeee75dbf1403ec67863da27fc63203387d853a98ba1698bf11fdea97750",  # panel, without teachers
     }
 )
 """Hashes of earlier versions of the experiments; a params.yaml that matches one has not been edited by the user."""

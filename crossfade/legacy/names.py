@@ -184,6 +184,7 @@ NAMES = {
     "methods.components.class_mix:unmixed": Kept(
         "legacy.kept.class_mix:unmixed", "call SelfTrainingMethod.class_mixed with 0 classes"
     ),
+    "methods.components.ema_teacher:Teacher": Kept("methods.components.ema_teacher:EMATeacher"),
     "methods.components.feature_distance:feature_distance": Kept(
         "legacy.kept.mic_parts:feature_distance", "build a FeatureDistance"
     ),
@@ -199,6 +200,7 @@ NAMES = {
     "methods.components.pseudo_labeler:PseudoLabelMethodConfig": Kept(
         "methods.components.self_training_method:PseudoLabelMethodConfig"
     ),
+    "methods.components.pseudo_labels:PseudoLabels": Kept("methods.components.pseudo_labels:ClipLabels"),
     "methods.components.rare_class_bank:class_ids": Kept("methods.components.mixing:class_ids"),
     "methods.components.rare_class_sampling:source_weights": Kept(
         "legacy.kept.mic_parts:source_weights", "call SelfTrainingMethod.sampling_weights"
@@ -230,7 +232,9 @@ NAMES = {
     "pipeline.teachers:weighed_among": Kept("teachers.refine:weighed_among"),
     "pipeline.teachers:without_islands": Kept("teachers.refine:without_islands"),
     "pipeline.teachers:Place": Kept("data.dataset:Place"),
-    "pipeline.teachers:OtherTeacher": Kept("pipeline.teachers:Teacher"),
+    "pipeline.teachers:OtherTeacher": Kept("pipeline.teachers:LoadedTeacher"),
+    "pipeline.teachers:Teacher": Kept("pipeline.teachers:LoadedTeacher"),
+    "pipeline.teachers:labeled_offline": Kept("pipeline.offline:labeled_offline"),
     "pipeline.teachers:other_teacher": Kept("legacy.kept.recipes:other_teacher", "read Run.adaptation(...).teacher"),
     "pipeline.teachers:teacher_folder": Kept("legacy.kept.recipes:teacher_folder", "Run.adaptation finds the teacher"),
     "pipeline.versions:renderer_version": Kept("legacy.kept.code_hashes:renderer_version", "call data_set_version"),

@@ -3,7 +3,7 @@
 from pathlib import Path
 
 WITHOUT_TEACHERS = "dvc.yaml has no stages `teach` and `label`: add them with `crossfade update`"
-"""The reason why such a project skips the recipes that need an entry of `teachers`; its other recipes run."""
+"""The reason why such a project skips the recipes whose entry of `teachers` has to be fitted; its others run."""
 
 
 def lacks_teachers(root: Path) -> bool:

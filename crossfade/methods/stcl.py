@@ -52,7 +52,7 @@ from crossfade.methods.components.forward import (
 )
 from crossfade.methods.components.mic_parts import MICPartsConfig
 from crossfade.methods.components.mixing import Mixed, class_ids
-from crossfade.methods.components.pseudo_labels import PseudoLabels
+from crossfade.methods.components.pseudo_labels import ClipLabels
 from crossfade.methods.components.self_training_method import (
     Figures,
     LabeledBatch,
@@ -206,7 +206,7 @@ class STCL(PseudoLabelMethod):
             return self.frozen
         return super().labeler(step, total)
 
-    def label(self, step: int, total: int, target: Clip) -> PseudoLabels:
+    def label(self, step: int, total: int, target: Clip) -> ClipLabels:
         """Pseudo-label all frames that take part in mixing."""
         return self.labels_by(self.labeler(step, total), target, min(self.network.past + 1, target.length))
 

@@ -23,7 +23,8 @@ from crossfade.models.starting_weights import class_merging, network_with_weight
 from crossfade.models.video_network import VideoNetwork
 from crossfade.models.weight_files import weights_hash
 from crossfade.pipeline.domain_pair import DomainPair
-from crossfade.pipeline.teachers import Teacher, load_teacher
+from crossfade.pipeline.offline import runnable_recipe
+from crossfade.pipeline.teachers import LoadedTeacher, load_teacher
 from crossfade.pipeline.versions import label_space_version
 from crossfade.pipeline.workspace import LEFT_OUT, SOURCE
 from crossfade.tracking.base import Tracker
@@ -65,7 +66,7 @@ class Run:
     pretrained: dict[str, Any] | None = None
     initial_weights: str = UNKNOWN
     train_labels: int | None = None
-    teacher: Teacher | None = None
+    teacher: LoadedTeacher | None = None
     steady: bool = False
 
     @staticmethod
@@ -94,7 +95,8 @@ class Run:
         Raises:
             LeftOutError: the initial model or the teacher was left out, so this run cannot be trained either.
         """
-        workspace, recipe, training = pair.workspace, params.recipe(recipe_name), params.training_of(recipe_name)
+        workspace, training = pair.workspace, params.training_of(recipe_name)
+        recipe = runnable_recipe(workspace.root, params, recipe_name, pair.config.size)
         origin = workspace.pretrained(pair.name, recipe.network, seed)
         continues = isinstance(recipe, Continued) and recipe.continues
         if isinstance(recipe, Continued) and recipe.continues:

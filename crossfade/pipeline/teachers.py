@@ -9,26 +9,24 @@ from pathlib import Path
 from crossfade.data.dataset import Domain
 from crossfade.data.folders import existing_folder
 from crossfade.data.manifest_io import hash_files
-from crossfade.data.spacing import spread_evenly
 from crossfade.errors import DownloadError, UserError
-from crossfade.inference.averaging import AveragingConfig
 from crossfade.io.files import expanded, read_json
 from crossfade.models.checkpoint_io import load_model
 from crossfade.models.shipped import FALLBACK_TEACHERS, model_path
 from crossfade.models.video_network import VideoNetwork
 from crossfade.pipeline.domain_pair import DomainPair
-from crossfade.teachers.config import OfflineConfig, TeacherSource
+from crossfade.teachers.config import TeacherSource
 from crossfade.teachers.images import find_label_images, with_label_images
-from crossfade.teachers.label import read_pseudo_labels, write_pseudo_labels
-from crossfade.teachers.model import KeptPredictions, ModelTeacher, kept_predictions
+from crossfade.teachers.label import read_pseudo_labels
+from crossfade.teachers.model import KeptPredictions, kept_predictions
 from crossfade.teachers.teach import LABELS
 
 _log = logging.getLogger(__name__)
 
 
 @dataclass(frozen=True)
-class Teacher:
-    """A teacher: either a network, or the target domain with precomputed pseudo-labels.
+class LoadedTeacher:
+    """What a training learns from: either a network, or the target domain with precomputed pseudo-labels.
 
     Attributes:
         sha256: hash of its weights or of its label images.
@@ -47,7 +45,7 @@ class Teacher:
     train_labels: int | None = None
 
 
-def load_teacher(pair: DomainPair, source: TeacherSource | None, model_folder: Path | None) -> Teacher | None:
+def load_teacher(pair: DomainPair, source: TeacherSource | None, model_folder: Path | None) -> LoadedTeacher | None:
     """Load a recipe's teacher; returns None if the student teaches itself or an optional teacher cannot be downloaded.
 
     Without a `model_folder`, the label images in `source.folder` are the pseudo-labels. For the kind "pseudo_labels",
@@ -62,7 +60,7 @@ def load_teacher(pair: DomainPair, source: TeacherSource | None, model_folder: P
     if model_folder is None:
         folder = existing_folder(pair.workspace.root / expanded(str(source.folder)), "`folder` of the teacher")
         images = find_label_images(pair.target, folder)
-        return Teacher(
+        return LoadedTeacher(
             _hash(images), target=with_label_images(pair.target, images, source.table or pair.label_space.name)
         )
     if source.kind == "pseudo_labels":
@@ -71,7 +69,7 @@ def load_teacher(pair: DomainPair, source: TeacherSource | None, model_folder: P
         target = read_pseudo_labels(pair.target, model_folder)
         labels = {frame.image: Path(frame.label) for video in target.videos for frame in video.frames if frame.label}
         summary = read_json(model_folder / LABELS)
-        return Teacher(_hash(labels), None, target, None, summary["teacher"] is not None, summary["train_labels"])
+        return LoadedTeacher(_hash(labels), None, target, None, summary["teacher"] is not None, summary["train_labels"])
     try:
         model = load_model(model_folder)
     except DownloadError as error:
@@ -87,8 +85,8 @@ def load_teacher(pair: DomainPair, source: TeacherSource | None, model_folder: P
     partly = getattr(source, "offline", None) is not None
     kept = kept_predictions(model, pair.label_space, partly, pair.workspace.predictions)
     if source.kind == "recipe":  # Retraining that recipe would invalidate cached logits.
-        return Teacher(sha256, kept.network)
-    return Teacher(sha256, kept.network, kept=kept)
+        return LoadedTeacher(sha256, kept.network)
+    return LoadedTeacher(sha256, kept.network, kept=kept)
 
 
 def _hash(images: Mapping[str, Path]) -> str:
@@ -96,37 +94,3 @@ def _hash(images: Mapping[str, Path]) -> str:
     hashes = hash_files({image: str(file) for image, file in images.items()}, None)
     every = "".join(f"{image} {known['sha256']}\n" for image, known in sorted(hashes.items()))
     return hashlib.sha256(every.encode()).hexdigest()
-
-
-def labeled_offline(
-    network: VideoNetwork,
-    domain: Domain,
-    config: OfflineConfig,
-    folder: Path,
-    title: str = "",
-    start: VideoNetwork | None = None,
-    kept: KeptPredictions | None = None,
-) -> Domain:
-    """Write pseudo-labels for a domain's frames, predicting each without temporal context; return the labeled domain.
-
-    Args:
-        network: the teacher, with the classes of the domain; it is used in eval mode.
-        domain: the frames to label. Its ground truth is not read, and the result has only the pseudo-labels.
-        folder: where one label image per frame is written; existing images are kept.
-        title: the title of the progress bar; no bar is drawn if it is empty.
-        start: the source model, which is ensembled with `network` by the weight `config.start_weight`.
-        kept: the cache of `network`'s logits from earlier runs.
-    """
-    places = [(video, k) for video in domain.videos for k in range(len(video.frames))]
-    networks = [network] if start is None else [network, start]
-    were_training = [each.training for each in networks]
-    for each in networks:
-        each.eval()
-    teacher = ModelTeacher(kept or network, AveragingConfig(flip=config.flip, scales=config.scales))
-    if start is None:
-        teacher.unknown, config = (), config.model_copy(update={"start_weight": 0.0})
-    chosen = spread_evenly(places, config.frames)
-    labeled = write_pseudo_labels(teacher, networks[-1], domain, chosen, config, folder, title)
-    for each, was_training in zip(networks, were_training, strict=True):
-        each.train(was_training)
-    return labeled

@@ -11,15 +11,14 @@ from crossfade.io.environment import is_on
 from crossfade.io.files import atomic_folder, write_json
 from crossfade.methods import build_method
 from crossfade.methods.base import Method
-from crossfade.methods.components.ema_teacher import OfflineConfig
 from crossfade.models.checkpoint_io import save_model
-from crossfade.models.video_network import VideoNetwork
 from crossfade.pipeline.domain_pair import DomainPair, indexed_pair
 from crossfade.pipeline.finished import entered_into_graph, keep_until_recorded
+from crossfade.pipeline.offline import offline_teacher, teacher_without_stages
 from crossfade.pipeline.prepare import prepare_pair
 from crossfade.pipeline.run import LeftOutError, Run
 from crossfade.pipeline.teach import label, teach
-from crossfade.pipeline.teachers import labeled_offline
+from crossfade.pipeline.teachers import LoadedTeacher
 from crossfade.pipeline.workspace import LEFT_OUT, Workspace
 from crossfade.tracking.base import NoTracker, Tracker
 from crossfade.tracking.mlflow import open_tracker
@@ -76,7 +75,7 @@ def _run_teacher_stages(
 ) -> list[Path]:
     """Fit the entry of `teachers` that a recipe names, if any, and write its pseudo-labels; returns their folders."""
     teacher = recipe.method.other_teacher
-    if teacher is None or teacher.name is None:
+    if teacher is None or teacher.name is None or teacher_without_stages(workspace.root, params, recipe):
         return []
     with make_accelerator(runtime.device).main_process_first():  # the other processes reuse its results
         fitted = teach(workspace, params, pair, teacher.name, seed, runtime)
@@ -135,32 +134,33 @@ def train_run(run: Run, runtime: Runtime, keep: bool = False) -> Path:
     method = build_method(run.method, run.built_network().to(trainer.accelerator.device), run.pair.classes)
     if run.pair.source is None and run.train_labels is None and run.training.steps > 0:
         check_source(method)
-    domains, teacher = _labeled_domains(run.pair, method, run.train_labels), run.teacher
-    if run.method.offline is not None:
-        with trainer.accelerator.local_main_process_first():  # the other processes reuse its pseudo-labels
-            target = _pseudo_label_target(run, run.method.offline, method.network, trainer)
-        domains = with_pseudo_labels(method, domains, target, teacher is not None)
-    elif teacher is not None and teacher.target is not None and run.method.has_pseudo_labels:
-        domains = with_pseudo_labels(method, domains, teacher.target, teacher.is_another)
-    elif teacher is not None and teacher.target is not None:
-        domains = Domains(domains.source, teacher.target, domains.class_pixels)
-    elif teacher is not None and teacher.network is not None:
+    domains, teacher = _labeled_domains(run.pair, method, run.train_labels), _teacher(run, method, trainer)
+    return train(run, trainer, method, domains if teacher is None else _taught(method, domains, teacher))
+
+
+def _teacher(run: Run, method: Method, trainer: Trainer) -> LoadedTeacher | None:
+    """Return the run's teacher; one with the option `offline` is replaced by its pseudo-labels."""
+    config, accelerator = run.method.offline, trainer.accelerator
+    if config is None:
+        return run.teacher
+    if run.teacher is None and run.method.other_teacher is not None:  # an optional one that could not be downloaded
+        config = config.for_start_model
+    title = f"{run.title}: pseudo-labels" if accelerator.is_local_main_process else ""
+    with accelerator.local_main_process_first():  # the other processes reuse its pseudo-labels
+        return offline_teacher(
+            run.teacher, method.network, run.pair.target, config, run.offline_labels, title, accelerator.device
+        )
+
+
+def _taught(method: Method, domains: TrainingPair, teacher: LoadedTeacher) -> TrainingPair:
+    """Give a teacher's network to the method, or its labels to the target; return the domains to train on."""
+    if teacher.target is None:
+        assert teacher.network is not None
         method.set_teacher(teacher.network)
-    return train(run, trainer, method, domains)
-
-
-def _pseudo_label_target(run: Run, offline: OfflineConfig, start: VideoNetwork, trainer: Trainer) -> Domain:
-    """Pseudo-label the target offline, with the run's teacher or else with the source model."""
-    title = f"{run.title}: pseudo-labels" if trainer.accelerator.is_local_main_process else ""
-    if run.teacher is None or run.teacher.network is None:
-        if run.method.other_teacher is not None:  # an optional teacher that could not be downloaded
-            offline = offline.for_start_model
-        return labeled_offline(start, run.pair.target, offline, run.offline_labels, title)
-    labeler = run.teacher.network.to(trainer.accelerator.device)
-    beside = start if offline.start_weight > 0 or labeler.frame.unknown else None
-    labeled = labeled_offline(labeler, run.pair.target, offline, run.offline_labels, title, beside, run.teacher.kept)
-    labeler.to("cpu")  # the training needs the device's memory
-    return labeled
+        return domains
+    if method.config.has_pseudo_labels:
+        return with_pseudo_labels(method, domains, teacher.target, teacher.is_another)
+    return Domains(domains.source, teacher.target, domains.class_pixels)  # label images of another program
 
 
 def _labeled_domains(pair: DomainPair, method: Method, train_labels: int | None) -> TrainingPair:

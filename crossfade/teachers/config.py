@@ -8,6 +8,10 @@ from pydantic import Field, NonNegativeInt, PositiveInt, model_validator
 from crossfade.validation import Section
 
 TeacherKind = Literal["ema", "frozen", "recipe", "model", "labels", "pseudo_labels"]
+USE_TEACHERS = (
+    "add `NAME: {kind: model, folder: MODEL}` to `teachers`, and write `teacher: {kind: pseudo_labels, name: NAME}`"
+)
+"""How a message says to let a model label the target before the training."""
 
 
 class TeacherSource(Section):
@@ -50,7 +54,7 @@ class TeacherSource(Section):
         if (self.name is not None) != (self.kind == "pseudo_labels"):
             raise ValueError("`name` belongs to `kind: pseudo_labels`, which needs it")
         if self.class_balance > 0 and self.kind != "pseudo_labels":
-            raise ValueError("`class_balance` belongs to `kind: pseudo_labels`, or into `offline`")
+            raise ValueError("`class_balance` belongs to `kind: pseudo_labels`")
         return self
 
     def __repr_args__(self) -> Iterator[tuple[str | None, Any]]:

@@ -72,7 +72,7 @@ def check_source(method: Method) -> None:
     if method.source_needs is not None and not method.config.has_pseudo_labels:
         raise UserError(
             f"the method '{method.config.name}' needs a labeled source domain, and the pair has none: choose adabn, or "
-            "self_training with `teacher: {kind: frozen, offline: {}}`, or add `train_labels`"
+            "self_training on the pseudo-labels of an entry of `teachers`, or add `train_labels`"
         )
 
 

@@ -2,6 +2,7 @@
 
 import pytest
 import torch
+import yaml
 
 from crossfade.config.experiments import (
     active_experiment,
@@ -163,7 +164,21 @@ def test_the_long_street_experiments_differ_in_their_recipes_only():
 
 
 def test_an_experiment_of_an_earlier_version_may_be_replaced():
-    text = experiment_text("panel").replace("24, class_balance: 0.5", "24")  # 0.1.0
+    raw = parse(experiment_text("panel"))  # made into that of 0.1.0
+    del raw["teachers"]
+    offline = {"scales": [2.5], "flip": False, "start_weight": 0.25, "frames": 24}
+    teacher = {"kind": "model", "folder": "street-dinov2", "optional": True, "offline": offline}
+    for name in ("self_training", "mic", "quadmix", "tps", "stcl"):
+        raw["recipes"][name]["method"]["teacher"] = teacher
+    text = yaml.safe_dump(raw)
     check_replaceable(text, "street")
     with pytest.raises(UserError, match="has been edited"):
         check_replaceable(text.replace("steps: 60", "steps: 61"), "street")
+
+
+@pytest.mark.parametrize("name", experiment_names())
+def test_pseudo_labels_are_written_by_entries_of_teachers_alone(name):
+    params = experiment(name)
+    methods = [params.recipe(recipe).method for recipe in params.recipe_names]
+    assert all(method.offline is None for method in methods)
+    assert {method.other_teacher.name for method in methods if method.has_pseudo_labels} == set(params.teachers)

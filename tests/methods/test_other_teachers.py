@@ -121,7 +121,7 @@ def test_a_teacher_that_is_named_by_its_kind_keeps_the_other_defaults():
         ({"kind": "model"}, "`folder` belongs to"),
         ({"kind": "ema", "folder": "x"}, "`folder` belongs to"),
         ({"kind": "model", "folder": "x", "table": "viper"}, "`table` belongs to"),
-        ({"kind": "frozen"}, "add `offline: {}`"),
+        ({"kind": "frozen"}, "to `teachers`"),
         ({"offline": {}}, "not for `kind: ema`"),
     ],
 )

@@ -7,7 +7,7 @@ from helpers.toy_network import CLASSES, toy_clip, toy_video
 from crossfade.data.transforms.geometric import transform
 from crossfade.methods import build_method
 from crossfade.methods.components.batch_norm_policy import BatchNormConfig, BatchNormPolicy
-from crossfade.methods.components.ema_teacher import Teacher, TeacherConfig
+from crossfade.methods.components.ema_teacher import EMATeacher, TeacherConfig
 
 FIXED = {"batch_norm": {"statistics": "source", "student": "fixed"}, "source_weight": 0.0}
 
@@ -81,7 +81,7 @@ def test_ramp_follows_the_student_closely_at_first():
 
 def teacher(flip, temporal="none"):
     network = toy_video(temporal).eval()
-    return Teacher(TeacherConfig(flip=flip), BatchNormPolicy(BatchNormConfig(statistics="source"), network), network)
+    return EMATeacher(TeacherConfig(flip=flip), BatchNormPolicy(BatchNormConfig(statistics="source"), network), network)
 
 
 @pytest.mark.parametrize("temporal", ["none", "fusion"])

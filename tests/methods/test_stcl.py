@@ -13,8 +13,8 @@ from crossfade.methods.components.cross_domain_mixing import MixingConfig, Patch
 from crossfade.methods.components.forward import run
 from crossfade.methods.components.mixing import Layer
 from crossfade.methods.components.pseudo_labels import (
+    ClipLabels,
     LabelConfig,
-    PseudoLabels,
     pseudo_labels,
 )
 from crossfade.optical_flow.field import OpticalFlow
@@ -267,7 +267,7 @@ def union_of(directions, mask="prev", still=()):
     only_one = torch.tensor([[False, True, False, False, False]])
     config = MixingConfig(directions=directions)
     patches = Patches(config, layer(0), [layer(row) for row in still], layer(3), only_one)
-    union = patches.shared(PseudoLabels(labels, torch.ones(1, 1, 5, 4)) if mask == "current" else None)
+    union = patches.shared(ClipLabels(labels, torch.ones(1, 1, 5, 4)) if mask == "current" else None)
     assert union.shape == (1, 1, 5, 4)
     return [row for row in range(5) if union[0, 0, row].all()]
 

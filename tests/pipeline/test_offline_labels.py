@@ -18,8 +18,8 @@ from crossfade.models.checkpoint_io import load_model
 from crossfade.models.video_network import Stream
 from crossfade.pipeline import train
 from crossfade.pipeline.domain_pair import DomainPair
+from crossfade.pipeline.offline import labeled_offline
 from crossfade.pipeline.prepare import prepare_pair
-from crossfade.pipeline.teachers import labeled_offline
 from crossfade.pipeline.train import train_recipe
 from crossfade.pipeline.workspace import Workspace
 from crossfade.teachers import label, model, refine

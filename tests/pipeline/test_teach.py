@@ -8,12 +8,18 @@ import yaml
 from helpers.small_adaptation import TEACHER
 from helpers.toy_towns import SELF_TRAINING, TOWNS
 
-from crossfade.config.schema import check_params
-from crossfade.errors import UserError
+from crossfade.config.experiments import experiment_text
+from crossfade.config.schema import check_params, read_params
+from crossfade.errors import DownloadError, UserError
 from crossfade.io.files import read_json
 from crossfade.models.checkpoint_io import load_model
+from crossfade.pipeline.offline import runnable_recipe
+from crossfade.pipeline.teach import teach
 from crossfade.pipeline.train import adapt, train_recipe
 from crossfade.pipeline.workspace import LEFT_OUT, Workspace
+from crossfade.teachers.config import OfflineConfig
+from crossfade.teachers.model import ModelTeacher
+from crossfade.teachers.teach import fitted_version
 from crossfade.tracking.provenance import read_run
 from crossfade.training.config import Runtime
 
@@ -70,6 +76,62 @@ def test_without_pseudo_labels_a_recipe_fails_unless_the_graph_is_that_of_an_ear
     assert (
         "crossfade update" in read_json(adapt(workspace, params_with(), "town", "frames", 0, CPU) / LEFT_OUT)["reason"]
     )
+
+
+MODEL = {"kind": "model", "folder": "street-lite0", "frames": 2, "averaging": {"scales": [0.25]}}
+
+
+def test_a_model_labels_inside_the_training_if_the_graph_is_that_of_an_earlier_release(workspace, caplog):
+    (workspace.root / "dvc.yaml").write_text("stages: {}")
+    (workspace.root / "params.yaml").write_text(yaml.safe_dump(RAW | {"teachers": {"vit": MODEL}}))
+    declared = read_params(workspace.root / "params.yaml", ["pairs.town", "networks", "adaptation", "recipes.frames"])
+    teacher = read_run(adapt(workspace, declared, "town", "frames", 0, CPU))["parameters"]["recipe"]["method"][
+        "teacher"
+    ]
+    assert (teacher["folder"], teacher["offline"]["frames"]) == ("street-lite0", 2)
+    assert "crossfade update" in caplog.text
+
+
+@pytest.mark.parametrize(
+    ("experiment", "offline"),
+    [
+        ("footage", {"scales": [1.0], "edges": 5, "surfaces_only": True, "frames": 45, "class_balance": 0.25}),
+        ("footage_source_free", {"scales": [1.25], "edges": 5, "surfaces_only": True, "frames": 45}),
+        ("panel", {"scales": [2.5], "frames": 24}),
+    ],
+)
+def test_with_such_a_graph_experiments_have_their_released_settings(experiment, offline, tmp_path):
+    (tmp_path / "dvc.yaml").write_text("stages: {}")
+    params = check_params(experiment_text(experiment))
+    recipe = runnable_recipe(tmp_path, params, "second_round", next(iter(params.pairs.values())).size)
+    assert recipe.method.offline == OfflineConfig(
+        **{"flip": False, "start_weight": 0.25, "class_balance": 0.5} | offline
+    )
+
+
+@pytest.mark.parametrize(("missing", "fitted"), [(1, "street-dinov2"), (2, "none")])
+def test_a_smaller_model_takes_the_place_of_one_that_cannot_be_downloaded(missing, fitted, workspace, monkeypatch):
+    def fit(config, *_):
+        if config.folder in ("street-dinov2-base", "street-dinov2")[:missing]:
+            raise DownloadError("there is no network")
+
+    monkeypatch.setattr(ModelTeacher, "fit", fit)
+    teacher = {"kind": "model", "folder": "street-dinov2-base", "optional": True}
+    params = check_params(yaml.safe_dump(RAW | {"teachers": {"vit": teacher}}))
+    assert fitted_version(teach(workspace, params, "town", "vit", 0, CPU)) == fitted
+
+
+def test_a_model_teaches_without_a_source(tmp_path):
+    raw = RAW | {
+        "pairs": {"town": TOWNS["pairs"]["town"] | {"source": "none"}},
+        "networks": {"small": {"start": "street-lite0"}},
+        "pretraining": TOWNS["pretraining"] | {"training": {"steps": 0}},
+        "teachers": {"vit": MODEL},
+    }
+    workspace = Workspace(tmp_path)
+    folder = train_recipe(workspace, check_params(yaml.safe_dump(raw)), "town", "frames", 0, CPU)
+    assert read_json(workspace.pseudo_labels("town", "vit", "small", 0) / "labels.json")["teacher"] == "street-lite0"
+    assert load_model(folder).description["weights"] != read_run(folder)["pretrained"]["weights"]
 
 
 @pytest.mark.parametrize(

@@ -28,6 +28,8 @@ from crossfade.models.shipped import FALLBACK_TEACHERS, model_path
 from crossfade.models.temporal.schedule import KeyFrames
 from crossfade.models.video_network import VideoNetwork
 from crossfade.pipeline.named_models import model_folder
+from crossfade.pipeline.offline import as_offline
+from crossfade.teachers.model import ModelOptions
 
 DATA_SET, NETWORK, RECIPE, OWN_STEPS = "footage", "street", "self_training", 1600
 OTHER_OPTIMIZER = {"lr": 6e-4, "head_multiplier": 1.0}
@@ -45,6 +47,9 @@ def footage_params(videos: Sequence[str], model: str | None, steps: int | None =
         UserError: a video cannot be read, there is no such model, or it has no street classes.
     """
     raw: dict[str, Any] = parse(experiment_text(EXPERIMENT))
+    method = raw["recipes"][RECIPE]["method"]  # `second_round` has the same object
+    teacher = ModelOptions.model_validate(raw["teachers"].pop(method["teacher"]["name"]))
+    method["teacher"] = as_offline(method["teacher"], teacher, raw["pairs"][PAIR]["size"], Path())
     usual = model is None or model == raw["networks"][NETWORK]["start"]
     network = None if usual else _start_from(raw, model_folder(str(model)).absolute())
     if steps is not None:

@@ -21,7 +21,7 @@ from crossfade.methods.components.cross_domain_mixing import (
 )
 from crossfade.methods.components.forward import enlarged_cross_entropy, fuse, run
 from crossfade.methods.components.mixing import Layer, Mixed, class_mask, compose
-from crossfade.methods.components.pseudo_labels import PseudoLabels
+from crossfade.methods.components.pseudo_labels import ClipLabels
 from crossfade.models.frame.base import Edits
 from crossfade.models.video_network import VideoNetwork, VideoOutput
 
@@ -73,7 +73,7 @@ class FusedDomains:
         mixing: MixingConfig,
         blend: BlendConfig | None,
         patches: Patches,
-        pseudo: PseudoLabels,
+        pseudo: ClipLabels,
     ) -> None:
         """Store the network, the mixing options, the patches and the pseudo-labels of one training step.
 

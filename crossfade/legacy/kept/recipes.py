@@ -7,7 +7,7 @@ from crossfade.models.checkpoint_io import Model
 from crossfade.models.factory import VideoNetworkConfig
 from crossfade.models.shipped import model_path
 from crossfade.pipeline.domain_pair import DomainPair
-from crossfade.pipeline.teachers import Teacher, load_teacher
+from crossfade.pipeline.teachers import LoadedTeacher, load_teacher
 
 
 def model_of_recipe(params: Params, recipe: Recipe, start: Model) -> VideoNetworkConfig:
@@ -34,6 +34,6 @@ def teacher_folder(pair: DomainPair, recipe: Recipe, seed: int) -> Path | None:
     return model_path(str(source.folder), pair.workspace.root)
 
 
-def other_teacher(pair: DomainPair, recipe: Recipe, seed: int) -> Teacher | None:
+def other_teacher(pair: DomainPair, recipe: Recipe, seed: int) -> LoadedTeacher | None:
     """Load the teacher of a recipe; the result and the errors are those of `load_teacher`."""
     return load_teacher(pair, recipe.method.other_teacher, teacher_folder(pair, recipe, seed))

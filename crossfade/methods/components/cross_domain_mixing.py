@@ -30,7 +30,7 @@ from crossfade.methods.components.mixing import (
     rolled,
     whole,
 )
-from crossfade.methods.components.pseudo_labels import PseudoLabels
+from crossfade.methods.components.pseudo_labels import ClipLabels
 from crossfade.models.frame.base import Edits
 from crossfade.models.temporal.base import TemporalModule
 from crossfade.models.temporal.score_fusion import ScoreFusion
@@ -187,7 +187,7 @@ class Patches:
         m = self.config
         return compose(whole(clip, weight), self.of(domain), m.mix_optical_flow, m.optical_flow_mask, m.check_origin)
 
-    def shared(self, own: PseudoLabels | None) -> Tensor:
+    def shared(self, own: ClipLabels | None) -> Tensor:
         """Return a 0/1 mask (B, 1, H, W) of where both mixed domains have the same patch in the newest frame.
 
         `own` are the pseudo-labels of the target clips before pasting. If they are given, the target patch counts where
@@ -256,7 +256,7 @@ def check_fusion(config: MixingConfig, temporal: TemporalModule) -> None:
         )
 
 
-def blend_edits(config: BlendConfig, features: dict[int, Tensor], patches: Patches, own: PseudoLabels) -> Edits:
+def blend_edits(config: BlendConfig, features: dict[int, Tensor], patches: Patches, own: ClipLabels) -> Edits:
     """Return {stride: function} that blends the mixed source domain's `features` into the mixed target domain's.
 
     `features` are encoder features by stride, and gradients flow to both domains. The published code blends on a grid

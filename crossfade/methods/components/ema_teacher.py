@@ -14,8 +14,8 @@ from crossfade.methods.components.batch_norm_policy import BatchNormPolicy
 from crossfade.methods.components.forward import OpticalFlowTable, run
 from crossfade.models.batch_norm import copy_statistics
 from crossfade.models.video_network import VideoNetwork
+from crossfade.teachers.config import USE_TEACHERS, TeacherKind
 from crossfade.teachers.config import OfflineConfig as OfflineConfig
-from crossfade.teachers.config import TeacherKind
 from crossfade.teachers.config import TeacherSource as TeacherSource
 
 NetworkT = TypeVar("NetworkT", bound=nn.Module)
@@ -25,7 +25,7 @@ def missing_teacher(source: TeacherSource) -> UserError:
     """Return the error for a method that was not given the separate teacher that its options name."""
     return UserError(
         f"the teacher of kind '{source.kind}' is missing: train with params.yaml, or pass a teacher network with "
-        "`set_teacher`, or offline pseudo-labels as the labels of the target's clips"
+        "`set_teacher`, or pseudo-labels as the labels of the target's clips"
     )
 
 
@@ -34,9 +34,8 @@ class TeacherConfig(TeacherSource):
 
     Attributes:
         kind: See TeacherSource.
-        offline: Options for pseudo-labeling the target once before training, with refinements that would be too slow at
-            every step; null: the teacher labels each batch. The kind "frozen" requires it, and "recipe" and "model"
-            allow it.
+        offline: Null, or how a teacher of the kind "frozen", "recipe" or "model" labels the target inside the training
+            stage. Prefer an entry of `teachers`, whose pseudo-labels are cached and shared between recipes.
         decay: Decay α of the moving average of the weights, in [0, 1].
         ramp: Whether the decay is min(1 − 1/(i + 1), α) after i updates, so that the teacher follows the student
             closely at first (published for DAFormer, HRDA and MIC).
@@ -54,11 +53,11 @@ class TeacherConfig(TeacherSource):
     @model_validator(mode="after")
     def _check_offline(self) -> Self:
         if self.offline is None and self.kind == "frozen":
-            raise ValueError("the source model can only pseudo-label the target before training: add `offline: {}`")
+            raise ValueError(f"the source model can only pseudo-label the target before training: {USE_TEACHERS}")
         if self.offline is not None and self.kind in ("ema", "labels", "pseudo_labels"):
-            raise ValueError(f"`offline` is for frozen teachers, not for `kind: {self.kind}`: try `frozen`")
+            raise ValueError(f"`offline` is for frozen teachers, not for `kind: {self.kind}`: remove it")
         if self.offline is None and self.optional:
-            raise ValueError("an `optional` teacher must pseudo-label the target before training: add `offline: {}`")
+            raise ValueError(f"an `optional` teacher must pseudo-label the target before training: {USE_TEACHERS}")
         return self
 
     @property
@@ -95,7 +94,7 @@ def update_ema(teacher: nn.Module, student: nn.Module, decay: float, buffers: bo
 
 
 @final
-class Teacher(nn.Module):
+class EMATeacher(nn.Module):
     """Holds the student's EMA and, once it is set, the separate model that makes the pseudo-labels instead."""
 
     def __init__(self, config: TeacherConfig, statistics: BatchNormPolicy, student: VideoNetwork) -> None:

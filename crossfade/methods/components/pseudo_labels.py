@@ -91,7 +91,7 @@ class LabelConfig(WeightingConfig):
 
 
 @dataclass(frozen=True)
-class PseudoLabels:
+class ClipLabels:
     """Pseudo-labels of the newest T frames of a batch of clips.
 
     Attributes:
@@ -119,7 +119,7 @@ def pseudo_labels(
     frames: int,
     thresholds: Tensor | None = None,
     rare: Tensor | None = None,
-) -> PseudoLabels:
+) -> ClipLabels:
     """Pseudo-label the newest `frames` frames of a clip, encoding each frame once.
 
     Only the newest frame's labels can include a warped prediction; earlier frames get their own predictions. Frames
@@ -162,7 +162,7 @@ def pseudo_labels(
             known = torch.ones_like(inside) if config.fill == "none" else optical_flow.valid & inside
             valid = _flip_if(known, legacy and mirrored)
     labels, confidence = combine_over_optical_flow(own, warped, valid, config.over_optical_flow, thresholds, rare)
-    newest = PseudoLabels(labels[:, None], confidence[:, None])
+    newest = ClipLabels(labels[:, None], confidence[:, None])
     if own is not None and warped is not None and valid is not None:
         here, there = best_classes(own), best_classes(warped).masked_fill(~valid[:, 0], IGNORE)
         disagreement = (valid[:, 0] & (here != there)).sum() / valid.sum().clamp_min(1)

@@ -27,8 +27,8 @@ from crossfade.methods.components.batch_norm_policy import BatchNormConfig, Batc
 from crossfade.methods.components.collapse_monitor import CollapseMonitor, GuardConfig
 from crossfade.methods.components.cross_domain_mixing import RARE_BELOW
 from crossfade.methods.components.ema_teacher import (
+    EMATeacher,
     OfflineConfig,
-    Teacher,
     TeacherConfig,
     TeacherSource,
     frozen_copy,
@@ -39,9 +39,9 @@ from crossfade.methods.components.forward import newest, supervised_terms, with_
 from crossfade.methods.components.mic_parts import FeatureDistance, MICPartsConfig, hide, rare_class_weights
 from crossfade.methods.components.mixing import Layer, Mixed, clip_mask, compose, pick_classes, present_classes, whole
 from crossfade.methods.components.pseudo_labels import (
+    ClipLabels,
     ConfidenceWeighting,
     LabelConfig,
-    PseudoLabels,
     WeightingConfig,
     pseudo_labels,
 )
@@ -62,7 +62,7 @@ class SelfTrainingMethodConfig(MethodConfig):
         class_balance: Exponent of the inverse class frequency that weights pixels with ground-truth labels; 0: equal
             weights. Without it, rare classes are not learned in a few hundred steps. The student's own pseudo-labels
             never get these weights, because false positives of a rare class would reinforce themselves. A separate
-            teacher's labels have their own weights; see OfflineConfig.
+            teacher's labels have their own weights; see TeacherSource.
         aux_weight: Weight of the auxiliary head's cross-entropy, where the network has one.
         source_geometric: Random flip and zoom of the source.
         target_geometric: Random flip and zoom of the target.
@@ -105,7 +105,7 @@ class LabeledBatch:
 
     labeled: Clip | None
     target: Clip
-    pseudo: PseudoLabels
+    pseudo: ClipLabels
     weight: Tensor
     step: int
     total: int
@@ -142,7 +142,7 @@ class SelfTrainingMethod(Method, ABC):
         """Copy the network as the EMA teacher; `weighting` says how pseudo-labels are weighted."""
         super().__init__(config, network, class_names)
         self.statistics = BatchNormPolicy(config.batch_norm, network)
-        self.teacher = Teacher(config.teacher, self.statistics, network)
+        self.teacher = EMATeacher(config.teacher, self.statistics, network)
         self.weighting = ConfidenceWeighting(weighting, self.num_classes)
         collapse = config.guards.collapse
         self.label_weights: Tensor | None = None
@@ -210,18 +210,18 @@ class SelfTrainingMethod(Method, ABC):
         """Return the frames of a clip that a step uses; by default all."""
         return clip
 
-    def _offline_labels(self, target: Clip) -> PseudoLabels:
+    def _offline_labels(self, target: Clip) -> ClipLabels:
         """Return the clip's offline pseudo-labels, with a confidence of 1."""
         labels = newest(target, self.network.past + 1).labels
         if labels is None:
             raise missing_teacher(self.config.teacher)
-        return PseudoLabels(labels, (labels != IGNORE).float())
+        return ClipLabels(labels, (labels != IGNORE).float())
 
-    def label(self, step: int, total: int, target: Clip) -> PseudoLabels:
+    def label(self, step: int, total: int, target: Clip) -> ClipLabels:
         """Pseudo-label the newest frame of a flipped and zoomed clip, by default with the teacher."""
         probabilities = self.teacher.predict(target.frames, target.optical_flow)
         confidence, labels = probabilities.max(1)
-        return PseudoLabels(labels[:, None], confidence[:, None])
+        return ClipLabels(labels[:, None], confidence[:, None])
 
     @abstractmethod
     def student_terms(self, batch: LabeledBatch) -> tuple[Terms, Figures]:
@@ -353,7 +353,7 @@ class PseudoLabelMethod(SelfTrainingMethod, ABC):
     def __init__(self, config: PseudoLabelMethodConfig, network: VideoNetwork, class_names: Sequence[str]) -> None:
         super().__init__(config, config.labels, network, class_names)
 
-    def label(self, step: int, total: int, target: Clip) -> PseudoLabels:
+    def label(self, step: int, total: int, target: Clip) -> ClipLabels:
         """Pseudo-label the newest frame with the teacher or the student."""
         return self.labels_by(self.labeler(step, total), target, 1)
 
@@ -364,7 +364,7 @@ class PseudoLabelMethod(SelfTrainingMethod, ABC):
             return self.teacher.labeler
         return self.teacher.network if p.labeler == "ema" else self.network
 
-    def labels_by(self, network: VideoNetwork, target: Clip, frames: int) -> PseudoLabels:
+    def labels_by(self, network: VideoNetwork, target: Clip, frames: int) -> ClipLabels:
         """Pseudo-label the newest `frames` frames with a network in its current mode; see `pseudo_labels`."""
         p, thresholds = self.config.labels, self.weighting.thresholds
         rare = None
