@@ -17,6 +17,7 @@ _CONFIG_FILES = {
     "config.load",
     "config.paths",
     "config.experiments",
+    "config.presets",
     "config.published",
 }
 _USES = {*_METHODS, "config.published", "training", "evaluation", "tracking", "report"}
@@ -47,6 +48,7 @@ ALLOWED = {
     "config.load": {"errors", "legacy", "io"},
     "config.paths": {"errors", "legacy", "io", "config.copies", "config.load"},
     "config.experiments": {"errors", "io", "config.load"},
+    "config.presets": {"errors", "config.load"},
     "config.published": {"errors", "validation", "config.load"},
     "config.extensions": {"errors"},
     "tracking": _BOTTOM,

@@ -14,7 +14,7 @@ data_sets:
 
 optical_flow:                # the optical flow estimator for each data set
   viper: {estimator: dis, preset: medium, spans: [1]}
-  cityscapes: {estimator: dis, preset: medium, spans: [1, 2]}
+  cityscapes: {estimator: dis, preset: medium, spans: [1]}
 
 networks:
   lite0:
