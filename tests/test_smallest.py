@@ -209,7 +209,9 @@ def test_the_whole_graph(clone, common):
     assert "Traceback" not in flow
     assert changed(clone) == set()
     adapted = [(f"{name} seed-0", "FINISHED", True) for name in ("longer", "stcl")]
-    assert runs(clone) == sorted([*adapted, ("pretrain tiny seed-0", "FINISHED", False)])
+    assert runs(clone) == sorted(
+        [*adapted, ("comparison", "FINISHED", False), ("pretrain tiny seed-0", "FINISHED", False)]
+    )
     page = (clone / "artifacts/reports/street/index.html").read_text()
     assert "stcl" in page
     assert "http://" not in page.replace("http://www.w3.org", "")

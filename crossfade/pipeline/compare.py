@@ -1,17 +1,19 @@
 """Compare all recipes of params.yaml on a domain pair."""
 
+from dataclasses import replace
 from pathlib import Path
 
 from crossfade.config.published import read_published
 from crossfade.config.schema import Params
 from crossfade.pipeline.workspace import Workspace
 from crossfade.report import Comparison, print_table, read_results, write_report
+from crossfade.tracking.mlflow import tracked_run
 
 
 def read_comparison(workspace: Workspace, params: Params, name: str) -> Comparison:
     """Read the results of all recipes of a pair; raises a UserError if some are missing or damaged."""
     pair = params.pairs[name]
-    return read_results(
+    comparison = read_results(
         name,
         workspace.pair_metrics(name),
         recipes=params.recipe_names,
@@ -20,6 +22,7 @@ def read_comparison(workspace: Workspace, params: Params, name: str) -> Comparis
         seeds=params.seeds,
         published=read_published(pair.published),
     )
+    return replace(comparison, size=pair.size)
 
 
 def compare_pair(workspace: Workspace, params: Params, name: str) -> Path:
@@ -28,3 +31,12 @@ def compare_pair(workspace: Workspace, params: Params, name: str) -> Path:
     write_report(comparison, workspace.pair_evaluations(name), folder, params.pairs[name].space)
     print_table(comparison)
     return folder
+
+
+def record_report(name: str, folder: Path) -> None:
+    """Upload the page and the figures of a pair's report to MLflow, as the run "comparison"."""
+    with tracked_run(name, "comparison", True, {"stage": "compare", "pair": name}, {}) as run:
+        run.tracker.file(folder / "index.html")
+        for path in sorted(folder.glob("figures/*.png")):
+            if not path.name.startswith("confusion-"):  # the run of each recipe has its own
+                run.tracker.file(path, "figures")

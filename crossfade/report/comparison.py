@@ -84,6 +84,7 @@ class Comparison:
         notes: caveats for the reader, for example that the evaluation is transductive.
         title: the pair in words, for example "street_plain → street_camera".
         published: published results for this setting, if there are any.
+        size: the networks' input size (H, W), if it is known.
     """
 
     pair: str
@@ -92,6 +93,7 @@ class Comparison:
     notes: Sequence[str] = ()
     title: str = ""
     published: Published | None = None
+    size: tuple[int, int] | None = None
 
     def recipe(self, name: str) -> Recipe | None:
         """Return the recipe with this name, or None if it has no results."""

@@ -24,6 +24,7 @@ INK, PAPER = "#000", "#fff"
 """The two text colors of a heat map; on any background, one of them has a contrast of at least 4.5."""
 CHARTS = {
     "miou.png": "Bar chart of mIoU by recipe. The table of results has the numbers.",
+    "speed.png": "Scatter plot of mIoU against frames per second. The table of results has the numbers.",
     "consistency.png": "Scatter plot of mIoU against temporal consistency. The table of results has the numbers.",
 }
 """The charts that follow the main tables, each with its alt text."""

@@ -20,6 +20,7 @@ from crossfade.report.details import GAP_FIGURE
 from crossfade.report.figures import gap_figure, read_clouds, save_figure, write_figures
 from crossfade.report.markdown import markdown
 from crossfade.report.page import PictureRow, Pictures, page
+from crossfade.report.speed_figure import SPEED_FIGURE, speed_caption, speed_figure
 from crossfade.report.tables import checkpoint_text
 from crossfade.report.terminal import table_text
 
@@ -34,6 +35,9 @@ def write_report(comparison: Comparison, evaluations: Path, folder: Path, label_
     with atomic_folder(folder) as temporary:
         confusions = {r.name: _read_confusion(evaluations / r.name, r) for r in comparison.recipes}
         figures = write_figures(comparison, confusions, temporary / "figures") if comparison.recipes else []
+        if (speed := speed_figure(comparison)) is not None:
+            save_figure(speed, temporary / "figures" / SPEED_FIGURE)
+            figures.insert(1, (SPEED_FIGURE, speed_caption(comparison)))
         rows = _read_picture_rows(shown)
         strips = _write_strips(rows, temporary / "strips")
         videos = _copy_videos(comparison, shown, temporary / "videos")

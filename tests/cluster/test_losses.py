@@ -26,7 +26,7 @@ AWAY = 60.0
 """Seconds for which MLflow answers nothing."""
 TRAINING = 5.0
 """Computing time after which a training is sure to be past its imports."""
-RUNS = ["longer seed-0", "pretrain tiny seed-0", "stcl seed-0"]
+RUNS = ["comparison", "longer seed-0", "pretrain tiny seed-0", "stcl seed-0"]
 
 
 @contextmanager
