@@ -112,8 +112,11 @@ def _default(value: Any) -> Any:
 
 def main(commit: str) -> None:
     """Write the record of the checkout in the current folder."""
+    from crossfade.legacy.attaching import forms
+
     functions = {name: called(find(name)) for name in sorted({*shown(Path.cwd()), *imported(Path.cwd())})}
-    record = {name: function and arguments(function) for name, function in functions.items()}
+    # A function that also takes an earlier call hides its arguments; its first form has those of this release.
+    record = {name: function and arguments(forms(function)[0]) for name, function in functions.items()}
     (FOLDER / f"surface-{commit}.json.xz").write_bytes(lzma.compress(json.dumps(record, indent=0).encode()))
 
 

@@ -7,7 +7,8 @@ from promise import surface
 
 from crossfade.legacy.attaching import forms
 
-RELEASES = ("9053c60", "77225a2")
+RELEASES = {"9053c60": 3078, "77225a2": 2958, "54e9d8d": 1120}
+"""The number of names that each release has offered."""
 
 
 def parameters(text):
@@ -48,7 +49,7 @@ def problem(name, earlier):
 @pytest.mark.parametrize("commit", RELEASES)
 def test_all_that_a_release_has_offered_is_there(commit):
     record = surface.read(commit)
-    assert len(record) > 2000
+    assert len(record) == RELEASES[commit]
     broken = [found for name, earlier in record.items() if (found := problem(name, earlier))]
     assert not broken, "\n".join(broken)
 
