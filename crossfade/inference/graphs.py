@@ -13,7 +13,7 @@ import torch.nn.functional as F
 from torch import Tensor, nn
 
 from crossfade.errors import UserError
-from crossfade.inference.resizing import fitted_size_in_graph, resize_in_graph
+from crossfade.inference.resizing import PlainAntialiasing, fitted_size_in_graph, resize_in_graph
 from crossfade.models.frame.base import best_classes
 from crossfade.models.temporal.schedule import KeyFrames, SlidingMemory
 from crossfade.models.video_network import VideoNetwork
@@ -159,7 +159,8 @@ class Graph(nn.Module):
         slots = [{n: named[f"state_{n}"][k] for n in self.names} for k in range(self.plan.places)]
         if self.step or sliding:  # a key frame discards the memory
             slots = [temporal.advance(slot, frame, optical_flow) for slot in slots]
-        output = self.network.segmented(frame, light=self.step)
+        with PlainAntialiasing():
+            output = self.network.segmented(frame, light=self.step)
         read = slots
         if self._selects_slots:
             picked = {n: torch.stack([s[n] for s in slots]).index_select(0, named["reads"]) for n in self.names}

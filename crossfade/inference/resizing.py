@@ -1,12 +1,15 @@
-"""The resizing that `predict` applies to frames, in tensor operations, so that an exported graph can contain it.
+"""The resizing of `predict` and of networks in plain tensor operations, so that an exported graph can contain it.
 
 Sizes here are ints when a graph runs in torch, and symbols or tensors while it is exported.
 """
 
-from typing import Any
+from collections.abc import Callable
+from typing import Any, final
 
 import torch
+import torch.nn.functional as F
 from torch import Tensor
+from torch.overrides import TorchFunctionMode
 
 from crossfade.data.dataset import MAX_STRETCH
 
@@ -46,6 +49,47 @@ def _resize_rows(frame: Tensor, wanted: Any, by_area: Tensor) -> Tensor:
     weights = overlap.clamp(min=0).float() / (2 * radius).float()
     sources = torch.minimum((index - 1).clamp(min=0), rows - 1)
     return (frame[:, :, sources] * weights[..., None]).sum(3)
+
+
+@final
+class PlainAntialiasing(TorchFunctionMode):
+    """A context in which `F.interpolate(…, antialias=True)` is computed as matrix products, with the same result.
+
+    Vision transformers resize their input and their position embedding so. The tracing exporter lacks that operation,
+    and OpenVINO computes ONNX's version of it differently.
+    """
+
+    def __torch_function__(self, func: Callable[..., Any], types: Any, args: Any = (), kwargs: Any = None) -> Any:
+        """Replace antialiased resizing to a given (H, W), and run every other function as it is."""
+        named = kwargs or {}
+        if func is F.interpolate and named["antialias"] and not named["align_corners"]:
+            (maps,), size, mode = args, named["size"], named["mode"]
+            if isinstance(size, tuple | list) and mode in _FILTERS:
+                for wanted in size:
+                    maps = (_resizing_matrix(maps.shape[2], wanted, _FILTERS[mode]) @ maps).transpose(2, 3)
+                return maps
+        return func(*args, **named)
+
+
+def _triangle(x: Tensor) -> Tensor:
+    return (1 - x).clamp(min=0)
+
+
+def _cubic(x: Tensor) -> Tensor:
+    """Compute Keys' cubic filter with a = -0.5, which torch uses for antialiasing, at distances of 0 or more."""
+    return torch.where(x < 1, (1.5 * x - 2.5) * x * x + 1, -0.5 * (x - 1) * (2 - x).clamp(min=0) ** 2)
+
+
+_FILTERS = {"bilinear": _triangle, "bicubic": _cubic}
+
+
+def _resizing_matrix(given: Any, wanted: Any, weight_at: Callable[[Tensor], Tensor]) -> Tensor:
+    """Return the weights (wanted, given) of a filter that widens as a side shrinks; units as in `_resize_rows`."""
+    centers = (2 * torch.arange(wanted)[:, None] + 1) * _as_tensor(given)
+    sources = (2 * torch.arange(given) + 1) * _as_tensor(wanted)
+    width = 2 * torch.maximum(_as_tensor(given), _as_tensor(wanted))
+    weights = weight_at((sources - centers).abs().float() / width.float())
+    return weights / weights.sum(1, keepdim=True)
 
 
 def _as_tensor(number: Any) -> Tensor:

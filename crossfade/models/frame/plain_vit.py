@@ -85,6 +85,7 @@ def block_outputs(vit: Any, image: Tensor, blocks: list[int]) -> list[Tensor]:
     pixels of the frame.
     """
     stride, patch = patch_stride(vit), int(vit.patch_embed.feat_ratio())
-    rows, columns = (math.ceil(length / stride) * patch for length in image.shape[-2:])
+    # not math.ceil, which would fix the size in a traced graph
+    rows, columns = ((length + stride - 1) // stride * patch for length in image.shape[-2:])
     fitted = F.interpolate(image, (rows, columns), mode="bilinear", align_corners=False, antialias=True)
     return vit.forward_intermediates(fitted, indices=blocks, norm=True, intermediates_only=True)
