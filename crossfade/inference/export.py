@@ -24,12 +24,15 @@ from crossfade.inference.exported import OnnxFrameModel
 from crossfade.inference.formats import FORMATS, TRACED, Format
 from crossfade.inference.graphs import Graph, Graphs, Run, plan_of
 from crossfade.inference.quantize import quantize, sample_frames
+from crossfade.inference.quantize_tokens import quantize_by_token
 from crossfade.inference.resizing import resize_in_graph
 from crossfade.inference.runtimes import NAMES, load_onnx, missing_packages, require_packages
 from crossfade.io.files import atomic_path, write_json
 from crossfade.io.outputs import check_file
 from crossfade.models.checkpoint_io import Model
 from crossfade.models.frame.base import best_classes
+from crossfade.models.frame.frozen_vit import FrozenViT
+from crossfade.models.frame.plain_vit import PlainViT
 from crossfade.models.temporal.base import Slot
 from crossfade.models.video_network import VideoNetwork
 from crossfade.optical_flow.field import OpticalFlow
@@ -179,7 +182,9 @@ def _quantize_and_compare(model: Model, file: Path, images: Sequence[np.ndarray]
     size, count = (images[0].shape[0], images[0].shape[1]), len(model.classes)
     calibration, held_out = images[::2], images[1::2]
     original = load_onnx(file, ["frame"])  # it equals the network, and is faster
-    quantize(file, file, (frame_to_tensor(image, size)[1].contiguous().numpy() for image in calibration))
+    has_tokens = any(isinstance(module, FrozenViT | PlainViT) for module in model.network.modules())
+    inputs = (frame_to_tensor(image, size)[1].contiguous().numpy() for image in calibration)
+    (quantize_by_token if has_tokens else quantize)(file, file, inputs)
     quantized = load_onnx(file, ["frame"])
 
     def classes(run: Run, image: np.ndarray) -> Tensor:
