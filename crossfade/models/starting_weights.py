@@ -58,14 +58,14 @@ def with_classes(model: Model, label_space: LabelSpace, partly: bool = False) ->
     if model.classes == label_space.classes:
         return model.network
     merging = class_merging(model, label_space, partly)
-    if merging is not None and not _has_config(model):
+    if merging is not None and _is_graph(model):
         return VideoNetwork(MergedClasses(model.network.frame, merging), model.network.temporal).eval()
     return network_with_weights(model.config.model_copy(update={"merging": merging}), model, label_space).eval()
 
 
-def _has_config(model: Model) -> bool:
-    """Tell whether a model's network can be built again, which an exported graph cannot."""
-    return "model" in model.description
+def _is_graph(model: Model) -> bool:
+    """Tell whether a model is an exported graph, which has no configuration to build its network from."""
+    return "graph" in model.description
 
 
 def _check_start(config: VideoNetworkConfig, known: VideoNetworkConfig) -> None:
@@ -102,7 +102,7 @@ def class_merging(start: Model, label_space: LabelSpace, partly: bool = False) -
     Raises:
         UserError: there is no mapping between the two label spaces, or no class of the model maps to some class.
     """
-    merging = start.config.merging if _has_config(start) else None
+    merging = None if _is_graph(start) else start.config.merging
     if start.classes == label_space.classes:
         return merging
     table = _map_classes(label_space, start)
