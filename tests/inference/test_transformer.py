@@ -1,6 +1,7 @@
 """A head on a frozen vision transformer in every runtime and format, and in int8."""
 
 import json
+from dataclasses import replace
 
 import cv2
 import numpy as np
@@ -129,6 +130,22 @@ def test_int8_predicts_as_the_network_does(runtime, model, int8, folder):
     matrices = [tensor for tensor in onnx.load(int8).graph.initializer if len(tensor.dims) == 2]
     assert sum(tensor.data_type == onnx.TensorProto.INT8 for tensor in matrices) == 4 * 6
     assert agreement(model, graph, folder / "frames", runtime) > 0.97
+
+
+def test_int8_with_labels_takes_larger_frames(runtime, model, folder, tmp_path):
+    export(model, "onnx", tmp_path / "labels.onnx", labels=True, int8=[folder / "frames"])
+    frame = image(0, (144, 208))
+    (found,) = load_onnx(tmp_path / "labels.onnx", ["frame"], runtime)(tensor(frame))
+    assert (found[0].numpy() == cf.predict(model, frame, device="cpu").labels).mean() > 0.95
+
+
+def test_a_decoder_on_a_plain_transformer_is_quantized_by_token_too(model, folder, tmp_path):
+    torch.manual_seed(0)
+    frame = FrameModelConfig(kind="segformer", encoder="test_vit", pretrained=False, channels=8)
+    network = build_video_network(VideoNetworkConfig(frame=frame), len(model.classes)).eval()
+    exported = export(replace(model, network=network), "onnx", tmp_path / "int8.onnx", int8=[folder / "frames"])
+    assert sum(node.op_type == "ReduceMax" for node in onnx.load(tmp_path / "int8.onnx").graph.node) >= 4 * 6
+    assert exported.agreement.pixels > 0.95
 
 
 def test_one_scale_for_a_tensor_would_ruin_this_network(model, folder, tmp_path, monkeypatch):
