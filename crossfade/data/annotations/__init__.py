@@ -9,6 +9,7 @@ from pathlib import Path
 
 from crossfade.data.annotations import coco, cvat, label_studio, labelme, voc, yolo
 from crossfade.data.annotations.export import AnnotatedImage, Annotations
+from crossfade.data.annotations.picked import with_picked_masks
 from crossfade.data.annotations.tree import Tree
 
 __all__ = ["EXPORTS", "AnnotatedImage", "Annotations", "read_annotations"]
@@ -36,7 +37,8 @@ def read_annotations(path: Path, names: Mapping[int, str | None] | None = None) 
         found = _read(Tree(path, archives=True), names)
     if found is None:
         cvat.refuse_uncorrected(tree)
-    return found
+        return None
+    return with_picked_masks(found)
 
 
 def _read(tree: Tree, names: Mapping[int, str | None] | None) -> Annotations | None:

@@ -3,9 +3,9 @@
 from collections import defaultdict
 from typing import Any
 
-from crossfade.data.annotations.export import SMALLER_ON_TOP, Annotations, Collector, Region, stated_size
+from crossfade.data.annotations.export import SMALLER_ON_TOP, Annotations, Collector, stated_size
 from crossfade.data.annotations.label_studio import original_names
-from crossfade.data.annotations.shapes import Patch, Shape, Size, from_runs, polygon
+from crossfade.data.annotations.shapes import Origin, Patch, Region, Shape, Size, from_runs, polygon
 from crossfade.data.annotations.tree import Tree, understanding
 
 
@@ -35,8 +35,9 @@ def _read_file(content: dict[str, Any], file: str, found: Collector) -> None:
         elif annotation["category_id"] not in names:
             raise ValueError(f"the category {annotation['category_id']!r} of an annotation is not in `categories`")
         else:
-            name = names[annotation["category_id"]]
-            regions[annotation["image_id"]] += [Region(name, shape) for shape in _shapes(annotation["segmentation"])]
+            name, outline = names[annotation["category_id"]], annotation["segmentation"]
+            origin: Origin = "unknown" if isinstance(outline, dict) else "drawn"
+            regions[annotation["image_id"]] += [Region(name, shape, origin) for shape in _shapes(outline)]
     used = {region.name for own in regions.values() for region in own}
     groups = {category.get("supercategory") for category in content["categories"]}
     for name in names.values():

@@ -1,22 +1,26 @@
 """Reads and writes CVAT's XML (https://docs.cvat.ai/docs/dataset_management/formats/format-cvat/)."""
 
 from collections import defaultdict
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from xml.etree import ElementTree
 from xml.etree.ElementTree import Element, SubElement
 
 import numpy as np
 from numpy.typing import NDArray
 
-from crossfade.data.annotations.export import MAX_IMAGE_PIXELS, Annotations, Collector, Region, parse_color, stated_size
-from crossfade.data.annotations.shapes import Patch, Shape, ellipse, from_runs, polygon, to_runs
-from crossfade.data.annotations.tree import Tree, understanding
+from crossfade.data.annotations.corrections import Prediction
+from crossfade.data.annotations.export import MAX_IMAGE_PIXELS, Annotations, Collector, parse_color, stated_size
+from crossfade.data.annotations.shapes import Origin, Patch, Region, Shape, ellipse, from_runs, polygon, to_runs
+from crossfade.data.annotations.tree import Tree, understanding, without_suffix
+from crossfade.data.label_space import plain
 from crossfade.errors import UserError
 
 FORMAT = "CVAT XML"
 OVERLAPS = "the higher layer wins; within a layer, a correction overrides an imported mask"
 _UNCORRECTED = "predictions by crossfade"
 """Marks the files that `to_xml` writes, so that they are not taken for true labels. CVAT does not pass it on."""
+_UNTOUCHED = ("auto", "file")
+"""The `source` of a predicted or imported shape. Any edit turns it into "semi-auto" or "manual", respectively."""
 _NOT_DRAWN = {"box": "bounding boxes", "polyline": "polylines", "cuboid": "cuboids", "skeleton": "skeletons"}
 
 
@@ -30,10 +34,11 @@ def read(tree: Tree) -> Annotations | None:
             for label in root.iterfind("meta//labels/label"):
                 if label.findtext("type", "any") in ("any", "polygon", "mask", "ellipse"):
                     found.add_class(label.findtext("name", ""), parse_color(label.findtext("color")))
+            is_assisted = any(shape.get("source") in (*_UNTOUCHED, "semi-auto") for shape in root.iterfind("image/*"))
             for image in root.iterfind("image"):
                 shapes = [(shape.attrib["label"], shape) for shape in image if shape.tag != "tag"]
                 size = stated_size(image.get("height"), image.get("width"))
-                found.add_image(image.attrib["name"], size, _regions(shapes, found), file)
+                found.add_image(image.attrib["name"], size, _regions(shapes, found, is_assisted), file)
             _read_tracks(root, file, found)
     return found.result() if files else None
 
@@ -45,6 +50,16 @@ def refuse_uncorrected(tree: Tree) -> None:
             f"{tree.where(files[0])} holds the teacher's masks, which nobody has corrected yet: import it into CVAT, "
             "correct the masks, and name the file that CVAT exports"
         )
+
+
+def read_uncorrected(tree: Tree) -> Iterator[tuple[str, Prediction]]:
+    """Yield the name of each picture, without its suffix, and its masks, from the files that `to_xml` has written."""
+    for file in _uncorrected(tree):
+        with understanding(tree.where(file), FORMAT):
+            for image in ElementTree.fromstring(tree.read(file)).iterfind("image"):
+                regions = _regions([(mask.attrib["label"], mask) for mask in image], Collector(tree, FORMAT, None))
+                size = stated_size(image.get("height"), image.get("width"))
+                yield without_suffix(image.attrib["name"]), Prediction(size, tuple(regions), tree.where(file))
 
 
 def to_xml(labels: Iterable[tuple[str, NDArray[np.uint8]]], colors: Mapping[str, str]) -> bytes:
@@ -111,17 +126,24 @@ def _read_tracks(root: Element, file: str, found: Collector) -> None:
         found.add_image(f"{video}_{frame:06d}", size, _regions(shapes, found), file)
 
 
-def _regions(shapes: Sequence[tuple[str, Element]], found: Collector) -> list[Region]:
-    def height(entry: tuple[str, Element]) -> tuple[int, bool]:
-        return int(entry[1].get("z_order", 0)), entry[1].get("source") not in ("auto", "file")
+def _regions(shapes: Sequence[tuple[str, Element]], found: Collector, is_assisted: bool = False) -> list[Region]:
+    """Read the shapes of one picture, from the bottom to the top; `is_assisted`: the task began with predictions."""
+    untouched = {plain(name) for name, element in shapes if element.get("source") in _UNTOUCHED}
+
+    def origin(name: str, element: Element) -> Origin:
+        if element.get("source") in _UNTOUCHED:
+            return "predicted"
+        if element.tag != "mask" or plain(name) in untouched:  # a prediction has one mask for each class
+            return "drawn"
+        return "edited" if is_assisted else "unknown"
 
     regions = []
-    for name, element in sorted(shapes, key=height):
+    for name, element in shapes:
         if (shape := _shape(element.tag, element.attrib)) is None:
             found.left_out[_NOT_DRAWN.get(element.tag, element.tag)] += 1
         else:
-            regions.append(Region(name, shape))
-    return regions
+            regions.append(Region(name, shape, origin(name, element), int(element.get("z_order", 0))))
+    return sorted(regions, key=lambda region: region.layer)
 
 
 def _shape(kind: str, values: Mapping[str, str]) -> Shape | None:

@@ -10,10 +10,12 @@ from typing import final
 import numpy as np
 from numpy.typing import NDArray
 
-from crossfade.data.annotations.shapes import Shape, Size
+from crossfade.data.annotations.corrections import Drawing, Prediction, draw_corrected
+from crossfade.data.annotations.shapes import Region, Size
 from crossfade.data.annotations.tree import Tree, understanding, without_suffix
 from crossfade.data.class_list import ClassList
 from crossfade.data.label_space import IGNORE, plain
+from crossfade.data.spacing import spread_evenly
 from crossfade.errors import UserError
 from crossfade.io.files import write_json, write_png
 from crossfade.validation import validated
@@ -21,20 +23,14 @@ from crossfade.validation import validated
 BACKGROUND = "background"
 MAX_IMAGE_PIXELS = 1 << 28
 """Largest number of pixels of an image."""
+SAMPLED_IMAGES = 24
+"""Largest number of images that are drawn to describe an export."""
 SMALLER_ON_TOP = "the smaller one wins"
 """The rule for overlaps in formats that store no order; it keeps an object visible on the larger region around it."""
 
 _ROBOFLOW = re.compile(r"_(?:jpe?g|png|bmp|webp)\.rf\.[0-9a-zA-Z]{20,32}(?=\.\w+$|$)", re.IGNORECASE)
 
 Color = tuple[int, int, int]
-
-
-@dataclass(frozen=True)
-class Region:
-    """A part of an image, and the name of its class."""
-
-    name: str
-    shape: Shape
 
 
 @dataclass(frozen=True)
@@ -47,6 +43,7 @@ class AnnotatedImage:
         regions: from the bottom to the top, in formats that store an order.
         where: the file that holds the annotations, for messages.
         picture: the picture's path inside the export, if the export includes it.
+        predictions: the masks that the person may have started from.
     """
 
     name: str
@@ -54,6 +51,7 @@ class AnnotatedImage:
     regions: tuple[Region, ...] = field(repr=False)
     where: str
     picture: str | None = None
+    predictions: tuple[Prediction, ...] = ()
 
     @property
     def stem(self) -> str:
@@ -110,6 +108,9 @@ class Annotations:
         `size` is the (H, W) of the picture. Raises a UserError if the export states another size, if neither is known,
         or if a region is damaged.
         """
+        return self._draw(image, size, background).label
+
+    def _draw(self, image: AnnotatedImage, size: Size | None, background: bool) -> Drawing:
         size = _resolve_size(image, size)
         ids = {plain(name): k for k, name in enumerate(self._names(background))}
         with understanding(f"the annotation of {image.name} in {image.where}", self.format):
@@ -117,9 +118,15 @@ class Annotations:
             if self.overlaps == SMALLER_ON_TOP:  # shapes are computed twice, so that only one is in memory at a time
                 regions.sort(key=lambda region: -np.count_nonzero(region.shape(size).mask))
             label = np.full(size, ids.get(BACKGROUND, IGNORE), np.uint8)
+            if self._may_be_corrected(image):
+                return draw_corrected(regions, image.predictions, label, lambda name: ids.get(plain(name), IGNORE))
             for region in regions:
                 region.shape(size).paint(label, ids.get(plain(region.name), IGNORE))
-        return label
+        return Drawing(label, 0, None)
+
+    def _may_be_corrected(self, image: AnnotatedImage) -> bool:
+        is_told = bool(image.predictions) or self.overlaps != SMALLER_ON_TOP  # such formats record no edits
+        return is_told and any(region.origin != "drawn" for region in image.regions)
 
     def write(
         self, folder: Path, sizes: Callable[[AnnotatedImage], Size | None] | None = None, background: bool = False
@@ -146,6 +153,27 @@ class Annotations:
             lines[-1] += f" Where regions overlap, {self.overlaps}."
         if self.left_out:
             lines.append(f"Left out: {_format_counts(self.left_out)}.")
+        return lines + self._describe_corrections()
+
+    def _describe_corrections(self) -> list[str]:
+        """Say which predictions the masks were compared with, and how many pixels stay undecided."""
+        images = [image for image in self.images if image.size and self._may_be_corrected(image)]
+        sample = spread_evenly(images, SAMPLED_IMAGES)
+        drawn = [(image, *self._draw(image, None, False)[1:]) for image in sample]
+        files = dict.fromkeys(prediction.where for _, _, prediction in drawn if prediction)
+        lines = [f"Corrections are what differs from the predicted masks in {', '.join(files)}."] if files else []
+        among = f" of {len(sample)} sampled images" if len(sample) < len(images) else ""
+        advice = {
+            True: "two classes were painted over them: erase the wrong one there",
+            False: "two edited masks overlap there, and the export does not say which is the correction: move the "
+            "export into the folder that `crossfade pick` wrote, or erase the wrong mask there",
+        }
+        for is_compared, text in advice.items():
+            counts = {image.name: count for image, count, used in drawn if count and bool(used) == is_compared}
+            if counts:
+                lines.append(
+                    f"warning: {sum(counts.values())} pixels{among} are ignored, first in {min(counts)}; {text}"
+                )
         return lines
 
     def _names(self, background: bool) -> list[str]:
@@ -178,7 +206,13 @@ class Collector:
             self._colors.setdefault(first, color)
 
     def add_image(
-        self, name: str, size: Size | None, regions: Sequence[Region], file: str, original: str | None = None
+        self,
+        name: str,
+        size: Size | None,
+        regions: Sequence[Region],
+        file: str,
+        original: str | None = None,
+        predictions: Sequence[Prediction] = (),
     ) -> None:
         """Add the regions that `file` has for the image `name`; `original` is its name before the tool renamed it.
 
@@ -199,7 +233,7 @@ class Collector:
                 f"{known} is annotated twice, in {self._images[key].where} and in {self.tree.where(file)}: remove one "
                 "of the two annotations, or name a single file"
             )
-        self._images[key] = AnnotatedImage(known, size, tuple(regions), self.tree.where(file), picture)
+        self._images[key] = AnnotatedImage(known, size, tuple(regions), self.tree.where(file), picture, (*predictions,))
 
     def result(self) -> Annotations:
         """Return the collected `Annotations`; raises UserError if they have no regions, or too many classes."""

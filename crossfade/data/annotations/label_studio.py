@@ -1,6 +1,7 @@
 """Reads and writes Label Studio's JSON (https://labelstud.io/guide/export, https://labelstud.io/guide/predictions)."""
 
 import re
+from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 from urllib.parse import parse_qs, quote, unquote, urlsplit
@@ -11,15 +12,15 @@ import numpy as np
 from numpy.typing import NDArray
 
 from crossfade.data.annotations import brush
-from crossfade.data.annotations.export import Annotations, Collector, Region, stated_size
-from crossfade.data.annotations.shapes import Patch, Shape, Size, ellipse, polygon
+from crossfade.data.annotations.corrections import Prediction
+from crossfade.data.annotations.export import Annotations, Collector, stated_size
+from crossfade.data.annotations.shapes import Origin, Patch, Region, Shape, Size, ellipse, polygon
 from crossfade.data.annotations.tree import PICTURES, Tree, understanding
 from crossfade.errors import UserError
 
 FORMAT = "Label Studio JSON"
 OVERLAPS = "a correction overrides a prediction, and otherwise the later region wins"
-_Z_ORDER = {"prediction": 0, "prediction-changed": 1}
-"""The order of regions by their `origin`. Whoever paints over a prediction seldom erases what is below."""
+_ORIGINS: Mapping[str, Origin] = {"prediction": "predicted", "prediction-changed": "edited", "manual": "drawn"}
 _CLASS_KEYS = ("brushlabels", "polygonlabels", "ellipselabels", "labels")
 _UPLOAD_PREFIX = re.compile(r"^[0-9a-f]{8}-")
 _CACHE_PREFIX = re.compile(r"^[0-9a-f]{8}__")
@@ -109,23 +110,35 @@ def _read_task(task: dict[str, Any], file: str, found: Collector) -> None:
     if len(submitted) > 1:
         found.left_out["annotations of tasks that have a newer one, or a ground truth"] += len(submitted) - 1
     chosen = max(reversed(submitted), key=lambda each: (bool(each.get("ground_truth")), each.get("updated_at") or ""))
+    regions, size = _regions(chosen["result"], found.left_out)
+    predictions = []
+    for each in (chosen.get("prediction"), *(task.get("predictions") or ())):
+        if isinstance(each, dict) and each.get("result"):  # some versions export only the number of a prediction
+            masks, stated = _regions(each["result"], Counter())
+            predictions.append(Prediction(stated, tuple(masks), found.tree.where(file)))
+    name, original = _image_names(task)
+    found.add_image(name, size, regions, file, original, predictions)
+
+
+def _regions(results: Sequence[dict[str, Any]], left_out: Counter[str]) -> tuple[list[Region], Size | None]:
+    """Read the regions of an annotation or a prediction, and the size of their picture."""
     # With a <Labels> tag beside the tool, a region's shape and its class are two results with the same id.
     merged: dict[Any, dict[str, Any]] = {}
-    for k, result in enumerate(chosen["result"]):
+    for k, result in enumerate(results):
         if "original_width" in result:  # relations and choices for the whole image have none
             merged.setdefault(result.get("id", k), {}).update({**result, **result["value"]})
     regions, size = [], None
-    for value in sorted(merged.values(), key=lambda value: _Z_ORDER.get(value.get("origin", ""), len(_Z_ORDER))):
+    for value in merged.values():
         size = stated_size(value["original_height"], value["original_width"])
         name, shape = next((str(value[key][0]) for key in _CLASS_KEYS if value.get(key)), None), _shape(value, size)
         if shape is None:
-            found.left_out["bounding boxes" if "height" in value else "regions of other tools"] += 1
+            left_out["bounding boxes" if "height" in value else "regions of other tools"] += 1
         elif name is None:
-            found.left_out["regions without a class"] += 1
+            left_out["regions without a class"] += 1
         else:
-            regions.append(Region(name, shape))
-    name, original = _image_names(task)
-    found.add_image(name, size, regions, file, original)
+            unstated: Origin = "unknown" if "rle" in value else "drawn"  # JSON-MIN has no origins
+            regions.append(Region(name, shape, _ORIGINS.get(value.get("origin", ""), unstated)))
+    return regions, size
 
 
 def _shape(value: dict[str, Any], size: Size | None) -> Shape | None:

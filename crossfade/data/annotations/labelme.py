@@ -8,8 +8,8 @@ from typing import Any
 import numpy as np
 from PIL import Image
 
-from crossfade.data.annotations.export import Annotations, Collector, Region, stated_size
-from crossfade.data.annotations.shapes import Patch, Shape, ellipse, polygon
+from crossfade.data.annotations.export import Annotations, Collector, stated_size
+from crossfade.data.annotations.shapes import Patch, Region, Shape, ellipse, polygon
 from crossfade.data.annotations.tree import Tree, understanding
 
 

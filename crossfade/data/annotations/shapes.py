@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, Literal
 
 import numpy as np
 from numpy.typing import ArrayLike, NDArray
@@ -28,6 +28,25 @@ class Patch:
 
 Shape = Callable[[Size], Patch]
 """Computes the pixels of a region in an image of the given size."""
+
+Origin = Literal["drawn", "predicted", "edited", "unknown"]
+"""Who made a region: a person, a model, or a model and then a person. "unknown" is a mask that may be any of these."""
+
+
+@dataclass(frozen=True)
+class Region:
+    """A part of an image, and the name of its class. A region of a higher `layer` covers those of lower ones."""
+
+    name: str
+    shape: Shape
+    origin: Origin = "drawn"
+    layer: int = 0
+
+    def pixels(self, size: Size) -> NDArray[np.bool_]:
+        """Return the mask of the region in a whole image of `size`."""
+        mask = np.zeros(size, np.uint8)
+        self.shape(size).paint(mask, 1)
+        return mask.view(bool)
 
 
 def polygon(points: ArrayLike, relative: bool = False) -> Shape:

@@ -12,8 +12,8 @@ import numpy as np
 from numpy.typing import NDArray
 from PIL import Image
 
-from crossfade.data.annotations.export import BACKGROUND, Annotations, Collector, Color, Region
-from crossfade.data.annotations.shapes import Patch, Size
+from crossfade.data.annotations.export import BACKGROUND, Annotations, Collector, Color
+from crossfade.data.annotations.shapes import Patch, Region, Size
 from crossfade.data.annotations.tree import Tree, understanding
 from crossfade.data.label_space import IGNORE, plain
 from crossfade.errors import UserError

@@ -8,9 +8,9 @@ from collections.abc import Iterable, Iterator, Mapping
 
 import yaml
 
-from crossfade.data.annotations.export import SMALLER_ON_TOP, Annotations, Collector, Region
+from crossfade.data.annotations.export import SMALLER_ON_TOP, Annotations, Collector
 from crossfade.data.annotations.label_studio import original_names
-from crossfade.data.annotations.shapes import polygon
+from crossfade.data.annotations.shapes import Region, polygon
 from crossfade.data.annotations.tree import Tree, understanding
 from crossfade.data.class_files.text import from_text
 from crossfade.errors import UserError

@@ -120,5 +120,5 @@ def as_footage(config: OwnFolderConfig) -> FootageConfig:
 
 
 FOLDER = DatasetSpec(
-    config=OwnFolderConfig, prepare=prepare, inputs=input_paths, version=2, check_classes=check_classes
+    config=OwnFolderConfig, prepare=prepare, inputs=input_paths, version=3, check_classes=check_classes
 )
