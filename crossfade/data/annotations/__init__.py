@@ -1,13 +1,13 @@
 """Reads what labeling tools export, and draws it as label images with named classes.
 
 The formats are COCO (polygons and run-length masks), YOLO polygons, CVAT's XML and segmentation masks, Label Studio's
-JSON and LabelMe's JSON. An export may be a file, a folder or a zip archive.
+JSON, LabelMe's JSON and Roboflow's masks. An export may be a file, a folder or a zip archive.
 """
 
 from collections.abc import Mapping
 from pathlib import Path
 
-from crossfade.data.annotations import coco, cvat, label_studio, labelme, voc, yolo
+from crossfade.data.annotations import coco, cvat, label_studio, labelme, roboflow, voc, yolo
 from crossfade.data.annotations.export import AnnotatedImage, Annotations
 from crossfade.data.annotations.picked import with_picked_masks
 from crossfade.data.annotations.tree import Tree
@@ -23,7 +23,7 @@ def read_annotations(path: Path, names: Mapping[int, str | None] | None = None) 
 
     Args:
         path: a file, a zip archive, or a folder, which may hold several exports of one format, unpacked or zipped.
-        names: {class number: name} for YOLO labels that come without a list of their classes.
+        names: {class number: name} for YOLO labels and Roboflow's masks that come without a list of their classes.
 
     Raises:
         UserError: the export is damaged, or has nothing that can be drawn, as with bounding boxes alone.
@@ -48,6 +48,7 @@ def _read(tree: Tree, names: Mapping[int, str | None] | None) -> Annotations | N
         or label_studio.read(tree)
         or coco.read(tree)
         or labelme.read(tree)
+        or roboflow.read(tree, names)
         or yolo.read(tree, names)
     )
     if found is None:

@@ -9,6 +9,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from crossfade.data.annotations.corrections import Prediction
+from crossfade.data.annotations.cvat_videos import FRAME, Video, videos_of
 from crossfade.data.annotations.export import MAX_IMAGE_PIXELS, Annotations, Collector, parse_color, stated_size
 from crossfade.data.annotations.shapes import Origin, Patch, Region, Shape, ellipse, from_runs, polygon, to_runs
 from crossfade.data.annotations.tree import Tree, understanding, without_suffix
@@ -34,11 +35,7 @@ def read(tree: Tree) -> Annotations | None:
             for label in root.iterfind("meta//labels/label"):
                 if label.findtext("type", "any") in ("any", "polygon", "mask", "ellipse"):
                     found.add_class(label.findtext("name", ""), parse_color(label.findtext("color")))
-            is_assisted = any(shape.get("source") in (*_UNTOUCHED, "semi-auto") for shape in root.iterfind("image/*"))
-            for image in root.iterfind("image"):
-                shapes = [(shape.attrib["label"], shape) for shape in image if shape.tag != "tag"]
-                size = stated_size(image.get("height"), image.get("width"))
-                found.add_image(image.attrib["name"], size, _regions(shapes, found, is_assisted), file)
+            _read_images(root, file, found)
             _read_tracks(root, file, found)
     return found.result() if files else None
 
@@ -103,27 +100,51 @@ def _uncorrected(tree: Tree) -> list[str]:
     return tree.matching(".xml", f"<name>{_UNCORRECTED}</name>".encode())
 
 
+def _read_images(root: Element, file: str, found: Collector) -> None:
+    """Add the annotated pictures of a "CVAT for images" file to `found`; they may be frames of videos."""
+    videos = videos_of(root)
+    is_assisted = any(shape.get("source") in (*_UNTOUCHED, "semi-auto") for shape in root.iterfind("image/*"))
+    for image in root.iterfind("image"):
+        regions = _regions(
+            [(shape.attrib["label"], shape) for shape in image if shape.tag != "tag"], found, is_assisted
+        )
+        name, size = image.attrib["name"], stated_size(image.get("height"), image.get("width"))
+        video, number = videos.get(image.get("task_id"), videos.get(None)), FRAME.fullmatch(name)
+        if video is None or number is None or not video.name:
+            found.add_image(name, size, regions, file)
+            continue
+        # A folder of frames may have the name of the video, unless the numbers are those of the whole project.
+        folder = f"task-{image.get('task_id')}" if video.offset else video.name
+        frame = video.name, int(number[1]) - video.offset
+        found.add_image(f"{image.get('subset', '')}/{name}", size, regions, file, f"{folder}/{name}", frame=frame)
+
+
 def _read_tracks(root: Element, file: str, found: Collector) -> None:
     """Add the annotated frames of a "CVAT for video" file to `found`.
 
     CVAT writes a track's shape for every frame, including the interpolated ones.
     """
-    frames: dict[int, list[tuple[str, Element]]] = defaultdict(list)
+    videos = videos_of(root)
+    frames: dict[tuple[Video, int], list[tuple[str, Element]]] = defaultdict(list)
     for track in root.iterfind("track"):
+        video = videos.get(track.get("task_id"), videos.get(None))
+        if video is None or (not video.name and None not in videos):
+            raise UserError(
+                f"{found.tree.where(file)} has the tracks of several tasks, and does not name the video of each: "
+                "export each task on its own"
+            )
         for shape in track:
             if shape.get("outside") != "1":
-                frames[int(shape.attrib["frame"])].append((track.attrib["label"], shape))
-    if frames and len(root.findall("meta//tasks/task")) > 1:
-        raise UserError(f"{found.tree.where(file)} has the tracks of several videos: export each task on its own")
-    if frames and root.findtext("meta//mode") == "annotation":  # its frame numbers are positions in the task
+                frames[video, int(shape.attrib["frame"]) - video.offset].append((track.attrib["label"], shape))
+    # The frame numbers of a task of images are positions in the task.
+    if frames and None in videos and root.findtext("meta//mode") == "annotation":
         raise UserError(
             f"{found.tree.where(file)} is an image task that was exported in the video format, which has no file "
             'names: export it as "CVAT for images 1.1"'
         )
-    size = stated_size(*(root.findtext(f"meta//original_size/{side}") for side in ("height", "width")))
-    video = (root.findtext("meta//source") or "").rpartition(".")[0] or "frame"
-    for frame, shapes in sorted(frames.items()):
-        found.add_image(f"{video}_{frame:06d}", size, _regions(shapes, found), file)
+    for video, k in sorted(frames, key=lambda key: (key[0].name, key[1])):
+        name, regions = f"{video.name or 'frame'}_{k:06d}", _regions(frames[video, k], found)
+        found.add_image(name, video.size, regions, file, frame=(video.name, k) if video.name else None)
 
 
 def _regions(shapes: Sequence[tuple[str, Element]], found: Collector, is_assisted: bool = False) -> list[Region]:

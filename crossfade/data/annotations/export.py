@@ -4,6 +4,7 @@ import re
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from functools import partial
 from pathlib import Path
 from typing import final
 
@@ -28,7 +29,8 @@ SAMPLED_IMAGES = 24
 SMALLER_ON_TOP = "the smaller one wins"
 """The rule for overlaps in formats that store no order; it keeps an object visible on the larger region around it."""
 
-_ROBOFLOW = re.compile(r"_(?:jpe?g|png|bmp|webp)\.rf\.[0-9a-zA-Z]{20,32}(?=\.\w+$|$)", re.IGNORECASE)
+ROBOFLOW_ENDING = re.compile(r"_(?:jpe?g|png|bmp|webp)\.rf\.[0-9a-zA-Z]{20,32}(?=\.\w+$|$)", re.IGNORECASE)
+"""What Roboflow adds to the name of a picture."""
 
 Color = tuple[int, int, int]
 
@@ -44,6 +46,9 @@ class AnnotatedImage:
         where: the file that holds the annotations, for messages.
         picture: the picture's path inside the export, if the export includes it.
         predictions: the masks that the person may have started from.
+        frame: the name of the picture's video without its suffix, and its index in it, if the export states them.
+        from_roboflow: whether the picture went through Roboflow, which resizes pictures by default.
+        read_picture: returns the file of the picture that was annotated, if that is in the export or beside it.
     """
 
     name: str
@@ -52,6 +57,9 @@ class AnnotatedImage:
     where: str
     picture: str | None = None
     predictions: tuple[Prediction, ...] = ()
+    frame: tuple[str, int] | None = None
+    from_roboflow: bool = False
+    read_picture: Callable[[], bytes] | None = field(default=None, compare=False, repr=False)
 
     @property
     def stem(self) -> str:
@@ -213,6 +221,7 @@ class Collector:
         file: str,
         original: str | None = None,
         predictions: Sequence[Prediction] = (),
+        frame: tuple[str, int] | None = None,
     ) -> None:
         """Add the regions that `file` has for the image `name`; `original` is its name before the tool renamed it.
 
@@ -233,7 +242,13 @@ class Collector:
                 f"{known} is annotated twice, in {self._images[key].where} and in {self.tree.where(file)}: remove one "
                 "of the two annotations, or name a single file"
             )
-        self._images[key] = AnnotatedImage(known, size, tuple(regions), self.tree.where(file), picture, (*predictions,))
+        read: Callable[[], bytes] | None = None if picture is None else partial(self.tree.read, picture)
+        from_roboflow = bool(ROBOFLOW_ENDING.search(known))
+        if read is None and from_roboflow and (beside := self.tree.root / _relative(name)).is_file():
+            read = beside.read_bytes
+        self._images[key] = AnnotatedImage(
+            known, size, (*regions,), self.tree.where(file), picture, (*predictions,), frame, from_roboflow, read
+        )
 
     def result(self) -> Annotations:
         """Return the collected `Annotations`; raises UserError if they have no regions, or too many classes."""
@@ -284,7 +299,7 @@ def _resolve_size(image: AnnotatedImage, size: Size | None) -> Size:
 
 def _strip_roboflow_suffixes(images: list[AnnotatedImage]) -> tuple[AnnotatedImage, ...]:
     """Remove the endings that Roboflow adds to names, unless they tell augmented copies of one picture apart."""
-    names = [_ROBOFLOW.sub("", image.name) for image in images]
+    names = [ROBOFLOW_ENDING.sub("", image.name) for image in images]
     if len(set(map(without_suffix, names))) < len(names):
         return tuple(images)
     return tuple(replace(image, name=name) for image, name in zip(images, names, strict=True))

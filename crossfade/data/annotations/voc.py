@@ -37,7 +37,7 @@ def read_masks(tree: Tree) -> Annotations | None:
         for file in files:
             ids = ids_of(file)
             present = [k for k in np.flatnonzero(np.bincount(ids.ravel())).tolist() if plain(names[k]) != BACKGROUND]
-            regions = [Region(names[k], partial(_pixels_of, ids_of, file, k)) for k in present]
+            regions = [Region(names[k], partial(pixels_of, ids_of, file, k)) for k in present]
             found.add_image(file.removeprefix(folder), (ids.shape[0], ids.shape[1]), regions, file)
     return found.result() if any_mask else None
 
@@ -46,6 +46,16 @@ def refuse_boxes(tree: Tree) -> None:
     """Raise a UserError if the labels are VOC's bounding boxes, and there is no PNG that could be a label image."""
     if not any(name.lower().endswith(".png") for name in tree.names) and tree.matching(".xml", rb"<bndbox>"):
         raise UserError(f"{tree.path} has bounding boxes in the format Pascal VOC: use labels with polygons or masks")
+
+
+def open_mask(tree: Tree, file: str) -> Image.Image:
+    """Decode a mask image; UserError if it is damaged."""
+    try:
+        image = Image.open(io.BytesIO(tree.read(file)))
+        image.load()
+    except (OSError, SyntaxError, ValueError, Image.DecompressionBombError) as error:
+        raise UserError(f"{tree.where(file)} is not an image that can be decoded: export it again") from error
+    return image
 
 
 def _read_labelmap(tree: Tree, file: str) -> Mapping[str, Color | None]:
@@ -70,11 +80,7 @@ def _voc_color(index: int) -> Color:
 
 def _read_ids(tree: Tree, classes: Mapping[str, Color | None], file: str) -> NDArray[np.uint8]:
     """Decode a mask image to class indices in labelmap.txt. A single-channel gray mask holds these indices already."""
-    try:
-        image = Image.open(io.BytesIO(tree.read(file)))
-        image.load()
-    except (OSError, SyntaxError, ValueError, Image.DecompressionBombError) as error:
-        raise UserError(f"{tree.where(file)} is not an image that can be decoded: export it again") from error
+    image = open_mask(tree, file)
     if image.mode == "L":
         ids = np.asarray(image)
         if (unknown := ids[(ids >= len(classes)) & (ids != IGNORE)]).size:
@@ -99,5 +105,6 @@ def _read_ids(tree: Tree, classes: Mapping[str, Color | None], file: str) -> NDA
     return ids
 
 
-def _pixels_of(ids_of: Callable[[str], NDArray[np.uint8]], file: str, id_: int, _size: Size) -> Patch:
+def pixels_of(ids_of: Callable[[str], NDArray[np.uint8]], file: str, id_: int, _size: Size) -> Patch:
+    """Compute the pixels of one id of a mask image, which `ids_of` decodes; with its first arguments, a `Shape`."""
     return Patch(ids_of(file) == id_)

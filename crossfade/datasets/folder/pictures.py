@@ -25,6 +25,7 @@ _IS_OTHER = re.compile(OTHER).fullmatch
 _IS_LABEL = re.compile(f"{LABEL}|l").fullmatch
 _NAME = re.compile(rf"((?:{WORD}[_\-. ]+)*)(.*?)((?:[_\-. ]+(?:{WORD}|l))*)", re.IGNORECASE)
 """Splits a file name into prefix, frame name and suffix; prefix and suffix are words such as "image" or "mask"."""
+_FOLDER_ADVICE = "put it into a folder with the name of its image's folder"
 
 
 @dataclass(frozen=True)
@@ -37,6 +38,8 @@ class Picture:
         name: the name of the frame that it shows.
         kind: "image", "label" or "other", such as depth.
         colored: whether its path contains a word such as "color", as color-coded labels do.
+        origin: for an annotation in an export, which has no file of its own, how messages name it.
+        frame: the name of its video and its index in it, if the export states them.
     """
 
     path: str
@@ -45,6 +48,8 @@ class Picture:
     name: str
     kind: str
     colored: bool
+    origin: str | None = None
+    frame: tuple[str, int] | None = None
 
 
 def describe(path: str) -> Picture:
@@ -141,22 +146,24 @@ def match(images: Sequence[Picture], labels: Sequence[Picture]) -> dict[str, str
         owners: dict[object, Picture] = {}
         for image in (p for p in images if key(p) in known):
             if (other := owners.setdefault(key(image), image)) is not image:
+                label = known[key(image)]
                 raise UserError(
-                    f"the label {known[key(image)].path} fits several images, {other.path} and {image.path}: put it "
-                    "into a folder with the name of its image's folder"
+                    f"{label.origin or f'the label {label.path}'} fits several images, {other.path} and {image.path}: "
+                    + ("give only the images that were annotated" if label.origin else _FOLDER_ADVICE)
                 )
         for label in labels:
             if key(label) in owners and keys[0](label) != keys[0](same := known[key(label)]):
                 raise UserError(
-                    f"{same.path} and {label.path} may both be the label of an image: give the folder of the right "
-                    "one as `labels` of the data set, or with --labels, --source-labels or --target-labels"
+                    f"{same.origin or same.path} and {label.origin or label.path} may both be the label of an image: "
+                    "give the folder of the right one as `labels` of the data set, or with --labels, "
+                    "--source-labels or --target-labels"
                 )
         if owners:
             return {image.path: known[each].path for each, image in owners.items()}
     problem = "the only image has no label" if len(images) == 1 else f"none of {len(images)} images has a label"
     raise UserError(
-        f"{problem} of its name: the first image is {images[0].path}, and the first label {labels[0].path}; give both "
-        "the same names"
+        f"{problem} of its name: the first image is {images[0].path}, and the first label "
+        f"{labels[0].origin or labels[0].path}; give both the same names"
     )
 
 

@@ -132,6 +132,8 @@ def _assign_labels(
     for picture in sorted(pictures, key=lambda picture: picture.colored) if videos else ():
         frames = _video_frames(picture, names, [*videos])
         if len(frames) > 1:
+            if picture.origin:
+                raise UserError(f"{picture.origin} fits frames of several videos: give only the video that it shows")
             raise UserError(
                 f"the name of {place / picture.path} fits frames of several videos: put it into a folder with the name "
                 "of its video"
@@ -139,7 +141,8 @@ def _assign_labels(
         if not frames:
             unknown.append(picture)
         elif (first := found.setdefault(frames[0], picture.path)) != picture.path and not picture.colored:
-            raise UserError(f"{place / picture.path} and {place / first} label the same frame: remove one")
+            both = (each.origin or place / each.path for each in pictures if each.path in (first, picture.path))
+            raise UserError(f"{' and '.join(map(str, both))} label the same frame: remove one")
     if photos:
         root = os.path.commonpath([file.absolute().parent for file in photos.values()])
         frames_of = {file.absolute().relative_to(root).as_posix(): frame for frame, file in photos.items()}
@@ -150,13 +153,26 @@ def _assign_labels(
         matched = match([*map(describe, frames_of)], left) if left and not own else {}
         found |= own | {frames_of[image]: label for image, label in matched.items()}
     used = {*found.values()}
-    wrong = [p for p in unknown if p.path not in used and p.kind != "other" and "/" not in p.path]
+    wrong = [p for p in unknown if p.path not in used and p.kind != "other" and "/" not in p.path and not p.frame]
     if wrong or not found:
-        raise UserError(
-            f"the name of {place / (wrong or pictures)[0].path} fits no frame: name it <video's name>_<frame "
-            f"number>.png; videos: {', '.join(sorted(path.stem for path in videos.values())) or 'none'}"
-        )
+        raise _no_frame_error(place, (wrong or pictures)[0], videos)
     return found
+
+
+def _no_frame_error(place: Path, picture: Picture, videos: Mapping[int, Path]) -> UserError:
+    known = f"videos: {', '.join(sorted(path.stem for path in videos.values())) or 'none'}"
+    if picture.frame:
+        return UserError(
+            f"{picture.origin} is of another video: give that one or, if it was renamed, correct <source> in the "
+            f"export; {known}"
+        )
+    if picture.origin:
+        return UserError(
+            f"{picture.origin} fits no frame: name the pictures <video's name>_<frame number> in the export; {known}"
+        )
+    return UserError(
+        f"the name of {place / picture.path} fits no frame: name it <video's name>_<frame number>.png; {known}"
+    )
 
 
 def _joined_names(folder: Path, name: str) -> list[str]:
@@ -193,6 +209,8 @@ def _video_frames(picture: Picture, names: Mapping[str, Sequence[int]], videos: 
     def named(name: str) -> Sequence[int]:
         return names.get(name) or (names.get(f"/{plain(name)}", ()) if plain(name) else ())
 
+    if picture.frame:
+        return [(v, picture.frame[1]) for v in dict.fromkeys(named(_normalize_unicode(picture.frame[0])))]
     video, _, number = stem.rpartition("_")
     if number.isdecimal() and (own := named(video)):
         return [(v, int(number)) for v in dict.fromkeys(own)]

@@ -1,11 +1,12 @@
 """Finds the labels of frames: label images, or else the export of a labeling tool."""
 
 from collections.abc import Callable, Collection, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Generic, TypeVar
 
 from crossfade.data.annotations import AnnotatedImage, Annotations, read_annotations
+from crossfade.data.annotations.export import ROBOFLOW_ENDING
 from crossfade.data.annotations.tree import without_suffix
 from crossfade.data.images import image_range
 from crossfade.data.video.reader import FrameSource
@@ -32,6 +33,11 @@ class Label:
     photo: Path | None = None
     frame: tuple[FrameSource, int] | None = None
     annotation: tuple[Annotations, AnnotatedImage] | None = field(default=None, compare=False)
+
+    @property
+    def title(self) -> str:
+        """How messages name the label: by its file, or by the picture and the export."""
+        return f"label image {self.path}" if self.annotation is None else _title(self.annotation[1])
 
 
 @dataclass(frozen=True)
@@ -70,8 +76,12 @@ def match_at(
         export = read_annotations(place, dict(table.listed.ids()) if table and table.listed else None)
         if export is not None:
             entries = {f"{without_suffix(image.name)}.png": image for image in export.images}
-            pictures = [describe(name) for name in entries]
-            assigned = assign(pictures)
+            pictures = [replace(describe(name), origin=_title(own), frame=own.frame) for name, own in entries.items()]
+            try:
+                assigned = assign(pictures)
+            except UserError:
+                _refuse_augmented(export)
+                raise
             labels = {key: Label(place / path, annotation=(export, entries[path])) for key, path in assigned.items()}
             return Matches(labels, _describe_unused(place, pictures, {*assigned.values()}))
     except UserError as error:
@@ -92,9 +102,10 @@ def short(path: Path) -> Path:
     return path.relative_to(Path.cwd()) if path.is_relative_to(Path.cwd()) else path
 
 
-def left_out(files: Sequence[Path], noun: str, reason: str) -> list[str]:
+def left_out(files: Sequence[Path | str], noun: str, reason: str) -> list[str]:
     """Return a list with one note that says why `files` were skipped, or an empty list if `files` is empty."""
-    return [f"left out {counted(len(files), noun)}, first {short(files[0])}: {reason}"] if files else []
+    first = [short(file) if isinstance(file, Path) else file for file in files[:1]]
+    return [f"left out {counted(len(files), noun)}, first {first[0]}: {reason}"] if files else []
 
 
 def places(files: Collection[Path]) -> str:
@@ -118,9 +129,23 @@ def range_notes(photo: Path) -> list[str]:
     return [] if values is None else [f"the frames in {short(photo.parent)} have more than 8 bits: {values}"]
 
 
+def _title(image: AnnotatedImage) -> str:
+    name = image.name if image.frame is None else f"frame {image.frame[1]} of '{image.frame[0]}'"
+    return f"the annotation of {name} in {image.where}"
+
+
+def _refuse_augmented(export: Annotations) -> None:
+    """Raise a UserError if Roboflow has made several pictures of one, which cannot all be the frame itself."""
+    if any(ROBOFLOW_ENDING.search(image.name) for image in export.images):
+        raise UserError(
+            f"{export.path} has several copies of the same pictures, which Roboflow may have flipped or cropped: "
+            "export a version without augmentations, or use the export's own pictures as the frames"
+        )
+
+
 def _describe_unused(place: Path, pictures: Sequence[Picture], used: Collection[str]) -> list[str]:
     frames = {(p.split, p.folder, p.name) for p in pictures if p.path in used}
     unused = [p for p in pictures if p.path not in used]
-    doubles = [place / p.path for p in unused if (p.split, p.folder, p.name) in frames]
-    strays = [place / p.path for p in unused if (p.split, p.folder, p.name) not in frames]
+    doubles = [p.origin or place / p.path for p in unused if (p.split, p.folder, p.name) in frames]
+    strays = [p.origin or place / p.path for p in unused if (p.split, p.folder, p.name) not in frames]
     return left_out(doubles, "file", "the frame has another label") + left_out(strays, "label", "no frame has its name")

@@ -73,7 +73,7 @@ def _with_frames(labels: Sequence[Label]) -> Iterator[tuple[Label, np.ndarray]]:
         for k, _, image in source.picked({*wanted}) if source else ():
             yield wanted.pop(k), image
         for k, label in wanted.items():
-            raise UserError(f"{label.path} labels frame {k}, which its video does not have: rename it")
+            raise UserError(f"{label.title} labels frame {k}, which its video does not have: rename it")
 
 
 def classes_of(example: Example, reader: LabelReader, space: LabelSpace) -> np.ndarray:
@@ -114,6 +114,7 @@ def mapping_lines(examples: Sequence[Example], reader: LabelReader, space: Label
     more = f", and {len(present) - MAX_LISTED_IDS} more" if len(present) > MAX_LISTED_IDS else ""
     has_background = space.names.get("background", IGNORE) != IGNORE
     said = [sentence for export in reader.exports for sentence in export.sentences(has_background)]
+    said += reader.assumptions
     said.append(f"classes in {counted(len(examples), 'label')}: {', '.join(entries)}{more}")
     if is_black_and_white(examples, reader, space):
         said.append(f"warning: {white_is_ignored(space)}")

@@ -13,6 +13,7 @@ from crossfade.data.images import image_orientation, image_size, read_image, rea
 from crossfade.data.label_space import IGNORE, plain
 from crossfade.data.orientation import UPRIGHT, is_sideways, upright
 from crossfade.data.spacing import spread_evenly
+from crossfade.datasets.labeled.fitting import Fitter, annotated_size
 from crossfade.datasets.labeled.matching import Label, counted
 from crossfade.datasets.labeled.table import IdTable
 from crossfade.datasets.labeled.turning import follow_stored_pixels
@@ -54,6 +55,12 @@ class LabelReader:
         # Pixels outside all regions are background, which is ignored unless the label space has such a class.
         used += ["background"] if used else []
         self._ids = {name: k for k, name in enumerate({plain(name): name for name in dict.fromkeys(used)}.values())}
+        self._fitter = Fitter()
+
+    @property
+    def assumptions(self) -> list[str]:
+        """Notes for the user on what was done to the labels that have been read so far."""
+        return self._fitter.sentences()
 
     @property
     def is_named(self) -> bool:
@@ -87,6 +94,8 @@ class LabelReader:
         if not self.is_named:
             ids = self.table.translate(ids, path)
         ids = upright(ids, self._orientation_for(label, (ids.shape[0], ids.shape[1]), size))
+        if label.annotation is not None and ids.shape != tuple(size):
+            return self._fitter.fit(label, ids, size)
         _check_size(path, (ids.shape[0], ids.shape[1]), size)
         return ids
 
@@ -152,7 +161,7 @@ class LabelReader:
             known = {plain(name): k for name, k in self._ids.items()}
             lookup = np.full(256, IGNORE, np.uint8)
             lookup[: len(names)] = [known.get(plain(name), IGNORE) for name in names]
-            return np.asarray(lookup[export.draw(image, image.size or size, background=True)])
+            return np.asarray(lookup[export.draw(image, annotated_size(label) or size, background=True)])
         format_, mode, _ = _read_header(label.path)
         if self._channel is not None and mode in _ONE_CHANNEL:
             return (
