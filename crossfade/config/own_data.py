@@ -17,8 +17,7 @@ import yaml
 from crossfade import visualization
 from crossfade.config.paths import Paths
 from crossfade.config.schema import check_params
-from crossfade.data.annotations import EXPORTS, read_annotations
-from crossfade.data.class_list import CLASS_LIST_SUFFIXES, ClassList, find_classes, read_classes
+from crossfade.data.class_list import CLASS_LIST_SUFFIXES
 from crossfade.data.clip import IGNORE
 from crossfade.data.dataset import fitted_size
 from crossfade.data.folders import existing_folder
@@ -29,6 +28,7 @@ from crossfade.datasets.folder.config import OwnFolderConfig
 from crossfade.datasets.folder.index import as_footage, find_files
 from crossfade.datasets.folder.labels import id_table
 from crossfade.datasets.folder.splits import find_videos
+from crossfade.datasets.labeled.classes import source_classes
 from crossfade.datasets.labeled.matching import short
 from crossfade.datasets.labeled.opening import open_footage
 from crossfade.datasets.labeled.overview import PREVIEW_FRAMES, Example, mapping_lines, read_examples, sheet_rows
@@ -161,7 +161,8 @@ def plan_experiment(source: Side, target: Side, classes: Path | None) -> Experim
             f"there are no labels in {source.root}{reasons}: give their folder or a labeling tool's export with "
             "--source-labels, or put PNGs with the images' names into labels/ there"
         )
-    listed, file = _classes(source, known.reader, classes)
+    places = [*filter(None, [source.labels]), source.root]
+    listed, file, assumptions = source_classes(places, known.reader, known.examples, classes)
     space = listed.label_space(OWN)
     also = _target_synonyms(target, space, file)
     space = _with_names(space, also)
@@ -193,6 +194,7 @@ def plan_experiment(source: Side, target: Side, classes: Path | None) -> Experim
     paths: Paths = {name: {"root": str(side.root.resolve())} for name, side in (("source", source), ("target", target))}
     check_params(text, paths)
     said.append(f"classes, from {short(file)}: {', '.join(space.classes)}")
+    said += assumptions
     said += [f"'{name}' counts as '{own}'" for name, own in also.items()]
     present = space.table(known.reader.labels)[np.flatnonzero(np.sum([e.counts for e in known.examples], 0))]
     if absent := [name for k, name in enumerate(space.classes) if k not in present]:
@@ -215,24 +217,6 @@ def plan_experiment(source: Side, target: Side, classes: Path | None) -> Experim
     ]
     sheet = visualization.stacked(rows, gap=12)
     return Experiment(text, paths, said, sheet, space if street else None, (known.examples, known.reader), assumed)
-
-
-def _classes(source: Side, reader: LabelReader, given: Path | None) -> tuple[ClassList, Path]:
-    """Return the class list and the file that it was read from.
-
-    That is the file `given`, or else the source's export from a labeling tool, or else a class list in its folders.
-    """
-    export = read_annotations(given) if given and given.suffix.lower() in EXPORTS else None
-    if given is None and reader.exports:
-        export = reader.exports[0]
-    if export is not None:
-        return export.class_list(export.has_background()), export.path
-    file = given or (source.labels and find_classes(source.labels)) or find_classes(source.root)
-    if not file:
-        raise UserError(
-            f"no file in {source.root} lists the classes: give a file with one class per line with --classes"
-        )
-    return read_classes(file), file
 
 
 def _with_names(space: LabelSpace, names: Mapping[str, str]) -> LabelSpace:
@@ -300,7 +284,8 @@ def _inspect_domain(name: str, side: Side) -> _DomainSummary:
             frames = [Example.of("first frame of a video", frame) for frame in firsts]
         if not labels:
             return _DomainSummary(size, splits, frames, None, notes)
-        reader = LabelReader(spread_evenly(labels, MAX_ORIENTATION_CHECKS), id_table(config))
+        labels = spread_evenly(labels, MAX_ORIENTATION_CHECKS)
+        reader = LabelReader(labels, id_table(config))
         return _DomainSummary(
             size, splits, read_examples(labels, reader, SAMPLED_LABELS), reader, [*notes, *reader.sentences()]
         )

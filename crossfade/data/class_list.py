@@ -13,6 +13,7 @@ import numpy as np
 import yaml
 from pydantic import BaseModel, ConfigDict, Field, field_validator, model_validator
 
+from crossfade.data.class_files.frame_tables import first_frame_table
 from crossfade.data.class_files.structured import KEYS, from_structure
 from crossfade.data.class_files.table import Entry
 from crossfade.data.class_files.text import from_text
@@ -164,11 +165,21 @@ def find_label_space(name: str, own: Mapping[str, ClassList], root: Path = Path(
 
 
 def find_classes(folder: Path) -> Path | None:
-    """Find the file in a data set's folder, or in its labels/, that lists the classes, by its usual names."""
+    """Find the file in a data set's folder, or in its labels/, that lists the classes, by its usual names.
+
+    Roboflow has a list in each split, Virtual KITTI in each variant of a scene, and Isaac Sim beside each label.
+    """
     files = (
         file for place in (folder, folder / "labels") for name in CLASS_LIST_NAMES if (file := place / name).is_file()
     )
-    return next((file for file in files if file.name != "config.json" or _lists_classes(file)), None)
+    found = next((file for file in files if file.name != "config.json" or _lists_classes(file)), None)
+    colors = (file for above in ("", "*/", "*/*/", "*/*/*/") for file in sorted(folder.glob(f"{above}colors.txt")))
+    return (
+        found
+        or min(folder.glob("*/_classes.csv"), default=None)
+        or first_frame_table(folder)
+        or next((file for file in colors if file.read_bytes().startswith(b"Category")), None)
+    )
 
 
 def _lists_classes(config: Path) -> bool:

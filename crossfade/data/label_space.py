@@ -82,6 +82,8 @@ class LabelSpace:
         """
         known, lacking = {}, []
         for key, name in table.items():
+            if both := re.fullmatch(r"(.+) (#[0-9a-f]{6})", name or ""):  # the color counts if the name is unknown
+                name = both[2] if plain(both[1]) not in self.names and plain(both[2]) in self.names else both[1]
             if name is None or plain(name) in self.names:
                 known[key] = name
             elif NO_CLASS.fullmatch(plain(name)):

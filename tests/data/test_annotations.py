@@ -283,7 +283,6 @@ def test_the_sentences_say_what_was_assumed_and_left_out(tmp_path):
         "Pixels without an annotation are ignored. Where regions overlap, the smaller one wins.",
         "Left out: bounding boxes: 1.",
     ]
-    assert [export.has_background(names) for names in (None, ["road"], ["_background_"])] == [False, False, True]
 
 
 @pytest.mark.parametrize(

@@ -2,7 +2,7 @@
 
 import re
 from collections import Counter
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
 from pathlib import Path
@@ -92,15 +92,9 @@ class Annotations:
     overlaps: str | None
     left_out: Mapping[str, int]
 
-    def has_background(self, names: Iterable[str] | None = None) -> bool:
-        """Decide whether unannotated pixels are a class, for a model with the classes `names`.
-
-        The result is True if `names` contains "background". Without `names`, it is True if the export lists a
-        background class, or has only one class, which needs a second one to be distinguished from.
-        """
-        if names is None:
-            return len(self.classes) == 1 or self.has_background(self.classes)
-        return BACKGROUND in map(plain, names)
+    def has_background(self) -> bool:
+        """Return whether the export lists a class "background"."""
+        return BACKGROUND in map(plain, self.classes)
 
     def class_list(self, background: bool = False) -> ClassList:
         """List the classes of the drawn label images. The id of a class is its position."""
@@ -186,7 +180,7 @@ class Annotations:
 
     def _names(self, background: bool) -> list[str]:
         names = [name for name in self.classes if background or plain(name) != BACKGROUND]
-        return [*names, BACKGROUND] if background and not self.has_background(names) else names
+        return [*names, BACKGROUND] if background and not self.has_background() else names
 
 
 @final

@@ -1,4 +1,4 @@
-"""Parsers for the files that list classes. `crossfade.data.class_list.read_classes` is their only caller.
+"""Parsers for the files that list classes, which `crossfade.data.class_list.read_classes` chooses from.
 
 None of them drops a number that may be an id: where a file can be read in two ways, they raise a UserError.
 """

@@ -11,7 +11,7 @@ import numpy as np
 from crossfade import visualization
 from crossfade.data.checks import check_colors
 from crossfade.data.images import read_image
-from crossfade.data.label_space import IGNORE, OWN, LabelSpace, plain
+from crossfade.data.label_space import IGNORE, NO_CLASS, OWN, LabelSpace, plain
 from crossfade.data.spacing import spread_evenly
 from crossfade.datasets.labeled.matching import Label, counted
 from crossfade.datasets.labeled.reader import LabelReader
@@ -23,6 +23,8 @@ MAX_EXAMPLE_HEIGHT = 720
 """Height in pixels to which larger examples are downscaled."""
 MAX_LISTED_IDS = 32
 """Maximum number of ids in the printed label mapping."""
+MAX_UNANNOTATED_SHARE = 0.2
+"""Labels that leave more of the pixels without a class are of objects; the gaps of dense labels are smaller."""
 SHEET = "labels_preview.png"
 """The default file name of the preview image."""
 PREVIEW_FRAMES, PREVIEW_HEIGHT = 4, 240
@@ -82,6 +84,13 @@ def classes_of(example: Example, reader: LabelReader, space: LabelSpace) -> np.n
     return np.asarray(space.table(reader.labels)[example.ids])
 
 
+def share_without_class(examples: Sequence[Example], reader: LabelReader) -> float:
+    """Return the fraction of the pixels that labels with named classes leave as background or unlabeled."""
+    counts = np.sum([example.counts for example in examples], 0)
+    bare = [k for k in np.flatnonzero(counts).tolist() if NO_CLASS.fullmatch(plain(reader.stored_as(k)))]
+    return float(counts[bare].sum() / counts.sum()) if reader.exports or reader.frame_tables.files else 0.0
+
+
 def is_black_and_white(examples: Sequence[Example], reader: LabelReader, space: LabelSpace | None = None) -> bool:
     """Return whether the labels are black-and-white masks.
 
@@ -116,6 +125,11 @@ def mapping_lines(examples: Sequence[Example], reader: LabelReader, space: Label
     said = [sentence for export in reader.exports for sentence in export.sentences(has_background)]
     said += reader.assumptions
     said.append(f"classes in {counted(len(examples), 'label')}: {', '.join(entries)}{more}")
+    if (bare := share_without_class(examples, reader)) > MAX_UNANNOTATED_SHARE and not has_background:
+        said.append(
+            f"warning: no label covers {bare:.0%} of the pixels, so mistakes there are neither trained on nor scored: "
+            "if only objects are labeled, the classes need one that is called `background`, as in --classes of init"
+        )
     if is_black_and_white(examples, reader, space):
         said.append(f"warning: {white_is_ignored(space)}")
     return said

@@ -9,12 +9,13 @@ from typing import final
 import numpy as np
 from PIL import Image
 
+from crossfade.data.class_files.frame_tables import FrameTables
 from crossfade.data.images import image_orientation, image_size, read_image, read_label, read_stored
-from crossfade.data.label_space import IGNORE, plain
+from crossfade.data.label_space import IGNORE, NO_CLASS, plain
 from crossfade.data.orientation import UPRIGHT, is_sideways, upright
 from crossfade.data.spacing import spread_evenly
 from crossfade.datasets.labeled.fitting import Fitter, annotated_size
-from crossfade.datasets.labeled.matching import Label, counted
+from crossfade.datasets.labeled.matching import Label, counted, short
 from crossfade.datasets.labeled.table import IdTable
 from crossfade.datasets.labeled.turning import follow_stored_pixels
 from crossfade.errors import UserError
@@ -43,6 +44,7 @@ class LabelReader:
     Attributes:
         table: what the ids or colors mean; it may be replaced by a table that was guessed from the first labels.
         exports: the exports that the labels are drawn from.
+        frame_tables: the tables of classes beside the labels, which give names to their ids or colors.
     """
 
     def __init__(self, labels: Sequence[Label], table: IdTable) -> None:
@@ -54,6 +56,13 @@ class LabelReader:
         used = [region.name for _, image in annotations for region in image.regions]
         # Pixels outside all regions are background, which is ignored unless the label space has such a class.
         used += ["background"] if used else []
+        self.frame_tables = FrameTables(() if annotations else self._labels)
+        used += self.frame_tables.names
+        if len({*map(plain, self.frame_tables.names)}) >= IGNORE:
+            place = min(self.frame_tables.files).parent
+            raise UserError(
+                f"the tables in {place} have more than 254 classes: give fewer names to the scene's objects"
+            )
         self._ids = {name: k for k, name in enumerate({plain(name): name for name in dict.fromkeys(used)}.values())}
         self._fitter = Fitter()
 
@@ -65,7 +74,7 @@ class LabelReader:
     @property
     def is_named(self) -> bool:
         """Whether the labels store colors or class names rather than ids, so that this reader assigns the ids."""
-        return bool(self.exports) or self._channel is None
+        return bool(self.exports or self.frame_tables.files) or self._channel is None
 
     @property
     def labels(self) -> str:
@@ -77,7 +86,12 @@ class LabelReader:
         if not self.is_named:
             return table.labels
         colors = {f"#{color.hex()}": name for color, name in table.colors.items()}
-        return json.dumps({str(k): colors.get(name) or table.renamed(name) for name, k in self._ids.items()})
+        names = {name: colors.get(name) or table.renamed(name) for name in self._ids}
+        for key, name in (self.frame_tables.common or {}).items():  # the user's list may name the colors otherwise
+            if isinstance(key, tuple) and names.get(name) == name and not NO_CLASS.fullmatch(plain(name)):
+                color = f"#{bytes(key[:3]).hex()}"
+                names[name] = colors.get(color) or f"{name} {color}"
+        return json.dumps({str(k): names[name] for name, k in self._ids.items()})
 
     def stored_as(self, k: int) -> str:
         """Return how the id `k` appears in the user's label files: as the number itself, a color, or a class name."""
@@ -113,7 +127,9 @@ class LabelReader:
     def sentences(self) -> list[str]:
         """Return notes for the user on how the labels are encoded, if not as plain ids, and on any rotation."""
         said = []
-        if self._channel is None:
+        if tables := self.frame_tables.files:
+            said.append(f"each label is read with its own table of classes, such as {short(min(tables))}")
+        elif self._channel is None:
             said.append("the labels store a color for each class")
         elif self._colors is not None:
             is_gray = bool((self._colors == self._colors[:, :1]).all())
@@ -162,6 +178,8 @@ class LabelReader:
             lookup = np.full(256, IGNORE, np.uint8)
             lookup[: len(names)] = [known.get(plain(name), IGNORE) for name in names]
             return np.asarray(lookup[export.draw(image, annotated_size(label) or size, background=True)])
+        if self.frame_tables.files:
+            return self._decode_by_table(label.path)
         format_, mode, _ = _read_header(label.path)
         if self._channel is not None and mode in _ONE_CHANNEL:
             return (
@@ -182,6 +200,25 @@ class LabelReader:
                 "compressed"
             )
         return np.asarray(np.array(ids, np.uint8)[places])
+
+    def _decode_by_table(self, path: Path) -> np.ndarray:
+        """Read a label whose own table names its ids or colors."""
+        table, known = self.frame_tables.of(path), {plain(name): k for name, k in self._ids.items()}
+        stored = np.atleast_3d(_read_values(path))
+        if stored.shape[2] == 4 and any(isinstance(key, int) for key in table):  # ids of 32 bits, saved as four bytes
+            stored = stored[..., :1] if (stored[..., 3] == 255).all() else np.ascontiguousarray(stored).view("<u4")
+        codes = stored.astype(np.int64) @ 256 ** np.arange(stored.shape[2])
+        values, first, places = np.unique(codes, return_index=True, return_inverse=True)
+        by_color = {key[:3]: name for key, name in reversed([*table.items()]) if isinstance(key, tuple)}
+        ids = np.empty(len(values), np.uint8)
+        for k, pixel in enumerate(map(tuple, stored.reshape(codes.size, -1)[first].tolist())):
+            # Only the alpha channel tells Isaac Sim's BACKGROUND from its UNLABELLED.
+            name = table.get(pixel) or by_color.get(pixel[:3]) or table.get(pixel[0])
+            if name is None:
+                what = f"color {pixel}" if by_color and len(pixel) > 1 else f"id {pixel[0]}"
+                raise UserError(f"label image {path} has the {what}, which the table beside it lacks: add it there")
+            ids[k] = known[plain(name)]
+        return np.asarray(ids[places].reshape(codes.shape))
 
     def _orientation_for(self, label: Label, shape: tuple[int, int], size: tuple[int, int]) -> int:
         """Return the EXIF orientation to apply to a label of `shape` so that it matches its frame of `size`."""
@@ -241,6 +278,12 @@ def _read_header(path: Path) -> tuple[str, str, tuple[int, int]]:
             f"label image {path} is not a PNG but a {format_}, which may alter ids and colors: export the labels as PNG"
         )
     return format_, mode, shape
+
+
+def _read_values(path: Path) -> np.ndarray:
+    """Read the ids or colors of a label with all their bits, (H, W) or (H, W, C)."""
+    _read_header(path)
+    return read_stored(path)
 
 
 def _read_ids(path: Path) -> np.ndarray:
