@@ -18,7 +18,16 @@ from crossfade.datasets.folder.sorting import Sorted, label_pictures, sort_pictu
 from crossfade.datasets.folder.splits import CLIP_FRAMES, SHARES, Files, find_videos
 from crossfade.datasets.footage import index as footage
 from crossfade.datasets.footage.config import FootageConfig, FootageLabels
-from crossfade.datasets.labeled.matching import Matches, counted, label_count, left_out, match_at, places, range_notes
+from crossfade.datasets.labeled.matching import (
+    Label,
+    Matches,
+    counted,
+    label_count,
+    left_out,
+    match_at,
+    places,
+    range_notes,
+)
 from crossfade.datasets.spec import DatasetSpec
 from crossfade.errors import UserError
 from crossfade.io.files import expanded
@@ -66,6 +75,8 @@ def find_files(config: OwnFolderConfig) -> Files:
     photos = [root / image.path for image in images]
     notes = [f"{counted(len(images), 'image')} in {places(photos)}; {label_count(matched.values())}", *matches.notes]
     notes += left_out([root / p.path for p in found.others], "file", "by its name, it is neither a photo nor a label")
+    reason = "by its name and number, it is another render pass of a frame; if it is a frame, give it another number"
+    notes += left_out([root / p.path for p in found.passes], "file", reason)
     if found.are_flat:
         notes.append("the images consist of a few flat colors, like labels; assumed: they are frames nevertheless")
     labels = {image: label.path for image, label in matches.labels.items()}
@@ -86,6 +97,11 @@ def _match_labels(config: OwnFolderConfig, root: Path, place: Path, found: Sorte
         required = bool(found.labels or config.labels)
         matches = match_at(root, found.labels or found.masks, assign, table, required)
         notes = unused(found.masks, flat) if found.labels else []
+        if not matches.labels and found.owners:
+            matches = Matches({frame.path: Label(root / mask) for mask, frame in found.owners.items()})
+            mask, frame = next(iter(found.owners.items()))
+            notes = [f"assumed: {mask} is the label of {frame.path}, whose number it has, and so on"]
+            notes += unused([p for p in found.masks if p.path not in found.owners], flat)
     else:
         pictures = label_pictures(place, [root / p.path for p in found.images])
         matches = match_at(place, [p for p in pictures if p.kind != "other"], assign, table)

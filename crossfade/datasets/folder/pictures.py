@@ -9,7 +9,7 @@ import re
 import unicodedata
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from fnmatch import fnmatch
 from functools import cache
 from pathlib import Path, PurePosixPath
@@ -25,6 +25,8 @@ _IS_OTHER = re.compile(OTHER).fullmatch
 _IS_LABEL = re.compile(f"{LABEL}|l").fullmatch
 _NAME = re.compile(rf"((?:{WORD}[_\-. ]+)*)(.*?)((?:[_\-. ]+(?:{WORD}|l))*)", re.IGNORECASE)
 """Splits a file name into prefix, frame name and suffix; prefix and suffix are words such as "image" or "mask"."""
+_JOINED = re.compile(r"([a-z]+)(\d+)", re.IGNORECASE)
+"""A word and a number without a separator, as Blender writes them: "Image0001"."""
 _FOLDER_ADVICE = "put it into a folder with the name of its image's folder"
 
 
@@ -51,13 +53,18 @@ class Picture:
     origin: str | None = None
     frame: tuple[str, int] | None = None
 
+    @property
+    def bare_name(self) -> str:
+        """The name without a word that is joined to its number, such as "0001" of "Mask0001"."""
+        return self.name.removeprefix(_joined_word(self.name))
+
 
 def describe(path: str) -> Picture:
     """Infer the split, the frame name and the kind of an image file from its path."""
     above, _, file = unicodedata.normalize("NFC", path).rpartition("/")  # macOS stores é as two characters
     split, folder, words = _parse_folders(above)
     before, name, behind = _split_name(PurePosixPath(file).stem)
-    known = [word.lower() for word in re.split(r"[_\-. ]+", f"{words} {before} {behind}")]
+    known = [word.lower() for word in re.split(r"[_\-. ]+", f"{words} {before} {behind} {_joined_word(name)}")]
     kind = "other" if any(map(_IS_OTHER, known)) else "label" if any(map(_IS_LABEL, known)) else "image"
     return Picture(path, split, folder, name, kind, any(word.startswith("colo") for word in known))
 
@@ -160,11 +167,18 @@ def match(images: Sequence[Picture], labels: Sequence[Picture]) -> dict[str, str
                 )
         if owners:
             return {image.path: known[each].path for each, image in owners.items()}
+    if any(p.name != p.bare_name for p in (*images, *labels)):  # only now, as "img1" and "photo1" may be two frames
+        return match(*([replace(p, name=p.bare_name) for p in side] for side in (images, labels)))
     problem = "the only image has no label" if len(images) == 1 else f"none of {len(images)} images has a label"
     raise UserError(
         f"{problem} of its name: the first image is {images[0].path}, and the first label "
         f"{labels[0].origin or labels[0].path}; give both the same names"
     )
+
+
+def _joined_word(name: str) -> str:
+    found = _JOINED.fullmatch(name)
+    return found[1] if found and _ONLY_WORDS.fullmatch(found[1]) else ""
 
 
 def _split_name(text: str) -> tuple[str, str, str]:

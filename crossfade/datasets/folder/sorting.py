@@ -1,12 +1,13 @@
 """Classifies the image files below a folder as frames, labels or other files, first by name and then by content."""
 
-from collections.abc import Sequence
-from dataclasses import dataclass, replace
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from crossfade.data.annotations import read_annotations
 from crossfade.data.picture_content import contents_of, is_jpeg
 from crossfade.data.video.folder import IMAGE_SUFFIXES
+from crossfade.datasets.folder.passes import Passes, find_passes
 from crossfade.datasets.folder.pictures import Picture, describe, is_named_by_chance, list_pictures, sort_out
 
 
@@ -20,6 +21,8 @@ class Sorted:
         masks: the files that look like labels, although their paths do not say so.
         others: the rest, such as depth maps.
         are_flat: whether all frames consist of a few flat colors, like label images or untextured renderings.
+        passes: other pictures of the frames that only their numbers give away, such as normals.
+        owners: {path of a mask: the frame whose number it has}, where their names differ otherwise.
     """
 
     images: Sequence[Picture]
@@ -27,6 +30,8 @@ class Sorted:
     masks: Sequence[Picture]
     others: Sequence[Picture]
     are_flat: bool
+    passes: Sequence[Picture] = ()
+    owners: Mapping[str, Picture] = field(default_factory=dict)
 
 
 def sort_pictures(root: Path, chosen: str | None = None, without: Path | None = None) -> Sorted:
@@ -42,13 +47,15 @@ def sort_pictures(root: Path, chosen: str | None = None, without: Path | None = 
     pictures = [describe(path) for path in paths]
     images, labels = map(set, sort_out(paths, chosen))
     masks: set[Picture] = set()
-    are_flat = False
+    are_flat, passes = False, Passes(set(), {})
     if chosen is None:
         found = contents_of(root / p.path for p in pictures if not (p in images and is_jpeg(p.path)))
         content = {p: found.get(root / p.path, "photo") for p in pictures}
+        passes = find_passes([p for p in pictures if p in images or p.kind != "image"], content)
+        pictures, images = [p for p in pictures if p not in passes.others], images - passes.others
         photos = {p for p in pictures if content[p] == "photo" or (is_jpeg(p.path) and content[p] != "mask")}
-        frames = {(p.split, p.folder, p.name) for p in images if content[p] != "mask"}
-        alone = {p for p in photos if not {(p.split, p.folder, p.name), (p.split, "", p.name)} & frames}
+        frames = {(p.split, p.folder, p.bare_name) for p in images if content[p] != "mask"}
+        alone = {p for p in photos if not {(p.split, p.folder, p.bare_name), (p.split, "", p.bare_name)} & frames}
         images |= {p for p in alone if (p.kind == "label" and not p.colored) or is_named_by_chance(p.path)}
         images = images or alone
         flat = {p for p in images if content[p] == "mask"}
@@ -60,6 +67,8 @@ def sort_pictures(root: Path, chosen: str | None = None, without: Path | None = 
         [replace(p, kind="label") for p in pictures if p in masks],
         [p for p in pictures if p not in images and p not in labels and p not in masks],
         are_flat,
+        sorted(passes.others, key=lambda p: p.path),
+        {mask.path: frame for mask, frame in passes.masks.items()},
     )
 
 
