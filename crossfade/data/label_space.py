@@ -30,6 +30,9 @@ IGNORE = 255
 LARGEST_UNKNOWN_SHARE = 1e-3
 """Largest share of the pixels of a color-coded label image whose color belongs to no class."""
 
+NEAR_COLOR = 3
+"""Dithering and rounding change a channel of a class's color by at most this much."""
+
 VOID = re.compile("unlabell?ed|void|ignored?")
 """Matches names of classes that are never trained on; "background" is not one, as it may be a real class."""
 
@@ -84,6 +87,8 @@ class LabelSpace:
         for key, name in table.items():
             if both := re.fullmatch(r"(.+) (#[0-9a-f]{6})", name or ""):  # the color counts if the name is unknown
                 name = both[2] if plain(both[1]) not in self.names and plain(both[2]) in self.names else both[1]
+            if name is not None and plain(name) not in self.names:
+                name = self._near_color(name) or name
             if name is None or plain(name) in self.names:
                 known[key] = name
             elif NO_CLASS.fullmatch(plain(name)):
@@ -112,6 +117,14 @@ class LabelSpace:
                     if mapped.get(k) == theirs:
                         return own
         return None
+
+    def _near_color(self, name: str) -> str | None:
+        """Return the class of a color such as "#804080" that is almost its own, unless another class is as near."""
+        if not re.fullmatch("#[0-9a-f]{6}", name) or NO_CLASS.fullmatch(plain(name)):
+            return None
+        color = np.array([*bytes.fromhex(name[1:])])
+        near = np.flatnonzero(np.abs(self.colors - color).max(1) <= NEAR_COLOR)
+        return self.classes[near[0]] if len(near) == 1 else None
 
     def _nearest_class(self, name: str) -> str | None:
         near = difflib.get_close_matches(plain(name), self.names, n=1)

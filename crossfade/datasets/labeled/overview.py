@@ -1,5 +1,6 @@
 """Shows the user how frames and labels were interpreted, as a short summary and as a preview image."""
 
+import json
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
@@ -124,6 +125,13 @@ def mapping_lines(examples: Sequence[Example], reader: LabelReader, space: Label
     has_background = space.names.get("background", IGNORE) != IGNORE
     said = [sentence for export in reader.exports for sentence in export.sentences(has_background)]
     said += reader.assumptions
+    colors = {reader.stored_as(k): table[k] for k in present.tolist() if reader.stored_as(k).startswith("#")}
+    mapping = json.loads(reader.labels).values() if colors else ()
+    said += [
+        f"assumed: {color} is the color of {space.classes[k]}, from which it differs very little"
+        for color, k in colors.items()
+        if k != IGNORE and color in mapping and plain(color) not in space.names
+    ]
     said.append(f"classes in {counted(len(examples), 'label')}: {', '.join(entries)}{more}")
     if (bare := share_without_class(examples, reader)) > MAX_UNANNOTATED_SHARE and not has_background:
         said.append(

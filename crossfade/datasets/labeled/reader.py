@@ -11,9 +11,10 @@ from PIL import Image
 
 from crossfade.data.class_files.frame_tables import FrameTables
 from crossfade.data.images import image_orientation, image_size, read_image, read_label, read_stored
-from crossfade.data.label_space import IGNORE, NO_CLASS, plain
+from crossfade.data.label_space import IGNORE, NEAR_COLOR, NO_CLASS, plain
 from crossfade.data.orientation import UPRIGHT, is_sideways, upright
 from crossfade.data.spacing import spread_evenly
+from crossfade.datasets.labeled.blending import Survey, nearest, survey, unique_colors
 from crossfade.datasets.labeled.fitting import Fitter, annotated_size
 from crossfade.datasets.labeled.matching import Label, counted, short
 from crossfade.datasets.labeled.table import IdTable
@@ -27,6 +28,8 @@ GRAY_ID_LIMIT = 64
 
 In a black-and-white mask, with or without a middle gray, the values are colors instead.
 """
+MAX_THIN_IDS = 16
+"""If more ids than this occur only at borders, and lie between those of both sides, they are mixtures."""
 
 _LOSSLESS = ("PNG", "BMP", "TIFF")
 _ONE_CHANNEL = ("1", "L", "P", "I", "I;16", "I;16B")
@@ -65,11 +68,21 @@ class LabelReader:
             )
         self._ids = {name: k for k, name in enumerate({plain(name): name for name in dict.fromkeys(used)}.values())}
         self._fitter = Fitter()
+        self._cleaned: dict[Path, tuple[bool, int, int]] = {}  # whether dithered, blended pixels, all pixels
 
     @property
     def assumptions(self) -> list[str]:
         """Notes for the user on what was done to the labels that have been read so far."""
-        return self._fitter.sentences()
+        said = self._fitter.sentences()
+        dithered, blended, pixels = np.sum([(0, 0, 0), *self._cleaned.values()], 0).tolist()
+        if dithered:
+            said.append(f"dithered colors in {counted(dithered, 'label')} count as the color of their region")
+        if blended:
+            said.append(
+                f"ignored {blended} pixels ({blended / pixels:.1%}) of {counted(len(self._cleaned), 'label')}, whose "
+                "colors are blended at the borders of regions, as by anti-aliasing or resizing"
+            )
+        return said
 
     @property
     def is_named(self) -> bool:
@@ -95,6 +108,8 @@ class LabelReader:
 
     def stored_as(self, k: int) -> str:
         """Return how the id `k` appears in the user's label files: as the number itself, a color, or a class name."""
+        if k == IGNORE and self._cleaned:
+            return "blended"
         return [*self._ids][k] if self.is_named and k < len(self._ids) else str(k)
 
     def read(self, path: Path, size: tuple[int, int]) -> np.ndarray:
@@ -106,6 +121,7 @@ class LabelReader:
         label = self._labels[path]
         ids = self._decode(label, size)
         if not self.is_named:
+            _check_not_blended(ids, path)
             ids = self.table.translate(ids, path)
         ids = upright(ids, self._orientation_for(label, (ids.shape[0], ids.shape[1]), size))
         if label.annotation is not None and ids.shape != tuple(size):
@@ -150,8 +166,13 @@ class LabelReader:
     def _colors(self) -> np.ndarray | None:
         """The distinct colors in a sample of the label images, (N, 3); None if these have only one channel."""
         files = [] if self.exports else spread_evenly([*self._labels], SAMPLED_LABELS)
-        colored = [_unique_colors(_read_pixels(file))[0] for file in files if _read_header(file)[1] not in _ONE_CHANNEL]
+        colored = [unique_colors(_read_pixels(file))[0] for file in files if _read_header(file)[1] not in _ONE_CHANNEL]
         return np.concatenate(colored) if colored else None
+
+    @cached_property
+    def _surveys(self) -> list[Survey]:
+        """What a sample of the color-coded label images is like."""
+        return [survey(_read_pixels(file)) for file in spread_evenly([*self._labels], SAMPLED_LABELS)]
 
     @cached_property
     def _channel(self) -> int | None:
@@ -185,7 +206,8 @@ class LabelReader:
             return (
                 read_label(label.path.parent, label.path.name, "palette") if format_ == "PNG" else _read_ids(label.path)
             )
-        colors, places = _unique_colors(_read_pixels(label.path))
+        pixels = _read_pixels(label.path)
+        colors, places = unique_colors(pixels)
         if self._channel is not None:
             others = np.delete(colors, self._channel, 1)
             if others.any() and (colors != colors[:, :1]).any():
@@ -193,13 +215,34 @@ class LabelReader:
                     f"label image {label.path} stores colors, but other labels store ids: save all in the same form"
                 )
             return np.asarray(colors[:, self._channel][places])
+        return self._decode_colors(label.path, pixels, colors, places)
+
+    def _decode_colors(self, path: Path, pixels: np.ndarray, colors: np.ndarray, places: np.ndarray) -> np.ndarray:
+        """Give ids to the `unique_colors` of a label image. Dithered colors share one, and blended ones get none."""
+        is_known = all(f"#{color.tobytes().hex()}" in self._ids for color in colors)
+        own = None if is_known else survey(pixels)
+        if own is None or not len(own.solid) or all(each.is_exact for each in (own, *self._surveys)):
+            return np.asarray(self._ids_of(colors, path)[places])
+        listed = np.frombuffer(b"".join([*self.table.colors, bytes(3)]), np.uint8).reshape(-1, 3)  # black is no class
+        known, tolerance = listed, NEAR_COLOR * own.is_dithered
+        for each in (*self._surveys, own):  # a class may be too thin in this image to have a region
+            known = np.concatenate([known, each.solid[nearest(each.solid, known, tolerance) < 0]])
+        found = nearest(colors, known, tolerance)
+        used = np.unique(found[found >= 0])
+        lookup = np.full(len(known) + 1, IGNORE, np.uint8)
+        lookup[used] = self._ids_of(known[used], path)
+        ids = np.asarray(lookup[found][places])
+        self._cleaned[path] = own.is_dithered, int(np.count_nonzero(ids == IGNORE)), ids.size
+        return ids
+
+    def _ids_of(self, colors: np.ndarray, path: Path) -> np.ndarray:
         ids = [self._ids.setdefault(f"#{color.tobytes().hex()}", len(self._ids)) for color in colors[:256]]
         if len(self._ids) > IGNORE:
             raise UserError(
-                f"label image {label.path} has too many colors to be classes: use the original file, not resized or "
-                "compressed"
+                f"label image {path} has too many colors to be classes: save the labels without lighting, "
+                "anti-aliasing, resizing or lossy compression"
             )
-        return np.asarray(np.array(ids, np.uint8)[places])
+        return np.array(ids, np.uint8)
 
     def _decode_by_table(self, path: Path) -> np.ndarray:
         """Read a label whose own table names its ids or colors."""
@@ -266,6 +309,18 @@ def _check_size(path: Path, shape: tuple[int, int], size: tuple[int, int]) -> No
         raise UserError(f"label image {path} is {shape[1]}x{shape[0]}, its frame {size[1]}x{size[0]}: {advice}")
 
 
+def _check_not_blended(ids: np.ndarray, path: Path) -> None:
+    """Raise a UserError for ids that were averaged at the borders, where a mixture looks like a third class."""
+    if (
+        np.count_nonzero(np.bincount(ids.ravel())) > MAX_THIN_IDS
+        and survey(np.dstack([ids] * 3), 0).blends > MAX_THIN_IDS
+    ):
+        raise UserError(
+            f"label image {path} has ids that are blended at the borders of regions: render the labels without "
+            "anti-aliasing, and resize them only by nearest neighbors"
+        )
+
+
 def _read_header(path: Path) -> tuple[str, str, tuple[int, int]]:
     """Return the format, Pillow mode and (H, W) of a label image; raises UserError for a lossy format."""
     try:
@@ -310,11 +365,3 @@ def _read_pixels(path: Path) -> np.ndarray:
     if pixels.dtype != np.uint8 or pixels.shape[2] == 1:
         return np.repeat(_to_uint8_ids(pixels[..., :1], path), 3, 2)
     return pixels[..., :3]
-
-
-def _unique_colors(pixels: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
-    """Return the colors of an image, (N, 3) uint8, and the position of each pixel's color among them, (H, W)."""
-    codes = pixels[..., 0].astype(np.int32) << 16 | pixels[..., 1].astype(np.int32) << 8 | pixels[..., 2]
-    flat = codes.ravel()
-    found = np.unique(flat[np.r_[True, flat[1:] != flat[:-1]]])  # sorting only where the color changes is much faster
-    return np.stack([found >> 16, found >> 8 & 255, found & 255], 1).astype(np.uint8), np.searchsorted(found, codes)
