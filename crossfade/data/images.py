@@ -20,7 +20,8 @@ from kornia_rs.io import ImageDecoder
 from PIL import Image
 
 from crossfade.data.folders import files_with_suffix
-from crossfade.data.orientation import is_sideways, orientation_of
+from crossfade.data.orientation import UPRIGHT, is_sideways, orientation_of
+from crossfade.data.picture_arrays import HDF5_SIGNATURE, HDF5_SUFFIXES, read_hdf5_frame
 from crossfade.data.spacing import spread_evenly
 from crossfade.data.value_range import ValueRange, value_range
 from crossfade.errors import UserError
@@ -56,6 +57,8 @@ def read_image(root: Path, ref: str, shrink: int = 1) -> np.ndarray:
             pixels; other formats are always decoded at their full size.
     """
     data = _read_bytes(root, ref)
+    if data.startswith(HDF5_SIGNATURE):
+        return read_hdf5_frame(root / ref, data)
     header = _read_header(root / ref, data)
     if header.format in JPEG:
         if shrink == 1 and header.mode in ("L", "RGB"):
@@ -70,6 +73,9 @@ def read_image(root: Path, ref: str, shrink: int = 1) -> np.ndarray:
 
 def image_size(path: Path) -> tuple[int, int]:
     """Return the (H, W) that `read_image` would give, from the file's header; a truncated file raises UserError."""
+    if _is_hdf5(path):
+        height, width, _ = read_image(path.parent, path.name).shape
+        return height, width
     try:
         with Image.open(path) as image, path.open("rb") as file:
             file.seek(-min(8, path.stat().st_size), os.SEEK_END)
@@ -83,6 +89,8 @@ def image_size(path: Path) -> tuple[int, int]:
 
 def image_orientation(path: Path) -> int:
     """Return the EXIF orientation by which `read_image` turns an image, 1 to 8."""
+    if _is_hdf5(path):
+        return UPRIGHT
     try:
         with Image.open(path) as image:
             return orientation_of(image)
@@ -92,7 +100,7 @@ def image_orientation(path: Path) -> int:
 
 def image_range(path: Path) -> ValueRange | None:
     """Return the range of values that `read_image` converts to 0 … 255; None for an image of 8 bits."""
-    is_deep = _decode_any_depth(path, _read_bytes(path.parent, path.name)).dtype != np.uint8
+    is_deep = not _is_hdf5(path) and _decode_any_depth(path, _read_bytes(path.parent, path.name)).dtype != np.uint8
     return _range_of_folder(path.parent, path.suffix.lower()) if is_deep else None
 
 
@@ -160,6 +168,10 @@ class Palette:
                     f"{path}, so the index cannot be the class id: use the original files, or save the ids as gray "
                     "values"
                 )
+
+
+def _is_hdf5(path: Path) -> bool:
+    return path.suffix.lower() in HDF5_SUFFIXES
 
 
 def _gray_or_index(path: Path, data: bytes, header: Image.Image, form: LabelForm) -> np.ndarray:
@@ -310,9 +322,12 @@ def read_original(root: Path, ref: str, is_label: bool) -> bytes:
     """Return the bytes of a frame or a label image, to be copied elsewhere; errors are those of `read_image`.
 
     A frame of more than 8 bits becomes a PNG of 8, because its brightness depends on the other frames of its folder.
+    So does a frame in HDF5, without the other layers of its file.
     """
     data = _read_bytes(root, ref)
-    may_be_deep = data.startswith((b"II", b"MM")) or (data.startswith(b"\x89PNG") and data[24:25] == b"\x10")
+    may_be_deep = data.startswith((b"II", b"MM", HDF5_SIGNATURE)) or (
+        data.startswith(b"\x89PNG") and data[24:25] == b"\x10"
+    )
     return png_bytes(read_image(root, ref)) if may_be_deep and not is_label else data
 
 

@@ -7,8 +7,9 @@ from itertools import groupby
 from pathlib import Path
 
 from crossfade.data.folders import existing_folder, real_path
-from crossfade.data.images import image_size
+from crossfade.data.images import image_size, read_image
 from crossfade.data.manifest import Frame, Manifest, Reading, Video
+from crossfade.data.picture_arrays import ARRAY_SUFFIXES, HDF5_SUFFIXES
 from crossfade.data.video.folder import in_order
 from crossfade.data.video.reader import VIDEO_SUFFIXES
 from crossfade.datasets.folder.config import OwnFolderConfig, input_paths
@@ -77,6 +78,8 @@ def find_files(config: OwnFolderConfig) -> Files:
     notes += left_out([root / p.path for p in found.others], "file", "by its name, it is neither a photo nor a label")
     reason = "by its name and number, it is another render pass of a frame; if it is a frame, give it another number"
     notes += left_out([root / p.path for p in found.passes], "file", reason)
+    for reason, arrays in found.arrays.items():
+        notes += left_out([root / p.path for p in arrays], "file", reason)
     if found.are_flat:
         notes.append("the images consist of a few flat colors, like labels; assumed: they are frames nevertheless")
     labels = {image: label.path for image, label in matches.labels.items()}
@@ -116,7 +119,7 @@ def as_footage(config: OwnFolderConfig) -> FootageConfig:
     root = existing_folder(config.root)
     videos = list_pictures(root, VIDEO_SUFFIXES)
     if not videos:
-        raise UserError(f"there are no images and no videos in {root}: name another folder")
+        raise _no_frames_error(root)
     share = config.splits.get("val", SHARES["val"])
     if config.images is not None or isinstance(share, str):
         raise UserError(f"{root} holds videos: remove `images`, and give `val` in `splits` as a fraction")
@@ -132,6 +135,18 @@ def as_footage(config: OwnFolderConfig) -> FootageConfig:
         labels=None
         if folder is None or config.labels is False
         else FootageLabels(folder=folder, table=table, for_oracle=1 - share),
+    )
+
+
+def _no_frames_error(root: Path) -> UserError:
+    arrays = [path for path in list_pictures(root, ARRAY_SUFFIXES) if describe(path).kind == "image"]
+    if not arrays:
+        return UserError(f"there are no images and no videos in {root}: name another folder")
+    if arrays[0].lower().endswith(HDF5_SUFFIXES):
+        read_image(root, arrays[0])  # raises an error that says what the file lacks
+    return UserError(
+        f"there are no images and no videos in {root}, but {counted(len(arrays), 'file')} such as {arrays[0]}: save "
+        "the frames as PNG or JPEG; only the labels may be arrays or EXR"
     )
 
 

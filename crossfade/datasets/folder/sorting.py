@@ -5,8 +5,10 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from crossfade.data.annotations import read_annotations
+from crossfade.data.picture_arrays import ARRAY_SUFFIXES, is_array
 from crossfade.data.picture_content import contents_of, is_jpeg
 from crossfade.data.video.folder import IMAGE_SUFFIXES
+from crossfade.datasets.folder.arrays import sort_arrays
 from crossfade.datasets.folder.passes import Passes, find_passes
 from crossfade.datasets.folder.pictures import Picture, describe, is_named_by_chance, list_pictures, sort_out
 
@@ -23,6 +25,7 @@ class Sorted:
         are_flat: whether all frames consist of a few flat colors, like label images or untextured renderings.
         passes: other pictures of the frames that only their numbers give away, such as normals.
         owners: {path of a mask: the frame whose number it has}, where their names differ otherwise.
+        arrays: {reason: files of arrays that are not read}.
     """
 
     images: Sequence[Picture]
@@ -32,6 +35,7 @@ class Sorted:
     are_flat: bool
     passes: Sequence[Picture] = ()
     owners: Mapping[str, Picture] = field(default_factory=dict)
+    arrays: Mapping[str, Sequence[Picture]] = field(default_factory=dict)
 
 
 def sort_pictures(root: Path, chosen: str | None = None, without: Path | None = None) -> Sorted:
@@ -41,9 +45,19 @@ def sort_pictures(root: Path, chosen: str | None = None, without: Path | None = 
     photos, and a photo is not a label unless it shares its name with a frame. `chosen`, a folder or a glob pattern,
     selects the frames explicitly.
     """
-    paths = list_pictures(root, IMAGE_SUFFIXES)
+    paths = list_pictures(root, (*IMAGE_SUFFIXES, *ARRAY_SUFFIXES))
     if without is not None and without.is_relative_to(root):
         paths = [path for path in paths if not path.startswith(f"{without.relative_to(root).as_posix()}/")]
+    found = _sort_images(root, [path for path in paths if not is_array(path)], chosen)
+    paths = [path for path in paths if is_array(path)]
+    if found.images and found.labels:  # label images come first, because arrays beside them may be anything
+        return replace(found, arrays={"the labels are images, and it is an array": [*map(describe, paths)]})
+    arrays = sort_arrays(root, paths)
+    frames = arrays.images if chosen is None else sort_out([p.path for p in arrays.images], chosen)[0]
+    return replace(found, images=found.images or frames, labels=found.labels or arrays.labels, arrays=arrays.unused)
+
+
+def _sort_images(root: Path, paths: Sequence[str], chosen: str | None) -> Sorted:
     pictures = [describe(path) for path in paths]
     images, labels = map(set, sort_out(paths, chosen))
     masks: set[Picture] = set()
@@ -76,7 +90,8 @@ def label_pictures(place: Path, frames: Sequence[Path] = ()) -> list[Picture]:
     """List the image files in the user's label folder, leaving out the `frames` and other photos.
 
     If all files look like photos or are JPEGs, all are listed, so that `LabelReader` can report what is wrong with
-    them. Photos that a labeling tool has exported with its annotations are never listed.
+    them. Photos that a labeling tool has exported with its annotations are never listed. Arrays are listed if no
+    image looks like a label.
     """
     folders = {folder: folder.resolve() for folder in {frame.parent for frame in frames}}
     taken, real = {folders[frame.parent] / frame.name for frame in frames}, place.resolve()
@@ -84,8 +99,12 @@ def label_pictures(place: Path, frames: Sequence[Path] = ()) -> list[Picture]:
     contents = contents_of(place / path for path in paths if not is_jpeg(path))
     pictures = [describe(path) for path in paths]
     kept = [p for p in pictures if contents.get(place / p.path, "photo") != "photo" or _is_called_label(p)]
-    is_export = not kept and bool(pictures) and read_annotations(place) is not None
-    return [] if is_export else kept or pictures
+    arrays = [] if any(p.kind != "other" for p in kept) else list_pictures(place, ARRAY_SUFFIXES)
+    if kept and not arrays:
+        return kept
+    if (pictures or arrays) and read_annotations(place) is not None:
+        return []
+    return sort_arrays(place, arrays).labels or kept or [*map(describe, arrays)] or pictures
 
 
 def _is_called_label(picture: Picture) -> bool:

@@ -7,14 +7,14 @@ from pathlib import Path
 from typing import final
 
 import numpy as np
-from PIL import Image
 
 from crossfade.data.class_files.frame_tables import FrameTables
-from crossfade.data.images import image_orientation, image_size, read_image, read_label, read_stored
+from crossfade.data.images import image_orientation, image_size, read_image
 from crossfade.data.label_space import IGNORE, NEAR_COLOR, NO_CLASS, plain
 from crossfade.data.orientation import UPRIGHT, is_sideways, upright
 from crossfade.data.spacing import spread_evenly
 from crossfade.datasets.labeled.blending import Survey, nearest, survey, unique_colors
+from crossfade.datasets.labeled.decoding import ONE_CHANNEL, read_header, read_ids, read_pixels, read_values
 from crossfade.datasets.labeled.fitting import Fitter, annotated_size
 from crossfade.datasets.labeled.matching import Label, counted, short
 from crossfade.datasets.labeled.table import IdTable
@@ -31,8 +31,6 @@ In a black-and-white mask, with or without a middle gray, the values are colors 
 MAX_THIN_IDS = 16
 """If more ids than this occur only at borders, and lie between those of both sides, they are mixtures."""
 
-_LOSSLESS = ("PNG", "BMP", "TIFF")
-_ONE_CHANNEL = ("1", "L", "P", "I", "I;16", "I;16B")
 _CHANNELS = ("red", "green", "blue")
 
 
@@ -134,8 +132,8 @@ class LabelReader:
         label = self._labels[path]
         if self.is_named:
             return False
-        format_, mode, shape = _read_header(path)
-        if format_ != "PNG" or mode not in _ONE_CHANNEL or self._orientation_for(label, shape, size) != UPRIGHT:
+        format_, mode, shape = read_header(path)
+        if format_ != "PNG" or mode not in ONE_CHANNEL or self._orientation_for(label, shape, size) != UPRIGHT:
             return False
         _check_size(path, shape, size)
         return True
@@ -166,13 +164,13 @@ class LabelReader:
     def _colors(self) -> np.ndarray | None:
         """The distinct colors in a sample of the label images, (N, 3); None if these have only one channel."""
         files = [] if self.exports else spread_evenly([*self._labels], SAMPLED_LABELS)
-        colored = [unique_colors(_read_pixels(file))[0] for file in files if _read_header(file)[1] not in _ONE_CHANNEL]
+        colored = [unique_colors(read_pixels(file))[0] for file in files if read_header(file)[1] not in ONE_CHANNEL]
         return np.concatenate(colored) if colored else None
 
     @cached_property
     def _surveys(self) -> list[Survey]:
         """What a sample of the color-coded label images is like."""
-        return [survey(_read_pixels(file)) for file in spread_evenly([*self._labels], SAMPLED_LABELS)]
+        return [survey(read_pixels(file, True)) for file in spread_evenly([*self._labels], SAMPLED_LABELS)]
 
     @cached_property
     def _channel(self) -> int | None:
@@ -201,12 +199,10 @@ class LabelReader:
             return np.asarray(lookup[export.draw(image, annotated_size(label) or size, background=True)])
         if self.frame_tables.files:
             return self._decode_by_table(label.path)
-        format_, mode, _ = _read_header(label.path)
-        if self._channel is not None and mode in _ONE_CHANNEL:
-            return (
-                read_label(label.path.parent, label.path.name, "palette") if format_ == "PNG" else _read_ids(label.path)
-            )
-        pixels = _read_pixels(label.path)
+        format_, mode, _ = read_header(label.path)
+        if self._channel is not None and mode in ONE_CHANNEL:
+            return read_ids(label.path, format_)
+        pixels = read_pixels(label.path, self._channel is None)
         colors, places = unique_colors(pixels)
         if self._channel is not None:
             others = np.delete(colors, self._channel, 1)
@@ -247,7 +243,7 @@ class LabelReader:
     def _decode_by_table(self, path: Path) -> np.ndarray:
         """Read a label whose own table names its ids or colors."""
         table, known = self.frame_tables.of(path), {plain(name): k for name, k in self._ids.items()}
-        stored = np.atleast_3d(_read_values(path))
+        stored = np.atleast_3d(read_values(path))
         if stored.shape[2] == 4 and any(isinstance(key, int) for key in table):  # ids of 32 bits, saved as four bytes
             stored = stored[..., :1] if (stored[..., 3] == 255).all() else np.ascontiguousarray(stored).view("<u4")
         codes = stored.astype(np.int64) @ 256 ** np.arange(stored.shape[2])
@@ -276,7 +272,7 @@ class LabelReader:
         """Return the (H, W) of a label as stored, and the (H, W) of its photo after EXIF rotation."""
         assert label.photo is not None
         size = image_size(label.photo)
-        return _read_header(label.path)[2] if label.annotation is None else label.annotation[1].size or size, size
+        return read_header(label.path)[2] if label.annotation is None else label.annotation[1].size or size, size
 
     @cached_property
     def _exif_orientations(self) -> dict[Label, int]:
@@ -319,49 +315,3 @@ def _check_not_blended(ids: np.ndarray, path: Path) -> None:
             f"label image {path} has ids that are blended at the borders of regions: render the labels without "
             "anti-aliasing, and resize them only by nearest neighbors"
         )
-
-
-def _read_header(path: Path) -> tuple[str, str, tuple[int, int]]:
-    """Return the format, Pillow mode and (H, W) of a label image; raises UserError for a lossy format."""
-    try:
-        with Image.open(path) as image:
-            format_, mode, shape = str(image.format), image.mode, (image.height, image.width)
-    except (OSError, SyntaxError, ValueError, Image.DecompressionBombError) as error:
-        raise UserError(f"{path} is not an image that can be decoded: replace it") from error
-    if format_ not in _LOSSLESS:
-        raise UserError(
-            f"label image {path} is not a PNG but a {format_}, which may alter ids and colors: export the labels as PNG"
-        )
-    return format_, mode, shape
-
-
-def _read_values(path: Path) -> np.ndarray:
-    """Read the ids or colors of a label with all their bits, (H, W) or (H, W, C)."""
-    _read_header(path)
-    return read_stored(path)
-
-
-def _read_ids(path: Path) -> np.ndarray:
-    """Read the gray values or palette indices of a BMP or a TIFF."""
-    try:
-        with Image.open(path) as image:
-            return _to_uint8_ids(np.array(image), path)
-    except (OSError, SyntaxError, ValueError) as error:
-        raise UserError(f"{path} is not an image that can be decoded: replace it") from error
-
-
-def _to_uint8_ids(ids: np.ndarray, path: Path) -> np.ndarray:
-    odd = ids[(ids < 0) | (ids > IGNORE) | (ids != np.round(ids.astype(np.float32)))]
-    if odd.size:
-        raise UserError(f"label image {path} has id {odd[0]}, but ids are whole numbers from 0 to 255: convert it")
-    return ids.astype(np.uint8)
-
-
-def _read_pixels(path: Path) -> np.ndarray:
-    """Read a label image as (H, W, 3) uint8; with more than 8 bits, the first channel holds the ids, as in SYNTHIA."""
-    pixels = np.atleast_3d(read_stored(path))
-    if pixels.shape[2] == 4 and np.ptp(pixels[..., 3]) and not np.ptp(pixels[..., :3], axis=(0, 1)).any():
-        raise UserError(f"label image {path} has its mask in the alpha channel alone: save that channel as gray values")
-    if pixels.dtype != np.uint8 or pixels.shape[2] == 1:
-        return np.repeat(_to_uint8_ids(pixels[..., :1], path), 3, 2)
-    return pixels[..., :3]

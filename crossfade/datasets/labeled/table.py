@@ -10,6 +10,7 @@ import numpy as np
 from crossfade.data.class_list import CLASS_LIST_SUFFIXES, ClassList, read_classes
 from crossfade.data.images import Palette
 from crossfade.data.label_space import IGNORE, OWN, label_space_names, load_label_space, plain, published_table
+from crossfade.data.picture_arrays import is_array
 from crossfade.errors import UserError
 from crossfade.io.files import expanded
 
@@ -53,7 +54,8 @@ class IdTable:
 
         Raises a UserError if the image has an id that is not in `ids`, or a different palette than earlier ones.
         """
-        self.palette.check(file.parent, file.name, label)
+        if not is_array(file):
+            self.palette.check(file.parent, file.name, label)
         lookup = np.full(256, IGNORE, np.uint8)
         lookup[list(self.ids)] = list(self.ids.values())
         unknown = np.setdiff1d(np.flatnonzero(np.bincount(label.ravel())), [*self.ids, IGNORE])
