@@ -161,7 +161,7 @@ def plan_experiment(source: Side, target: Side, classes: Path | None) -> Experim
             f"there are no labels in {source.root}{reasons}: give their folder or a labeling tool's export with "
             "--source-labels, or put PNGs with the images' names into labels/ there"
         )
-    places = [*filter(None, [source.labels]), source.root]
+    places = [source.labels, source.root] if source.labels else [source.root]
     listed, file, assumptions = source_classes(places, known.reader, known.examples, classes)
     space = listed.label_space(OWN)
     also = _target_synonyms(target, space, file)
