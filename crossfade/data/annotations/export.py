@@ -2,18 +2,21 @@
 
 import re
 from collections import Counter
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from functools import partial
 from pathlib import Path
 from typing import final
 
 import numpy as np
 from numpy.typing import NDArray
 
-from crossfade.data.annotations.shapes import Shape, Size
+from crossfade.data.annotations.corrections import Drawing, Prediction, draw_corrected
+from crossfade.data.annotations.shapes import Region, Size
 from crossfade.data.annotations.tree import Tree, understanding, without_suffix
 from crossfade.data.class_list import ClassList
 from crossfade.data.label_space import IGNORE, plain
+from crossfade.data.spacing import spread_evenly
 from crossfade.errors import UserError
 from crossfade.io.files import write_json, write_png
 from crossfade.validation import validated
@@ -21,20 +24,15 @@ from crossfade.validation import validated
 BACKGROUND = "background"
 MAX_IMAGE_PIXELS = 1 << 28
 """Largest number of pixels of an image."""
+SAMPLED_IMAGES = 24
+"""Largest number of images that are drawn to describe an export."""
 SMALLER_ON_TOP = "the smaller one wins"
 """The rule for overlaps in formats that store no order; it keeps an object visible on the larger region around it."""
 
-_ROBOFLOW = re.compile(r"_(?:jpe?g|png|bmp|webp)\.rf\.[0-9a-zA-Z]{20,32}(?=\.\w+$|$)", re.IGNORECASE)
+ROBOFLOW_ENDING = re.compile(r"_(?:jpe?g|png|bmp|webp)\.rf\.[0-9a-zA-Z]{20,32}(?=\.\w+$|$)", re.IGNORECASE)
+"""What Roboflow adds to the name of a picture."""
 
 Color = tuple[int, int, int]
-
-
-@dataclass(frozen=True)
-class Region:
-    """A part of an image, and the name of its class."""
-
-    name: str
-    shape: Shape
 
 
 @dataclass(frozen=True)
@@ -47,6 +45,10 @@ class AnnotatedImage:
         regions: from the bottom to the top, in formats that store an order.
         where: the file that holds the annotations, for messages.
         picture: the picture's path inside the export, if the export includes it.
+        predictions: the masks that the person may have started from.
+        frame: the name of the picture's video without its suffix, and its index in it, if the export states them.
+        from_roboflow: whether the picture went through Roboflow, which resizes pictures by default.
+        read_picture: returns the file of the picture that was annotated, if that is in the export or beside it.
     """
 
     name: str
@@ -54,6 +56,10 @@ class AnnotatedImage:
     regions: tuple[Region, ...] = field(repr=False)
     where: str
     picture: str | None = None
+    predictions: tuple[Prediction, ...] = ()
+    frame: tuple[str, int] | None = None
+    from_roboflow: bool = False
+    read_picture: Callable[[], bytes] | None = field(default=None, compare=False, repr=False)
 
     @property
     def stem(self) -> str:
@@ -86,15 +92,9 @@ class Annotations:
     overlaps: str | None
     left_out: Mapping[str, int]
 
-    def has_background(self, names: Iterable[str] | None = None) -> bool:
-        """Decide whether unannotated pixels are a class, for a model with the classes `names`.
-
-        The result is True if `names` contains "background". Without `names`, it is True if the export lists a
-        background class, or has only one class, which needs a second one to be distinguished from.
-        """
-        if names is None:
-            return len(self.classes) == 1 or self.has_background(self.classes)
-        return BACKGROUND in map(plain, names)
+    def has_background(self) -> bool:
+        """Return whether the export lists a class "background"."""
+        return BACKGROUND in map(plain, self.classes)
 
     def class_list(self, background: bool = False) -> ClassList:
         """List the classes of the drawn label images. The id of a class is its position."""
@@ -110,6 +110,9 @@ class Annotations:
         `size` is the (H, W) of the picture. Raises a UserError if the export states another size, if neither is known,
         or if a region is damaged.
         """
+        return self._draw(image, size, background).label
+
+    def _draw(self, image: AnnotatedImage, size: Size | None, background: bool) -> Drawing:
         size = _resolve_size(image, size)
         ids = {plain(name): k for k, name in enumerate(self._names(background))}
         with understanding(f"the annotation of {image.name} in {image.where}", self.format):
@@ -117,9 +120,15 @@ class Annotations:
             if self.overlaps == SMALLER_ON_TOP:  # shapes are computed twice, so that only one is in memory at a time
                 regions.sort(key=lambda region: -np.count_nonzero(region.shape(size).mask))
             label = np.full(size, ids.get(BACKGROUND, IGNORE), np.uint8)
+            if self._may_be_corrected(image):
+                return draw_corrected(regions, image.predictions, label, lambda name: ids.get(plain(name), IGNORE))
             for region in regions:
                 region.shape(size).paint(label, ids.get(plain(region.name), IGNORE))
-        return label
+        return Drawing(label, 0, None)
+
+    def _may_be_corrected(self, image: AnnotatedImage) -> bool:
+        is_told = bool(image.predictions) or self.overlaps != SMALLER_ON_TOP  # such formats record no edits
+        return is_told and any(region.origin != "drawn" for region in image.regions)
 
     def write(
         self, folder: Path, sizes: Callable[[AnnotatedImage], Size | None] | None = None, background: bool = False
@@ -146,11 +155,32 @@ class Annotations:
             lines[-1] += f" Where regions overlap, {self.overlaps}."
         if self.left_out:
             lines.append(f"Left out: {_format_counts(self.left_out)}.")
+        return lines + self._describe_corrections()
+
+    def _describe_corrections(self) -> list[str]:
+        """Say which predictions the masks were compared with, and how many pixels stay undecided."""
+        images = [image for image in self.images if image.size and self._may_be_corrected(image)]
+        sample = spread_evenly(images, SAMPLED_IMAGES)
+        drawn = [(image, *self._draw(image, None, False)[1:]) for image in sample]
+        files = dict.fromkeys(prediction.where for _, _, prediction in drawn if prediction)
+        lines = [f"Corrections are what differs from the predicted masks in {', '.join(files)}."] if files else []
+        among = f" of {len(sample)} sampled images" if len(sample) < len(images) else ""
+        advice = {
+            True: "two classes were painted over them: erase the wrong one there",
+            False: "two edited masks overlap there, and the export does not say which is the correction: move the "
+            "export into the folder that `crossfade pick` wrote, or erase the wrong mask there",
+        }
+        for is_compared, text in advice.items():
+            counts = {image.name: count for image, count, used in drawn if count and bool(used) == is_compared}
+            if counts:
+                lines.append(
+                    f"warning: {sum(counts.values())} pixels{among} are ignored, first in {min(counts)}; {text}"
+                )
         return lines
 
     def _names(self, background: bool) -> list[str]:
         names = [name for name in self.classes if background or plain(name) != BACKGROUND]
-        return [*names, BACKGROUND] if background and not self.has_background(names) else names
+        return [*names, BACKGROUND] if background and not self.has_background() else names
 
 
 @final
@@ -178,7 +208,14 @@ class Collector:
             self._colors.setdefault(first, color)
 
     def add_image(
-        self, name: str, size: Size | None, regions: Sequence[Region], file: str, original: str | None = None
+        self,
+        name: str,
+        size: Size | None,
+        regions: Sequence[Region],
+        file: str,
+        original: str | None = None,
+        predictions: Sequence[Prediction] = (),
+        frame: tuple[str, int] | None = None,
     ) -> None:
         """Add the regions that `file` has for the image `name`; `original` is its name before the tool renamed it.
 
@@ -199,7 +236,13 @@ class Collector:
                 f"{known} is annotated twice, in {self._images[key].where} and in {self.tree.where(file)}: remove one "
                 "of the two annotations, or name a single file"
             )
-        self._images[key] = AnnotatedImage(known, size, tuple(regions), self.tree.where(file), picture)
+        read: Callable[[], bytes] | None = None if picture is None else partial(self.tree.read, picture)
+        from_roboflow = bool(ROBOFLOW_ENDING.search(known))
+        if read is None and from_roboflow and (beside := self.tree.root / _relative(name)).is_file():
+            read = beside.read_bytes
+        self._images[key] = AnnotatedImage(
+            known, size, (*regions,), self.tree.where(file), picture, (*predictions,), frame, from_roboflow, read
+        )
 
     def result(self) -> Annotations:
         """Return the collected `Annotations`; raises UserError if they have no regions, or too many classes."""
@@ -250,7 +293,7 @@ def _resolve_size(image: AnnotatedImage, size: Size | None) -> Size:
 
 def _strip_roboflow_suffixes(images: list[AnnotatedImage]) -> tuple[AnnotatedImage, ...]:
     """Remove the endings that Roboflow adds to names, unless they tell augmented copies of one picture apart."""
-    names = [_ROBOFLOW.sub("", image.name) for image in images]
+    names = [ROBOFLOW_ENDING.sub("", image.name) for image in images]
     if len(set(map(without_suffix, names))) < len(names):
         return tuple(images)
     return tuple(replace(image, name=name) for image, name in zip(images, names, strict=True))

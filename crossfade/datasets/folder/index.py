@@ -7,8 +7,9 @@ from itertools import groupby
 from pathlib import Path
 
 from crossfade.data.folders import existing_folder, real_path
-from crossfade.data.images import image_size
+from crossfade.data.images import image_size, read_image
 from crossfade.data.manifest import Frame, Manifest, Reading, Video
+from crossfade.data.picture_arrays import ARRAY_SUFFIXES, HDF5_SUFFIXES
 from crossfade.data.video.folder import in_order
 from crossfade.data.video.reader import VIDEO_SUFFIXES
 from crossfade.datasets.folder.config import OwnFolderConfig, input_paths
@@ -18,7 +19,16 @@ from crossfade.datasets.folder.sorting import Sorted, label_pictures, sort_pictu
 from crossfade.datasets.folder.splits import CLIP_FRAMES, SHARES, Files, find_videos
 from crossfade.datasets.footage import index as footage
 from crossfade.datasets.footage.config import FootageConfig, FootageLabels
-from crossfade.datasets.labeled.matching import Matches, counted, label_count, left_out, match_at, places, range_notes
+from crossfade.datasets.labeled.matching import (
+    Label,
+    Matches,
+    counted,
+    label_count,
+    left_out,
+    match_at,
+    places,
+    range_notes,
+)
 from crossfade.datasets.spec import DatasetSpec
 from crossfade.errors import UserError
 from crossfade.io.files import expanded
@@ -66,6 +76,10 @@ def find_files(config: OwnFolderConfig) -> Files:
     photos = [root / image.path for image in images]
     notes = [f"{counted(len(images), 'image')} in {places(photos)}; {label_count(matched.values())}", *matches.notes]
     notes += left_out([root / p.path for p in found.others], "file", "by its name, it is neither a photo nor a label")
+    reason = "by its name and number, it is another render pass of a frame; if it is a frame, give it another number"
+    notes += left_out([root / p.path for p in found.passes], "file", reason)
+    for reason, arrays in found.arrays.items():
+        notes += left_out([root / p.path for p in arrays], "file", reason)
     if found.are_flat:
         notes.append("the images consist of a few flat colors, like labels; assumed: they are frames nevertheless")
     labels = {image: label.path for image, label in matches.labels.items()}
@@ -86,6 +100,11 @@ def _match_labels(config: OwnFolderConfig, root: Path, place: Path, found: Sorte
         required = bool(found.labels or config.labels)
         matches = match_at(root, found.labels or found.masks, assign, table, required)
         notes = unused(found.masks, flat) if found.labels else []
+        if not matches.labels and found.owners:
+            matches = Matches({frame.path: Label(root / mask) for mask, frame in found.owners.items()})
+            mask, frame = next(iter(found.owners.items()))
+            notes = [f"assumed: {mask} is the label of {frame.path}, whose number it has, and so on"]
+            notes += unused([p for p in found.masks if p.path not in found.owners], flat)
     else:
         pictures = label_pictures(place, [root / p.path for p in found.images])
         matches = match_at(place, [p for p in pictures if p.kind != "other"], assign, table)
@@ -100,7 +119,7 @@ def as_footage(config: OwnFolderConfig) -> FootageConfig:
     root = existing_folder(config.root)
     videos = list_pictures(root, VIDEO_SUFFIXES)
     if not videos:
-        raise UserError(f"there are no images and no videos in {root}: name another folder")
+        raise _no_frames_error(root)
     share = config.splits.get("val", SHARES["val"])
     if config.images is not None or isinstance(share, str):
         raise UserError(f"{root} holds videos: remove `images`, and give `val` in `splits` as a fraction")
@@ -119,6 +138,18 @@ def as_footage(config: OwnFolderConfig) -> FootageConfig:
     )
 
 
+def _no_frames_error(root: Path) -> UserError:
+    arrays = [path for path in list_pictures(root, ARRAY_SUFFIXES) if describe(path).kind == "image"]
+    if not arrays:
+        return UserError(f"there are no images and no videos in {root}: name another folder")
+    if arrays[0].lower().endswith(HDF5_SUFFIXES):
+        read_image(root, arrays[0])  # raises an error that says what the file lacks
+    return UserError(
+        f"there are no images and no videos in {root}, but {counted(len(arrays), 'file')} such as {arrays[0]}: save "
+        "the frames as PNG or JPEG; only the labels may be arrays or EXR"
+    )
+
+
 FOLDER = DatasetSpec(
-    config=OwnFolderConfig, prepare=prepare, inputs=input_paths, version=2, check_classes=check_classes
+    config=OwnFolderConfig, prepare=prepare, inputs=input_paths, version=3, check_classes=check_classes
 )

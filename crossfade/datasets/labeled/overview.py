@@ -1,5 +1,6 @@
 """Shows the user how frames and labels were interpreted, as a short summary and as a preview image."""
 
+import json
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
@@ -11,7 +12,7 @@ import numpy as np
 from crossfade import visualization
 from crossfade.data.checks import check_colors
 from crossfade.data.images import read_image
-from crossfade.data.label_space import IGNORE, OWN, LabelSpace, plain
+from crossfade.data.label_space import IGNORE, NO_CLASS, OWN, LabelSpace, plain
 from crossfade.data.spacing import spread_evenly
 from crossfade.datasets.labeled.matching import Label, counted
 from crossfade.datasets.labeled.reader import LabelReader
@@ -23,6 +24,8 @@ MAX_EXAMPLE_HEIGHT = 720
 """Height in pixels to which larger examples are downscaled."""
 MAX_LISTED_IDS = 32
 """Maximum number of ids in the printed label mapping."""
+MAX_UNANNOTATED_SHARE = 0.2
+"""Labels that leave more of the pixels without a class are of objects; the gaps of dense labels are smaller."""
 SHEET = "labels_preview.png"
 """The default file name of the preview image."""
 PREVIEW_FRAMES, PREVIEW_HEIGHT = 4, 240
@@ -73,13 +76,20 @@ def _with_frames(labels: Sequence[Label]) -> Iterator[tuple[Label, np.ndarray]]:
         for k, _, image in source.picked({*wanted}) if source else ():
             yield wanted.pop(k), image
         for k, label in wanted.items():
-            raise UserError(f"{label.path} labels frame {k}, which its video does not have: rename it")
+            raise UserError(f"{label.title} labels frame {k}, which its video does not have: rename it")
 
 
 def classes_of(example: Example, reader: LabelReader, space: LabelSpace) -> np.ndarray:
     """Map an example's label to the class ids of a label space; raises UserError for an id without a mapping."""
     space.map(np.flatnonzero(example.counts).astype(np.uint8), reader.labels, str(example.path))
     return np.asarray(space.table(reader.labels)[example.ids])
+
+
+def share_without_class(examples: Sequence[Example], reader: LabelReader) -> float:
+    """Return the fraction of the pixels that labels with named classes leave as background or unlabeled."""
+    counts = np.sum([example.counts for example in examples], 0)
+    bare = [k for k in np.flatnonzero(counts).tolist() if NO_CLASS.fullmatch(plain(reader.stored_as(k)))]
+    return float(counts[bare].sum() / counts.sum()) if reader.exports or reader.frame_tables.files else 0.0
 
 
 def is_black_and_white(examples: Sequence[Example], reader: LabelReader, space: LabelSpace | None = None) -> bool:
@@ -114,7 +124,20 @@ def mapping_lines(examples: Sequence[Example], reader: LabelReader, space: Label
     more = f", and {len(present) - MAX_LISTED_IDS} more" if len(present) > MAX_LISTED_IDS else ""
     has_background = space.names.get("background", IGNORE) != IGNORE
     said = [sentence for export in reader.exports for sentence in export.sentences(has_background)]
+    said += reader.assumptions
+    colors = {reader.stored_as(k): table[k] for k in present.tolist() if reader.stored_as(k).startswith("#")}
+    mapping = json.loads(reader.labels).values() if colors else ()
+    said += [
+        f"assumed: {color} is the color of {space.classes[k]}, from which it differs very little"
+        for color, k in colors.items()
+        if k != IGNORE and color in mapping and plain(color) not in space.names
+    ]
     said.append(f"classes in {counted(len(examples), 'label')}: {', '.join(entries)}{more}")
+    if (bare := share_without_class(examples, reader)) > MAX_UNANNOTATED_SHARE and not has_background:
+        said.append(
+            f"warning: no label covers {bare:.0%} of the pixels, so mistakes there are neither trained on nor scored: "
+            "if only objects are labeled, the classes need one that is called `background`, as in --classes of init"
+        )
     if is_black_and_white(examples, reader, space):
         said.append(f"warning: {white_is_ignored(space)}")
     return said

@@ -7,13 +7,16 @@ from pathlib import Path
 from typing import final
 
 import numpy as np
-from PIL import Image
 
-from crossfade.data.images import image_orientation, image_size, read_image, read_label, read_stored
-from crossfade.data.label_space import IGNORE, plain
+from crossfade.data.class_files.frame_tables import FrameTables
+from crossfade.data.images import image_orientation, image_size, read_image
+from crossfade.data.label_space import IGNORE, NEAR_COLOR, NO_CLASS, plain
 from crossfade.data.orientation import UPRIGHT, is_sideways, upright
 from crossfade.data.spacing import spread_evenly
-from crossfade.datasets.labeled.matching import Label, counted
+from crossfade.datasets.labeled.blending import Survey, nearest, survey, unique_colors
+from crossfade.datasets.labeled.decoding import ONE_CHANNEL, read_header, read_ids, read_pixels, read_values
+from crossfade.datasets.labeled.fitting import Fitter, annotated_size
+from crossfade.datasets.labeled.matching import Label, counted, short
 from crossfade.datasets.labeled.table import IdTable
 from crossfade.datasets.labeled.turning import follow_stored_pixels
 from crossfade.errors import UserError
@@ -25,9 +28,9 @@ GRAY_ID_LIMIT = 64
 
 In a black-and-white mask, with or without a middle gray, the values are colors instead.
 """
+MAX_THIN_IDS = 16
+"""If more ids than this occur only at borders, and lie between those of both sides, they are mixtures."""
 
-_LOSSLESS = ("PNG", "BMP", "TIFF")
-_ONE_CHANNEL = ("1", "L", "P", "I", "I;16", "I;16B")
 _CHANNELS = ("red", "green", "blue")
 
 
@@ -42,6 +45,7 @@ class LabelReader:
     Attributes:
         table: what the ids or colors mean; it may be replaced by a table that was guessed from the first labels.
         exports: the exports that the labels are drawn from.
+        frame_tables: the tables of classes beside the labels, which give names to their ids or colors.
     """
 
     def __init__(self, labels: Sequence[Label], table: IdTable) -> None:
@@ -53,12 +57,35 @@ class LabelReader:
         used = [region.name for _, image in annotations for region in image.regions]
         # Pixels outside all regions are background, which is ignored unless the label space has such a class.
         used += ["background"] if used else []
+        self.frame_tables = FrameTables(() if annotations else self._labels)
+        used += self.frame_tables.names
+        if len({*map(plain, self.frame_tables.names)}) >= IGNORE:
+            place = min(self.frame_tables.files).parent
+            raise UserError(
+                f"the tables in {place} have more than 254 classes: give fewer names to the scene's objects"
+            )
         self._ids = {name: k for k, name in enumerate({plain(name): name for name in dict.fromkeys(used)}.values())}
+        self._fitter = Fitter()
+        self._cleaned: dict[Path, tuple[bool, int, int]] = {}  # whether dithered, blended pixels, all pixels
+
+    @property
+    def assumptions(self) -> list[str]:
+        """Notes for the user on what was done to the labels that have been read so far."""
+        said = self._fitter.sentences()
+        dithered, blended, pixels = np.sum([(0, 0, 0), *self._cleaned.values()], 0).tolist()
+        if dithered:
+            said.append(f"dithered colors in {counted(dithered, 'label')} count as the color of their region")
+        if blended:
+            said.append(
+                f"ignored {blended} pixels ({blended / pixels:.1%}) of {counted(len(self._cleaned), 'label')}, whose "
+                "colors are blended at the borders of regions, as by anti-aliasing or resizing"
+            )
+        return said
 
     @property
     def is_named(self) -> bool:
         """Whether the labels store colors or class names rather than ids, so that this reader assigns the ids."""
-        return bool(self.exports) or self._channel is None
+        return bool(self.exports or self.frame_tables.files) or self._channel is None
 
     @property
     def labels(self) -> str:
@@ -70,10 +97,17 @@ class LabelReader:
         if not self.is_named:
             return table.labels
         colors = {f"#{color.hex()}": name for color, name in table.colors.items()}
-        return json.dumps({str(k): colors.get(name) or table.renamed(name) for name, k in self._ids.items()})
+        names = {name: colors.get(name) or table.renamed(name) for name in self._ids}
+        for key, name in (self.frame_tables.common or {}).items():  # the user's list may name the colors otherwise
+            if isinstance(key, tuple) and names.get(name) == name and not NO_CLASS.fullmatch(plain(name)):
+                color = f"#{bytes(key[:3]).hex()}"
+                names[name] = colors.get(color) or f"{name} {color}"
+        return json.dumps({str(k): names[name] for name, k in self._ids.items()})
 
     def stored_as(self, k: int) -> str:
         """Return how the id `k` appears in the user's label files: as the number itself, a color, or a class name."""
+        if k == IGNORE and self._cleaned:
+            return "blended"
         return [*self._ids][k] if self.is_named and k < len(self._ids) else str(k)
 
     def read(self, path: Path, size: tuple[int, int]) -> np.ndarray:
@@ -85,8 +119,11 @@ class LabelReader:
         label = self._labels[path]
         ids = self._decode(label, size)
         if not self.is_named:
+            _check_not_blended(ids, path)
             ids = self.table.translate(ids, path)
         ids = upright(ids, self._orientation_for(label, (ids.shape[0], ids.shape[1]), size))
+        if label.annotation is not None and ids.shape != tuple(size):
+            return self._fitter.fit(label, ids, size)
         _check_size(path, (ids.shape[0], ids.shape[1]), size)
         return ids
 
@@ -95,8 +132,8 @@ class LabelReader:
         label = self._labels[path]
         if self.is_named:
             return False
-        format_, mode, shape = _read_header(path)
-        if format_ != "PNG" or mode not in _ONE_CHANNEL or self._orientation_for(label, shape, size) != UPRIGHT:
+        format_, mode, shape = read_header(path)
+        if format_ != "PNG" or mode not in ONE_CHANNEL or self._orientation_for(label, shape, size) != UPRIGHT:
             return False
         _check_size(path, shape, size)
         return True
@@ -104,7 +141,9 @@ class LabelReader:
     def sentences(self) -> list[str]:
         """Return notes for the user on how the labels are encoded, if not as plain ids, and on any rotation."""
         said = []
-        if self._channel is None:
+        if tables := self.frame_tables.files:
+            said.append(f"each label is read with its own table of classes, such as {short(min(tables))}")
+        elif self._channel is None:
             said.append("the labels store a color for each class")
         elif self._colors is not None:
             is_gray = bool((self._colors == self._colors[:, :1]).all())
@@ -125,8 +164,13 @@ class LabelReader:
     def _colors(self) -> np.ndarray | None:
         """The distinct colors in a sample of the label images, (N, 3); None if these have only one channel."""
         files = [] if self.exports else spread_evenly([*self._labels], SAMPLED_LABELS)
-        colored = [_unique_colors(_read_pixels(file))[0] for file in files if _read_header(file)[1] not in _ONE_CHANNEL]
+        colored = [unique_colors(read_pixels(file))[0] for file in files if read_header(file)[1] not in ONE_CHANNEL]
         return np.concatenate(colored) if colored else None
+
+    @cached_property
+    def _surveys(self) -> list[Survey]:
+        """What a sample of the color-coded label images is like."""
+        return [survey(read_pixels(file, True)) for file in spread_evenly([*self._labels], SAMPLED_LABELS)]
 
     @cached_property
     def _channel(self) -> int | None:
@@ -152,13 +196,14 @@ class LabelReader:
             known = {plain(name): k for name, k in self._ids.items()}
             lookup = np.full(256, IGNORE, np.uint8)
             lookup[: len(names)] = [known.get(plain(name), IGNORE) for name in names]
-            return np.asarray(lookup[export.draw(image, image.size or size, background=True)])
-        format_, mode, _ = _read_header(label.path)
-        if self._channel is not None and mode in _ONE_CHANNEL:
-            return (
-                read_label(label.path.parent, label.path.name, "palette") if format_ == "PNG" else _read_ids(label.path)
-            )
-        colors, places = _unique_colors(_read_pixels(label.path))
+            return np.asarray(lookup[export.draw(image, annotated_size(label) or size, background=True)])
+        if self.frame_tables.files:
+            return self._decode_by_table(label.path)
+        format_, mode, _ = read_header(label.path)
+        if self._channel is not None and mode in ONE_CHANNEL:
+            return read_ids(label.path, format_)
+        pixels = read_pixels(label.path, self._channel is None)
+        colors, places = unique_colors(pixels)
         if self._channel is not None:
             others = np.delete(colors, self._channel, 1)
             if others.any() and (colors != colors[:, :1]).any():
@@ -166,13 +211,53 @@ class LabelReader:
                     f"label image {label.path} stores colors, but other labels store ids: save all in the same form"
                 )
             return np.asarray(colors[:, self._channel][places])
+        return self._decode_colors(label.path, pixels, colors, places)
+
+    def _decode_colors(self, path: Path, pixels: np.ndarray, colors: np.ndarray, places: np.ndarray) -> np.ndarray:
+        """Give ids to the `unique_colors` of a label image. Dithered colors share one, and blended ones get none."""
+        is_known = all(f"#{color.tobytes().hex()}" in self._ids for color in colors)
+        own = None if is_known else survey(pixels)
+        if own is None or not len(own.solid) or all(each.is_exact for each in (own, *self._surveys)):
+            return np.asarray(self._ids_of(colors, path)[places])
+        listed = np.frombuffer(b"".join([*self.table.colors, bytes(3)]), np.uint8).reshape(-1, 3)  # black is no class
+        known, tolerance = listed, NEAR_COLOR * own.is_dithered
+        for each in (*self._surveys, own):  # a class may be too thin in this image to have a region
+            known = np.concatenate([known, each.solid[nearest(each.solid, known, tolerance) < 0]])
+        found = nearest(colors, known, tolerance)
+        used = np.unique(found[found >= 0])
+        lookup = np.full(len(known) + 1, IGNORE, np.uint8)
+        lookup[used] = self._ids_of(known[used], path)
+        ids = np.asarray(lookup[found][places])
+        self._cleaned[path] = own.is_dithered, int(np.count_nonzero(ids == IGNORE)), ids.size
+        return ids
+
+    def _ids_of(self, colors: np.ndarray, path: Path) -> np.ndarray:
         ids = [self._ids.setdefault(f"#{color.tobytes().hex()}", len(self._ids)) for color in colors[:256]]
         if len(self._ids) > IGNORE:
             raise UserError(
-                f"label image {label.path} has too many colors to be classes: use the original file, not resized or "
-                "compressed"
+                f"label image {path} has too many colors to be classes: save the labels without lighting, "
+                "anti-aliasing, resizing or lossy compression"
             )
-        return np.asarray(np.array(ids, np.uint8)[places])
+        return np.array(ids, np.uint8)
+
+    def _decode_by_table(self, path: Path) -> np.ndarray:
+        """Read a label whose own table names its ids or colors."""
+        table, known = self.frame_tables.of(path), {plain(name): k for name, k in self._ids.items()}
+        stored = np.atleast_3d(read_values(path))
+        if stored.shape[2] == 4 and any(isinstance(key, int) for key in table):  # ids of 32 bits, saved as four bytes
+            stored = stored[..., :1] if (stored[..., 3] == 255).all() else np.ascontiguousarray(stored).view("<u4")
+        codes = stored.astype(np.int64) @ 256 ** np.arange(stored.shape[2])
+        values, first, places = np.unique(codes, return_index=True, return_inverse=True)
+        by_color = {key[:3]: name for key, name in reversed([*table.items()]) if isinstance(key, tuple)}
+        ids = np.empty(len(values), np.uint8)
+        for k, pixel in enumerate(map(tuple, stored.reshape(codes.size, -1)[first].tolist())):
+            # Only the alpha channel tells Isaac Sim's BACKGROUND from its UNLABELLED.
+            name = table.get(pixel) or by_color.get(pixel[:3]) or table.get(pixel[0])
+            if name is None:
+                what = f"color {pixel}" if by_color and len(pixel) > 1 else f"id {pixel[0]}"
+                raise UserError(f"label image {path} has the {what}, which the table beside it lacks: add it there")
+            ids[k] = known[plain(name)]
+        return np.asarray(ids[places].reshape(codes.shape))
 
     def _orientation_for(self, label: Label, shape: tuple[int, int], size: tuple[int, int]) -> int:
         """Return the EXIF orientation to apply to a label of `shape` so that it matches its frame of `size`."""
@@ -187,7 +272,7 @@ class LabelReader:
         """Return the (H, W) of a label as stored, and the (H, W) of its photo after EXIF rotation."""
         assert label.photo is not None
         size = image_size(label.photo)
-        return _read_header(label.path)[2] if label.annotation is None else label.annotation[1].size or size, size
+        return read_header(label.path)[2] if label.annotation is None else label.annotation[1].size or size, size
 
     @cached_property
     def _exif_orientations(self) -> dict[Label, int]:
@@ -220,49 +305,13 @@ def _check_size(path: Path, shape: tuple[int, int], size: tuple[int, int]) -> No
         raise UserError(f"label image {path} is {shape[1]}x{shape[0]}, its frame {size[1]}x{size[0]}: {advice}")
 
 
-def _read_header(path: Path) -> tuple[str, str, tuple[int, int]]:
-    """Return the format, Pillow mode and (H, W) of a label image; raises UserError for a lossy format."""
-    try:
-        with Image.open(path) as image:
-            format_, mode, shape = str(image.format), image.mode, (image.height, image.width)
-    except (OSError, SyntaxError, ValueError, Image.DecompressionBombError) as error:
-        raise UserError(f"{path} is not an image that can be decoded: replace it") from error
-    if format_ not in _LOSSLESS:
+def _check_not_blended(ids: np.ndarray, path: Path) -> None:
+    """Raise a UserError for ids that were averaged at the borders, where a mixture looks like a third class."""
+    if (
+        np.count_nonzero(np.bincount(ids.ravel())) > MAX_THIN_IDS
+        and survey(np.dstack([ids] * 3), 0).blends > MAX_THIN_IDS
+    ):
         raise UserError(
-            f"label image {path} is not a PNG but a {format_}, which may alter ids and colors: export the labels as PNG"
+            f"label image {path} has ids that are blended at the borders of regions: render the labels without "
+            "anti-aliasing, and resize them only by nearest neighbors"
         )
-    return format_, mode, shape
-
-
-def _read_ids(path: Path) -> np.ndarray:
-    """Read the gray values or palette indices of a BMP or a TIFF."""
-    try:
-        with Image.open(path) as image:
-            return _to_uint8_ids(np.array(image), path)
-    except (OSError, SyntaxError, ValueError) as error:
-        raise UserError(f"{path} is not an image that can be decoded: replace it") from error
-
-
-def _to_uint8_ids(ids: np.ndarray, path: Path) -> np.ndarray:
-    odd = ids[(ids < 0) | (ids > IGNORE) | (ids != np.round(ids.astype(np.float32)))]
-    if odd.size:
-        raise UserError(f"label image {path} has id {odd[0]}, but ids are whole numbers from 0 to 255: convert it")
-    return ids.astype(np.uint8)
-
-
-def _read_pixels(path: Path) -> np.ndarray:
-    """Read a label image as (H, W, 3) uint8; with more than 8 bits, the first channel holds the ids, as in SYNTHIA."""
-    pixels = np.atleast_3d(read_stored(path))
-    if pixels.shape[2] == 4 and np.ptp(pixels[..., 3]) and not np.ptp(pixels[..., :3], axis=(0, 1)).any():
-        raise UserError(f"label image {path} has its mask in the alpha channel alone: save that channel as gray values")
-    if pixels.dtype != np.uint8 or pixels.shape[2] == 1:
-        return np.repeat(_to_uint8_ids(pixels[..., :1], path), 3, 2)
-    return pixels[..., :3]
-
-
-def _unique_colors(pixels: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
-    """Return the colors of an image, (N, 3) uint8, and the position of each pixel's color among them, (H, W)."""
-    codes = pixels[..., 0].astype(np.int32) << 16 | pixels[..., 1].astype(np.int32) << 8 | pixels[..., 2]
-    flat = codes.ravel()
-    found = np.unique(flat[np.r_[True, flat[1:] != flat[:-1]]])  # sorting only where the color changes is much faster
-    return np.stack([found >> 16, found >> 8 & 255, found & 255], 1).astype(np.uint8), np.searchsorted(found, codes)
