@@ -9,7 +9,7 @@ SHIPPED := crossfade/models/shipped
 REPORT := artifacts/reports/street
 
 .DEFAULT_GOAL := help
-.PHONY: help install demo camvid test crash cluster golden lint docs model bench ui clean repository
+.PHONY: help install demo camvid test weights crash cluster golden lint docs model bench ui clean repository
 
 help:   ## list the targets
 	@sed -n 's/^\([a-z]*\):[^#]*##/\1/p' Makefile | awk '{ name = $$1; $$1 = ""; printf "make %-8s%s\n", name, $$0 }'
@@ -28,6 +28,10 @@ camvid: repository $(READY)   ## run the same graph on real video: make camvid C
 test: $(READY)   ## check style and types, run the tests
 	ruff check . && ruff format --check .
 	mypy & OMP_NUM_THREADS=1 pytest -n 2 --dist loadfile --no-loadscope-reorder; tests=$$?; wait $$! && exit $$tests
+
+weights: $(READY)   ## download DINOv2-small and SigLIP 2 (1.6 GB), without which the tests of the gain in mIoU are skipped
+	python -c "import pathlib, crossfade; from crossfade.teachers.image_text import model_folder; \
+	  crossfade.load_model('street-dinov2'); model_folder('siglip2-base', pathlib.Path())"
 
 crash: $(READY)   ## kill and damage whatever writes and reads, at every point, for an hour or two
 	CRASH=whole OMP_NUM_THREADS=1 pytest -n 2 --timeout 0 tests/crash

@@ -103,19 +103,19 @@ def print_tables(source: Mapping[str, Any], runs: Mapping[str, Sequence[Mapping[
     rows = [["source model", "", *(f"{start[each]['miou']:.1f}" for each in DRIVES)]]
     for model in ("teacher", "student"):
         for name, seeds in runs.items():
-            rows.append([model, name, *(_spread([run[model][each]["miou"] for run in seeds]) for each in DRIVES)])
+            rows.append([model, name, *(spread([run[model][each]["miou"] for run in seeds]) for each in DRIVES)])
     print_table(["model", "adapted to", *DRIVES], rows, 2)
 
     rows = []
     for name, seeds in runs.items():
         rows.append([name, "share of the pixels", *(f"{share:.1f}" for share in start[name]["shares"])])
-        rows.append([name, "source model", *_by_class([start[name]])])
-        rows += [[name, model, *_by_class([run[model][name] for run in seeds])] for model in ("teacher", "student")]
+        rows.append([name, "source model", *by_class([start[name]])])
+        rows += [[name, model, *by_class([run[model][name] for run in seeds])] for model in ("teacher", "student")]
     print_table(["drive", "model", *CLASSES.classes], rows, 2)
 
     clips = {"source model": [source["clip"]], "student": [run["clip"] for run in runs.get(DRIVES[0], ())]}
     rows = [
-        [model, how, *(_spread([run[how][key] for run in seeds]) for key in ("miou", "tc", "flicker"))]
+        [model, how, *(spread([run[how][key] for run in seeds]) for key in ("miou", "tc", "flicker"))]
         for model, seeds in clips.items()
         for how in ("plain", "steady")
         if seeds
@@ -126,25 +126,25 @@ def print_tables(source: Mapping[str, Any], runs: Mapping[str, Sequence[Mapping[
         return float(mean(run["student"][on]["miou"] for run in runs[name]) - start[on]["miou"])
 
     elsewhere = [gain(name, other) for name in runs for other in DRIVES if other != name]
-    by_class = [
+    gains = [
         (mean(run["student"][name]["iou"][k] for run in seeds) - start[name]["iou"][k], f"{title} on {name}")
         for name, seeds in runs.items()
         for k, title in enumerate(CLASSES.classes)
         if start[name]["shares"][k] >= COUNTED
     ]
     print(f"unseen frames of the drive: {mean(gain(name, name) for name in runs):+.1f} on average")
-    print("worst class there: {:+.1f}, {}".format(*min(by_class)))
+    print("worst class there: {:+.1f}, {}".format(*min(gains)))
     print(f"other drives: {mean(elsewhere):+.1f} on average, {min(elsewhere):+.1f} at worst")
     for name, seeds in runs.items():
         print("\n".join(f"{name}: {run['verdict']}" for run in seeds))
 
 
-def _spread(values: Sequence[float]) -> str:
+def spread(values: Sequence[float]) -> str:
     """The mean, and the standard deviation if there are several values."""
     return f"{mean(values):.1f}" + (f" ± {stdev(values):.1f}" if len(values) > 1 else "")
 
 
-def _by_class(scored: Sequence[Mapping[str, Any]]) -> list[str]:
+def by_class(scored: Sequence[Mapping[str, Any]]) -> list[str]:
     return [
         "–" if None in seeds else f"{mean(seeds):.0f}" for seeds in zip(*(one["iou"] for one in scored), strict=True)
     ]

@@ -31,6 +31,7 @@ from crossfade.methods import METHODS, build_method
 from crossfade.metrics import METRICS
 from crossfade.models import FRAME_MODELS, TEMPORAL_MODULES
 from crossfade.models.checkpoint_io import Model
+from crossfade.models.frame.own import OwnModel
 from crossfade.models.own import own_model
 from crossfade.models.understood import assumptions, understood
 from crossfade.models.video_network import VideoNetwork
@@ -71,6 +72,7 @@ __all__ = [
 ]
 
 
+Videos = str | Path | Sequence[str | Path]
 AnyModel = TypeVar("AnyModel", bound=Model | nn.Module)
 
 _log = logging.getLogger(__name__)
@@ -356,13 +358,23 @@ class AdaptedModel(Generic[AnyModel]):
     report: "Adapted"
 
 
+@overload
+def adapt(model: AnyModel, videos: Videos, *, out: str | Path, **options: Any) -> AdaptedModel[AnyModel]: ...
+
+
+@overload
 def adapt(
-    model: AnyModel,
-    videos: str | Path | Sequence[str | Path],
+    model: Videos | None = None, videos: Videos | None = None, *, out: str | Path, **options: Any
+) -> AdaptedModel[Model]: ...
+
+
+def adapt(  # type: ignore[misc]  # the overloads do not repeat the options
+    model: Model | nn.Module | Videos | None = None,
+    videos: Videos | None = None,
     *,
     out: str | Path,
     minutes: float = 3.0,
-    classes: Sequence[str] | None = None,
+    classes: Sequence[str] | Path | None = None,
     size: tuple[int, int] | None = None,
     mean: Sequence[float] | None = None,
     std: Sequence[float] | None = None,
@@ -378,15 +390,18 @@ def adapt(
     source: str | Path | None = None,
     labels: str | Path | None = None,
     table: str | Path | None = None,
-) -> AdaptedModel[AnyModel]:
-    """Adapt a model to unlabeled videos, and estimate whether that made it better.
+    student: str | None = None,
+) -> AdaptedModel[Any]:
+    """Adapt a model to unlabeled videos and estimate whether that made it better, or make one from class names.
 
-    `classes`, `size`, `mean`, `std`, `processor`, `bgr`, `output` and `activation` describe a module, as in
-    `load_model`.
+    Without a model, call it as `adapt(videos, classes=[…], out=…)`. With a module, `classes`, `size`, `mean`, `std`,
+    `processor`, `bgr`, `output` and `activation` describe that module, as in `load_model`.
 
     Args:
         model: what `load_model` returns, or any segmentation module. It is not changed.
         videos: a file, folder or pattern, or several.
+        classes: without a model, the classes to learn, each as "fish", "fish = shark, ray" (with synonyms) or
+            "weed: small wild plants" (with a description); or a file that lists them.
         out: the folder for the adapted model, in the format that the model came in, and for a page about it. Called
             again with the same arguments, an interrupted adaptation resumes.
         minutes: the time budget of the training steps.
@@ -396,14 +411,16 @@ def adapt(
         steps: the number of training steps, in place of `minutes`; the result then does not depend on the clock.
         teacher: "dinov2-small", "dinov2-base" or "dinov2-large", the name or folder of a model, or the options of any
             teacher; None: DINOv2-base, and DINOv2-large on a GPU.
-        source: a folder of labeled images in the model's classes, which the teacher learns from and which are mixed
+        source: a folder of labeled images in the same classes, which the teacher learns from and which are mixed
             into the training, or "none"; None: synthetic street scenes, if they show all of these classes.
         labels: a folder of label images, or the export of a labeling tool, for some frames of the videos.
         table: the label mapping of `labels`, or else of `source`: a class list or the name of a built-in mapping;
             None: the class list in their folder, or else the model's ids.
+        student: "dinov2-small" (a head on that frozen encoder) or "lite0"; None: a copy of the model, and
+            "dinov2-small" if there is none.
 
     Returns:
-        The model with new weights, and a report.
+        The model with new weights, and a report. A new student is a `Model`, also if a module was given.
 
     Raises:
         UserError: the model or a video cannot be used, none of the classes is known, or `out` holds something else.
@@ -417,14 +434,18 @@ def adapt(
     """
     from crossfade.adaptation.adapt import adapt_footage  # imported here because it takes a while to load
 
-    if not isinstance(model, Model | nn.Module):
-        raise UserError(f"adapt takes a model, not {type(model).__name__}: load it first, with crossfade.load_model")
     start: Any = model
+    if videos is None and not isinstance(model, Model | nn.Module):
+        start, videos = None, model
+    if videos is None:
+        raise UserError("adapt needs videos: call adapt(model, videos, out=…) or adapt(videos, classes=[…], out=…)")
+    if not isinstance(start, Model | nn.Module | None):
+        raise UserError(f"adapt takes a model, not {type(model).__name__}: load it first, with crossfade.load_model")
     given: dict[str, Any] = {"classes": classes, "size": size, "mean": mean, "std": std, "processor": processor}
     given |= {"bgr": bgr, "output": output, "activation": activation}
-    if isinstance(model, nn.Module):
-        start = load_model(copy.deepcopy(model), **given)
-    elif named := [name for name, value in given.items() if value is not None]:
+    if isinstance(start, nn.Module):
+        start = load_model(copy.deepcopy(start), **given)
+    elif start is not None and (named := [name for name, value in given.items() if value is not None]):
         raise UserError(f"arguments such as {named[0]} are for a module: give them to crossfade.load_model instead")
     paths = [str(video) for video in ([videos] if isinstance(videos, str | Path) else videos)]
     if steps is not None and steps < 1:
@@ -432,10 +453,11 @@ def adapt(
     report = adapt_footage(
         paths, expanded(out), minutes, seed, Runtime(device=device), force=force, model=start,
         steps=steps, teacher=teacher, source=source, labels=None if labels is None else expanded(labels),
-        table=None if table is None else str(table),
+        model_options=given if start is None else None, table=None if table is None else str(table), student=student,
     )  # fmt: skip
-    adapted: Any = report.loaded
-    return AdaptedModel(adapted.network.frame.module if isinstance(model, nn.Module) else adapted, report)
+    frame = report.loaded.network.frame
+    is_module = isinstance(model, nn.Module) and isinstance(frame, OwnModel)
+    return AdaptedModel(frame.module if is_module else report.loaded, report)
 
 
 @final

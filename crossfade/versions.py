@@ -22,6 +22,12 @@ INDEX = 1
 TRAINING = 1
 """The version of all trained models; it covers the networks, the methods, clip sampling and the trainer."""
 
+TEACHING = 1
+"""The version of fitted teachers and of their pseudo-labels."""
+
+EXTRA_SOURCE = 2
+"""The version of the rule by which a teacher uses an extra source; only teachers that allow one depend on it."""
+
 PRESETS = 1
 """The version of the teachers and recipes in config/presets.yaml; only projects that name a preset depend on it."""
 

@@ -71,6 +71,13 @@ def strip(panels: Sequence[np.ndarray], captions: Sequence[str], height: int | N
     return np.concatenate(row, axis=1)
 
 
+def legend(names: Sequence[str], colors: np.ndarray, width: int) -> list[np.ndarray]:
+    """Draw rows of color swatches under the names of their classes, each at most `width` pixels wide."""
+    side = min(240, max([120, *(7 * len(name) for name in names)]))
+    swatches, columns = [np.full((12, side, 3), color, np.uint8) for color in colors], max(1, width // (side + 4))
+    return [strip(swatches[k : k + columns], names[k : k + columns]) for k in range(0, len(names), columns)]
+
+
 def stacked(rows: Sequence[np.ndarray], gap: int = 0) -> np.ndarray:
     """Arrange images below each other, each followed by `gap` white pixels."""
     width = max(row.shape[1] for row in rows)

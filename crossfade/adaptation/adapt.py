@@ -1,11 +1,10 @@
-"""Adapt a model to videos of the user, without labels (`crossfade adapt`).
+"""Adapt a model to videos of the user, or make one from class names, without labels (`crossfade adapt`).
 
-This is the recipe `dinov2_stcl` of the experiment `footage` without a project: a teacher on DINOv2 labels some frames,
-and a copy of the source model learns from them by STCL, with the source mixed in so that it does not forget. The result
-keeps both models, and `crossfade.adaptation.report` decides which of them the folder loads as.
+This is the experiment `footage` without a project: a teacher on DINOv2 labels some frames, and a student learns from
+them, with the source mixed in so that it does not forget. The student is a copy of the source model, or a new network.
+The result keeps both models, and `crossfade.adaptation.report` decides which of them the folder loads as.
 """
 
-import copy
 import math
 import os
 from collections.abc import Mapping, Sequence
@@ -14,15 +13,17 @@ from pathlib import Path
 from typing import Any
 
 from crossfade.adaptation.compare import compare, encoding_ahead
-from crossfade.adaptation.config import DEFAULT_MODEL, RECIPE, AdaptConfig
+from crossfade.adaptation.config import RECIPE, AdaptConfig
 from crossfade.adaptation.forecast import Forecast
 from crossfade.adaptation.own_labels import check_labels
-from crossfade.adaptation.page import describe_teacher, write_before_after, write_first_look
+from crossfade.adaptation.page import describe_teacher, show_teacher, write_before_after, write_first_look
 from crossfade.adaptation.points import labeled_points, learned
 from crossfade.adaptation.result import PAGE, write_result
+from crossfade.adaptation.start import DEFAULT_MODEL as DEFAULT_MODEL
+from crossfade.adaptation.start import Start
 from crossfade.adaptation.steps import Work, fit_student, label, select_frames, steps_within, teach
 from crossfade.adaptation.verdict import Verdict
-from crossfade.adaptation.write import describe_adapted, write_models
+from crossfade.adaptation.write import describe_adapted, write_models, write_teacher
 from crossfade.data.answers import ANSWERS, mark_taught, read_answers
 from crossfade.data.dataset import fitted_size
 from crossfade.data.video.addresses import is_address
@@ -34,14 +35,11 @@ from crossfade.errors import UserError
 from crossfade.io.files import expanded, read_json
 from crossfade.legacy.verdicts import WithEarlierRecipes
 from crossfade.models.checkpoint_io import Model
-from crossfade.models.own import with_distinct_classes
-from crossfade.models.understood import understood
-from crossfade.pipeline.named_models import load_named_model
 from crossfade.teachers.config import TeacherOptions
 from crossfade.training.config import Runtime
 
 RECIPES = (RECIPE,)
-"""The keys of `Adapted.verdicts`."""
+"""The key of `Adapted.verdicts`, unless the student is a head on a frozen transformer."""
 WORK = ".work"
 """The folder of the intermediate results, inside the result's folder."""
 DEFAULT_MINUTES = 3.0
@@ -59,8 +57,10 @@ class Adapted:
         recipe: the recipe of the adapted model.
         deployed: whether `model` holds it.
         verdicts: recipe → how its model compares with the source model.
-        shares: class → its share of the pixels of the first video before and after, in [0, 1].
+        shares: class → its share of the pixels of the first video before and after, in [0, 1]; before is 0 without a
+            source model.
         loaded: the model of the folder, as `crossfade.load_model` returns it.
+        without_source_model: the summary of an adaptation that had only classes; otherwise empty.
     """
 
     model: Path
@@ -71,11 +71,12 @@ class Adapted:
     verdicts: Mapping[str, Verdict]
     shares: Mapping[str, tuple[float, float]]
     loaded: Model
+    without_source_model: str = ""
 
     @property
     def summary(self) -> str:
         """Which model the folder holds and why, in a sentence."""
-        return self.verdicts[self.recipe].summary(self.deployed)
+        return self.without_source_model or self.verdicts[self.recipe].summary(self.deployed)
 
 
 def adapt_footage(
@@ -95,11 +96,13 @@ def adapt_footage(
     labels: Path | None = None,
     model_options: Mapping[str, Any] | None = None,
     table: str | None = None,
+    student: str | None = None,
 ) -> Adapted:
     """Adapt a model to videos and write it, with a page and a before/after video, to a folder.
 
-    The source model's predictions for the first frames, `first_look.png`, are written before the training. If `out`
-    holds answers of `crossfade review`, the teacher learns from them.
+    The source model's predictions for the first frames, `first_look.png`, and some pseudo-labels,
+    `teacher_preview.jpg`, are written before the training. If `out` holds answers of `crossfade review`, the teacher
+    learns from them.
 
     Args:
         videos: files, patterns, folders of videos or folders of frames; they need no labels.
@@ -110,76 +113,76 @@ def adapt_footage(
         workers: processes that render and read data; their number changes no result.
         force: keep the adapted model even if the verdict is against it.
         model: the source model: a name or folder as for `crossfade.load_model`, or what that returns; None:
-            `street-lite0`. A model of one's own is written in the format of its library.
-        classes: the names of its classes, for the name or folder of a model of one's own that does not say them.
+            `street-lite0`, or none if there are `classes`. A model of one's own is written in the format of its
+            library.
+        classes: without a model, the classes to learn, as in `crossfade.adapt`; with the name or folder of a model of
+            one's own, the names of its classes.
         steps: the number of training steps, in place of `minutes`; the result then does not depend on the clock.
         teacher: "dinov2-small", "dinov2-base" or "dinov2-large", the name or folder of a model, or the options of any
             teacher; None: DINOv2-base, and DINOv2-large on a GPU.
-        source: a folder of labeled images in the model's classes, or "none"; None: rendered towns, if they show all of
-            these classes.
+        source: a folder of labeled images in the classes, or "none"; None: rendered towns, if they show all classes
+            of the source model.
         model_options: arguments of `crossfade.load_model`, such as `size` and `mean`, for a model given by its name.
         labels: label images or an export for some frames of the videos, from which teacher and student learn.
         table: what the ids of `labels`, or else of `source`, mean: a list of classes, or a built-in table.
+        student: "dinov2-small" or "lite0"; None: a copy of the source model, and "dinov2-small" if there is none.
 
     Raises:
         UserError: a video cannot be read, `out` holds something else, there is too little footage, or nothing can
-            teach the model's classes.
+            teach the classes.
     """
     _check_out(out, model)
-    if isinstance(model, Model):
-        given = model
-    else:
-        given = load_named_model(model or DEFAULT_MODEL, **{"classes": classes, **(model_options or {})})
-        print(understood(given, model or DEFAULT_MODEL), flush=True)
+    start = Start.of(model, {"classes": classes, **(model_options or {})}, student, source)
     patterns = [video if is_address(str(video)) else str(expanded(video).absolute()) for video in videos]
     opened, _ = open_videos(patterns)
     paths, shape = [*opened], next(iter(opened.values())).size
 
-    config = AdaptConfig.of_recipe(patterns).on_device(choose_device(runtime.device)).for_model(given)
-    config = config.for_frames(shape).with_data(source, labels, table).with_teacher(teacher, out / WORK / "converted")
-    config = config.lengthened(minutes / DEFAULT_MINUTES if steps is None else steps / config.training.steps)
-    config = config.with_steps(steps or config.training.steps)
-    config.check_teachable()
+    device, has_model = choose_device(runtime.device), start.model is not None
+    config = AdaptConfig.of_recipe(patterns).on_device(device).for_start(start, device).for_frames(shape)
+    config = config.with_data(source, labels, table, has_model).with_teacher(teacher, out / WORK / "converted")
+    config = config.lengthened(minutes / DEFAULT_MINUTES if steps is None else steps / config.steps)
+    config = config.with_steps(steps or config.steps)
+    config.check_teachable(has_model)
     answers = read_answers(out / ANSWERS)
     runtime = replace(runtime, track="MLFLOW_TRACKING_URI" in os.environ)  # else a database would appear beside `out`
-    work = Work(out / WORK, seed, runtime, workers)
-    start = replace(given, network=copy.deepcopy(given.network))  # the caller's stays on its device
-    start = with_distinct_classes(start)
-    check_labels(config, start, out / SHEET)
+    work, first = Work(out / WORK, seed, runtime, workers), start.first_weights(config.size, seed)
+    check_labels(config, start.model, out / SHEET)
     work.folder.mkdir(parents=True, exist_ok=True)
-    write_first_look(paths[:4], start, out / "first_look.png", runtime.device)
-    forecast = Forecast.of(config, start, [*opened.values()], math.inf if steps else minutes, work)
+    if start.model is not None:
+        write_first_look(paths[:4], start.model, out / "first_look.png", runtime.device)
+    forecast = Forecast.of(config, first, [*opened.values()], math.inf if steps else minutes, work)
     work = replace(work, announce=forecast.announce)
 
     frames = select_frames(config, work)
     points = labeled_points(answers, paths, frames.target, config.teacher)
-    fitted = teach(frames, config, work, [*points.values()])
-    pseudo_labels = label(fitted, start, frames, config, work)
-    config = config.with_steps(steps or steps_within(minutes, start, frames, pseudo_labels, config, work))
+    fitted = teach(frames, config, work, [*points.values()], start.model)
+    pseudo_labels = label(fitted, start.model, frames, config, work)
+    show_teacher(pseudo_labels, out)
+    config = config.with_steps(steps or steps_within(minutes, first, frames, pseudo_labels, config, work))
 
     answered = [point.place for point in points.values()]
     with encoding_ahead(fitted, frames, answered, work.context(config)):
-        student = fit_student(start, frames, pseudo_labels, config, work)
+        trained = fit_student(first, frames, pseudo_labels, config, work)
 
     forecast.announce("compare")
-    before = replace(start, size=fitted_size(shape, start.size))
-    after = replace(
-        start,
-        network=student,
-        size=config.size,
-        description=describe_adapted(start, paths, pseudo_labels, config, work),
-    )
+    before = start.model and replace(start.model, size=fitted_size(shape, start.model.size))
+    description = describe_adapted(first, paths, pseudo_labels, config, work)
+    after = replace(first, network=trained, size=config.size, description=description)
     findings, predictions = compare(before, after, fitted, frames, paths, config, work, answered)
     shown = write_before_after(paths[0], before, after, out / "before_after.mp4", runtime.device)
 
-    loaded = write_models(out, before, after, given, work)
+    loaded = write_models(out, before, after, start.given, work)
+    write_teacher(out, fitted)
     title = paths[0].name + (f" and {len(paths) - 1} more" if len(paths) > 1 else "")
     footage = read_json(frames.target.manifest.root / SELECTION)["sentences"]
-    taught = describe_teacher(pseudo_labels.summary, config)
+    taught = describe_teacher(pseudo_labels.summary, config, has_model)
     mark_taught(out / ANSWERS, learned(points, pseudo_labels.summary))
-    report = write_result(out, findings, predictions, shown, title, footage, taught, force)
-    deployed, verdicts = report.kept == "adapted", WithEarlierRecipes({RECIPE: report.verdict})
-    return Adapted(out, out / PAGE, shown.video, RECIPE, deployed, verdicts, shown.shares, loaded[report.kept])
+    report = write_result(out, findings, predictions, shown, title, footage, taught, force, pseudo_labels)
+    return Adapted(
+        out, out / PAGE, shown.video, config.recipe, report.kept == "adapted",
+        WithEarlierRecipes({config.recipe: report.verdict}), shown.shares, loaded[report.kept],
+        "" if has_model else report.summary,
+    )  # fmt: skip
 
 
 def _check_out(out: Path, model: str | Model | None) -> None:

@@ -1,4 +1,7 @@
-"""Compare the adapted model with the source model without labels, on clips that no training has seen."""
+"""Compare the adapted model with the source model without labels, on clips that no training has seen.
+
+If there is no source model, the adapted model is measured alone, and a review compares it with its teacher.
+"""
 
 from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager, nullcontext
@@ -14,7 +17,7 @@ from crossfade.data.clip import IGNORE
 from crossfade.data.dataset import Domain, Place
 from crossfade.data.manifest import Video
 from crossfade.data.spacing import spread_evenly
-from crossfade.datasets.street.towns import rendered_towns, street_classes
+from crossfade.datasets.street.towns import TOWNS, rendered_towns
 from crossfade.device import choose_device
 from crossfade.metrics.confusion import ConfusionMatrix
 from crossfade.models.checkpoint_io import Model
@@ -22,7 +25,7 @@ from crossfade.models.frame.own import can_run_in_threads
 from crossfade.review.clips import Moment
 from crossfade.review.predictions import Predictions, Reviewed, fingerprint, last_labels, thumbnail
 from crossfade.teachers.base import Teacher, TeacherContext
-from crossfade.teachers.teach import load_fitted
+from crossfade.teachers.teach import fitted_version, load_fitted
 from crossfade.threads import in_background, parallel_map
 
 MAX_HELD_OUT_FRAMES, MAX_SOURCE_FRAMES = 8, 4
@@ -58,7 +61,7 @@ def encoding_ahead(
 
 
 def compare(
-    before: Model,
+    before: Model | None,
     after: Model,
     fitted: Path,
     frames: Frames,
@@ -71,35 +74,44 @@ def compare(
 
     Clips with a frame among `taught`, on which the teacher has learned from answers, are used only if no other is left.
     """
-    models, device, classes, domain = (before, after), work.runtime.device, before.classes, frames.held_out
-    places = _compared_frames(frames, taught)
-    clips = [_frames_until(domain, place, before) for place in places]
+    models, device = [after] if before is None else [before, after], work.runtime.device
+    classes, domain, places = after.classes, frames.held_out, _compared_frames(frames, taught)
+    clips = [_frames_until(domain, place, models[0]) for place in places]
     labels, reference, agreement, other_light = _segment(models, clips, device), None, None, None
     if (teacher := load_fitted(fitted, work.context(config))) is not None:
         reference = _reference(teacher, domain, places, labels[0])
         agreement = _mean_iou(labels, reference, len(classes))
         relit = [[_change_light(frame, k) for frame in clip] for k, clip in enumerate(clips)]
         other_light = _mean_iou(_segment(models, relit, device), reference, len(classes))
+    if before is None:
+        assert reference is not None
+        name, other = (
+            Reviewed("its teacher", fitted_version(fitted)),
+            np.where(reference == IGNORE, labels[0], reference),
+        )
+    else:
+        name, other = Reviewed("the source model", fingerprint(before)), labels[0]
     findings = Findings(
         frames=len(places),
         unseen={clip.name for clip, _ in places}.isdisjoint(clip.name for clip, _ in taught),
-        changed=float((labels[0] != labels[1]).mean()),
+        has_source_model=before is not None,
+        changed=float((other != labels[-1]).mean()),
         agreement=agreement,
         other_light=other_light,
         source=_score_on_source(models, frames, config, work),
-        shrunk=_shrunk_classes(labels, reference, classes),
+        shrunk=[] if before is None else _shrunk_classes(labels, reference, classes),
     )
     # The name of a clip begins with the position of its video.
     moments = [Moment(str(videos[int(clip.name.partition("-")[0])]), clip.frames[k].time) for clip, k in places]
     return findings, Predictions(
-        models=(Reviewed("The adapted model", fingerprint(after)), Reviewed("the source model", fingerprint(before))),
+        models=(Reviewed("The adapted model", fingerprint(after)), name),
         classes=classes,
-        colors=before.colors,
+        colors=after.colors,
         moments=tuple(moments),
         rate=config.footage.rate,
         thumbnails=np.stack([thumbnail(clip[-1]) for clip in clips]),
-        labels=labels[::-1],
-        teacher=reference,
+        labels=np.stack([labels[-1], other]),
+        teacher=None if before is None else reference,  # it cannot be the judge of itself
     )
 
 
@@ -137,9 +149,9 @@ def _change_light(frame: np.ndarray, turn: int) -> np.ndarray:
 
 
 def _score_on_source(models: Sequence[Model], frames: Frames, config: AdaptConfig, work: Work) -> Scores | None:
-    """Score both models on the labeled source, or on rendered towns if there is none and they have its classes."""
+    """Score the models on the labeled source, or on rendered towns if there is none and the source model is theirs."""
     source = frames.source
-    if source is None and any(street_classes(config.label_space)):
+    if source is None and len(models) > 1 and TOWNS.fits(config.label_space):
         folder = work.context(config).cache / "compared_towns"
         source = rendered_towns(MAX_SOURCE_FRAMES, config.label_space, folder, work.workers)
     if source is None:
@@ -150,14 +162,14 @@ def _score_on_source(models: Sequence[Model], frames: Frames, config: AdaptConfi
 
 
 def _mean_iou(labels: np.ndarray, reference: np.ndarray, classes: int) -> Scores | None:
-    """Compute both models' mean IoU with a reference; None if that ignores every pixel."""
-    matrices = ConfusionMatrix(classes), ConfusionMatrix(classes)
+    """Compute each model's mean IoU with a reference; None if that ignores every pixel."""
+    matrices = [ConfusionMatrix(classes) for _ in labels]
     for matrix, predicted in zip(matrices, labels, strict=True):
         matrix.update(torch.from_numpy(predicted), torch.from_numpy(reference))
     if not matrices[0].pixels:
         return None
     rare = (matrices[0].counts.sum(1) < MIN_CLASS_SHARE * matrices[0].pixels).nonzero().flatten().tolist()
-    return Scores(*(matrix.miou(leave_out=rare) for matrix in matrices))
+    return Scores.of([matrix.miou(leave_out=rare) for matrix in matrices])
 
 
 def _shrunk_classes(labels: np.ndarray, reference: np.ndarray | None, classes: Sequence[str]) -> list[Shrunk]:

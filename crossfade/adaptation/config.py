@@ -11,37 +11,41 @@ import torch
 from pydantic import BaseModel
 from torch import nn
 
+from crossfade.adaptation.start import DEFAULT_MODEL as DEFAULT_MODEL
+from crossfade.adaptation.start import Start, is_default_model
 from crossfade.config.experiments import experiment_text
-from crossfade.config.presets import read_presets
+from crossfade.config.presets import preset, read_presets
 from crossfade.config.schema import check_params
+from crossfade.config.students import FROZEN, STUDENTS, TRAINED_HEAD
 from crossfade.data.class_list import find_classes
 from crossfade.data.dataset import fitted_size
 from crossfade.data.folders import existing_folder
-from crossfade.data.label_space import OWN, LabelSpace, label_space_names, load_label_space
-from crossfade.data.synonyms import with_synonyms
+from crossfade.data.label_space import OWN, LabelSpace
 from crossfade.datasets.folder.config import OwnFolderConfig
 from crossfade.datasets.footage.config import FootageConfig, FootageLabels
-from crossfade.datasets.street.dataset import LABELS, StreetConfig
-from crossfade.datasets.street.towns import street_classes, with_street_table
+from crossfade.datasets.street.dataset import StreetConfig
+from crossfade.datasets.street.towns import TOWNS, street_classes
 from crossfade.errors import UserError, error_context
 from crossfade.io.files import expanded
+from crossfade.methods.frozen_head import FrozenHeadConfig
 from crossfade.methods.stcl import STCLConfig
-from crossfade.models.checkpoint_io import Model, read_description
+from crossfade.models.checkpoint_io import Model
 from crossfade.models.frame.base import FrameModel
 from crossfade.models.frame.frozen_vit import FrozenViT
 from crossfade.models.frame.own import OwnModel
-from crossfade.models.shipped import model_path
 from crossfade.models.temporal.schedule import KeyFrames
 from crossfade.optical_flow.config import OpticalFlowConfig
 from crossfade.pipeline.named_models import model_folder
 from crossfade.teachers.config import TeacherOptions
-from crossfade.teachers.foundation import ENCODERS, FoundationOptions
+from crossfade.teachers.encoded import ENCODERS
+from crossfade.teachers.foundation import FoundationOptions
 from crossfade.teachers.model import ModelOptions
+from crossfade.teachers.phrases import class_phrases
 from crossfade.training.config import TrainingConfig
 
 EXPERIMENT, PAIR, RECIPE = "footage", "street_footage", "dinov2_stcl"
-DEFAULT_MODEL = "street-lite0"
-"""The source model of the experiment."""
+NAMES_TEACHER = "dinov2_names"
+"""The preset of the teacher wherever the source is not the experiment's."""
 NO_SOURCE = "none"
 """What `--source` takes for a training without any source."""
 
@@ -49,12 +53,16 @@ MAX_CROP_PIXELS = 384 * 768
 """Pixels of the crops that a network for larger frames trains on."""
 OTHER_OPTIMIZER = {"head_multiplier": 1.0}
 """For other source models than that of the experiment, whose faster head was chosen for it alone."""
+NEW_STUDENT = {"guards": {"start_share": 0.0}, "batch_norm": {"statistics": "target", "student": "batch"}}
+NEW_OPTIMIZER = {"lr": 1e-3, "frozen_stride": 4}
+"""For a lite0 that starts from ImageNet, and so has no source model to stay close to."""
 OWN_MODEL_STEPS = 800
 """Steps, if there is time, for a model of another library, which has more to learn than one of crossfade's."""
 TEACHER_PIXELS = 480 * 640, 512 * 1024
 """The smallest and the largest frames of the teacher: its patches are 16 pixels wide, and its time grows with the
 square of their number."""
 GPU_TEACHER, GPU_HEAD, GPU_TRAINING = (read_presets()["gpu"][part] for part in ("teacher", "head", "training"))
+GPU_FROZEN_HEAD = read_presets()["gpu"]["frozen_head"]
 """The budget on a GPU."""
 
 Config = TypeVar("Config", bound=BaseModel)
@@ -65,7 +73,7 @@ class AdaptConfig:
     """Everything that determines an adapted model, besides the source model and the seed.
 
     Attributes:
-        label_space: the classes of the source model.
+        label_space: the classes.
         size: (H, W) at which the student reads frames.
         footage: the videos, and which clips of them are kept.
         optical_flow: how it is estimated within these clips.
@@ -81,7 +89,7 @@ class AdaptConfig:
     optical_flow: OpticalFlowConfig
     source: StreetConfig | OwnFolderConfig | None
     teacher: TeacherOptions
-    method: STCLConfig
+    method: STCLConfig | FrozenHeadConfig
     training: TrainingConfig
     past: int = 0
 
@@ -97,6 +105,16 @@ class AdaptConfig:
         flow, teacher = params.optical_flow[pair.target], params.teachers[str(method.teacher.name)]
         return cls(pair.space, pair.size, footage, flow, source, teacher, method, params.training_of(RECIPE))
 
+    @property
+    def recipe(self) -> str:
+        """The name of the recipe that trains the student."""
+        return STUDENTS[FROZEN].recipe if isinstance(self.method, FrozenHeadConfig) else RECIPE
+
+    @property
+    def steps(self) -> int:
+        """The number of the student's training steps."""
+        return self.method.steps if isinstance(self.method, FrozenHeadConfig) else self.training.steps
+
     def on_device(self, device: torch.device) -> Self:
         """Raise the budget on a GPU: a larger teacher at a higher resolution, more frames and more steps."""
         if device.type != "cuda":
@@ -111,8 +129,30 @@ class AdaptConfig:
             training=updated(self.training, **GPU_TRAINING),
         )
 
+    def for_start(self, start: Start, device: torch.device) -> Self:
+        """Set the classes, and the input size and the training that suit the student.
+
+        Raises:
+            UserError: the source model cannot be adapted.
+        """
+        assert isinstance(self.source, StreetConfig)
+        config = replace(self, label_space=start.space, size=start.size or self.size)
+        if start.student is None and start.given is not None:
+            config = replace(config, size=start.given.size) if start.is_frozen else config.for_model(start.given)
+        if start.is_frozen:
+            budget = GPU_FROZEN_HEAD if device.type == "cuda" else {}
+            method = (
+                preset("recipes", STUDENTS[FROZEN].recipe)["method"] | budget | ({} if start.is_new else TRAINED_HEAD)
+            )
+            # A neighboring frame would cost the encoder as much as a new one, and teach less.
+            return replace(config, method=FrozenHeadConfig(**method), teacher=updated(self.teacher, propagate=0))
+        if start.is_new:
+            training = updated(self.training, optimizer=updated(self.training.optimizer, **NEW_OPTIMIZER))
+            return replace(config, method=updated(self.method, **NEW_STUDENT), training=training)
+        return config
+
     def for_model(self, start: Model) -> Self:
-        """Set the classes, the input size and the learning rates that suit a source model.
+        """Set the input size and the learning rates with which STCL trains a source model.
 
         Raises:
             UserError: the model cannot be adapted.
@@ -120,8 +160,8 @@ class AdaptConfig:
         frame = start.network.frame
         if any(isinstance(part, FrozenViT) for part in frame.modules()):
             raise UserError(
-                "this model is a head on a frozen transformer, which is meant as a teacher and cannot be adapted: use "
-                "it as it is, or name it by --teacher"
+                "this model has a frozen transformer inside another network, and cannot be adapted: use it as it is, "
+                "name it by --teacher, or choose another --student"
             )
         if isinstance(start.network.temporal.schedule, KeyFrames):
             raise UserError(
@@ -129,9 +169,10 @@ class AdaptConfig:
                 "temporal module"
             )
         assert isinstance(self.source, StreetConfig)
+        assert isinstance(self.method, STCLConfig)
         frames = 2 if start.network.past else 1  # a network with a temporal module reads no single images
         source = updated(self.source, splits={"train": updated(self.source.splits["train"], frames=frames)})
-        if start.description.get("weights") == read_description(model_path(DEFAULT_MODEL))["weights"]:
+        if is_default_model(start):
             resized = "size" in start.description.get("origins", {})  # by --size, which then holds for the student too
             return replace(self, size=start.size if resized else self.size, source=source, past=start.network.past)
         optimizer = OTHER_OPTIMIZER | {"frozen_stride": frozen_stride(frame)}
@@ -150,7 +191,6 @@ class AdaptConfig:
         scale = min(4.0, most, max(1.0, least))
         return replace(
             self,
-            label_space=_label_space(start),
             size=start.size,
             footage=updated(self.footage, height=max(start.size[0], self.footage.height)),
             source=updated(source, size=min(start.size, source.size, key=math.prod)),
@@ -168,13 +208,15 @@ class AdaptConfig:
         crop = [min(both) for both in zip(fitted_size(shape, self.training.crop or size), size, strict=True)]
         return replace(self, size=size, source=source, training=updated(self.training, crop=crop))
 
-    def with_data(self, source: str | Path | None, labels: Path | None, table: str | None = None) -> Self:
+    def with_data(
+        self, source: str | Path | None, labels: Path | None, table: str | None = None, has_model: bool = True
+    ) -> Self:
         """Set the source domain (a labeled folder, or "none"), and add `labels` of some target frames.
 
-        If `source` is None, rendered street scenes are the source, but only if they contain all classes of the model:
-        their labels would mark any other class, such as a lane marking, as road. `table` is the label mapping of
-        `labels` if these are given, and otherwise of `source`. It defaults to a class list in the labels' folder, and
-        then to the model's class ids.
+        If `source` is None, rendered street scenes are the source of a model whose classes they all contain: their
+        labels would mark any other class, such as a lane marking, as road. In all other cases, the teacher also reads
+        the class names. `table` is the label mapping of `labels` if these are given, and otherwise of `source`. It
+        defaults to a class list in the labels' folder, and then to the ids of the classes.
         """
         config = self
         if table is not None and labels is None and source in (None, NO_SOURCE):
@@ -184,15 +226,23 @@ class AdaptConfig:
             folder = expanded(labels).absolute()  # or the file of an export
             train_labels, table = FootageLabels(folder=folder, table=table or str(find_classes(folder) or OWN)), None
             config = replace(config, footage=updated(self.footage, train_labels=train_labels))
-        if source is None and all(street_classes(self.label_space)):
+        if source is None and has_model and all(street_classes(self.label_space)):
             return config
-        towns = vars(self.teacher)["source_frames"]  # the teacher reads as many, and renders them itself
-        config = replace(config, source=None, teacher=updated(self.teacher, towns=towns))
+        config = replace(config, source=None, teacher=self._teacher_with_names(has_model))
         if source is None or source == NO_SOURCE:
-            return config
+            is_alone = labels is None and isinstance(self.method, FrozenHeadConfig)
+            return replace(config, method=updated(self.method, source_weight=0.0)) if is_alone else config
         root = existing_folder(Path(source), "--source").absolute()
         table, frames = table or str(find_classes(root) or OWN), 25 * self.teacher.frames
         return replace(config, source=OwnFolderConfig(root=root, table=table, splits={"train": 1.0}, frames=frames))
+
+    def _teacher_with_names(self, has_model: bool) -> TeacherOptions:
+        """Let the teacher read the names, and render towns itself. Only a street model refines its labels."""
+        named, count = preset("teachers", NAMES_TEACHER), vars(self.teacher)["source_frames"]
+        if has_model and TOWNS.fits(self.label_space):
+            return updated(self.teacher, names=named["names"], towns=count)
+        count = max(count, named["source_frames"])
+        return updated(self.teacher, **{key: named[key] for key in ("names", "towns", "refine")}, source_frames=count)
 
     def with_teacher(self, teacher: str | TeacherOptions | None, copies: Path) -> Self:
         """Choose the teacher by the short name of an encoder, the name or folder of a model, or its options.
@@ -216,33 +266,36 @@ class AdaptConfig:
         """Multiply the steps by a factor, and the teacher's frames by its square root; factors below 1 are ignored."""
         factor = max(1.0, factor)
         teacher = updated(self.teacher, frames=round(self.teacher.frames * factor**0.5))
-        return replace(self, teacher=teacher).with_steps(round(self.training.steps * factor))
+        return replace(self, teacher=teacher).with_steps(round(self.steps * factor))
 
     def with_steps(self, steps: int) -> Self:
         """Set the number of training steps."""
+        if isinstance(self.method, FrozenHeadConfig):
+            frames = max(self.method.frames, self.teacher.frames)
+            return replace(self, method=updated(self.method, steps=steps, frames=frames))
         return replace(self, training=updated(self.training, steps=steps))
 
-    def check_teachable(self) -> None:
-        """Raise a UserError if the teacher would have no labeled frames with any of the model's classes."""
-        has_labels = self.source is not None or self.footage.train_labels is not None
-        if isinstance(self.teacher, FoundationOptions) and not (has_labels or any(street_classes(self.label_space))):
+    def check_teachable(self, has_model: bool = True) -> None:
+        """Raise a UserError if there are no labels, and the names of the classes cannot take their place."""
+        if self.source is not None or self.footage.train_labels is not None:
+            return
+        if not isinstance(self.teacher, FoundationOptions):
+            return
+        space = self.label_space
+        read = class_phrases(space) if self.teacher.names else [()] * len(space.classes)
+        lacking = [
+            name for name, *ways in zip(space.classes, read, street_classes(space), strict=True) if not any(ways)
+        ]
+        if len(lacking) == len(space.classes) or (lacking and not has_model):
             raise UserError(
-                f"none of the model's classes has the name of a street class "
-                f"({', '.join(self.label_space.classes[:5])}), so nothing can teach it: give labeled images by "
-                "--source or --labels, or give the classes names such as 'road' by --classes"
+                f"nothing can teach the classes {', '.join(lacking[:5])}: give labeled images by --source or --labels, "
+                "or give the classes names that say what they look like by --classes"
             )
 
 
 def updated(config: Config, **values: Any) -> Config:
     """Copy a configuration with some values replaced, and validate the copy."""
     return type(config).model_validate({key: getattr(config, key) for key in config.model_fields_set} | values)
-
-
-def _label_space(model: Model) -> LabelSpace:
-    """Build the model's label space with a mapping from the towns' classes, matched by name unless one is built in."""
-    if model.label_space in label_space_names() and load_label_space(model.label_space).knows(LABELS):
-        return load_label_space(model.label_space)
-    return with_street_table(with_synonyms(model.classes, model.colors.tolist()).label_space(OWN))
 
 
 def frozen_stride(frame: FrameModel) -> int:

@@ -1,4 +1,4 @@
-"""Measure how much the predictions of two models flicker."""
+"""Measure how much the predictions of models flicker."""
 
 from collections.abc import Sequence
 from typing import final
@@ -14,20 +14,23 @@ from crossfade.optical_flow.warp import warp_labels
 
 SIZE = (192, 256)
 """About the height and width at which flicker is measured."""
+MIN_FOLLOWED_SHARE = 0.2
+"""Optical flow follows fewer of the pixels between unrelated photos, which cannot flicker."""
 
 
 @final
 class Flicker:
     """Counts the pixels whose class changes along the optical flow from one frame to the next."""
 
-    def __init__(self) -> None:
+    def __init__(self, models: int = 2) -> None:
         # No model uses Farnebäck's flow, so none is favored by it.
         self._between = estimated_optical_flow(OpticalFlowConfig(estimator="farneback"), "cpu")
         self._previous: tuple[np.ndarray, list[torch.Tensor]] | None = None
-        self._changed, self._followed = [0, 0], 0
+        self._changed, self._followed = [0] * models, 0
+        self._pixels = 0
 
     def add(self, frame: np.ndarray, labels: Sequence[np.ndarray]) -> None:
-        """Take the next frame (H, W, 3) and both models' class ids (H, W) for it."""
+        """Take the next frame (H, W, 3) and each model's class ids (H, W) for it."""
         size = fitted_size((frame.shape[0], frame.shape[1]), SIZE)
         small = resize_frame(frame, size)
         now = [torch.tensor(resize_labels(each, size))[None].long() for each in labels]
@@ -37,8 +40,11 @@ class Flicker:
                 warped = warp_labels(earlier, flow, IGNORE)
                 self._changed[k] += int(((warped != now[k]) & (warped != IGNORE)).sum())
             self._followed += int((warped != IGNORE).sum())
+            self._pixels += warped.numel()
         self._previous = small, now
 
-    def shares(self) -> tuple[float, float] | None:
-        """Return each model's share of changes among the pixels that could be followed; None if there were none."""
-        return (self._changed[0] / self._followed, self._changed[1] / self._followed) if self._followed else None
+    def shares(self) -> tuple[float, ...] | None:
+        """Return each model's share of changes among the pixels that could be followed; None if there were few."""
+        if self._followed <= MIN_FOLLOWED_SHARE * self._pixels:
+            return None
+        return tuple(changed / self._followed for changed in self._changed)

@@ -1,6 +1,6 @@
 """Estimate how long `crossfade adapt` will take, and announce each step with the time that is left for all of them.
 
-The estimate scales the work of each step by three short probes: a matrix product, a forward pass of the source model,
+The estimate scales the work of each step by three short probes: a matrix product, a forward pass of the student,
 and the decoding of a few frames. It does not include downloads. Steps that are up to date are not announced.
 """
 
@@ -18,7 +18,9 @@ from crossfade.adaptation.config import AdaptConfig
 from crossfade.adaptation.steps import Work
 from crossfade.data.video.reader import FrameSource
 from crossfade.datasets.street.dataset import StreetConfig
+from crossfade.datasets.street.towns import TOWNS
 from crossfade.device import choose_device
+from crossfade.methods.frozen_head import FrozenHeadConfig
 from crossfade.models.checkpoint_io import Model
 from crossfade.teachers.foundation import FoundationOptions
 from crossfade.teachers.precision import Precision
@@ -27,10 +29,10 @@ _log = logging.getLogger(__name__)
 
 STEPS = {
     "select": "select frames and prepare the source",
-    "teach": "fit the teacher and estimate optical flow",
+    "teach": "fit the teacher",
     "label": "write pseudo-labels",
     "fit": "train the student",
-    "compare": "compare the models and write the report",
+    "compare": "check the result and write the report",
 }
 TRANSFORMERS = {"dinov2-small": (12, 384), "dinov2-base": (12, 768), "dinov2-large": (24, 1024)}
 """The depth and the width of each encoder; any other is taken to be as large as dinov2-base."""
@@ -39,7 +41,7 @@ SPEEDUP = {Precision(True, True): 2.5, Precision(False, True): 2.0, Precision(Tr
 SECONDS_PER_TOWN, SECONDS_PER_REFINEMENT, SECONDS_FOR_HEAD = 0.4, 0.2, 15.0
 """The work that no probe measures, on one core of a current CPU."""
 PASSES_PER_CROP, PASSES_PER_LABEL, PASSES_TO_COMPARE = 3.0, 3, 130
-"""Work in forward passes of the source model: training on a crop, refining a label, and the whole last step."""
+"""Work in forward passes of the student: training on a crop, refining a label, and the whole last step."""
 
 
 @dataclass(frozen=True)
@@ -62,13 +64,18 @@ class Forecast:
         labeled = min(teacher.frames, kept)
         crops = 2 * training.batch * math.prod(training.crop or config.size) / math.prod(config.size)
         prepare = towns * SECONDS_PER_TOWN / max(work.workers, 1)
+        read = labeled + (vars(teacher).get("source_frames", 0) if config.source or vars(teacher).get("towns") else 0)
+        names = bool(vars(teacher).get("names")) and not TOWNS.fits(config.label_space)  # they cost as much again
+        fit, passes = min(60 * minutes, training.steps * crops * PASSES_PER_CROP * forward), PASSES_PER_LABEL
+        if isinstance(config.method, FrozenHeadConfig):
+            fit, passes = read * forward / SPEEDUP[Precision.fastest(device)] + SECONDS_FOR_HEAD, 0
         return cls(
             {
                 "select": 2 * frames * _decoding_seconds(videos[0]) + prepare,  # each video is read twice
-                "teach": (labeled + vars(teacher).get("source_frames", 0)) * encode + SECONDS_FOR_HEAD,
-                "label": labeled * (PASSES_PER_LABEL * forward + SECONDS_PER_REFINEMENT),
-                "fit": min(60 * minutes, training.steps * crops * PASSES_PER_CROP * forward),
-                "compare": PASSES_TO_COMPARE * forward,
+                "teach": (1 + names) * (read * encode + SECONDS_FOR_HEAD),
+                "label": labeled * (passes * forward + SECONDS_PER_REFINEMENT),
+                "fit": fit,
+                "compare": PASSES_TO_COMPARE * forward / (2 if isinstance(config.method, FrozenHeadConfig) else 1),
             }
         )
 

@@ -28,10 +28,10 @@ CHECKED_LABELS = 8
 """Number of labels of each folder that are read."""
 
 
-def check_labels(config: AdaptConfig, model: Model, sheet: Path) -> None:
+def check_labels(config: AdaptConfig, model: Model | None, sheet: Path) -> None:
     """Print which id of `--labels` and `--source` is which class, and draw some of their labels on a sheet.
 
-    Without a list of classes, the ids are assumed to be those of the model.
+    Without a list of classes, the ids are assumed to be those of the source model, or the positions of the classes.
 
     Raises:
         UserError: labels cannot be read, or the model's predictions contradict that assumption.
@@ -42,19 +42,21 @@ def check_labels(config: AdaptConfig, model: Model, sheet: Path) -> None:
             reader = LabelReader(labels, read_table(table))
             examples = read_examples(labels, reader, CHECKED_LABELS)
             said = mapping_lines(examples, reader, space)
-            found = agreement(predictions_by_id(model, examples), model, space, reader.labels, reader)
+            found = model and agreement(predictions_by_id(model, examples), model, space, reader.labels, reader)
+            contradictions = found.contradictions if found else []
             is_assumed = table == OWN and not reader.exports
             if is_assumed and is_black_and_white(examples, reader, space):
                 raise UserError(f"{white_is_ignored(space)} in a classes.txt in their folder")
-            if is_assumed and found.contradictions:
+            if is_assumed and contradictions:
                 raise UserError(
-                    f"the labels do not seem to use the model's ids ({'; '.join(found.contradictions)}): put a "
+                    f"the labels do not seem to use the model's ids ({'; '.join(contradictions)}): put a "
                     "classes.txt with lines such as `3 sky` into their folder, or give --table"
                 )
         if is_assumed:
-            said.insert(0, "assumed: the labels use the model's ids or colors; --table corrects it")
-        elif found.contradictions and not reader.exports:
-            said.append(f"warning: by {reader.table.where}, {'; '.join(found.contradictions)}")
+            whose = "the positions of the classes as ids" if model is None else "the model's ids or colors"
+            said.insert(0, f"assumed: the labels use {whose}; --table corrects it")
+        elif contradictions and not reader.exports:
+            said.append(f"warning: by {reader.table.where}, {'; '.join(contradictions)}")
         print("\n".join(f"{option}: {sentence}" for sentence in said))
         rows.append(sheet_rows(option, examples, reader, space))
     if rows:

@@ -1,6 +1,7 @@
 """What an adaptation shows: the first frames, a video before and after, and the page with the verdict."""
 
 import logging
+import shutil
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import islice
@@ -13,6 +14,7 @@ from markupsafe import Markup
 from crossfade import visualization
 from crossfade.adaptation.config import AdaptConfig
 from crossfade.adaptation.flicker import Flicker
+from crossfade.adaptation.steps import PseudoLabels
 from crossfade.data.video.reader import FrameSource, open_frames
 from crossfade.data.video.writer import BROWSER_CODEC, VideoWriter
 from crossfade.inference.predict import FOLDER_RATE
@@ -22,6 +24,7 @@ from crossfade.models.checkpoint_io import Model
 from crossfade.models.frame.own import can_run_in_threads
 from crossfade.report.page import PictureRow, environment
 from crossfade.report.tables import Cell, Column, Row, Table
+from crossfade.teachers.overview import PREVIEW, class_lines, class_table
 
 _log = logging.getLogger(__name__)
 
@@ -41,18 +44,20 @@ class BeforeAfter:
 
     Attributes:
         video: an mp4 of the frames, before and after.
-        differences: for each part of the video, the frame on which the two models differ most.
-        shares: class name → its share of the pixels before and after, in [0, 1].
+        differences: for each part of the video, the frame on which the two models differ most, or else its first.
+        shares: class name → its share of the pixels before and after, in [0, 1]; before is 0 without a source model.
         colors: {class name: (r, g, b)}.
         flicker: the share of the pixels whose class changes from one frame to the next along the optical flow, before
-            and after; None if no pixel can be followed.
+            and after; None if few pixels can be followed.
+        has_before: whether there is a source model; otherwise `flicker` has one value.
     """
 
     video: Path
     differences: Sequence[PictureRow]
     shares: Mapping[str, tuple[float, float]]
     colors: Mapping[str, tuple[int, int, int]]
-    flicker: tuple[float, float] | None = None
+    flicker: tuple[float, ...] | None = None
+    has_before: bool = True
 
 
 def write_first_look(videos: Sequence[Path], model: Model, out: Path, device: str | None) -> None:
@@ -63,33 +68,37 @@ def write_first_look(videos: Sequence[Path], model: Model, out: Path, device: st
     _log.warning("first look, before the adaptation: %s", out)
 
 
-def write_before_after(video: Path, before: Model, after: Model, out: Path, device: str | None) -> BeforeAfter:
-    """Write the beginning of a video beside its segmentation before and after the adaptation."""
+def write_before_after(video: Path, before: Model | None, after: Model, out: Path, device: str | None) -> BeforeAfter:
+    """Write the beginning of a video beside its segmentation before the adaptation, if there is any, and after it."""
+    models = {"result": after} if before is None else {"before": before, "after": after}
     counts = np.zeros((2, len(after.classes)), np.int64)
     rate = _shown_rate(open_frames(video, partly=True))
-    streams = [_predictions(video, model, device) for model in (before, after)]
-    if can_run_in_threads(before.network):
+    streams = [_predictions(video, model, device) for model in models.values()]
+    if before is not None and can_run_in_threads(before.network):
         streams = [prefetched(stream, 1) for stream in streams]
     differing: dict[int, tuple[float, PictureRow]] = {}
-    flicker = Flicker()
+    flicker = Flicker(len(models))
     with VideoWriter(out, rate, BROWSER_CODEC) as writer:
-        for k, (first, second) in enumerate(zip(*streams, strict=True)):
-            painted = [visualization.overlay(p.frame, p.labels, after.colors) for p in (first, second)]
-            panels = dict(zip(("video", "before", "after"), (first.frame, *painted), strict=True))
+        for k, found in enumerate(zip(*streams, strict=True)):
+            frame, labels = found[0].frame, [each.labels for each in found]
+            painted = [visualization.overlay(frame, ids, after.colors) for ids in labels]
+            panels = dict(zip(("video", *models), (frame, *painted), strict=True))
             writer.add(visualization.strip([*panels.values()], [*panels], height=240))
-            flicker.add(first.frame, (first.labels, second.labels))
-            counts += [np.bincount(p.labels.ravel(), minlength=counts.shape[1]) for p in (first, second)]
-            share, part = float((first.labels != second.labels).mean()), k * SHOWN_FRAMES // VIDEO_FRAMES
-            if share > differing.get(part, (0.0, None))[0]:
+            flicker.add(frame, labels)
+            counts[-len(models) :] += [np.bincount(ids.ravel(), minlength=counts.shape[1]) for ids in labels]
+            share = 1.0 if before is None else float((labels[0] != labels[1]).mean())
+            if share > differing.get(part := k * SHOWN_FRAMES // VIDEO_FRAMES, (0.0, None))[0]:
                 small = {name: visualization.fit(panel, 240) for name, panel in panels.items()}
-                differing[part] = share, PictureRow(f"{k / rate:.1f} s: {share:.0%} of the pixels differ", small)
-    shares = (counts / counts.sum(1, keepdims=True)).T.tolist()
+                note = "" if before is None else f": {share:.0%} of the pixels differ"
+                differing[part] = share, PictureRow(f"{k / rate:.1f} s{note}", small)
+    shares = (counts / counts.sum(1, keepdims=True).clip(min=1)).T.tolist()
     return BeforeAfter(
         out,
         [row for _, row in differing.values()],
         {name: (old, new) for name, (old, new) in zip(after.classes, shares, strict=True)},
         dict(zip(after.classes, map(tuple, after.colors.tolist()), strict=True)),
         flicker.shares(),
+        before is not None,
     )
 
 
@@ -104,7 +113,15 @@ def _shown_rate(source: FrameSource) -> float:
     return FOLDER_RATE if source.rate is None else min(source.rate, HIGHEST_RATE)
 
 
-def describe_teacher(summary: Mapping[str, Any], config: AdaptConfig) -> str:
+def show_teacher(labels: PseudoLabels, out: Path) -> None:
+    """Print what each class is learned from, and copy the sheet of pseudo-labels into the result's folder."""
+    if (labels.folder / PREVIEW).is_file():  # pseudo-labels of an earlier version have none
+        with atomic_path(out / PREVIEW) as copy:
+            shutil.copyfile(labels.folder / PREVIEW, copy)
+        print(*class_lines(labels.summary), f"check the teacher on {out / PREVIEW}", sep="\n", flush=True)
+
+
+def describe_teacher(summary: Mapping[str, Any], config: AdaptConfig, has_source_model: bool = True) -> str:
     """Say what the student has learned from; `summary` is that of `label_target`."""
     teacher, unknown = summary["teacher"] or "The source model itself", summary["unknown"]
     sentences = [f"{teacher} has labeled {summary['frames']} frames"]
@@ -112,16 +129,22 @@ def describe_teacher(summary: Mapping[str, Any], config: AdaptConfig) -> str:
         f", and optical flow has warped the labels onto {summary['propagated']} more." if summary["propagated"] else "."
     )
     if unknown:
-        sentences.append(f"It does not know {', '.join(unknown)}, which the source model has labeled.")
-    if config.source is None:
+        who = "the source model has labeled" if has_source_model else "the model therefore never predicts"
+        sentences.append(f"It does not know {', '.join(unknown)}, which {who}.")
+    if config.source is None and has_source_model:
         sentences.append("No source was mixed in, so the model may have become worse on other footage.")
     return " ".join(sentences)
 
 
-def adaptation_page(title: str, result: Markup, shown: BeforeAfter, footage: Sequence[str]) -> str:
+def adaptation_page(
+    title: str, result: Markup, shown: BeforeAfter, footage: Sequence[str], labels: PseudoLabels | None = None
+) -> str:
     """Render the page as one HTML file. `result` is from `result_section`; `footage` says what was read."""
+    parts: dict[str, Any] = {"shares": _shares(shown), "classes": None}
+    if labels is not None and (labels.folder / PREVIEW).is_file():
+        parts |= {"classes": _classes(labels.summary), "preview": labels.folder / PREVIEW}
     template = environment().get_template("adaptation.html")
-    return template.render(title=title, result=result, shown=shown, footage=footage, shares=_shares(shown.shares))
+    return template.render(title=title, result=result, shown=shown, footage=footage, **parts)
 
 
 def result_section(summary: str, advice: Sequence[str], table: Table) -> Markup:
@@ -143,13 +166,25 @@ def write_page(page: Path, text: str) -> None:
         temporary.write_text(text, encoding="utf-8", errors="replace")
 
 
-def _shares(shares: Mapping[str, tuple[float, float]]) -> Table:
+def _classes(summary: Mapping[str, Any]) -> Table:
+    """Build the table that says what each class is learned from."""
+    (name, origin, share), *rows = class_table(summary)
+    return Table(
+        title="What the teacher knows",
+        caption="What each class is learned from",
+        columns=[Column(name, True), Column(origin, True), Column(share)],
+        rows=[Row([*map(Cell, row)]) for row in rows],
+    )
+
+
+def _shares(shown: BeforeAfter) -> Table:
     """Build the table of the classes' shares of the pixels, the largest first."""
-    shown = sorted(((name, *share) for name, share in shares.items() if max(share) >= SMALLEST), key=lambda s: -s[1])
-    rows = [Row([Cell(name), Cell(f"{100 * old:.1f}"), Cell(f"{100 * new:.1f}")]) for name, old, new in shown]
+    first, names = (0, ("before", "after")) if shown.has_before else (1, ("result",))
+    large = [(name, shares[first:]) for name, shares in shown.shares.items() if max(shares) >= SMALLEST]
+    large.sort(key=lambda both: -both[1][0])
     return Table(
         title="Area of each class",
         caption="Share of the pixels of the first video, %",
-        columns=[Column("class", True), Column("before"), Column("after")],
-        rows=rows,
+        columns=[Column("class", True), *map(Column, names)],
+        rows=[Row([Cell(name), *(Cell(f"{100 * share:.1f}") for share in shares)]) for name, shares in large],
     )

@@ -1,5 +1,6 @@
 """`report.json`: what is known about an adapted model, and which model the result's folder holds."""
 
+from collections.abc import Sequence
 from pathlib import Path
 from typing import NamedTuple, Self
 
@@ -15,10 +16,15 @@ REPORT = "report.json"
 
 
 class Scores(NamedTuple):
-    """One measure of the source model and of the adapted model, from 0 to 1."""
+    """One measure of the source model, if there is one, and of the adapted model, from 0 to 1."""
 
-    before: float
+    before: float | None
     after: float
+
+    @classmethod
+    def of(cls, values: Sequence[float]) -> Self:
+        """Take the values of both models, or that of the adapted model alone."""
+        return cls(values[0] if len(values) > 1 else None, values[-1])
 
 
 class Shrunk(Section):
@@ -35,7 +41,8 @@ class Findings(Section):
     Attributes:
         frames: the number of held-out frames.
         unseen: False if the teacher has learned from answers about them, because no other frames were left.
-        changed: the share of their pixels on which the two models differ.
+        has_source_model: False if the adaptation had only the classes; a review then compares with the teacher.
+        changed: the share of their pixels on which the adapted model differs from the one that it is compared with.
         agreement: the mean IoU with the teacher's predictions for these frames.
         other_light: the same for the frames in simulated dusk and glare.
         source: the mean IoU on labeled frames of the source.
@@ -45,6 +52,7 @@ class Findings(Section):
 
     frames: int
     unseen: bool = True
+    has_source_model: bool = True
     changed: float
     agreement: Scores | None
     other_light: Scores | None
@@ -58,13 +66,20 @@ class Findings(Section):
         if self.agreement is None:
             return Verdict.without_labels(0.0, ("there is no teacher to compare the two models with",))
         before, after = self.agreement
+        if before is None:
+            return Verdict.without_labels(0.0, (f"agreement with the teacher on held-out frames is {after:.1%}",))
         reasons = [f"agreement with the teacher on held-out frames goes from {before:.1%} to {after:.1%}"]
         if self.shrunk:
             reasons.append(f"these classes have lost most of their area: {', '.join(c.name for c in self.shrunk)}")
         return Verdict.without_labels(100 * (after - before), tuple(reasons))
 
-    def rows(self) -> list[tuple[str, str, str]]:
-        """List each measure that is known with its two values in percent."""
+    @property
+    def header(self) -> tuple[str, ...]:
+        """The names of the models that `rows` has values of."""
+        return ("source model", "adapted model") if self.has_source_model else ("adapted model",)
+
+    def rows(self) -> list[tuple[str, ...]]:
+        """List each measure that is known with its values in percent."""
         measures = {
             "agreement with the teacher": self.agreement,
             "agreement in dusk and glare": self.other_light,
@@ -74,7 +89,7 @@ class Findings(Section):
         for each in self.shrunk:
             teacher = "" if each.teacher is None else f" (teacher: {100 * each.teacher:.1f})"
             measures[f"area of {each.name}{teacher}"] = each.shares
-        return [(name, f"{100 * s.before:.1f}", f"{100 * s.after:.1f}") for name, s in measures.items() if s]
+        return [(name, *(f"{100 * v:.1f}" for v in s if v is not None)) for name, s in measures.items() if s]
 
 
 class Report(Section):
@@ -106,32 +121,51 @@ class Report(Section):
 
     @property
     def verdict(self) -> Verdict:
-        """The verdict of the review, or else that of the findings."""
-        return self.findings.verdict if self.review is None else Verdict.of_review(self.review)
+        """The verdict of a review against the source model, or else that of the findings."""
+        if self.review is None or not self.findings.has_source_model:
+            return self.findings.verdict
+        return Verdict.of_review(self.review)
 
     @property
     def summary(self) -> str:
         """Which model the folder holds and why."""
-        return self.verdict.summary(self.kept == "adapted")
+        if self.findings.has_source_model:
+            return self.verdict.summary(self.kept == "adapted")
+        reviewed = "" if self.review is None else f" {self.review.sentence('It', 'its teacher')}"
+        return (
+            "The folder holds a new model for your classes. There is no source model to compare it with, and its mIoU "
+            f"is not known: look at the pictures.{reviewed}"
+        )
 
     def table(self) -> Table:
         """Build the page's table of the findings."""
         findings = self.findings
+        which = "The two models" if findings.has_source_model else "The model and its teacher"
+        notes = [
+            f"{which} differ in {findings.changed:.1%} of the pixels of {findings.frames} held-out frames. Agreement "
+            "is the mean IoU with the teacher's predictions for these frames. It shows what the student has learned, "
+            "and not whether the teacher is right.",
+            "Dusk and glare are simulated by changing the colors of the same frames."
+            + (
+                " The mIoU on the source is that of a few labeled source frames, which training may have seen."
+                if findings.source
+                else ""
+            ),
+        ]
+        if findings.flicker:
+            notes.append(
+                "Flicker is the share of the pixels that change their class between two frames of the video below."
+            )
+        if findings.shrunk:
+            notes.append(
+                "The table lists the area of each class that has lost more than half of it in the held-out frames."
+            )
+        elif findings.has_source_model:
+            notes.append("No class has lost more than half of its area.")
         return Table(
             title="What is known without labels",
             caption="Percent",
-            columns=[Column("measure", True), Column("source model"), Column("adapted model")],
+            columns=[Column("measure", True), *map(Column, findings.header)],
             rows=[Row([*map(Cell, row)]) for row in findings.rows()],
-            notes=[
-                f"The two models differ in {findings.changed:.1%} of the pixels of {findings.frames} held-out frames. "
-                "Agreement is the mean IoU with the teacher's predictions for these frames. It shows what the student "
-                "has learned, and not whether the teacher is right.",
-                "Dusk and glare are simulated by changing the colors of the same frames. The mIoU on the source is "
-                "that of a few labeled source frames, which training may have seen.",
-                "Flicker is the share of the pixels that change their class between two frames of the video below.",
-                "The table lists the area of each class that has lost more than half of it in the held-out frames."
-                if findings.shrunk
-                else "No class has lost more than half of its area.",
-                self.taught,
-            ],
+            notes=[*notes, self.taught],
         )

@@ -14,7 +14,7 @@ from typing import Any, final
 
 from safetensors.torch import load_file, save_file
 
-from crossfade.adaptation.config import PAIR, RECIPE, AdaptConfig
+from crossfade.adaptation.config import PAIR, AdaptConfig
 from crossfade.data.checks import count_classes
 from crossfade.data.dataset import STRETCHED, Domain, Place, stretch
 from crossfade.data.estimate_optical_flow import estimate_data_set
@@ -23,18 +23,20 @@ from crossfade.data.manifest_io import read_about
 from crossfade.datasets import data_set_spec, input_states, prepare_data_set
 from crossfade.device import choose_device
 from crossfade.errors import UserError
+from crossfade.inference.averaging import ONCE
 from crossfade.io.files import atomic_path, read_json, write_json
 from crossfade.io.steps import inputs_of, make_once
-from crossfade.methods import build_method
+from crossfade.methods import METHODS, build_method
 from crossfade.methods.base import Method
 from crossfade.models.checkpoint_io import WEIGHTS, Model
 from crossfade.models.video_network import VideoNetwork
 from crossfade.models.weight_files import module_hash
-from crossfade.teachers import TEACHERS
 from crossfade.teachers.base import LabeledPoint, TeacherContext
 from crossfade.teachers.label import read_pseudo_labels
+from crossfade.teachers.model import ModelTeacher
+from crossfade.teachers.phrases import class_phrases
 from crossfade.teachers.select import varied_frames
-from crossfade.teachers.teach import LABELS, discard_stand_in, fit_teacher, fitted_version, label_target
+from crossfade.teachers.teach import LABELS, discard_stand_in, fit_teacher, fitted_version, label_target, teacher_code
 from crossfade.threads import in_background
 from crossfade.tracking.base import NoTracker
 from crossfade.tracking.mlflow import tracked_run
@@ -113,7 +115,7 @@ def select_frames(config: AdaptConfig, work: Work) -> Frames:
     clips = Domain(footage, flow, config.label_space, config.size, ("train",))
     has_labels = config.footage.train_labels is not None
     if has_labels and not count_classes(footage, clips.splits, config.label_space).any():
-        raise UserError("no pixel in the folder of --labels has a class of the model: save PNGs of its class ids")
+        raise UserError("no pixel in the folder of --labels has one of the classes: save PNGs of its class ids")
     source = None
     if config.source is not None:
         manifest = _prepare_data_set(config.source, work.folder / "source", work)
@@ -126,19 +128,27 @@ def select_frames(config: AdaptConfig, work: Work) -> Frames:
             _log.warning("the source is stretched %.1f times to the videos' aspect ratio: crop it to theirs", factor)
         if config.past and all(len(video.frames) == 1 for video in source.videos):
             raise UserError("the model reads several frames, and --source has single images: give it frames of videos")
+    if not (config.teacher.propagate or METHODS[config.method.name].trains):  # nothing would read it
+        clips = replace(clips, optical_flow=None)
     target = replace(clips, manifest=footage.with_labels_of(()))
     held_out, chosen = replace(target, splits=("val",), optical_flow=None), varied_frames(target, config.teacher.frames)
     return Frames(source, target, clips if has_labels else None, held_out, chosen)
 
 
-def teach(frames: Frames, config: AdaptConfig, work: Work, points: Sequence[LabeledPoint] = ()) -> Path:
+def teach(
+    frames: Frames, config: AdaptConfig, work: Work, points: Sequence[LabeledPoint] = (), model: Model | None = None
+) -> Path:
     """Fit the teacher to the source, the target and any labeled points of it, and return its folder.
 
+    A teacher that reads the class names also gets the source model, `model`.
     The optical flow that the later steps need is estimated meanwhile, so the teacher gets the domains without it.
     """
     folder, teacher = work.folder / "teacher", config.teacher
-    version = TEACHERS[teacher.kind].version(teacher, Path())
-    inputs = _inputs(frames, config, work) | {"teacher": options_of(teacher), "version": version}
+    inputs = _inputs(frames, config, work) | {"teacher": options_of(teacher), "version": teacher_code(teacher, Path())}
+    source_model = None
+    if getattr(teacher, "names", None):
+        inputs |= {"phrases": class_phrases(config.label_space), "start": _identity(model)}
+        source_model = model and ModelTeacher(model.network.to(work.context(config).device), ONCE, model.size)
     if points:
         inputs["points"] = [[point.place[0].name, point.place[1], point.x, point.y, point.label] for point in points]
 
@@ -149,7 +159,7 @@ def teach(frames: Frames, config: AdaptConfig, work: Work, points: Sequence[Labe
             target, few = replace(frames.target, optical_flow=None), frames.labeled_target
             domains = frames.source, target, few and replace(few, optical_flow=None)
             context, log = work.context(config), run.tracker.metrics
-            fit_teacher(teacher, *domains, context, folder, work.seed, log, points, frames.chosen)
+            fit_teacher(teacher, *domains, context, folder, work.seed, log, points, frames.chosen, source_model)
 
     discard_stand_in(folder, teacher)
     with in_background(lambda check: _estimate_optical_flow(frames, config, work, check)):
@@ -157,16 +167,15 @@ def teach(frames: Frames, config: AdaptConfig, work: Work, points: Sequence[Labe
     return folder
 
 
-def label(teacher: Path, start: Model, frames: Frames, config: AdaptConfig, work: Work) -> PseudoLabels:
-    """Write the pseudo-labels of the teacher in a folder."""
+def label(teacher: Path, start: Model | None, frames: Frames, config: AdaptConfig, work: Work) -> PseudoLabels:
+    """Write the pseudo-labels of the teacher in a folder; `start` is the source model, if there is one."""
     folder, context = work.folder / "labels", work.context(config)
-    inputs = {"teacher": inputs_of(teacher), "fitted": fitted_version(teacher), "start": module_hash(start.network)}
-    inputs["network"] = options_of(start.config)  # which has the colors that a model of another library expects
+    inputs = {"teacher": inputs_of(teacher), "fitted": fitted_version(teacher), **_identity(start)}
     inputs["frames"] = [[clip.name, k] for clip, k in frames.chosen]  # only their clips have optical flow
 
     def write() -> None:
         work.announce("label")
-        label_target(config.teacher, teacher, start.network, frames.target, context, folder, frames.chosen)
+        label_target(config.teacher, teacher, start and start.network, frames.target, context, folder, frames.chosen)
 
     make_once(folder, inputs, write)
     return PseudoLabels(read_pseudo_labels(frames.target, folder), folder, read_json(folder / LABELS))
@@ -176,8 +185,10 @@ def steps_within(
     minutes: float, start: Model, frames: Frames, labels: PseudoLabels, config: AdaptConfig, work: Work
 ) -> int:
     """Limit the configured steps to what fits into `minutes`; a resumed adaptation gets the same number again."""
+    if not METHODS[config.method.name].trains:  # it takes seconds
+        return config.steps
     note = work.folder / "steps.json"
-    inputs = _student_inputs(labels, config) | {"minutes": minutes}
+    inputs = _student_inputs(start, labels, config) | {"minutes": minutes}
     if note.is_file() and up_to_date((known := read_json(note))["inputs"], inputs):
         return int(known["steps"])
     work.announce("fit")
@@ -202,15 +213,15 @@ def steps_within(
 
 
 def fit_student(start: Model, frames: Frames, labels: PseudoLabels, config: AdaptConfig, work: Work) -> VideoNetwork:
-    """Train a copy of the source model on the pseudo-labels, and return it in eval mode, on the CPU."""
-    folder, inputs = work.folder / "student", _student_inputs(labels, config)
+    """Train a copy of the model `start` on the pseudo-labels, and return it in eval mode, on the CPU."""
+    folder, inputs = work.folder / "student", _student_inputs(start, labels, config)
 
     def fit() -> None:
         work.announce("fit")
         method, domains = _build_student(start, frames, labels, config)
-        tags = {"stage": "adapt", "recipe": RECIPE, "seed": work.seed}
+        tags = {"stage": "adapt", "recipe": config.recipe, "seed": work.seed}
         parameters = {key: inputs[key] for key in ("method", "training")}
-        with tracked_run(PAIR, f"{RECIPE} seed-{work.seed}", work.runtime.track, tags, parameters) as run:
+        with tracked_run(PAIR, f"{config.recipe} seed-{work.seed}", work.runtime.track, tags, parameters) as run:
             trainer = Trainer(config.training, replace(work.runtime, title="student"), run.tracker)
             trainer.fit(method, domains, work.seed, folder / "checkpoints")
         weights = {name: value.cpu().contiguous().clone() for name, value in method.deployed().state_dict().items()}
@@ -246,9 +257,9 @@ def _estimate_optical_flow(frames: Frames, config: AdaptConfig, work: Work, chec
         for clip in clips.manifest.videos
         if config.past or clip.name in chosen or any(frame.label for frame in clip.frames)
     )
-    assert clips.optical_flow is not None
     manifest, workers = replace(clips.manifest, videos=needed), work.workers // 2  # the teacher needs cores too
-    estimate_data_set(manifest, config.optical_flow, clips.optical_flow, workers, after_each=check)
+    if clips.optical_flow is not None:
+        estimate_data_set(manifest, config.optical_flow, clips.optical_flow, workers, after_each=check)
 
 
 def _inputs(frames: Frames, config: AdaptConfig, work: Work) -> dict[str, Any]:
@@ -263,13 +274,19 @@ def _inputs(frames: Frames, config: AdaptConfig, work: Work) -> dict[str, Any]:
     }
 
 
-def _student_inputs(labels: PseudoLabels, config: AdaptConfig) -> dict[str, Any]:
-    method, training = options_of(config.method), options_of(config.training)
-    return {"labels": inputs_of(labels.folder), "method": method, "training": training, "code": TRAINED_BY}
+def _identity(model: Model | None) -> dict[str, Any]:
+    """Identify a model by its weights and its configuration, which has the colors that another library's expects."""
+    return {} if model is None else {"start": module_hash(model.network), "network": options_of(model.config)}
+
+
+def _student_inputs(start: Model, labels: PseudoLabels, config: AdaptConfig) -> dict[str, Any]:
+    method, training, made = options_of(config.method), options_of(config.training), inputs_of(labels.folder)
+    own = {} if (identity := _identity(start))["start"] == made.get("start") else identity  # not the source model
+    return {"labels": made, "method": method, "training": training, "code": TRAINED_BY, **own}
 
 
 def _build_student(start: Model, frames: Frames, labels: PseudoLabels, config: AdaptConfig) -> tuple[Method, Domains]:
-    """Build the method around a copy of the source model, and the domains that it trains on."""
+    """Build the method around a copy of the model `start`, and the domains that it trains on."""
     network = copy.deepcopy(start.network).train()
     method = build_method(config.method, network, config.label_space.classes)
     supervised, few = frames.source or frames.labeled_target, frames.labeled_target

@@ -5,14 +5,15 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any, Literal
 
-from crossfade.adaptation.config import RECIPE, AdaptConfig
+from crossfade.adaptation.config import AdaptConfig
 from crossfade.adaptation.steps import PseudoLabels, Work
 from crossfade.data.label_space import LabelSpace
 from crossfade.datasets.folder.config import OwnFolderConfig
 from crossfade.device import choose_device
 from crossfade.errors import UserError
 from crossfade.io.files import atomic_folder, atomic_path
-from crossfade.models.checkpoint_io import CARD, DESCRIPTION, Model, load_model, save_model
+from crossfade.methods.stcl import STCLConfig
+from crossfade.models.checkpoint_io import CARD, DESCRIPTION, WEIGHTS, Model, load_model, save_model
 from crossfade.models.frame.own import OwnModel
 from crossfade.models.own import CONFIG, NOTES, PREPROCESSING_FILES, SETTINGS, save_own_model, trained_own_model
 from crossfade.tracking.provenance import read_run, write_run
@@ -22,6 +23,8 @@ STALE_FILES = (DESCRIPTION, CARD, CONFIG, SETTINGS, *PREPROCESSING_FILES, "run.j
 """Files of an earlier result that one in another format would not replace."""
 MODELS = "models"
 """The subfolder of a result that holds both models, each in the folder of its `Choice`."""
+TEACHER_MODEL = "teacher"
+"""The folder of the teacher beside them."""
 
 Choice = Literal["adapted", "source"]
 
@@ -31,15 +34,26 @@ def model_folder(out: Path, which: Choice) -> Path:
     return out / MODELS / which
 
 
-def write_models(out: Path, before: Model, after: Model, given: Model, work: Work) -> dict[Choice, Model]:
-    """Write the source model and the adapted model below the result's folder, and return them as they load."""
-    models: dict[Choice, Model] = {"source": before, "adapted": after}
+def write_models(out: Path, before: Model | None, after: Model, given: Model | None, work: Work) -> dict[Choice, Model]:
+    """Write the source model, if any, and the adapted model below the result's folder; return them as they load."""
+    models: dict[Choice, Model] = {"adapted": after} if before is None else {"source": before, "adapted": after}
+    if before is None:
+        shutil.rmtree(model_folder(out, "source"), ignore_errors=True)  # an earlier adaptation may have had one
     return {which: _write_model(model_folder(out, which), model, given, work) for which, model in models.items()}
 
 
-def _write_model(folder: Path, model: Model, given: Model, work: Work) -> Model:
+def write_teacher(out: Path, fitted: Path) -> None:
+    """Copy the teacher in the folder `fitted` beside the two models, if it is a model folder."""
+    shutil.rmtree(out / MODELS / TEACHER_MODEL, ignore_errors=True)
+    if (fitted / DESCRIPTION).is_file():
+        with atomic_folder(out / MODELS / TEACHER_MODEL) as temporary:
+            for name in (WEIGHTS, CARD, DESCRIPTION):
+                shutil.copyfile(fitted / name, temporary / name)
+
+
+def _write_model(folder: Path, model: Model, given: Model | None, work: Work) -> Model:
     """Write a model in place of a folder and return it. One of another library is written as a copy of `given`."""
-    if isinstance(given.network.frame, OwnModel):
+    if given is not None and isinstance(given.network.frame, OwnModel) and _is_own(model):
         model = trained_own_model(given, model.network).with_steady(model.steady)
         save_own_model(folder, model)
         return model
@@ -49,6 +63,10 @@ def _write_model(folder: Path, model: Model, given: Model, work: Work) -> Model:
         save_model(temporary, model.network, model.config, space, model.size, **notes)
         write_run(temporary, choose_device(work.runtime.device), **model.description.get("run", {}))
     return load_model(folder)
+
+
+def _is_own(model: Model) -> bool:
+    return any(isinstance(part, OwnModel) for part in model.network.modules())
 
 
 def put_in_use(out: Path, which: Choice) -> None:
@@ -71,22 +89,23 @@ def describe_adapted(
     with_labels = "without labels" if config.footage.train_labels is None else "with the labels of a few frames"
     own = isinstance(config.source, OwnFolderConfig)
     source = f"{config.source.root.name}" if isinstance(config.source, OwnFolderConfig) else "rendered towns"
-    steps, share = config.training.steps, config.method.guards.start_share
+    share = config.method.guards.start_share if isinstance(config.method, STCLConfig) else 0.0
+    rule = f"last step, with {share:.0%} of the source model's weights" if share else "last step"
     trained_on = {
         **({} if config.source is None else {"source": f"{source}, with labels"}),
         "target": f"{names}, {with_labels}",
         "teacher": labels.summary["teacher"] or "the source model",
-        "recipe": RECIPE,
-        "steps": steps,
+        "recipe": config.recipe,
+        "steps": config.steps,
         "seed": work.seed,
     }
-    licenses = dict(start.description.get("licenses") or {"data of the source model": "not recorded"})
+    licenses = dict(start.description.get("licenses", {"data of the source model": "not recorded"}) or {})
     licenses |= {"footage": "the license of your videos"} | ({source: "the license of your source"} if own else {})
     parameters = {name: options_of(getattr(config, name)) for name in ("teacher", "method", "training")}
-    run = {"stage": "adapt", "recipe": RECIPE, "seed": work.seed, "parameters": parameters}
+    run = {"stage": "adapt", "recipe": config.recipe, "seed": work.seed, "parameters": parameters}
     return {key: value for key, value in start.description.items() if key not in ("imported", "weights")} | {
         "trained_on": trained_on,
-        "checkpoint": {"which": f"step {steps}", "rule": f"last step, with {share:.0%} of the source model's weights"},
+        "checkpoint": {"which": f"step {config.steps}", "rule": rule},
         "licenses": licenses,
         "steady": True,
         "run": run | read_run(work.folder / "student"),

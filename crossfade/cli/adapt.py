@@ -1,4 +1,4 @@
-"""`crossfade adapt`: adapt a model to your own videos, in any folder and without labels."""
+"""`crossfade adapt`: adapt a model to your own videos, or make one from class names, without labels."""
 
 import argparse
 from shlex import quote
@@ -11,9 +11,10 @@ from crossfade.cli.options import (
     at_least,
     columns,
     model_options,
+    one_of,
     runtime_of,
 )
-from crossfade.errors import UserError
+from crossfade.config.students import STUDENTS
 from crossfade.io.cores import spin_on_idle_cores
 
 
@@ -21,8 +22,13 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     """Declare the options of `crossfade adapt`."""
     parser.add_argument("videos", nargs="+", metavar="VIDEO", help="video files, or folders of videos or frames")
     parser.add_argument("--out", type=a_path, required=True, metavar="DIR", help="the model folder to write")
-    parser.add_argument("--model", help="the source model: a folder, name or repository; default: street-lite0")
-    add_model_options(parser)
+    parser.add_argument("--model", help="the source model; default: street-lite0, or none with --classes")
+    add_model_options(parser, "the classes to learn (fish 'weed = dandelion, thistle'), or those of --model")
+    parser.add_argument(
+        "--student",
+        type=one_of(*STUDENTS),
+        help="dinov2-small (accurate) or lite0 (fast); default: the source model, else dinov2-small",
+    )
     parser.add_argument(
         "--minutes",
         type=above_zero,
@@ -34,7 +40,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "--teacher", help="writes the pseudo-labels: dinov2-small, dinov2-base, dinov2-large, or a model"
     )
     parser.add_argument(
-        "--source", metavar="DIR", help="your labeled source images, or none; default: synthetic street scenes"
+        "--source", metavar="DIR", help="your labeled source images, or none; default: rendered streets, if they fit"
     )
     parser.add_argument(
         "--labels", type=a_path, metavar="PATH", help="labels of some frames: label images, or a labeling tool's export"
@@ -51,8 +57,6 @@ def main(options: argparse.Namespace) -> int:
     from crossfade.adaptation.adapt import adapt_footage
     from crossfade.adaptation.report import Report
 
-    if options.classes is not None and options.model is None:
-        raise UserError("--classes names the classes of your own model: give that model with --model")
     result = adapt_footage(
         options.videos,
         options.out,
@@ -68,8 +72,10 @@ def main(options: argparse.Namespace) -> int:
         source=options.source,
         labels=options.labels,
         table=options.table,
+        student=options.student,
     )
-    for line in columns([("percent", "source model", "adapted model"), *Report.read(result.model).findings.rows()]):
+    findings = Report.read(result.model).findings
+    for line in columns([("percent", *findings.header), *findings.rows()]):
         print(f"  {line}")
     print(result.summary)
     print(f"model:         {result.model}")

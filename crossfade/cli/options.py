@@ -69,7 +69,9 @@ def add_steady(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--no-steady", dest="steady", action="store_false", default=None, help=argparse.SUPPRESS)
 
 
-def add_model_options(parser: argparse.ArgumentParser) -> None:
+def add_model_options(
+    parser: argparse.ArgumentParser, classes: str = "the names of your model's classes, in order"
+) -> None:
     """Add the options that override a model's detected preprocessing and classes; `read_models` applies them."""
     parser.add_argument(
         "--size", type=at_least(8), nargs=2, metavar=("H", "W"), help="resize frames to this input size"
@@ -81,7 +83,7 @@ def add_model_options(parser: argparse.ArgumentParser) -> None:
         "--std", type=float, nargs="+", metavar="S", help="its standard deviation; each takes 1 or 3 numbers"
     )
     parser.add_argument("--bgr", action="store_true", default=None, help="your model expects BGR input, like OpenCV")
-    parser.add_argument("--classes", nargs="+", metavar="NAME", help="the names of your model's classes, in order")
+    parser.add_argument("--classes", nargs="+", metavar="NAME", help=classes)
 
 
 def model_options(options: argparse.Namespace) -> dict[str, Any]:

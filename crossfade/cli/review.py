@@ -28,7 +28,9 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     """Declare the options of `crossfade review`."""
     parser.add_argument("model", metavar="MODEL", help="a result of crossfade adapt, or any model")
     parser.add_argument("videos", nargs="*", metavar="VIDEO", help="default: the frames that adapt held out")
-    parser.add_argument("--beside", metavar="MODEL", help="the model to compare with; default: the source model")
+    parser.add_argument(
+        "--beside", metavar="MODEL", help="the model to compare with; default: the source model, else the teacher"
+    )
     parser.add_argument(
         "--out", type=a_path, metavar="DIR", help="the review's folder, with VIDEO or --beside; default: review"
     )
@@ -94,7 +96,7 @@ def _predict(options: argparse.Namespace, result: Path | None, out: Path) -> "Pr
 
     `result` is the folder MODEL if it is an output of `crossfade adapt`, and otherwise None.
     """
-    from crossfade.adaptation.result import is_result
+    from crossfade.adaptation.result import baseline_folder, is_result
     from crossfade.adaptation.write import model_folder
     from crossfade.datasets.footage.files import open_videos
     from crossfade.review.clips import spread_moments
@@ -114,7 +116,7 @@ def _predict(options: argparse.Namespace, result: Path | None, out: Path) -> "Pr
         moments, rate = [*held_out.moments], held_out.rate
     names = options.model, options.beside
     if result is not None and options.beside is None:
-        names = str(model_folder(result, "adapted")), str(model_folder(result, "source"))
+        names = str(model_folder(result, "adapted")), str(baseline_folder(result))
     model, baseline = read_models(options, *names)
     predictions = predict_both(names, (model, baseline), moments, rate, options.device)
     predictions.save(out / PREDICTIONS)

@@ -6,7 +6,7 @@ Some images and labels of both domains are read before anything is written, so t
 import json
 import os
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from pathlib import Path
 from string import Template
 from typing import Any, Literal, NamedTuple
@@ -17,6 +17,7 @@ import yaml
 from crossfade import visualization
 from crossfade.config.paths import Paths
 from crossfade.config.schema import check_params
+from crossfade.config.students import FROZEN, LITE, STUDENTS, TRAINED_HEAD
 from crossfade.data.class_list import CLASS_LIST_SUFFIXES
 from crossfade.data.clip import IGNORE
 from crossfade.data.dataset import fitted_size
@@ -33,8 +34,17 @@ from crossfade.datasets.labeled.matching import short
 from crossfade.datasets.labeled.opening import open_footage
 from crossfade.datasets.labeled.overview import PREVIEW_FRAMES, Example, mapping_lines, read_examples, sheet_rows
 from crossfade.datasets.labeled.reader import LabelReader
-from crossfade.datasets.street.towns import street_classes, street_synonyms
+from crossfade.datasets.street.towns import TOWNS, street_classes, street_synonyms
 from crossfade.errors import UserError, error_context
+from crossfade.teachers.image_text import MODELS
+from crossfade.teachers.phrases import class_phrases
+
+
+def _yaml_block(values: Mapping[str, Any]) -> str:
+    """Write the keys of an entry of `networks` as YAML, without the indentation of the first line."""
+    lines = (yaml.safe_dump({key: value}, default_flow_style=True).strip()[1:-1] for key, value in values.items())
+    return "\n    ".join(lines)
+
 
 TEMPLATE = Path(__file__).with_name("own_data.yaml")
 SIZE = (384, 512)
@@ -46,23 +56,27 @@ STREET_SETTINGS = {
     "lr": "2.0e-4",
     "student_lr": "4.0e-4",
     "start_share": 0.3,
+    "frozen": f"start: {STUDENTS[FROZEN].for_streets}",
+    "head": "".join(f", {key}: {json.dumps(value)}" for key, value in TRAINED_HEAD.items()),
 }
 """Settings if street-lite0 knows every class: it is fine-tuned at a low learning rate, so that it stays general."""
 IMAGENET_SETTINGS = {
-    "network": """
-    kind: deeplab
-    encoder: tf_efficientnet_lite0
-    pretrained: true
-    output_stride: 32
-    skips: [16, 8, 4]
-    channels: 96""",
+    "network": f"\n    {_yaml_block(STUDENTS[LITE].network)}",
     "method": "",
     "steps": 200,
     "lr": "1.0e-3",
     "student_lr": "1.0e-3",
     "start_share": 0.0,
+    "frozen": _yaml_block(STUDENTS[FROZEN].network),
+    "head": "",
 }
 """Settings for other classes: training starts from ImageNet weights, without interpolation with the source model."""
+WITH_TOWNS = {
+    "towns": "12          # rendered street scenes join the source if the target looks like them; for real: 400",
+    "islands": "\n    refine: {islands: 0.03}   # a small patch of sidewalk within the road is a mistake",
+}
+WITHOUT_TOWNS = {"towns": "0           # rendered street scenes would not fit your classes", "islands": ""}
+"""Settings of the teacher if most of the classes are those of a street, and otherwise."""
 ORACLE = """\
   oracle:              # learns from the labels of the target's split "train": the upper bound
     network: lite0
@@ -114,8 +128,8 @@ class Experiment(NamedTuple):
         paths: the entries of its paths.yaml.
         sentences: the lines to print about what was found and what was assumed.
         sheet: a picture of some frames with their labels, (H, W, 3) uint8.
-        street_space: the label space, if it has a class of street scenes, so that a model for street scenes can check
-            the labels.
+        street_space: the label space, if most of its classes are a street's, so that a street model can check the
+            labels.
         source: sample frames of the source, and the reader of their labels.
         assumed_target: sample frames and the label reader of the target, if its labels are assumed to use the source's
             ids.
@@ -165,10 +179,11 @@ def plan_experiment(source: Side, target: Side, classes: Path | None) -> Experim
     listed, file, assumptions = source_classes(places, known.reader, known.examples, classes)
     space = listed.label_space(OWN)
     also = _target_synonyms(target, space, file)
-    space = _with_names(space, also)
-    synonyms = street_synonyms(space)
-    space = _with_names(space, synonyms)
-    street = [name for name, parts in zip(space.classes, street_classes(space), strict=True) if parts]
+    space = space.with_names(also)
+    synonyms = street_synonyms(space) if TOWNS.fits(space.with_names(street_synonyms(space))) else {}
+    space = space.with_names(synonyms)
+    parts = zip(space.classes, street_classes(space), strict=True)
+    street = [name for name, ids in parts if ids and TOWNS.fits(space)]
     said = _describe_domain("source", known, space)
     found = _inspect_domain("target", target)
     said += _describe_domain("target", found, space)
@@ -177,6 +192,7 @@ def plan_experiment(source: Side, target: Side, classes: Path | None) -> Experim
         "size": [*size],
         "crop": [side // 2 for side in size],
         **(STREET_SETTINGS if len(street) == len(space.classes) else IMAGENET_SETTINGS),
+        **(WITH_TOWNS if street else WITHOUT_TOWNS),
         "frames": max(
             TARGET_IMAGES_RANGE[0],
             min(TARGET_IMAGES_RANGE[1], TARGET_IMAGES_RANGE[1] * LARGE_IMAGE_PIXELS // (found.size[0] * found.size[1])),
@@ -202,7 +218,7 @@ def plan_experiment(source: Side, target: Side, classes: Path | None) -> Experim
             f"absent from the sampled source labels: {', '.join(absent)}; if these classes should occur, correct their "
             "ids in the class list (255 is ignored unless a class has it)"
         )
-    said.append(_describe_synthetic_source(space, street, synonyms))
+    said.append(_describe_teacher(space, street, synonyms))
     assumed = None
     if found.reader is None:
         said.append(
@@ -219,26 +235,24 @@ def plan_experiment(source: Side, target: Side, classes: Path | None) -> Experim
     return Experiment(text, paths, said, sheet, space if street else None, (known.examples, known.reader), assumed)
 
 
-def _with_names(space: LabelSpace, names: Mapping[str, str]) -> LabelSpace:
-    """Return a copy of a label space with added synonyms for its classes; `names` is {synonym: class name}."""
-    return replace(space, also={**space.also, **{plain(name): space.classes.index(own) for name, own in names.items()}})
+def _describe_teacher(space: LabelSpace, street: Sequence[str], synonyms: Mapping[str, str]) -> str:
+    """Return a sentence on what the teacher learns from in addition to the user's source.
 
-
-def _describe_synthetic_source(space: LabelSpace, street: Sequence[str], synonyms: Mapping[str, str]) -> str:
-    """Return a sentence on whether rendered street scenes are used for training in addition to the user's source.
-
-    `street` lists the user's classes that these scenes contain.
+    `street` lists the user's classes that the rendered street scenes contain, if these fit the classes.
     """
     if not street:
-        return "none of your classes is a street scene class, so the teacher is trained on your source alone"
+        unread = [name for name, phrases in zip(space.classes, class_phrases(space), strict=True) if not phrases]
+        if len(unread) == len(space.classes):
+            return "the names of your classes say nothing about them, so the teacher is trained on your source alone"
+        repository, size = next(iter(MODELS.values()))
+        but = f", except {', '.join(unread)}" if unread else ""
+        return f"the teacher learns from your source and the class names{but}; it reads them with {repository} ({size})"
     meant = ", ".join(f"{name} as {own}" for name, own in synonyms.items())
+    joined = "the teacher is also trained on them if the target looks like a street"
     if len(street) == len(space.classes):
-        joined = (
-            "synthetic street scenes show all classes: the teacher is also trained on them, and networks start from "
-            "street-lite0"
-        )
+        joined = f"synthetic street scenes show all classes: {joined}, and networks start from the street models"
     else:
-        joined = f"synthetic street scenes show {', '.join(street)}: the teacher is also trained on them"
+        joined = f"synthetic street scenes show {', '.join(street)}: {joined}"
     return joined + (f" (they count {meant}; see `also` in params.yaml)" if meant else "")
 
 
@@ -303,12 +317,14 @@ def _describe_domain(name: str, found: _DomainSummary, space: LabelSpace) -> lis
 
 
 def _entries(space: LabelSpace) -> Iterator[dict[str, Any]]:
-    """Yield each class of a label space as an entry for params.yaml: its name, ids, color and synonyms."""
+    """Yield each class of a label space as an entry for params.yaml: its name, ids, color, synonyms and description."""
     for k, name in enumerate(space.classes):
         ids = [raw for raw, to in space.tables[OWN].items() if to == k]
         entry = {"name": name, "id": ids[0] if len(ids) == 1 else ids, "color": space.colors[k].tolist()}
-        others = [other for other, to in space.also.items() if to == k]
-        yield entry | ({"also": others} if others else {})
+        first, *written = space.phrases.get(name, (name,))  # a teacher reads synonyms as the user wrote them
+        spelling = {plain(other): other for other in written}
+        others = [spelling.get(other, other) for other, to in space.also.items() if to == k]
+        yield entry | ({"also": others} if others else {}) | ({} if first == name else {"description": first})
 
 
 def _inline_yaml(value: Any) -> str:

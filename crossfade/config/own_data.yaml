@@ -18,14 +18,16 @@ optical_flow:
 
 networks:
   lite0: $network
+  dinov2_small:        # a head on a frozen encoder: slower than lite0, and it keeps more of what the teacher knows
+    $frozen
+    pretraining: {name: frozen_head$head}   # in seconds, on cached features
 
 teachers:              # teachers write pseudo-labels for the target before a recipe is trained
   dinov2:
-    preset: dinov2     # a head on a frozen DINOv2-base; on a GPU, with the values "for real", add encoder: dinov2-large
-    source_frames: 12  # for real: 400
-    towns: 12          # synthetic street scenes, used if your classes occur in them; for real: 400
-    frames: 32         # number of target frames to pseudo-label, chosen for diversity; for real: 300
-    refine: {start_weight: 0.0, spatial_prior: 0.0, surfaces_only: false}   # the source model has no say in the labels
+    preset: dinov2_names   # a head on a frozen DINOv2-base, which learns from the source and the names of the classes
+    source_frames: 24  # for real: 400, and on a GPU also encoder: dinov2-large
+    towns: $towns
+    frames: 40         # number of target frames to pseudo-label, chosen for diversity; for real: 300$islands
 
 pretraining:           # trains the source model on the augmented source; the report lists it as source_only
   method: {name: supervised, domain: source$method}
@@ -54,6 +56,10 @@ recipes:
     training:
       steps: 300       # for real: 3000
       optimizer: {lr: $student_lr}
+  dinov2_head:         # the other student learns from the same pseudo-labels
+    preset: dinov2_head
+    network: dinov2_small
+    method: {frames: 80, source_frames: 24$head}   # for real: 600 and 400, with steps: 3000
   adabn_half:          # AdaBN that blends source and target BatchNorm statistics equally
     network: lite0
     method: {name: adabn, batch_norm: {statistics: blend}}
@@ -65,6 +71,6 @@ continued: []          # recipes that start from the model of another recipe
 
 label_spaces:          # `crossfade labels own` shows them
   own:
-    classes:           # id: in label images; also: names that other data sets have for a class
+    classes:           # id: in label images; also: synonyms; description: what the teacher reads in place of the name
 $classes
     ignored: $ignored

@@ -37,6 +37,12 @@ def with_presets(raw: Mapping[str, Any]) -> dict[str, Any]:
     return result
 
 
+def preset(section: str, name: str) -> dict[str, Any]:
+    """Return the settings of a preset of `teachers` or `recipes`, with those of the presets that it builds on."""
+    settings: dict[str, Any] = _resolved({KEY: name}, section, section)
+    return settings
+
+
 def uses_presets(raw: Any) -> bool:
     """Return whether an entry in the content of a params.yaml names a preset; errors as in `with_presets`."""
     return isinstance(raw, dict) and with_presets(raw) != raw

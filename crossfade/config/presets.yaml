@@ -12,6 +12,12 @@ teachers:
     frames: 40         # number of target frames to pseudo-label, chosen for diversity
     refine: {edges: 5, start_weight: 0.25, surfaces_only: true}
     propagate: 2       # warp each pseudo-label to this many frames before and after, by optical flow
+  dinov2_names:        # for any classes: it also reads their names, and the source model has no say in its labels
+    preset: dinov2
+    names: siglip2-base
+    source_frames: 24
+    towns: 12          # rendered street scenes, which join the source only if the classes and the target are a street's
+    refine: {start_weight: 0.0, spatial_prior: 0.0, surfaces_only: false, islands: 0.0}
 
 recipes:               # params.yaml adds the `network`
   dinov2_stcl:         # STCL on the pseudo-labels of the entry `dinov2` of `teachers`; source patches prevent forgetting
@@ -40,8 +46,12 @@ recipes:               # params.yaml adds the `network`
       batch: 2
       balanced_crop: true   # class-balanced crops: as many around a sign as around the road
       optimizer: {lr: 4.0e-4, head_multiplier: 3.0, clip_norm: 1.0}
+  dinov2_head:         # a head on a frozen transformer learns from the same pseudo-labels and the source, in seconds
+    steady: true
+    method: {name: frozen_head, teacher: {kind: pseudo_labels, name: dinov2}}
 
 gpu:                   # what `crossfade adapt` raises on a GPU; no stage of the pipeline reads it
   teacher: {encoder: dinov2-large, frames: 300, source_frames: 400, size: [640, 848]}
   head: {source_steps: 2000, target_steps: 400}
   training: {steps: 3000, batch: 8}
+  frozen_head: {steps: 3000, frames: 600, source_frames: 400}

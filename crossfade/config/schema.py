@@ -36,6 +36,7 @@ from crossfade.errors import UserError, error_context, unknown_key, unknown_name
 from crossfade.evaluation.config import EvaluationConfig
 from crossfade.legacy.renamed import present_params
 from crossfade.methods import METHODS, MethodConfig, reads_too_much, trains_no_key_frames
+from crossfade.methods.frozen_head import FrozenHeadConfig
 from crossfade.models import FRAME_MODELS, TEMPORAL_MODULES
 from crossfade.models.checkpoint_io import read_description
 from crossfade.models.factory import VideoNetworkConfig
@@ -178,9 +179,12 @@ class Network(FrameModelConfig):
         start: a model folder, or the name of a model that comes with crossfade, whose weights pretraining starts from;
             None: ImageNet weights of the encoder. With `start`, the other keys may be left out: they are that model's.
         temporal: the temporal module.
+        pretraining: `{name: frozen_head}`, to train the head of a `frozen_vit` on cached features of the source, in
+            place of the method of the section `pretraining`.
     """
 
     start: str | None = None
+    pretraining: FrozenHeadConfig | None = None
     temporal: TemporalModuleConfig = TemporalModuleConfig()
 
     @property
@@ -464,6 +468,8 @@ def _check_data_sets(params: Params) -> None:
 def _check_without_source(params: Params, pair: str) -> None:
     """Check a source-free pair: every network needs a `start` model, and pretraining must have zero steps."""
     for name, network in params.networks.items():
+        if network.pretraining is not None:
+            raise UserError(f"networks.{name}.pretraining: the pair '{pair}' has no source to train on: remove the key")
         if network.start is None:
             raise UserError(
                 f"networks.{name}: the pair '{pair}' has no source to train a network on: add `start`, a model folder "
@@ -481,6 +487,8 @@ def _check_network(where: str, network: Network) -> None:
             raise UserError(unknown_key(f"{where}.{key}", [*config.model_fields, "temporal"]))
     _check_at(where, lambda: validated(config, network.arguments))
     _check_temporal(f"{where}.temporal", network.temporal)
+    if network.pretraining is not None and (network.kind != "frozen_vit" or network.pretraining.teacher is not None):
+        raise UserError(f"{where}.pretraining is for the kind frozen_vit, and learns from the source without a teacher")
     method = TEMPORAL_MODULES[network.temporal.kind].trained_by
     if method is not None and network.start is None:
         raise UserError(

@@ -4,6 +4,7 @@ A project holds such a list in params.yaml (`label_spaces`) or in a file. `read_
 files for all commands; docs/own-data.md lists the forms that it reads.
 """
 
+import re
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
@@ -40,6 +41,8 @@ CLASS_LIST_NAMES = (
 )  # fmt: skip
 """File names under which a class list is looked for in a data set's folder."""
 
+HEX_COLOR = re.compile("#?[0-9a-f]{6}")
+
 Id = Annotated[int, Field(ge=0, le=255)]
 
 
@@ -51,7 +54,8 @@ class OwnClass(BaseModel):
         id: the id, or the ids, that it has in label images; without it, its position in the list.
         color: [red, green, blue] in pictures and in label images that store colors; without it, the usual color of a
             class of this name.
-        also: names that other data sets have for it, or for parts of it.
+        also: synonyms: names that other data sets have for it, or for parts of it. A teacher reads them, too.
+        description: a few words on how it looks, which a teacher reads in place of its name.
     """
 
     model_config = ConfigDict(extra="forbid", frozen=True)
@@ -60,6 +64,12 @@ class OwnClass(BaseModel):
     id: Id | tuple[Id, ...] | None = None
     color: tuple[Id, Id, Id] | None = None
     also: tuple[str, ...] = ()
+    description: str | None = Field(default=None, min_length=1)
+
+    @property
+    def phrases(self) -> tuple[str, ...]:
+        """Its description or else its name, and the synonyms that are not colors."""
+        return self.description or self.name, *(name for name in self.also if not HEX_COLOR.fullmatch(name))
 
 
 class ClassList(BaseModel):
@@ -120,7 +130,8 @@ class ClassList(BaseModel):
         void += [bytes(entry.color).hex() for entry in left_out if entry.color]
         also |= {plain(other): IGNORE for other in (*self.ignored, *void) if isinstance(other, str)}
         table = {k: position.get(str(other), IGNORE) for k, other in self.ids()}
-        return LabelSpace(name, tuple(position), np.array(colors, np.uint8), {OWN: table}, also=also)
+        phrases = {entry.name: entry.phrases for entry in kept if entry.phrases != (entry.name,)}
+        return LabelSpace(name, tuple(position), np.array(colors, np.uint8), {OWN: table}, also=also, phrases=phrases)
 
 
 def read_classes(path: Path) -> ClassList:
@@ -148,6 +159,29 @@ def read_classes(path: Path) -> ClassList:
     if _is_native_format(raw):
         return validated(ClassList, raw, str(path))
     return _build_class_list(from_structure(raw, str(path)), path)
+
+
+def typed_classes(words: Sequence[str]) -> ClassList:
+    """Read classes as they are typed: `fish`, `fish = shark, ray` or `weed: small wild plants`; or one file's name.
+
+    Raises:
+        UserError: a class has no name, a name occurs twice, or the file cannot be read.
+    """
+    if len(words) == 1 and Path(words[0]).suffix.lower() in CLASS_LIST_SUFFIXES:
+        return read_classes(expanded(words[0]))
+    if len(words) == 1 and not re.search("[=:]", words[0]):  # "water,reef,fish"
+        words = words[0].split(",")
+    entries = []
+    for word in words:
+        names, _, description = word.partition(":")
+        name, _, synonyms = names.partition("=")
+        if not plain(name):
+            raise UserError(f"the class '{word}' has no name: write `fish`, `fish = shark, ray` or `fish: description`")
+        also = [synonym.strip() for synonym in synonyms.split(",") if plain(synonym)]
+        entries.append({"name": name.strip(" ,"), "also": also, "description": description.strip() or None})
+    if len(entries) >= IGNORE:
+        raise UserError(f"there are {len(entries)} classes, and a model can have {IGNORE - 1}: leave some out")
+    return validated(ClassList, {"classes": entries}, "the classes")
 
 
 def find_label_space(name: str, own: Mapping[str, ClassList], root: Path = Path()) -> LabelSpace:

@@ -15,7 +15,7 @@ import json
 import re
 import unicodedata
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import cache, cached_property
 from pathlib import Path
 
@@ -40,6 +40,9 @@ NO_CLASS = re.compile("background|unlabell?ed|void|ignored?|000000")
 """What tools call pixels without a class, which many paint black; they are ignored unless a label space has such a
 class."""
 
+CATCH_ALL_NAMES = re.compile("background|others?")
+"""Matches the names of a catch-all class."""
+
 OWN = "own"
 """The name of the mapping for labels that use the ids of the label space itself."""
 
@@ -58,6 +61,8 @@ class LabelSpace:
         unscored: classes that are trained on but left out of the mean IoU; confusing their pixels with another class
             still counts as an error of that class.
         also: the user's synonyms of classes, as {normalized name: class id, or 255 = ignored}.
+        phrases: {class name: its description or name, and its synonyms, as the user wrote them}, for the classes that
+            have more than a name.
     """
 
     name: str
@@ -66,6 +71,11 @@ class LabelSpace:
     tables: dict[str, dict[int, int]]
     unscored: tuple[str, ...] = ()
     also: Mapping[str, int] = field(default_factory=dict)
+    phrases: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
+
+    def with_names(self, names: Mapping[str, str]) -> "LabelSpace":
+        """Return a copy in which labels may also have these names; `names` is {other name: class name}."""
+        return replace(self, also={**self.also, **{plain(name): self.classes.index(to) for name, to in names.items()}})
 
     @cached_property
     def names(self) -> dict[str, int]:

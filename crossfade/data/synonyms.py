@@ -1,15 +1,11 @@
 """Finds the names that the built-in label spaces have for the classes of any model."""
 
-import re
 from collections.abc import Sequence
 from typing import Any
 
 from crossfade.data.class_list import ClassList
-from crossfade.data.label_space import IGNORE, VOID, label_space_names, load_label_space, plain
+from crossfade.data.label_space import CATCH_ALL_NAMES, IGNORE, VOID, label_space_names, load_label_space, plain
 from crossfade.validation import validated
-
-CATCH_ALL_NAMES = re.compile("background|others?")
-"""Matches the names of a catch-all class."""
 
 COARSE_CLASSES = {
     "drivablearea": ("road",),

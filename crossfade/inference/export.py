@@ -165,7 +165,7 @@ def _sample_calibration_images(
     model: Model, videos: Sequence[Path], size: tuple[int, int] | None
 ) -> tuple[tuple[int, int], list[np.ndarray]]:
     """Return the network's input size, and frames from all over the videos at that size."""
-    sources = [open_frames(video) for video in videos]
+    sources = [open_frames(video, resize=True) for video in videos]
     size = size or fitted_size(sources[0].size, model.size)
     images = [resize_frame(frame, size) for frame in sample_frames(sources)]
     if len(images) < 2:

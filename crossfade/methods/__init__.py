@@ -15,6 +15,7 @@ _CLASSES = {
     "adabn": "adabn.AdaBN",
     "self_training": "self_training.SelfTraining",
     "stcl": "stcl.STCL",
+    "frozen_head": "frozen_head.FrozenHead",
     "tps": "tps.TPS",
     "advent": "advent.Advent",
     "da_vsn": "da_vsn.DAVSN",

@@ -261,7 +261,13 @@ def dry_run(params: Params, pair_name: str, domains: Mapping[str, Domain]) -> It
     pair, pretraining, failed = params.pairs[pair_name], params.pretraining, set()
     for name, network in params.networks.items():
         try:
-            _build(network.model, pretraining.method, pretraining.training, pair.space.classes, domains)
+            _build(
+                network.model,
+                network.pretraining or pretraining.method,
+                pretraining.training,
+                pair.space.classes,
+                domains,
+            )
         except UserError as error:
             failed.add(name)
             yield f"networks.{name}: {error}"
@@ -290,7 +296,7 @@ def _build(
     with torch.device("meta"), WithoutInitialization(), warnings.catch_warnings():
         warnings.filterwarnings("ignore", message=".*copying from a non-meta parameter")  # expected on this device
         method = build_method(config, build_video_network(model, len(classes)), classes)
-    if training.optimizer.frozen_stride:
+    if method.trains and training.optimizer.frozen_stride:
         method.network.frame.freeze(training.optimizer.frozen_stride)
     for side, needs in ((SOURCE, method.source_needs), (TARGET, method.target_needs)):
         if needs is not None and side in domains:

@@ -72,7 +72,8 @@ class Run:
     @staticmethod
     def pretraining(pair: DomainPair, params: Params, network: str, seed: int) -> "Run":
         """Describe the supervised training of a network on the source, from ImageNet weights or its `start` model."""
-        section, (method, training) = params.networks[network], (params.pretraining.method, params.pretraining.training)
+        section, training = params.networks[network], params.pretraining.training
+        method = section.pretraining or params.pretraining.method
         model, start, pretrained, initial = section.model, None, None, section.initial_weights()
         if section.start is not None:
             start = load_model(model_path(section.start, pair.workspace.root))

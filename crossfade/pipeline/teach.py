@@ -11,9 +11,10 @@ from crossfade.pipeline.domain_pair import DomainPair, indexed_pair
 from crossfade.pipeline.versions import label_space_version, teacher_version
 from crossfade.pipeline.workspace import Workspace
 from crossfade.teachers.base import TeacherContext
-from crossfade.teachers.teach import TEACHER, discard_stand_in, fit_teacher, fitted_version, label_target
-from crossfade.tracking.mlflow import tracked_run
-from crossfade.tracking.provenance import write_run
+from crossfade.teachers.overview import PREVIEW, class_lines
+from crossfade.teachers.teach import LABELS, TEACHER, discard_stand_in, fit_teacher, fitted_version, label_target
+from crossfade.tracking.mlflow import open_tracker, tracked_run
+from crossfade.tracking.provenance import read_run, write_run
 from crossfade.training.config import Runtime
 from crossfade.versions import options_of
 
@@ -57,7 +58,17 @@ def label(
     folder, context = workspace.pseudo_labels(pair_name, teacher, network, seed), _context(pair, runtime)
     inputs = {"teacher": inputs_of(fitted), "fitted": fitted_version(fitted), "start": start.description["weights"]}
     config = params.teachers[teacher]
-    make_once(folder, inputs, lambda: label_target(config, fitted, start.network, pair.target, context, folder))
+
+    def write() -> None:
+        summary = label_target(config, fitted, start.network, pair.target, context, folder)
+        print(*class_lines(summary), f"check the teacher on {folder / PREVIEW}", sep="\n", flush=True)
+        if run := read_run(fitted).get("mlflow_run") if runtime.track else None:
+            tracker = open_tracker(pair_name, f"teach {teacher} seed-{seed}", run)
+            for name in (PREVIEW, LABELS):
+                tracker.file(folder / name, f"pseudo-labels for {network}")
+            tracker.close()
+
+    make_once(folder, inputs, write)
     return folder
 
 

@@ -34,8 +34,8 @@ from crossfade.models.checkpoint_io import read_description
 from crossfade.models.shipped import model_path
 from crossfade.models.weight_files import weights_hash
 from crossfade.pipeline.workspace import Workspace
-from crossfade.teachers import TEACHERS
 from crossfade.teachers.config import TeacherOptions
+from crossfade.teachers.teach import teacher_code
 from crossfade.versions import INDEX, PRESETS, RELEASED_LABEL_SPACES, TRAINED_BY, TRAINING, name_of
 
 Versions = dict[str, dict[str, Any]]
@@ -102,7 +102,7 @@ def data_set_version(workspace: Workspace, name: str, config: BaseModel) -> str:
 
 def teacher_version(config: TeacherOptions, workspace: Workspace) -> str:
     """Return a teacher's version, which covers the training code and the files that its options name."""
-    return f"{TRAINED_BY} {TEACHERS[config.kind].version(config, workspace.root)}"
+    return f"{TRAINED_BY} {teacher_code(config, workspace.root)}"
 
 
 def presets_version(workspace: Workspace) -> str:
@@ -121,6 +121,7 @@ def table_version(space: LabelSpace, ids: str | None) -> str:
     """Hash a label space's classes and the label mapping named `ids` (None for a data set without labels)."""
     table = sorted(space.tables.get(ids, {}).items()) if ids else []
     content = [space.classes, space.colors.tolist(), space.unscored, ids, table, *sorted(space.also.items())]
+    content += [[name, first] for name, (first, *_) in space.phrases.items() if first != name]  # the descriptions
     digest = hashlib.sha256(json.dumps(content).encode()).hexdigest()[:8]
     return next((name for name, known in RELEASED_LABEL_SPACES.items() if digest in known.split()), digest)
 

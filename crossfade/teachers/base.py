@@ -9,6 +9,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
+from types import MappingProxyType
 from typing import Any, ClassVar, Self
 
 import torch
@@ -63,6 +64,7 @@ class TeacherData:
         frames: the frames of the target that it is going to label.
         labeled_target: the target with the true labels of a few frames, if there are any.
         points: single points of the target whose class is known, such as the answers of `crossfade review`.
+        source_model: the model that is adapted, if it was trained on other data than `source`.
     """
 
     source: Domain | None
@@ -70,6 +72,7 @@ class TeacherData:
     frames: Sequence[Place]
     labeled_target: Domain | None = None
     points: Sequence[LabeledPoint] = ()
+    source_model: "Teacher | None" = None
 
 
 Log = Callable[[Mapping[str, float], int], None]
@@ -84,6 +87,9 @@ class Teacher(ABC):
 
     unknown: tuple[int, ...] = ()
     """Ids of the classes that it does not know; the source model labels these."""
+
+    learned_from: Mapping[str, str] = MappingProxyType({})
+    """{class name: what it has learned the class from}, for the table that is shown before the student is trained."""
 
     @classmethod  # noqa: B027
     def fit(cls, config: Any, data: TeacherData, context: TeacherContext, folder: Path, seed: int, log: Log) -> None:

@@ -5,6 +5,7 @@ from typing import Annotated, Any, Literal, Self
 
 from pydantic import Field, NonNegativeInt, PositiveInt, model_validator
 
+from crossfade.errors import DownloadError
 from crossfade.validation import Section
 
 TeacherKind = Literal["ema", "frozen", "recipe", "model", "labels", "pseudo_labels"]
@@ -140,6 +141,15 @@ class TeacherOptions(Section):
     def title(self) -> str:
         """What the teacher is called in messages and on pages."""
         return self.kind
+
+    @property
+    def variant(self) -> str:
+        """The title, with whatever else tells the teacher from those that can take its place."""
+        return self.title
+
+    def fallback(self, error: DownloadError, has_labels: bool) -> Self | None:
+        """Return the options of the teacher to try after a failed download; `has_labels`: it has labeled frames."""
+        return self.smaller
 
     @property
     def smaller(self) -> Self | None:

@@ -7,6 +7,7 @@ other seeds, other settings and the pseudo-labels need no further forward pass t
 import hashlib
 import os
 import threading
+from collections.abc import Callable
 from functools import cached_property
 from pathlib import Path
 from typing import final
@@ -46,16 +47,23 @@ class FeatureCache:
 
     def of(self, image: NDArray[np.uint8]) -> Tensor:
         """Return the features (C, h, w) of a frame (H, W, 3), as 16-bit floats on the CPU."""
-        digest = hashlib.sha256(self._key + repr(image.shape).encode() + image.tobytes())
+        return self.derived("", image, lambda: self._encode(image))
+
+    def derived(self, key: str, image: NDArray[np.uint8], compute: Callable[[], Tensor]) -> Tensor:
+        """Cache what is computed from a frame and its features; `key` names all else that determines it."""
+        digest = hashlib.sha256(self._key + key.encode() + repr(image.shape).encode() + image.tobytes())
         file = self.folder / f"{digest.hexdigest()[:32]}.npz"
         try:
             with np.load(file) as arrays:
                 return torch.from_numpy(arrays["features"])
         except DAMAGED_ZIP:  # or missing
-            _, frame = frame_to_tensor(image, (image.shape[0], image.shape[1]))
-        with self._lock:
-            encoder = self._encoder
-        features = encoder(frame)[0].to("cpu", torch.float16).contiguous()
+            features = compute().to("cpu", torch.float16).contiguous()
         with atomic_path(file) as temporary, temporary.open("wb") as opened:
             np.savez(opened, features=features.numpy())
         return features
+
+    def _encode(self, image: NDArray[np.uint8]) -> Tensor:
+        _, frame = frame_to_tensor(image, (image.shape[0], image.shape[1]))
+        with self._lock:
+            encoder = self._encoder
+        return encoder(frame)[0]

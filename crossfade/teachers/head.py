@@ -19,6 +19,7 @@ from crossfade.losses.alignment import class_centroids, mmd
 from crossfade.losses.cross_entropy import cross_entropy
 from crossfade.models.batch_norm import batch_norms
 from crossfade.models.frame.base import FrameModel, FrameOutput
+from crossfade.models.frame.frozen_vit import BLOCKS
 from crossfade.teachers.base import Log
 from crossfade.validation import Section
 
@@ -38,8 +39,10 @@ class HeadConfig(Section):
     """How the head is trained.
 
     Attributes:
-        source_steps: Steps on the labeled frames, for a head that has new classes to learn.
-        target_steps: Steps of self-training, with as many labeled patches as patches of the target; 0: none.
+        source_steps: Steps on the labeled frames, for a head that has new classes to learn. With `names`, the final
+            head takes as many again.
+        target_steps: Steps of self-training, with as many labeled patches as patches of the target; 0: none. With
+            `names`, the final head takes its place.
         batch: Patches of each domain in a step, in multiples of 8.
         lr: Peak learning rate on the labeled frames.
         target_lr: The same in self-training.
@@ -104,19 +107,30 @@ class Patches:
         return weights[self.labels].mean((1, 2))
 
 
-def supervise(model: FrameModel, labeled: Sequence[Patches], config: HeadConfig, new: bool, log: Log) -> None:
-    """Train the head with as many patches of each labeled domain in every step.
+def supervise(
+    model: FrameModel,
+    labeled: Sequence[Patches],
+    config: HeadConfig,
+    new: bool,
+    log: Log,
+    shares: Sequence[float] | None = None,
+    term: str = "source",
+) -> None:
+    """Train the head with patches of each labeled domain in every step, `shares` times `config.batch` of them.
 
-    A `new` head estimates its batch-norm statistics; a trained one keeps those of its many training frames.
+    A `new` head estimates its batch-norm statistics; a trained one keeps those of its many training frames. The loss
+    is logged under the name `term`.
     """
     model.train()
     for layer in batch_norms(model):
         layer.train(new)
-    weights = [patches.weights(config.class_balance) for patches in labeled]
+    groups = [max(1, round(share * config.batch / DROPOUT_GROUPS)) for share in shares or [1.0] * len(labeled)]
+    domains = [
+        (each, each.weights(config.class_balance), DROPOUT_GROUPS * n) for each, n in zip(labeled, groups, strict=True)
+    ]
     optimizer = _optimizer(model)
     for step in range(config.source_steps):
-        batch = Patches.joined([_sample(*both, config) for both in zip(labeled, weights, strict=True)])
-        terms = {"source": _loss(model, batch)[0]}
+        terms = {term: _loss(model, Patches.joined([_sample(*domain) for domain in domains]))[0]}
         _update(optimizer, terms, config.lr, step, config.source_steps)
         _report(terms, step + 1, log)
     model.eval()
@@ -142,7 +156,7 @@ def self_train(
                 layer.eval()
         terms, centroids = {}, {}
         for name, patches in labeled.items():
-            loss, logits, labels = _loss(model, _sample(patches, weights[name], config))
+            loss, logits, labels = _loss(model, _sample(patches, weights[name], config.batch))
             terms[name] = factors[name] * loss
             centroids[name] = class_centroids(logits, labels, model.num_classes) if config.alignment else None
         if (ours := centroids.get("source")) and (theirs := centroids["target"]):
@@ -153,21 +167,33 @@ def self_train(
     model.eval()
 
 
-@torch.no_grad()
-def _pseudo_label(model: FrameModel, target: Patches) -> Patches:
-    """Pseudo-label patches, keeping labels that are confident or in the more confident half of their class."""
-    model.eval()
-    parts = [_decode(model, part, 1).logits[0].softmax(0).max(0) for part in target.features.split(2048)]
-    confidence, labels = (torch.cat(maps).cpu().view(-1, 2, 2) for maps in zip(*parts, strict=True))
+def confident(confidence: Tensor, labels: Tensor) -> Tensor:
+    """Keep the labels that are confident or in the more confident half of their class, and ignore the others."""
+    labels = labels.clone()
     for k in labels.unique().tolist():
         own = labels == k
         labels[own & (confidence < confidence[own].median().clamp(max=CONFIDENCE_THRESHOLD))] = IGNORE
-    return Patches(target.features, labels)
+    return labels
 
 
-def _sample(patches: Patches, weights: Tensor, config: HeadConfig) -> Patches:
-    """Sample a batch of patches with these weights."""
-    return patches.at(torch.multinomial(weights, config.batch, replacement=True))
+def last_block(features: Tensor, dim: int) -> Tensor:
+    """Set the features of all but the encoder's last block to 0; `dim` is the dimension of the channels."""
+    *earlier, last = features.chunk(BLOCKS, dim)
+    return torch.cat([*map(torch.zeros_like, earlier), last], dim)
+
+
+@torch.no_grad()
+def _pseudo_label(model: FrameModel, target: Patches) -> Patches:
+    """Pseudo-label patches, keeping the `confident` labels."""
+    model.eval()
+    parts = [_decode(model, part, 1).logits[0].softmax(0).max(0) for part in target.features.split(2048)]
+    confidence, labels = (torch.cat(maps).cpu().view(-1, 2, 2) for maps in zip(*parts, strict=True))
+    return Patches(target.features, confident(confidence, labels))
+
+
+def _sample(patches: Patches, weights: Tensor, count: int) -> Patches:
+    """Sample `count` patches with these weights."""
+    return patches.at(torch.multinomial(weights, count, replacement=True))
 
 
 def _decode(model: FrameModel, features: Tensor, groups: int) -> FrameOutput:

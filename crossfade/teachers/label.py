@@ -29,7 +29,7 @@ MIN_TRACKED_SHARE = 0.7
 
 def write_pseudo_labels(
     teacher: Teacher,
-    start: VideoNetwork,
+    start: VideoNetwork | None,
     domain: Domain,
     places: Sequence[Place],
     config: RefinementConfig,
@@ -39,7 +39,7 @@ def write_pseudo_labels(
     """Label some frames of a domain, and return the domain with these labels in place of its own.
 
     Args:
-        start: the source model with the domain's classes, in eval mode; see `RefinementConfig`.
+        start: the source model with the domain's classes, in eval mode, if there is one; see `RefinementConfig`.
         places: the frames.
         folder: gets a label image for each of them; images that it has already are kept.
         title: of the progress bar; empty: none is drawn.

@@ -47,12 +47,10 @@ class ReducedEncoder:
     def __init__(self, model: FrozenViT, precision: Precision) -> None:
         """Copy the model if its weights have to be converted."""
         self.precision, self.model = precision, model if precision == Precision() else copy.deepcopy(model)
-        for parent in list(self.model.encoder.modules()):
+        for parent in self.model.encoder.modules():
             if precision.bf16 and hasattr(parent, "fused_attn"):
                 parent.fused_attn = False  # the CPU's fused kernel is slow in bfloat16
-            for name, layer in parent.named_children():
-                if precision.int8 and type(layer) is nn.Linear:
-                    setattr(parent, name, Int8Linear(layer))
+        reduce_linear_layers(self.model.encoder, precision)
 
     @torch.no_grad()
     def __call__(self, frame: Tensor) -> Tensor:
@@ -60,6 +58,14 @@ class ReducedEncoder:
         with torch.autocast("cpu", torch.bfloat16, self.precision.bf16):
             (features,) = self.model.encode(frame.to(self.model.mean.device)).values()
         return features
+
+
+def reduce_linear_layers(module: nn.Module, precision: Precision) -> None:
+    """Replace the linear layers of a module by `Int8Linear`, if the precision has int8."""
+    for parent in list(module.modules()) if precision.int8 else ():
+        for name, layer in parent.named_children():
+            if type(layer) is nn.Linear:
+                setattr(parent, name, Int8Linear(layer))
 
 
 @final

@@ -46,13 +46,21 @@ class Refiner:
     """Pseudo-labels frames: the teacher's probabilities are snapped to edges and ensembled with the source model's."""
 
     def __init__(
-        self, teacher: Teacher, start: VideoNetwork, domain: Domain, places: Sequence[Place], config: RefinementConfig
+        self,
+        teacher: Teacher,
+        start: VideoNetwork | None,
+        domain: Domain,
+        places: Sequence[Place],
+        config: RefinementConfig,
     ) -> None:
-        """Estimate the spatial prior on the frames `places`, with the source model `start`, which is in eval mode."""
+        """Estimate the spatial prior on the frames `places`, with the source model `start`, which is in eval mode.
+
+        Without a source model, there is no prior and no ensemble.
+        """
         self.teacher, self.start, self.domain, self.config = teacher, start, domain, config
         self.surfaces = [k for k, name in enumerate(domain.label_space.classes) if name.lower() in SURFACES]
-        self.prior = torch.ones((), device=next(start.parameters()).device)
-        if config.spatial_prior > 0:
+        self.prior = torch.ones((), device="cpu" if start is None else next(start.parameters()).device)
+        if start is not None and config.spatial_prior > 0:
             self.prior = spatial_prior(start, domain, spread_evenly(places, PRIOR_FRAMES)) ** config.spatial_prior
 
     def labels(self, place: Place) -> NDArray[np.uint8]:
@@ -61,20 +69,24 @@ class Refiner:
 
     def label_all(self, places: Iterable[Place]) -> Iterator[NDArray[np.uint8]]:
         """Yield the pseudo-labels (H, W) of each frame in `places`; on a CPU, they are refined in parallel threads."""
-        if not can_run_in_threads(self.start):
+        if self.start is not None and not can_run_in_threads(self.start):
             return map(self.labels, places)
         start = per_thread(self.start)
         # The teacher stays in this thread, because one of the user's own need not be thread-safe.
         predicted = ((place, self.teacher.predict(self.domain, place)) for place in places)
         return parallel_map(lambda both: self._refine(*both, start()), predicted, True)
 
-    def _refine(self, place: Place, scores: Tensor, start: VideoNetwork) -> NDArray[np.uint8]:
+    def _refine(self, place: Place, scores: Tensor, start: VideoNetwork | None) -> NDArray[np.uint8]:
         config, unknown, scores = self.config, self.teacher.unknown, scores.to(self.prior.device)
         if config.edges:
             _, frame = frame_to_tensor(self.domain.image(*place), self.domain.size)
             scores = snapped_to_edges(scores, frame[0].contiguous().to(scores.device), config.edges)
         weight = config.start_weight
-        own = probabilities(start, self.domain, place, MIRRORED) if weight > 0 or unknown else None
+        own = (
+            probabilities(start, self.domain, place, MIRRORED)
+            if start is not None and (weight > 0 or unknown)
+            else None
+        )
         if config.surfaces_only:
             factors = self.prior if own is None else self.prior * own**weight
             scores, weight = weighed_among(scores, factors, [k for k in self.surfaces if k not in unknown]), 0.0

@@ -16,7 +16,9 @@ from crossfade.teachers.base import LabeledPoint, Log, Teacher, TeacherContext, 
 from crossfade.teachers.config import OfflineConfig, TeacherOptions
 from crossfade.teachers.label import propagate_labels, write_pseudo_labels
 from crossfade.teachers.model import ModelTeacher
+from crossfade.teachers.overview import PREVIEW, class_rows, write_preview
 from crossfade.teachers.select import varied_frames
+from crossfade.versions import TEACHING, name_of
 
 _log = logging.getLogger(__name__)
 
@@ -37,13 +39,15 @@ def fit_teacher(
     log: Log = lambda values, step: None,
     points: Sequence[LabeledPoint] = (),
     frames: Sequence[Place] | None = None,
+    source_model: Teacher | None = None,
 ) -> None:
-    """Fit a teacher and write it into a folder; the domains, `points` and `frames` are those of `TeacherData`.
+    """Fit a teacher and write it into a folder; the domains and the last three arguments are those of `TeacherData`.
 
     teacher.json has the options of the teacher that was fitted, which are those of a smaller one, or null, if an
     optional teacher cannot be downloaded. Without `frames`, `varied_frames` chooses them.
     """
-    data = TeacherData(source, target, frames or varied_frames(target, config.frames), labeled_target, points)
+    places = frames or varied_frames(target, config.frames)
+    data = TeacherData(source, target, places, labeled_target, points, source_model)
     tried: TeacherOptions | None = config
     while tried is not None:
         try:
@@ -52,10 +56,17 @@ def fit_teacher(
         except DownloadError as error:
             if not config.optional:
                 raise
-            instead = "the source model labels" if tried.smaller is None else f"trying {tried.smaller.title}"
-            _log.warning("%s in place of %s, because %s", instead, tried.title, error)
-            tried = tried.smaller
+            fallback = tried.fallback(error, source is not None or labeled_target is not None)
+            instead = "the source model labels" if fallback is None else f"trying {fallback.variant}"
+            _log.warning("%s in place of %s, because %s", instead, tried.variant, error)
+            tried = fallback
     write_json(folder / TEACHER, {"options": None if tried is None else tried.model_dump(mode="json")})
+
+
+def teacher_code(config: TeacherOptions, root: Path) -> str:
+    """Return the version of the code that fits a teacher and writes its labels, and of the files that it names."""
+    own = TEACHERS[config.kind].version(config, root)
+    return own if TEACHING == 1 else f"{name_of('teaching', TEACHING)} {own}"
 
 
 def fitted_options(folder: Path) -> TeacherOptions | None:
@@ -72,20 +83,20 @@ def load_fitted(folder: Path, context: TeacherContext) -> Teacher | None:
 
 def discard_stand_in(folder: Path, config: TeacherOptions) -> None:
     """Remove what took the place of a teacher that could not be downloaded, so that the download is tried again."""
-    if (folder / TEACHER).is_file() and fitted_version(folder) != config.title:
+    if (folder / TEACHER).is_file() and fitted_version(folder) != config.variant:
         shutil.rmtree(folder)
 
 
 def fitted_version(folder: Path) -> str:
     """Name the teacher in a folder, which distinguishes it from a fallback that was fitted with the same options."""
     options = fitted_options(folder)
-    return "none" if options is None else options.title
+    return "none" if options is None else options.variant
 
 
 def label_target(
     config: TeacherOptions,
     fitted: Path,
-    start: VideoNetwork,
+    start: VideoNetwork | None,
     target: Domain,
     context: TeacherContext,
     folder: Path,
@@ -95,18 +106,23 @@ def label_target(
 
     Args:
         fitted: the folder that `fit_teacher` has written.
-        start: the source model with the target's classes; it is moved to the context's device.
+        start: the source model with the target's classes; it is moved to the context's device. None: there is none.
         frames: the frames to label; None: `varied_frames` chooses them.
 
     Returns:
         The content of labels.json: the title of the "teacher", or None if the source model has labeled alone; the
         classes that are "unknown" to it; its "train_labels"; how many "frames" it has labeled, and onto how many more
-        the labels were "propagated".
+        the labels were "propagated"; and the rows of the table of the "classes" (see `class_rows`).
+
+    Raises:
+        DownloadError: there is neither a teacher nor a source model.
     """
-    options, refine, start = fitted_options(fitted), config.refine, start.to(context.device).eval()
-    teacher = load_fitted(fitted, context) or ModelTeacher(start, SOURCE_MODEL_AVERAGING)
-    if options is None:
-        refine = refine.model_copy(update={"start_weight": 0.0})
+    options, refine, teacher = fitted_options(fitted), config.refine, load_fitted(fitted, context)
+    start = None if start is None else start.to(context.device).eval()
+    if teacher is None:
+        if start is None:
+            raise DownloadError("no teacher could be downloaded, and there is no source model to take its place")
+        teacher, refine = ModelTeacher(start, SOURCE_MODEL_AVERAGING), refine.model_copy(update={"start_weight": 0.0})
     places = frames or varied_frames(target, config.frames)
     labeled = write_pseudo_labels(teacher, start, target, places, refine, folder, "pseudo-labels")
     summary = {
@@ -115,6 +131,8 @@ def label_target(
         "train_labels": None if options is None else options.train_labels,
         "frames": len(places),
         "propagated": propagate_labels(labeled, config.propagate, folder),
+        "classes": class_rows(teacher, labeled, start is not None),
     }
+    write_preview(folder / PREVIEW, labeled)
     write_json(folder / LABELS, summary)
     return summary

@@ -133,7 +133,8 @@ class _Training:
             method.network.frame.compile()
         if self.config.precision == "bf16":
             warn_of_emulated_bf16(self.accelerator.device)
-        self.optimizer = build_optimizer(method.network, self.config.optimizer)
+        unfrozen = self.config.optimizer.model_copy(update={"frozen_stride": 0})  # not every network has stages
+        self.optimizer = build_optimizer(method.network, self.config.optimizer if method.trains else unfrozen)
 
     def run(self) -> int:
         """Train until the last step, the method's end or a stop request; return the step resumed from (0 if new)."""

@@ -5,13 +5,16 @@ from dataclasses import replace
 import cv2
 import numpy as np
 import yaml
+from helpers.tiny_siglip import tiny_siglip
 
-from crossfade.adaptation import adapt, compare, config, page, steps
+from crossfade.adaptation import compare, config, page, start, steps
 from crossfade.config.experiments import experiment_text
 from crossfade.config.load import parse
+from crossfade.config.students import FROZEN, LITE, STUDENTS
 from crossfade.data.video.writer import FAST_CODEC, VideoWriter
 from crossfade.datasets.street import towns
 from crossfade.pipeline.named_models import load_named_model
+from crossfade.teachers import image_text
 
 TEACHER = {
     "kind": "foundation",
@@ -47,9 +50,13 @@ def make_small(patch):
     patch.setattr(config, "OWN_MODEL_STEPS", 4)
     patch.setattr(config, "TEACHER_PIXELS", (48 * 64, 96 * 128))
     patch.setattr(compare, "MAX_HELD_OUT_FRAMES", 3)
-    patch.setattr(adapt, "load_named_model", small_model)
+    patch.setattr(start, "load_named_model", small_model)
     patch.setattr(steps, "TIMED_STEPS", 2)
     patch.setattr(towns, "SIZE", (48, 64))
+    patch.setattr(image_text, "model_folder", lambda name, root: tiny_siglip())
+    for name, encoder in ((FROZEN, "test_vit"), (LITE, "test_efficientnet")):
+        network = {**STUDENTS[name].network, "encoder": encoder, "pretrained": False}
+        patch.setitem(STUDENTS, name, STUDENTS[name]._replace(network=network))
     patch.setattr(page, "BROWSER_CODEC", FAST_CODEC)
 
 

@@ -13,7 +13,8 @@ from tempfile import TemporaryDirectory
 import cv2
 import numpy as np
 import torch
-from helpers.toy_video import video_on_disk, write_optical_flow
+from helpers.tiny_siglip import tiny_siglip
+from helpers.toy_video import reader, video_on_disk, write_optical_flow
 
 from crossfade import versions
 from crossfade.config.schema import Pair
@@ -28,6 +29,13 @@ from crossfade.optical_flow.archive import OpticalFlowArchive
 from crossfade.optical_flow.config import OpticalFlowConfig
 from crossfade.pipeline.index import index_pair
 from crossfade.pipeline.workspace import SOURCE, TARGET, Workspace
+from crossfade.teachers.base import TeacherContext
+from crossfade.teachers.encoded import frozen_vit
+from crossfade.teachers.features import FeatureCache
+from crossfade.teachers.foundation import FoundationOptions
+from crossfade.teachers.image_text import PhraseScorer
+from crossfade.teachers.names import Check, Trust, name_probabilities, smoothed_across_frames
+from crossfade.teachers.teach import fit_teacher, label_target, load_fitted
 from crossfade.tracking.base import NoTracker
 from crossfade.training.config import Runtime, TrainingConfig
 from crossfade.training.domains import Domains
@@ -93,11 +101,43 @@ def training(folder: Path) -> np.ndarray:
     return np.array(losses)
 
 
+def teaching(folder: Path) -> np.ndarray:
+    """The probabilities and the refined pseudo-labels of a teacher that self-trains, and of one that reads names."""
+    source, target = video_on_disk(folder / "source"), video_on_disk(folder / "target", frames=12, labeled=False)
+    context, found = TeacherContext(source.label_space, folder, folder / "cache", torch.device("cpu")), []
+    options = {"encoder": "test_vit", "pretrained": False, "precision": "fp32", "size": (96, 144), "frames": 3}
+    options |= {
+        "head": {"source_steps": 12, "target_steps": 4, "batch": 32},
+        "refine": {"edges": 2, "start_weight": 0.25},
+    }
+    for k, names in enumerate((None, str(tiny_siglip()))):
+        config, fitted, labels = FoundationOptions(**options, names=names), folder / f"{k}", folder / f"labels-{k}"
+        fit_teacher(config, source, target, None, context, fitted, seed=0)
+        label_target(config, fitted, reader(), target, context, labels)
+        found.append(load_fitted(fitted, context).predict(target, (target.videos[0], 11)).numpy().ravel())
+        found += [cv2.imread(str(file), cv2.IMREAD_UNCHANGED).ravel() for file in sorted(labels.glob("*.png"))]
+    # The random names above fail their test, so the way in which good ones count is measured by itself.
+    generator = torch.Generator().manual_seed(0)
+    classes, known = torch.arange(600) % 3, torch.tensor([True, True, True, False])
+    names = name_probabilities(torch.randn(600, 5, generator=generator) + 0.4 * torch.eye(5)[classes], [1, 1, 1, 2])
+    trust = Trust.of([Check(names, classes)], known, torch.ones(4, dtype=torch.bool))
+    found.append(
+        trust.combine((torch.randn(600, 4, generator=generator) - 99 * ~known).softmax(1), names).numpy().ravel()
+    )
+    features = FeatureCache(frozen_vit(load_fitted(fitted, context).network.network), folder / "cache")
+    scorer = PhraseScorer(str(tiny_siglip()), folder, ["red", "sky"], features)
+    frames = [cv2.resize(target.image(target.videos[0], k), (192, 128)) for k in (0, 5)]
+    torch.manual_seed(0)
+    scores = smoothed_across_frames(torch.stack([*map(scorer.scores, frames)]), [*map(features.of, frames)])
+    return np.concatenate([*found, 0.1 * scores.numpy().ravel()])
+
+
 MEASURES: dict[str, tuple[Callable[[Path], np.ndarray], float]] = {
     "RENDERER": (renderer, 1.0),
     "OPTICAL_FLOW": (optical_flow, 1 / 16),
     "INDEX": (index, 0.0),
     "TRAINING": (training, 1e-3),
+    "TEACHING": (teaching, 0.01),
 }
 """Name of a number → what gives a result, and by how much a value may differ."""
 

@@ -1,5 +1,7 @@
 """A head on a frozen encoder: what it learns, which classes it has, and the cache of the features."""
 
+import subprocess
+import sys
 from dataclasses import replace
 
 import cv2
@@ -10,14 +12,16 @@ from helpers.small_adaptation import TEACHER
 from helpers.toy_video import SPACE, scene, video_on_disk
 
 from crossfade.data.class_list import ClassList
+from crossfade.data.extra_source import ExtraSource
 from crossfade.data.label_space import OWN, load_label_space
+from crossfade.datasets import EXTRA_SOURCES
 from crossfade.datasets.street import towns
 from crossfade.errors import UserError
 from crossfade.models.checkpoint_io import load_model, save_model
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
 from crossfade.models.frame import FrameModelConfig
 from crossfade.models.frame.frozen_vit import FrozenViT
-from crossfade.teachers import foundation
+from crossfade.teachers import foundation, sources
 from crossfade.teachers.base import LabeledPoint, TeacherContext, TeacherData
 from crossfade.teachers.features import FeatureCache
 from crossfade.teachers.foundation import FoundationOptions, FoundationTeacher
@@ -92,7 +96,7 @@ def street_head(tmp_path, monkeypatch):
     """A tiny model for the classes of the towns, as if it came with crossfade."""
     network = build_video_network(TINY, 19).eval()
     save_model(tmp_path / "street", network, TINY, load_label_space("cityscapes19"), (48, 64))
-    monkeypatch.setitem(foundation.HEADS, "test_vit", str(tmp_path / "street"))
+    monkeypatch.setitem(towns.HEADS, "test_vit", str(tmp_path / "street"))
     monkeypatch.setattr(foundation, "save_head", save_model)  # its encoder cannot be downloaded
     monkeypatch.setattr(towns, "SIZE", (48, 64))
     return network
@@ -115,6 +119,28 @@ def test_without_labels_classes_that_no_street_has_stay_unknown(tmp_path, target
     space = own("sky", "lane marking", "road")
     teacher = fitted(tmp_path, None, replace(target, label_space=space), space=space, pretrained=True, towns=2)
     assert teacher.unknown == (1,)
+
+
+def test_one_name_of_a_street_class_brings_no_towns(tmp_path, source, target, street_head):
+    space = replace(SPACE, classes=("wall", "sofa", "lamp", "door"))
+    source, target = (replace(domain, label_space=space) for domain in (source, target))
+    assert fitted(tmp_path, source, target, space=space, towns=2).learned_from["wall"] == "your labels"
+    assert not [*(tmp_path / "cache").glob("*towns")]
+
+
+@pytest.mark.parametrize(("threshold", "expected"), [(-1.0, "your labels and toys"), (1.1, "your labels")])
+def test_an_extra_source_of_ones_own_joins_if_the_target_looks_like_it(
+    tmp_path, source, target, monkeypatch, threshold, expected
+):
+    toys = ExtraSource("toys", 3, lambda space: [(0,), (1,), (2,), ()], lambda *_: source)
+    monkeypatch.setitem(EXTRA_SOURCES, "toys", toys)
+    monkeypatch.setattr(sources, "MIN_RESEMBLANCE", threshold)
+    assert fitted(tmp_path, source, target, extra_source="toys").learned_from["Red"] == expected
+
+
+def test_teachers_do_not_import_the_renderer():
+    code = "import sys, crossfade.teachers.teach; sys.exit(any('datasets.street' in name for name in sys.modules))"
+    assert subprocess.run([sys.executable, "-c", code], check=False).returncode == 0
 
 
 def test_classes_are_those_of_a_street_by_their_usual_names():

@@ -16,6 +16,7 @@ from av.index import IndexEntry
 from av.video.frame import VideoFrame
 from av.video.stream import VideoStream
 
+from crossfade.data.dataset import resize_frame
 from crossfade.data.images import image_range, image_size, read_image
 from crossfade.data.spacing import evenly_spaced
 from crossfade.data.video.addresses import is_address, shown
@@ -101,9 +102,10 @@ class FolderFrames(FrameSource):
 
     Other pictures of the same frames, such as masks, are left out, and so are single files that are damaged or of
     another size. `chosen` names the frames instead, as files of the folder in order. `files` are those that are read.
+    With `resize`, a collection of photos of many sizes is read at the most frequent one.
     """
 
-    def __init__(self, folder: Path, chosen: Sequence[Path] = ()) -> None:
+    def __init__(self, folder: Path, chosen: Sequence[Path] = (), resize: bool = False) -> None:
         super().__init__()
         files, others = (list(chosen), []) if chosen else frame_files(folder)
         if not files:
@@ -121,6 +123,9 @@ class FolderFrames(FrameSource):
             raise UserError(damaged[0])
         self.size = Counter(sizes.values()).most_common(1)[0][0]
         odd = [file for file, size in sizes.items() if size != self.size]
+        if resize and len(odd) > MAX_ODD_SIZE_SHARE * len(files):
+            self.notes.append(f"resized {len(odd)} pictures to {self.size[1]}x{self.size[0]}, first {odd[0]}")
+            sizes, odd = dict.fromkeys(sizes, self.size), []
         if len(odd) > MAX_ODD_SIZE_SHARE * len(files):
             height, width = sizes[odd[0]]
             raise UserError(
@@ -161,7 +166,7 @@ class FolderFrames(FrameSource):
         for k in sorted(set(wanted)):
             if 0 <= k < len(self.files):
                 try:
-                    frame = read_image(self._folder, self.files[k].name)
+                    frame = resize_frame(read_image(self._folder, self.files[k].name), self.size)
                     substitute = "the last frame that could be read"
                 except UserError as error:
                     _log.warning("%s; %s is used instead", error, substitute)
@@ -342,20 +347,21 @@ def _sample_frames(container: InputContainer, stream: VideoStream) -> Iterator[V
             yield from islice(decode(container, stream), 1)
 
 
-def open_frames(path: Path, partly: bool = False) -> FrameSource:
+def open_frames(path: Path, partly: bool = False, resize: bool = False) -> FrameSource:
     """Open a video file or a folder of images.
 
     Args:
         path: the file or folder.
         partly: read a damaged video as far as it goes, and leave it to the caller to show `notes`. Otherwise damage is
             an error, and the notes are logged as warnings.
+        resize: read a folder whose images have many sizes at the most frequent one. `partly` does so, too.
 
     Raises:
         UserError: there is no video at `path`, or it is damaged.
     """
     source: FrameSource
     if path.is_dir():
-        source = FolderFrames(path)
+        source = FolderFrames(path, resize=resize or partly)
     elif path.is_file():
         source = FileFrames(path, partly)
     elif path.exists():

@@ -171,14 +171,5 @@ def sheet_rows(title: str, examples: Sequence[Example], reader: LabelReader | No
         painted = [visualization.overlay(*both, space.colors, 0.6) for both in zip(images, labels, strict=True)]
         rows.append(visualization.strip(painted, ["with its label; ignored pixels have no color"] * len(shown)))
         present = sorted({k for label in labels for k in np.unique(label).tolist()} - {IGNORE})
-        rows += _draw_legend([space.classes[k] for k in present], space.colors[present], rows[0].shape[1])
+        rows += visualization.legend([space.classes[k] for k in present], space.colors[present], rows[0].shape[1])
     return visualization.stacked(rows, gap=4)
-
-
-def _draw_legend(names: Sequence[str], colors: np.ndarray, width: int) -> list[np.ndarray]:
-    """Draw rows of color swatches under the names of their classes."""
-    swatches = [np.full((12, 120, 3), color, np.uint8) for color in colors]
-    columns = max(1, width // 124)
-    return [
-        visualization.strip(swatches[k : k + columns], names[k : k + columns]) for k in range(0, len(names), columns)
-    ]

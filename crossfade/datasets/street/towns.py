@@ -5,12 +5,15 @@ from pathlib import Path
 
 from crossfade.data.clip import IGNORE
 from crossfade.data.dataset import Domain
-from crossfade.data.label_space import OWN, LabelSpace, load_label_space, plain
-from crossfade.data.synonyms import CATCH_ALL_NAMES, with_synonyms
+from crossfade.data.extra_source import ExtraSource
+from crossfade.data.label_space import CATCH_ALL_NAMES, OWN, LabelSpace, load_label_space, plain
+from crossfade.data.synonyms import with_synonyms
 from crossfade.datasets.street.dataset import LABELS, SplitConfig, StreetConfig, prepare
 
 SIZE = (384, 512)
 """Height and width at which the towns are rendered."""
+HEADS = {"dinov2-small": "street-dinov2", "dinov2-base": "street-dinov2-base"}
+"""The models that come with crossfade whose heads were trained on hundreds of towns, by their encoders."""
 
 
 def street_classes(space: LabelSpace) -> list[tuple[int, ...]]:
@@ -49,3 +52,6 @@ def _map_classes(space: LabelSpace) -> list[int]:
     if LABELS in space.tables:
         return [space.tables[LABELS].get(k, IGNORE) for k in range(len(names))]
     return [space.names.get(plain(name), IGNORE) for name in names]
+
+
+TOWNS = ExtraSource("rendered towns", len(load_label_space(LABELS).classes), street_classes, rendered_towns, HEADS)

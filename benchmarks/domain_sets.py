@@ -1,0 +1,114 @@
+"""Labeled sets of several domains, each cut into a first half to adapt to and a second half to score on."""
+
+import argparse
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+from pathlib import Path
+
+import cv2
+import numpy as np
+
+from benchmarks import drives
+from crossfade.data.clip import IGNORE
+from crossfade.data.images import read_image, read_label
+from crossfade.data.spacing import spread_evenly
+from crossfade.errors import UserError
+from crossfade.io.files import read_json, write_png
+
+DRIVE_CLASSES = (
+    "open sky", "house facade", "post or mast", "asphalt roadway", "footpath", "trees and bushes",
+    "road sign or signal", "railing", "motor vehicle", "walking people", "cyclist",
+)  # fmt: skip
+"""CamVid's classes under names that no street table has, so that no rendered town helps."""
+CAR_PARTS = ("background", "bumper", "glass", "door", "light", "hood", "mirror", "trunk", "wheel")
+"""The car parts without their sides."""
+CAR_SIZE, SOURCE_CARS, SOURCE_CROPS = (512, 512), 60, 8
+
+
+@dataclass(frozen=True)
+class LabeledSet:
+    """The names of some classes, and (image, label image) of frames in order; other ids than theirs are ignored."""
+
+    classes: Sequence[str]
+    pairs: Sequence[tuple[Path, Path]]
+
+    @property
+    def first_half(self) -> "LabeledSet":
+        return replace(self, pairs=self.pairs[: len(self.pairs) // 2])
+
+    @property
+    def second_half(self) -> "LabeledSet":
+        return replace(self, pairs=self.pairs[len(self.pairs) // 2 :])
+
+    def as_videos(self, folder: Path) -> list[Path]:
+        """Link the images, and nothing else, into one folder for each folder that they are from."""
+        for image, _ in self.pairs:
+            _link(image, folder / image.parent.name / image.name)
+        return sorted(folder.iterdir())
+
+    def as_source(self, folder: Path) -> Path:
+        """Write the set as `--source` reads it, without the names of its classes."""
+        for image, label in self.pairs:
+            _link(image, folder / "images" / image.name)
+            if not (file := folder / "labels" / label.name).is_file():
+                ids = read_label(label.parent, label.name)
+                write_png(file, np.where(ids < len(self.classes), ids, np.uint8(IGNORE)))
+        return folder
+
+
+def add_arguments(parser: argparse.ArgumentParser) -> None:
+    drives.add_arguments(parser)
+    parser.add_argument("--domains", type=Path, required=True, help="sets with images/, labels/ and classes.txt")
+    parser.add_argument("--car-parts", type=Path, required=True, help="a clone of dsmlr/Car-Parts-Segmentation")
+
+
+def find_sets(options: argparse.Namespace) -> dict[str, LabeledSet]:
+    """All sets by name."""
+    names = "indoor_sim", "indoor_real", "underwater", "aerial", "crops", "davis"
+    found = {name: _folder(options.domains / name) for name in names}
+    for name, drive in drives.find_drives(options).items():
+        found[name] = LabeledSet(DRIVE_CLASSES, [*zip(drive.frames, drive.labels, strict=True)])
+    for name, part, count in (("cars", "testset", 100), ("other_cars", "trainingset", SOURCE_CARS)):
+        found[name] = _car_parts(options.car_parts / part, count, options.work.absolute() / name)
+    crops, davis = found["crops"], found["davis"]
+    found["first_crops"] = replace(crops, pairs=crops.pairs[:SOURCE_CROPS])
+    # The first half has none of the source's frames.
+    found["later_crops"] = replace(crops, pairs=crops.pairs[SOURCE_CROPS:])
+    found["davis"] = replace(davis, pairs=sorted(davis.pairs, key=lambda pair: pair[0].name))  # half of each clip
+    return found
+
+
+def _folder(root: Path) -> LabeledSet:
+    images = sorted((root / "images").rglob("*.jpg"))
+    if not images:
+        raise UserError(f"there are no images in {root / 'images'}: correct --domains")
+    labels = [root / "labels" / image.relative_to(root / "images").with_suffix(".png") for image in images]
+    return LabeledSet((root / "classes.txt").read_text().splitlines(), [*zip(images, labels, strict=True)])
+
+
+def _car_parts(root: Path, count: int, folder: Path) -> LabeledSet:
+    """Draw the polygons of some photos, small parts last, and resize photos and labels to one size."""
+    coco, pairs = read_json(root / "annotations.json"), []
+    names = {each["id"]: each["name"].split("_")[-1].replace("tailgate", "trunk") for each in coco["categories"]}
+    for k, entry in enumerate(spread_evenly(sorted(coco["images"], key=lambda each: each["file_name"]), count)):
+        pairs.append((folder / "images" / f"{k:03d}.png", folder / "labels" / f"{k:03d}.png"))
+        if pairs[-1][1].is_file():
+            continue
+        photo = read_image(root / "JPEGImages", Path(entry["file_name"]).name)
+        ids, parts = (
+            np.zeros(photo.shape[:2], np.uint8),
+            [a for a in coco["annotations"] if a["image_id"] == entry["id"]],
+        )
+        for part in sorted(parts, key=lambda part: -part["area"]):
+            for polygon in part["segmentation"]:
+                corners = np.reshape(polygon, (-1, 2)).round().astype(np.int32)
+                cv2.fillPoly(ids, [corners], CAR_PARTS.index(names[part["category_id"]]))
+        write_png(pairs[-1][0], cv2.resize(photo, CAR_SIZE, interpolation=cv2.INTER_AREA))
+        write_png(pairs[-1][1], cv2.resize(ids, CAR_SIZE, interpolation=cv2.INTER_NEAREST_EXACT))
+    return LabeledSet(CAR_PARTS, pairs)
+
+
+def _link(file: Path, link: Path) -> None:
+    link.parent.mkdir(parents=True, exist_ok=True)
+    if not link.exists():
+        link.symlink_to(file.resolve())

@@ -1,0 +1,130 @@
+"""What an adaptation starts from: the classes, the source model if there is one, and the student's first weights."""
+
+import copy
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, replace
+from pathlib import Path
+from typing import Any, Self
+
+import torch
+
+from crossfade.config.students import FROZEN, LITE, STUDENTS
+from crossfade.data.class_list import ClassList, find_classes, read_classes, typed_classes
+from crossfade.data.label_space import OWN, LabelSpace, label_space_names, load_label_space
+from crossfade.data.synonyms import with_synonyms
+from crossfade.datasets.labeled.table import read_table
+from crossfade.datasets.street.dataset import LABELS
+from crossfade.datasets.street.towns import street_classes, street_synonyms, with_street_table
+from crossfade.errors import UserError, unknown_name
+from crossfade.io.files import expanded
+from crossfade.models.checkpoint_io import Model, read_description
+from crossfade.models.factory import VideoNetworkConfig, build_video_network
+from crossfade.models.own import with_distinct_classes
+from crossfade.models.shipped import model_path
+from crossfade.models.starting_weights import class_merging, with_classes
+from crossfade.models.understood import understood
+from crossfade.pipeline.named_models import load_named_model
+from crossfade.teachers.encoded import find_frozen_vit
+
+DEFAULT_MODEL = STUDENTS[LITE].for_streets
+"""The source model if neither a model nor classes are given."""
+
+
+@dataclass(frozen=True)
+class Start:
+    """The classes and the source model of an adaptation.
+
+    Attributes:
+        space: the classes.
+        given: the source model as the user gave it; None if there are only classes.
+        model: a copy of it whose classes have distinct names.
+        student: a key of `STUDENTS`; None: the source model itself is trained.
+        size: the student's input size, if the user has chosen one and there is no source model.
+    """
+
+    space: LabelSpace
+    given: Model | None
+    model: Model | None
+    student: str | None
+    size: tuple[int, int] | None = None
+
+    @classmethod
+    def of(cls, model: str | Model | None, options: Mapping[str, Any], student: str | None, source: Any) -> Self:
+        """Load the source model, or read the classes if there is none, and say what was understood.
+
+        `options` are the arguments of `crossfade.load_model`. Without a model, their `classes` are the classes, or else
+        those of the folder `source`, unless the default model knows them.
+
+        Raises:
+            UserError: the model or the classes cannot be read, or an option needs a model.
+        """
+        if student is not None and student not in STUDENTS:
+            raise unknown_name("student", student, STUDENTS)
+        options = {name: value for name, value in options.items() if value is not None}
+        if model is None and (listed := _listed_classes(options.get("classes"), source)) is not None:
+            if others := sorted(options.keys() - {"classes", "size"}):
+                raise UserError(f"--{others[0]} describes a model of your own: give it with --model, or leave this out")
+            space = listed.label_space(OWN)
+            print(f"{len(space.classes)} classes, and no source model: {', '.join(space.classes)}", flush=True)
+            size = (options["size"][0], options["size"][1]) if "size" in options else None
+            return cls(with_street_table(space.with_names(street_synonyms(space))), None, None, student or FROZEN, size)
+        if not isinstance(model, Model):
+            name, model = model or DEFAULT_MODEL, load_named_model(model or DEFAULT_MODEL, **options)
+            print(understood(model, name), flush=True)
+        own = with_distinct_classes(replace(model, network=copy.deepcopy(model.network)))  # the caller's stays as it is
+        is_that_student = student == (
+            LITE if is_default_model(model) else FROZEN if find_frozen_vit(own.network) else ""
+        )
+        return cls(_label_space(model), model, own, None if is_that_student else student)
+
+    @property
+    def is_frozen(self) -> bool:
+        """Whether the student is a head on a frozen transformer."""
+        if self.student is None and self.model is not None:
+            return find_frozen_vit(self.model.network) is not None
+        return self.student == FROZEN
+
+    @property
+    def is_new(self) -> bool:
+        """Whether the student's head starts from random weights."""
+        return self.student is not None and not all(street_classes(self.space))
+
+    def first_weights(self, size: tuple[int, int], seed: int) -> Model:
+        """Return the model that the student's training starts from; `size` is its input size if it is a new one."""
+        if self.student is None:
+            assert self.model is not None
+            return self.model
+        space, student = self.space, STUDENTS[self.student]
+        if self.is_new:
+            torch.manual_seed(seed)
+            config = VideoNetworkConfig.model_validate({"frame": student.network})
+            network, notes = build_video_network(config, len(space.classes)).eval(), {"licenses": {}}
+        else:
+            street = load_named_model(student.for_streets)
+            config = street.config.model_copy(update={"merging": class_merging(street, space)})
+            network, notes = with_classes(street, space), {"licenses": street.description.get("licenses")}
+        return Model(network, size, space.name, space.classes, space.colors, {"model": config.model_dump(), **notes})
+
+
+def is_default_model(model: Model) -> bool:
+    """Return whether a model has the weights of `DEFAULT_MODEL`."""
+    return bool(model.description.get("weights") == read_description(model_path(DEFAULT_MODEL))["weights"])
+
+
+def _listed_classes(classes: Sequence[str] | None, source: Any) -> ClassList | None:
+    """Read the classes that were typed, or else those of a source that the default model does not know."""
+    if classes is not None:
+        return typed_classes([str(classes)] if isinstance(classes, str | Path) else classes)
+    file = find_classes(expanded(source)) if source is not None and expanded(source).is_dir() else None
+    if file is None or load_label_space(LABELS).knows(read_table(str(file)).labels):
+        return None
+    print(f"assumed: the classes are those of {file}, which {DEFAULT_MODEL} does not know; --classes gives others")
+    return read_classes(file)
+
+
+def _label_space(model: Model) -> LabelSpace:
+    """Build the model's label space with a mapping from the towns' classes, matched by name unless one is built in."""
+    if model.label_space in label_space_names() and load_label_space(model.label_space).knows(LABELS):
+        return load_label_space(model.label_space)
+    space = with_synonyms(model.classes, model.colors.tolist()).label_space(OWN)
+    return with_street_table(replace(space, phrases={}))  # these synonyms are other data sets', and not the user's

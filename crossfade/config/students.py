@@ -1,0 +1,39 @@
+"""The two networks that `crossfade adapt` and `crossfade init` offer as students."""
+
+from collections.abc import Mapping
+from typing import Any, NamedTuple
+
+
+class Student(NamedTuple):
+    """A network that learns from a teacher.
+
+    Attributes:
+        recipe: the preset that trains it.
+        network: its entry of `networks` in params.yaml, with a new head.
+        for_streets: the model that comes with crossfade, from which it starts if that one knows all classes.
+    """
+
+    recipe: str
+    network: Mapping[str, Any]
+    for_streets: str
+
+
+FROZEN, LITE = "dinov2-small", "lite0"
+STUDENTS = {
+    FROZEN: Student("dinov2_head", {"kind": "frozen_vit", "encoder": "vit_small_patch14_dinov2"}, "street-dinov2"),
+    LITE: Student(
+        "dinov2_stcl",
+        {
+            "kind": "deeplab",
+            "encoder": "tf_efficientnet_lite0",
+            "pretrained": True,
+            "output_stride": 32,
+            "skips": [16, 8, 4],
+            "channels": 96,
+        },
+        "street-lite0",
+    ),
+}
+"""The students by the values of `--student`."""
+TRAINED_HEAD = {"lr": 3e-4, "keep_statistics": True}
+"""The options of the method `frozen_head` for a head that has been trained on many frames before."""

@@ -1,0 +1,139 @@
+"""The network of a foundation teacher: a frozen encoder with cached features, and a head for the user's classes."""
+
+from collections.abc import Callable, Collection, Iterator, Sequence
+from typing import final
+
+import numpy as np
+import torch
+from numpy.typing import NDArray
+from torch import Tensor
+
+from crossfade.data.dataset import Domain, Place, fitted_size
+from crossfade.data.extra_source import Parts
+from crossfade.models.checkpoint_io import Model
+from crossfade.models.factory import VideoNetworkConfig, build_video_network
+from crossfade.models.frame import FrameModelConfig
+from crossfade.models.frame.base import FrameModel
+from crossfade.models.frame.frozen_vit import FrozenViT
+from crossfade.models.frame.merged_classes import ClassMerging, MergedClasses
+from crossfade.models.video_network import VideoNetwork
+from crossfade.progress import ProgressBar
+from crossfade.teachers.base import TeacherContext
+from crossfade.teachers.features import FeatureCache
+from crossfade.teachers.head import MAX_PATCHES, Patches
+from crossfade.teachers.precision import Precision
+from crossfade.threads import parallel_map
+
+ENCODERS = {f"dinov2-{size}": f"vit_{size}_patch14_dinov2" for size in ("small", "base", "large")}
+"""Short names of encoders, and their names in timm."""
+DROPOUT = 0.25
+"""Share of the channels of the features that dropout removes while the head is trained."""
+
+
+@final
+class EncodedNetwork:
+    """A network on a `FrozenViT` that reads the frames of any domain at about one size, each of them once."""
+
+    def __init__(
+        self,
+        network: VideoNetwork,
+        config: VideoNetworkConfig,
+        size: tuple[int, int],
+        precision: str,
+        context: TeacherContext,
+    ) -> None:
+        """Move the network to the context's device; `precision` is "fastest" or "fp32"."""
+        self.network, self.config, self.size, self.device = network.to(context.device), config, size, context.device
+        formats = Precision.fastest(context.device) if precision == "fastest" else Precision()
+        self.features = FeatureCache(frozen_vit(network), context.cache / "features", formats)
+
+    @property
+    def frame(self) -> FrameModel:
+        """The frame model, with the user's classes."""
+        return self.network.frame
+
+    def image(self, domain: Domain, place: Place) -> NDArray[np.uint8]:
+        """Read a frame (H, W, 3) at the size of the network."""
+        return self._fitted(domain).image(*place)
+
+    def embed(self, domain: Domain, place: Place) -> Tensor:
+        """Return the features (C, h, w) of a frame, on the CPU."""
+        return self.features.of(self.image(domain, place))
+
+    @torch.no_grad()
+    def logits(self, features: Tensor) -> Tensor:
+        """Apply the head to features (C, h, w), and return logits (K, 2h, 2w) on the network's device."""
+        (stride,) = self.frame.channels
+        return self.frame.decode({stride: features.to(self.device).float()[None]}).logits[0]
+
+    def each(
+        self, function: Callable[[NDArray[np.uint8]], Tensor], domain: Domain, places: Sequence[Place], title: str
+    ) -> Iterator[Tensor]:
+        """Yield a thread-safe function of some frames, with a progress bar."""
+        results = parallel_map(lambda place: function(self.image(domain, place)), places, self.device.type == "cpu")
+        with ProgressBar(f"teacher: {title}", len(places)) as bar:
+            for result in results:
+                yield result
+                bar.advance()
+
+    def patches(self, domain: Domain, places: Sequence[Place], name: str) -> Patches:
+        """Collect the patches of some frames of a domain, with their labels where there are any."""
+        parts, encoded = [], self.each(self.features.of, domain, places, f"features of the {name}")
+        for (video, k), features in zip(places, encoded, strict=True):
+            labels = None if video.frames[k].label is None else self._fitted(domain).label_of(video, k)
+            most = max(1, (MAX_PATCHES if labels is not None else MAX_PATCHES // 4) // len(places))
+            parts.append(Patches.of_frame(features, labels, most))
+        return Patches.joined(parts)
+
+    def forget(self, classes: Collection[int]) -> None:
+        """Make some classes unknown, although the head has outputs for them."""
+        inner = frozen_vit(self.network)
+        merged = self.config.merging.merged if self.config.merging else [(k,) for k in range(inner.num_classes)]
+        if classes:
+            kept = tuple(() if k in classes else ids for k, ids in enumerate(merged))
+            merging = ClassMerging(classes=inner.num_classes, merged=kept)
+            self.network.frame = MergedClasses(inner, merging).eval()
+            self.config = self.config.model_copy(update={"merging": merging})
+
+    def _fitted(self, domain: Domain) -> Domain:
+        return domain.at(fitted_size(domain.size, self.size))
+
+
+def build_network(
+    encoder: str, pretrained: bool, parts: Parts, outputs: int, wanted: Collection[int], start: Model | None
+) -> tuple[VideoNetwork, VideoNetworkConfig]:
+    """Build an encoder with a head for the user's classes.
+
+    The first `outputs` outputs are the classes of an extra source, which are merged into the user's by `parts`; `start`
+    is a model that was trained on them. Any other class gets an output of its own if it is `wanted`, and otherwise
+    stays unknown.
+    """
+    arguments = {"encoder": ENCODERS.get(encoder, encoder), "pretrained": pretrained}
+    frame = FrameModelConfig.model_validate({"kind": "frozen_vit", "dropout": DROPOUT, **arguments})
+    new = [k for k in sorted(wanted) if not parts[k]]
+    merged = tuple((outputs + new.index(k),) if k in new else ids for k, ids in enumerate(parts))
+    same = merged == tuple((k,) for k in range(outputs + len(new)))
+    merging = None if same else ClassMerging(classes=outputs + len(new), merged=merged)
+    config = VideoNetworkConfig(frame=frame, merging=merging)
+    if start is None:
+        network = build_video_network(config, len(parts)).eval()
+    else:
+        network = start.network
+        inner = frozen_vit(network)
+        inner.add_classes(len(new))
+        network.frame = inner if merging is None else MergedClasses(inner, merging)
+    frozen_vit(network).normalize.requires_grad_(False)  # its gradient would cost as much as all others, for nothing
+    return network, config
+
+
+def find_frozen_vit(network: VideoNetwork) -> FrozenViT | None:
+    """Return the frame model of a network without the merging of its classes, if it is a `FrozenViT`."""
+    frame = network.frame.inner if isinstance(network.frame, MergedClasses) else network.frame
+    return frame if isinstance(frame, FrozenViT) else None
+
+
+def frozen_vit(network: VideoNetwork) -> FrozenViT:
+    """Return the `FrozenViT` of a network that is known to have one."""
+    frame = find_frozen_vit(network)
+    assert frame is not None
+    return frame

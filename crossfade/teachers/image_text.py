@@ -1,0 +1,163 @@
+"""Score the patches of a frame against phrases, with the image-text model SigLIP 2 (Tschannen et al., 2025).
+
+SigLIP pools all patches of an image into one embedding, by attention. Here each patch gets an embedding of its own: the
+pooling averages over the patches that DINOv2 finds similar to it, as in ProxyCLIP (Lan et al., ECCV 2024). SigLIP thus
+says what a thing is, and DINOv2 where it ends.
+"""
+
+import logging
+from collections.abc import Sequence
+from contextlib import suppress
+from pathlib import Path
+from typing import Any, NamedTuple, final
+
+import numpy as np
+import torch
+import torch.nn.functional as F
+from numpy.typing import NDArray
+from torch import Tensor
+
+from crossfade.data.dataset import frame_to_tensor
+from crossfade.errors import DownloadError, UserError
+from crossfade.io.files import expanded
+from crossfade.models.frame.frozen_vit import BLOCKS
+from crossfade.models.weight_files import weights_hash
+from crossfade.teachers.features import FeatureCache
+from crossfade.teachers.precision import reduce_linear_layers
+
+_log = logging.getLogger(__name__)
+
+
+class Published(NamedTuple):
+    """A repository at huggingface.co, and the size of its download."""
+
+    repository: str
+    size: str
+
+
+MODELS = {"siglip2-base": Published("google/siglip2-base-patch16-224", "1.5 GB")}
+"""The image-text models (Apache-2.0) by their short names."""
+WEIGHTS = "model.safetensors"
+FILES = ("config.json", "tokenizer_config.json", "tokenizer.json", WEIGHTS)
+PROMPTS = ("{}", "a photo of a {}.", "a photo of the {}.")
+"""A phrase's embedding is the mean of those of these sentences."""
+WINDOW = 240
+"""About the side, in pixels of the teacher's frame, of the windows that the image model reads one by one."""
+SHARPNESS = 7.0
+"""The factor of the cosine between two patches' DINOv2 features in the softmax that pools them."""
+LOGIT_SCALE = 100.0
+"""The factor that turns cosines between image and text into logits."""
+
+
+class NamesDownloadError(DownloadError):
+    """The image-text model cannot be downloaded."""
+
+
+@final
+class PhraseScorer:
+    """An image-text model, and the embeddings of some phrases. Several threads may use it."""
+
+    def __init__(self, name: str, root: Path, phrases: Sequence[str], features: FeatureCache) -> None:
+        """Load a model (see `model_folder`) onto the device of `features`, in its precision, and embed the phrases."""
+        folder = model_folder(name, root)
+        tokenizer, model = _load(folder)
+        self._features, self._device = features, features.model.mean.device
+        self._key = f"{weights_hash(folder / WEIGHTS)} {WINDOW} {SHARPNESS}"
+        self._vision, self._side = model.vision_model.to(self._device), model.config.vision_config.image_size
+        self._vision.use_head = False
+        for tower in (self._vision, model.text_model.to(self._device)):
+            reduce_linear_layers(tower.encoder, features.precision)
+        length = model.config.text_config.max_position_embeddings  # the model reads the last token, so all are padded
+        sentences = [prompt.format(phrase) for phrase in phrases for prompt in PROMPTS]
+        tokens = tokenizer(sentences, padding="max_length", truncation=True, max_length=length, return_tensors="pt")
+        with torch.no_grad(), self._autocast():
+            parts = [model.text_model(ids.to(self._device)).pooler_output for ids in tokens.input_ids.split(16)]
+        embedded = F.normalize(torch.cat(parts).float().cpu(), dim=1)
+        self._phrases = F.normalize(embedded.view(len(phrases), len(PROMPTS), -1).mean(1), dim=1)
+
+    def scores(self, image: NDArray[np.uint8]) -> Tensor:
+        """Return the logits (P, h, w) of the phrases for the patches of a frame (H, W, 3), on the CPU."""
+        embeddings = self._features.derived(self._key, image, lambda: self._embed(image))
+        return LOGIT_SCALE * torch.einsum("pc,chw->phw", self._phrases, embeddings.float())
+
+    @torch.no_grad()
+    def _embed(self, image: NDArray[np.uint8]) -> Tensor:
+        """Compute an embedding (C, h, w) of unit length for each of DINOv2's patches."""
+        guide = self._features.of(image).chunk(BLOCKS)[-1].to(self._device).float()
+        grid, head = guide.shape[1:], self._vision.head
+        guide = F.normalize((guide - guide.mean((1, 2), keepdim=True)).flatten(1).T, dim=1)
+        with self._autocast():
+            tokens = F.interpolate(self._tokens(image).float(), grid, mode="bilinear")[0].flatten(1).T
+            values = F.linear(
+                tokens, head.attention.in_proj_weight.chunk(3)[2], head.attention.in_proj_bias.chunk(3)[2]
+            )
+            pooled = head.attention.out_proj((SHARPNESS * (guide @ guide.T).float()).softmax(1) @ values)
+            embeddings = pooled + head.mlp(head.layernorm(pooled))
+        return F.normalize(embeddings.float(), dim=1).T.unflatten(1, grid)
+
+    def _tokens(self, image: NDArray[np.uint8]) -> Tensor:
+        """Run the image model on windows of the size that it was trained on; returns their tokens as (1, C, h, w)."""
+        rows, columns = (max(1, round(length / WINDOW)) for length in image.shape[:2])
+        _, frame = frame_to_tensor(image, (rows * self._side, columns * self._side))
+        windows = frame[0].unflatten(1, (rows, -1)).unflatten(3, (columns, -1)).permute(1, 3, 0, 2, 4).flatten(0, 1)
+        tokens: Tensor = self._vision(pixel_values=2 * windows.to(self._device) - 1).last_hidden_state
+        side = round(tokens.shape[1] ** 0.5)
+        return tokens.view(rows, columns, side, side, -1).permute(4, 0, 2, 1, 3).flatten(3, 4).flatten(1, 2)[None]
+
+    def _autocast(self) -> torch.autocast:
+        return torch.autocast("cpu", torch.bfloat16, self._features.precision.bf16)
+
+
+def model_folder(name: str, root: Path) -> Path:
+    """Find one of `MODELS`, which is downloaded at its first use, or a SigLIP model in a folder relative to `root`.
+
+    Raises:
+        NamesDownloadError: the model is not in the cache of Hugging Face, and cannot be downloaded.
+        UserError: there is no such name or folder.
+    """
+    if name not in MODELS:
+        folder = root / expanded(name)
+        if missing := [file for file in FILES if not (folder / file).is_file()]:
+            raise UserError(
+                f"the image-text model '{name}' is neither {' nor '.join(MODELS)} nor a folder with {missing[0]}: "
+                "correct `names` of the teacher"
+            )
+        return folder
+    from huggingface_hub import hf_hub_download  # imported here because it takes a while to load
+    from huggingface_hub.errors import LocalEntryNotFoundError
+
+    repository, size = MODELS[name]
+    with suppress(LocalEntryNotFoundError):
+        return [Path(hf_hub_download(repository, file, local_files_only=True)) for file in FILES][-1].parent
+    _log.warning("downloading %s (%s) from huggingface.co, once, to read the class names", repository, size)
+    try:
+        return [Path(hf_hub_download(repository, file)) for file in FILES][-1].parent
+    except Exception as error:  # errors of the disk, the server and the connection have no common base
+        raise NamesDownloadError(
+            f"{repository} ({size}), which reads the class names, cannot be downloaded from huggingface.co: run this "
+            "once on a machine with an internet connection, and copy the cache (HF_HOME, by default "
+            "~/.cache/huggingface) to this machine"
+        ) from error
+
+
+def _load(folder: Path) -> tuple[Any, Any]:
+    """Load the tokenizer and the model of a folder."""
+    from safetensors import SafetensorError
+    from transformers import PreTrainedTokenizerFast, SiglipModel  # imported here because it takes a while to load
+    from transformers.utils import logging as their_logging
+
+    verbosity, had_bars = their_logging.get_verbosity(), their_logging.is_progress_bar_enabled()
+    their_logging.set_verbosity_error()  # it warns of token ids in the published configuration, which are not used
+    their_logging.disable_progress_bar()
+    try:
+        model = SiglipModel.from_pretrained(folder, use_safetensors=True, attn_implementation="eager")
+        return PreTrainedTokenizerFast.from_pretrained(folder), model.eval()
+    except (OSError, ValueError, RuntimeError, SafetensorError) as error:
+        raise UserError(
+            f"{folder} is damaged or holds no SigLIP model ({' '.join(str(error).split())[:200]}): replace it, or "
+            "delete it if it was downloaded"
+        ) from error
+    finally:
+        their_logging.set_verbosity(verbosity)
+        if had_bars:
+            their_logging.enable_progress_bar()

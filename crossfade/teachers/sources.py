@@ -1,0 +1,94 @@
+"""Choose the labeled frames that a foundation teacher learns from, and decide whether an extra source joins them."""
+
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+from typing import Self
+
+import numpy as np
+import torch
+import torch.nn.functional as F
+from torch import Tensor
+
+from crossfade.data.clip import IGNORE
+from crossfade.data.dataset import Domain, Place
+from crossfade.data.extra_source import ExtraSource, Parts
+from crossfade.data.spacing import spread_evenly
+from crossfade.errors import unknown_name
+from crossfade.models.frame.frozen_vit import BLOCKS
+from crossfade.teachers.base import TeacherData
+from crossfade.teachers.head import MAX_PATCHES
+from crossfade.teachers.select import varied_frames
+
+COMPARED_FRAMES = 4
+"""The number of frames of an extra source, and half that of the target, whose looks are compared."""
+MIN_RESEMBLANCE = 0.42
+"""The cosine between mean DINOv2 features from which on two frames show the same kind of scene. To the rendered towns,
+drives have more than 0.5, and rooms, reefs and aerial pictures of towns less than 0.35."""
+
+
+@dataclass(frozen=True)
+class Sources:
+    """The labeled data of a teacher.
+
+    Attributes:
+        source, given: the frames that are read of the source, and of the labeled target.
+        shown: the ids of the classes that occur in their labels.
+        extra: the extra source that joins them, if any.
+        parts: the classes that it has.
+    """
+
+    source: Sequence[Place]
+    given: Sequence[Place]
+    shown: frozenset[int]
+    extra: ExtraSource | None
+    parts: Parts
+
+    @classmethod
+    def of(cls, data: TeacherData, count: int, extra: ExtraSource | None) -> Self:
+        """Choose about `count` frames of the source, and all labeled ones of the target."""
+        space = data.target.label_space
+        parts = [()] * len(space.classes) if extra is None else extra.parts(space)
+        source = _labeled_frames(data.source, count, parts)
+        given = _labeled_frames(data.labeled_target, MAX_PATCHES, parts)
+        shown = _classes_in(data.source, source) | _classes_in(data.labeled_target, given)
+        return cls(source, given, frozenset(shown), extra, parts)
+
+
+def find_extra_source(name: str) -> ExtraSource:
+    """Look up an extra source; raises a UserError for an unknown name."""
+    from crossfade.datasets import EXTRA_SOURCES  # imported here because teachers depend on no kind of data set
+
+    if name not in EXTRA_SOURCES:
+        raise unknown_name("extra source", name, EXTRA_SOURCES, extensible=True)
+    return EXTRA_SOURCES[name]
+
+
+def resembles(extra: Domain, data: TeacherData, embed: Callable[[Domain, Place], Tensor]) -> bool:
+    """Return whether most frames of the target show the same kind of scene as those of an extra source."""
+
+    def looks(domain: Domain, places: Sequence[Place]) -> Tensor:
+        return torch.stack([embed(domain, place).chunk(BLOCKS)[-1].float().mean((1, 2)) for place in places])
+
+    theirs = looks(extra, varied_frames(extra, COMPARED_FRAMES)).mean(0, keepdim=True)
+    ours = looks(data.target, spread_evenly(data.frames, 2 * COMPARED_FRAMES))
+    return bool(F.cosine_similarity(ours, theirs).median() >= MIN_RESEMBLANCE)
+
+
+def _labeled_frames(domain: Domain | None, count: int, parts: Parts) -> list[Place]:
+    """Choose `count` varied labeled frames, and one more for each class that is in neither these nor `parts`."""
+    if domain is None:
+        return []
+    chosen = varied_frames(domain, count, labeled=True)
+    missing = {k for k, ids in enumerate(parts) if not ids} - _classes_in(domain, chosen)
+    for place in varied_frames(domain, MAX_PATCHES, labeled=True) if missing else ():
+        if missing and (found := missing & _classes_in(domain, [place])):
+            chosen.append(place)
+            missing -= found
+    return chosen
+
+
+def _classes_in(domain: Domain | None, places: Sequence[Place]) -> set[int]:
+    """Return the ids of the classes that occur in the labels of some frames."""
+    if domain is None:
+        return set()
+    return {int(k) for place in places for k in np.unique(domain.label_of(*place))} - {IGNORE}

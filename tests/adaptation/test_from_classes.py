@@ -1,0 +1,151 @@
+"""`crossfade adapt` without a source model, and with either student."""
+
+import json
+import shutil
+from pathlib import Path
+
+import cv2
+import numpy as np
+import pytest
+from helpers.small_adaptation import make_small, write_pan
+from torch import nn
+
+import crossfade as cf
+from crossfade.adaptation.report import Report
+from crossfade.adaptation.result import baseline_folder, take_review
+from crossfade.cli.main import main
+from crossfade.errors import UserError
+from crossfade.models.weight_files import module_hash
+from crossfade.review.predictions import PREDICTIONS, Predictions
+from crossfade.review.session import Review
+
+CLASSES = ["water", "reef = coral, rock", "<b>fish</b>: a small fish"]
+NAMES = ("water", "reef", "<b>fish</b>")
+OPTIONS = ["--out", "adapted", "--device", "cpu", "--workers", "1", "--steps", "4"]
+
+
+@pytest.fixture(scope="module")
+def place(tmp_path_factory):
+    folder = tmp_path_factory.mktemp("place")
+    write_pan(folder / "dive.mp4", 36)
+    with pytest.MonkeyPatch.context() as patch:
+        patch.chdir(folder)
+        make_small(patch)
+        assert main(["adapt", str(folder / "dive.mp4"), "--classes", *CLASSES, *OPTIONS]) == 0
+    return folder
+
+
+@pytest.fixture
+def video(place, tmp_path, monkeypatch):
+    """The video, with a copy of its result in the current folder."""
+    monkeypatch.chdir(tmp_path)
+    make_small(monkeypatch)
+    shutil.copytree(place / "adapted", "adapted")
+    return str(place / "dive.mp4")
+
+
+def test_classes_alone_give_a_model_and_a_page_without_a_comparison(video, capsys):
+    before = Path("adapted/.work/student/inputs.json").stat().st_mtime_ns
+    assert main(["adapt", video, "--classes", *CLASSES, *OPTIONS]) == 0
+    assert Path("adapted/.work/student/inputs.json").stat().st_mtime_ns == before
+    said = capsys.readouterr().out
+    assert "  reef         its name" in said
+    assert said.index("teacher_preview.jpg") < said.index("There is no source model")
+    assert cv2.imread("adapted/teacher_preview.jpg") is not None
+    model, page = cf.load_model("adapted"), Path("adapted/index.html").read_text()
+    assert (model.classes, model.config.frame.kind, model.steady) == (NAMES, "frozen_vit", True)
+    assert model.description["trained_on"]["recipe"] == "dinov2_head"
+    assert "What the teacher knows" in page
+    assert "&lt;b&gt;fish" in page
+    assert not any(text in page for text in ("<b>fish", "Before and after", "--keep"))
+    assert not Path("adapted/models/source").exists()
+    assert not Path("adapted/.work/cache/towns").exists()
+
+
+def test_python_gives_the_same_model_and_another_description_another_teacher(video):
+    adapted = cf.adapt(video, classes=CLASSES, out="again", device="cpu", steps=4)
+    assert module_hash(adapted.model.network) == module_hash(cf.load_model("adapted").network)
+    assert adapted.report.deployed
+    assert "no source model" in adapted.report.summary
+    cf.adapt(videos=[video], classes=[*CLASSES[:2], "<b>fish</b>: a red fish"], out="again", device="cpu", steps=4)
+    assert module_hash(cf.load_model("again/models/teacher").network) != module_hash(
+        cf.load_model("adapted/models/teacher").network
+    )
+
+
+@pytest.mark.parametrize(("student", "kind"), [("dinov2-small", "frozen_vit"), ("lite0", "deeplab")])
+def test_either_student_serves_the_other_commands(video, student, kind):
+    assert main(["adapt", video, "--classes", *CLASSES, "--student", student, *OPTIONS]) == 0
+    assert cf.load_model("adapted").config.frame.kind == kind
+    assert main(["predict", video, "--model", "adapted", "--out", "overlay.mp4", "--quiet"]) == 0
+    assert main(["pick", "adapted", "--frames", "2", "--out", "picked"]) == 0
+    assert [label["name"] for label in json.loads(Path("picked/cvat/labels.json").read_text())] == [*NAMES]
+    assert main(["export", "adapted", "--out", "graph.pt2"]) == 0
+
+
+def test_a_review_compares_with_the_teacher_and_never_takes_the_model_away(video, capsys):
+    out = Path("adapted")
+    review = Review(Predictions.load(out / PREDICTIONS), out)
+    for point in review.points[:40]:
+        review.answer(point, 0, NAMES[review.predictions.labels[1][point]])
+    report = take_review(out, review)
+    assert report.review.gain < 0
+    assert report.kept == "adapted"
+    assert "than its teacher" in (out / "index.html").read_text()
+    assert cf.load_model(baseline_folder(out)).classes == NAMES
+    assert main(["review", "adapted", "--keep", "source"]) == 2
+    assert "without a source model" in capsys.readouterr().err
+
+
+def test_the_classes_of_a_source_need_not_be_typed(video, capsys):
+    labels = np.repeat(np.array([[0, 1, 0, 1]], np.uint8), 48, 0).repeat(16, 1)
+    for folder, image in (("images", np.dstack([200 * labels + 20] * 3)), ("labels", labels)):
+        Path("sim", folder).mkdir(parents=True)
+        for k in range(3):
+            cv2.imwrite(f"sim/{folder}/{k}.png", np.roll(image, k, 1))
+    Path("sim/classes.txt").write_text("wall\nsofa\nlamp\n")
+    assert main(["adapt", video, "--source", "sim", *OPTIONS]) == 0
+    said = capsys.readouterr().out
+    assert "assumed: the classes are those of sim/classes.txt" in said
+    assert "  wall   your labels" in said
+    assert "towns" not in said
+    assert cf.load_model("adapted").classes == ("wall", "sofa", "lamp")
+    assert Report.read(Path("adapted")).findings.source.before is None
+
+
+def test_a_module_can_be_replaced_by_a_new_student(video):
+    module = nn.Conv2d(3, 3, 1)
+    given = {"classes": ["water", "reef", "fish"], "size": (48, 64), "student": "dinov2-small", "force": True}
+    adapted = cf.adapt(module, video, out="new", device="cpu", steps=4, **given)
+    assert adapted.model.config.frame.kind == "frozen_vit"
+    assert Report.read(Path("new")).findings.has_source_model
+    assert Path("new/models/source/model.safetensors").is_file()
+
+
+def test_a_frozen_student_is_adapted_further_as_a_source_model(video):
+    adapted = cf.adapt(cf.load_model("adapted"), video, out="further", device="cpu", steps=4, force=True)
+    assert adapted.report.recipe == "dinov2_head"
+    assert "the source model" in Path("further/.work/labels/labels.json").read_text()
+
+
+def test_photos_of_many_sizes_are_footage(video, capsys):
+    Path("photos").mkdir()
+    for k, frame in enumerate(result.frame for result in cf.predict(cf.load_model("adapted"), video)):
+        cv2.imwrite(f"photos/{k:02d}.png", frame[: 60 if k % 3 == 0 else None])
+    assert main(["adapt", "photos", "--classes", *CLASSES, *OPTIONS]) == 0
+    assert "resized 12 pictures to 96x72" in capsys.readouterr().out
+
+
+@pytest.mark.parametrize(
+    ("options", "message"),
+    [
+        ({"classes": ["water", "class_1"]}, "nothing can teach the classes class_1"),
+        ({"classes": ["fish"]}, "needs two classes or more"),
+        ({"classes": CLASSES, "mean": [0.5]}, "--mean describes a model of your own"),
+        ({"classes": CLASSES, "student": "lite"}, "lite0"),
+    ],
+)
+def test_mistakes_are_refused_before_anything_is_written(video, options, message):
+    with pytest.raises(UserError, match=message):
+        cf.adapt(video, out="refused", **options)
+    assert not Path("refused").exists()

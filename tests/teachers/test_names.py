@@ -1,0 +1,209 @@
+"""The class names as a teacher: their phrases, the image-text model, and the rule that weighs them against labels."""
+
+import logging
+from dataclasses import replace
+
+import cv2
+import numpy as np
+import pytest
+import torch
+from helpers.small_adaptation import TEACHER
+from helpers.tiny_siglip import ColorScorer, tiny_siglip
+from helpers.toy_video import SPACE, reader, scene, video_on_disk
+
+from crossfade.data.class_list import typed_classes
+from crossfade.data.label_space import OWN
+from crossfade.errors import DownloadError, UserError
+from crossfade.inference.averaging import ONCE
+from crossfade.models.frame.frozen_vit import FrozenViT, FrozenViTConfig
+from crossfade.pipeline.versions import label_space_version
+from crossfade.teachers import fitting, image_text
+from crossfade.teachers.base import TeacherContext
+from crossfade.teachers.features import FeatureCache
+from crossfade.teachers.foundation import FoundationOptions
+from crossfade.teachers.image_text import PhraseScorer
+from crossfade.teachers.model import ModelTeacher
+from crossfade.teachers.names import Check, Trust, name_probabilities, smoothed_across_frames
+from crossfade.teachers.phrases import class_phrases
+from crossfade.teachers.teach import discard_stand_in, fit_teacher, fitted_version, load_fitted
+
+HEAD = {"source_steps": 40, "target_steps": 2, "batch": 64}
+
+
+def phrases(*words):
+    return class_phrases(typed_classes(words).label_space(OWN))
+
+
+def test_a_class_is_read_by_its_name_or_description_and_its_synonyms():
+    found = phrases("TrafficCone", "sea_floor = sand, Rocks", "weed = thistle: a wild plant, with thin leaves", "cat")
+    assert found == [
+        ("traffic cone",),
+        ("sea floor", "sand", "rocks"),
+        ("a wild plant, with thin leaves", "thistle"),
+        ("cat",),
+    ]
+
+
+def test_placeholders_say_nothing_unless_they_are_described():
+    assert phrases("class_3", "LABEL_0", "7", "b", "background") == [()] * 5
+    assert phrases("class_0: a fish", "class_1") == [("a fish",), ()]
+
+
+def test_a_background_stands_for_the_surroundings_that_are_no_class():
+    background, *_ = phrases("background", "tree", "waterbody")
+    assert {"sky", "grass"} <= {*background}
+    assert {"trees", "water"}.isdisjoint(background)
+
+
+@pytest.mark.parametrize(
+    ("words", "message"), [(["fish", "Fish"], "twice"), (["fish", "= shark"], "has no name"), (["no.txt"], "no file")]
+)
+def test_mistakes_in_typed_classes_are_named(words, message):
+    with pytest.raises(UserError, match=message):
+        typed_classes(words)
+
+
+def test_another_description_is_another_version_of_the_classes():
+    words = ["fish", "fish: a shark", "fish: a ray"]
+    assert len({label_space_version(typed_classes([word, "water"]).label_space(OWN)) for word in words}) == 3
+
+
+def test_a_class_takes_its_best_phrase_and_the_rest_is_left_out():
+    scores = torch.tensor([[30.0, 0, 0, 0], [0, 30, 0, 0], [0, 0, 30, 0], [0, 0, 0, 30]])
+    expected = torch.tensor([[1.0, 0, 0], [1, 0, 0], [0, 0, 1], [0, 0, 0]])
+    torch.testing.assert_close(name_probabilities(scores, [2, 0, 1]), expected, atol=1e-4, rtol=0)
+
+
+def test_what_only_one_frame_says_about_a_patch_is_outvoted():
+    """Water has the logit 1 everywhere; beside each frame's object, that object's name has 1.5."""
+    features = [torch.tensor([[1.0] * 40 + [0.0] * 8, [0.0] * 40 + [1.0] * 8])[:, None]] * 6
+    scores = torch.zeros(6, 7, 1, 48)
+    scores[:, 0, :, :40] = 1
+    for frame in range(6):
+        scores[frame, 1 + frame] = 1.5
+    best = smoothed_across_frames(scores, features).argmax(1)
+    assert (best[..., :40] == 0).all()
+    assert best[:, 0, -1].tolist() == [1, 2, 3, 4, 5, 6]
+
+
+def trust(matches, labels=(0, 1, 2), shown=(True, True, True, False)):
+    """The trust in names of which number `matches[k]` fits the patches of class `labels[k]`."""
+    check = Check(0.01 + 0.96 * torch.eye(4)[list(matches)], torch.tensor(labels))
+    return Trust.of([check], torch.tensor(shown), torch.ones(4, dtype=torch.bool))
+
+
+def test_names_count_by_how_well_they_segment_the_source():
+    right, partly = trust([0, 1, 2]), trust([0, 0, 1, 2, 1, 2, 1, 2, 0, 0], [0, 1, 1, 1, 0, 2, 2, 0, 2, 0])
+    assert (right.helping.tolist(), right.alone.tolist(), right.power) == (
+        [True] * 3 + [False],
+        [False] * 3 + [True],
+        1,
+    )
+    assert 0 < partly.power < 0.6
+
+
+def test_swapped_names_change_nothing_for_their_classes():
+    found = trust([0, 2, 1])
+    assert found.helping.tolist() == [True, False, False, False]
+    learned, names = torch.tensor([[0.2, 0.5, 0.3, 0.0]]), torch.tensor([[0.9, 0.0, 0.1, 0.0]])
+    torch.testing.assert_close(found.combine(learned, names), learned)
+
+
+def test_the_name_of_an_unlabeled_class_may_not_take_over_another_class():
+    assert not trust([0, 1, 3]).alone.any()
+
+
+def test_right_names_decide_where_the_source_is_unsure_and_add_their_own_class():
+    learned = torch.tensor([[0.55, 0.45, 0.0, 0.0], [0.99, 0.01, 0.0, 0.0], [1.0, 0.0, 0.0, 0.0]])
+    names = torch.tensor([[0.2, 0.8, 0.0, 0.0], [0.2, 0.8, 0.0, 0.0], [0.3, 0.0, 0.0, 0.7]])
+    combined = trust([0, 1, 2]).combine(learned, names)
+    assert combined.argmax(1).tolist() == [1, 0, 3]
+    torch.testing.assert_close(combined.sum(1), torch.ones(3))
+
+
+@pytest.fixture
+def fit(tmp_path, monkeypatch):
+    """Fits a teacher to the toy video under some names; returns it and its accuracy on the last frame."""
+    monkeypatch.setattr(fitting, "PhraseScorer", ColorScorer)
+    domains = video_on_disk(tmp_path / "source"), video_on_disk(tmp_path / "target", frames=12, labeled=False)
+
+    def fitted(names, has_source=True, model=None, **options):
+        space = replace(SPACE, classes=tuple(names))
+        source, target = (replace(domain, label_space=space) for domain in domains)
+        config = FoundationOptions(**TEACHER | {"names": "siglip2-base", "size": (192, 288), "head": HEAD} | options)
+        context, folder = TeacherContext(space, tmp_path, tmp_path / "cache", torch.device("cpu")), tmp_path / "teacher"
+        fit_teacher(config, source if has_source else None, target, None, context, folder, 0, source_model=model)
+        teacher = load_fitted(folder, context)
+        return teacher, (teacher.predict(target, (target.videos[0], 11)).argmax(0).numpy() == scene(11)).mean()
+
+    return fitted
+
+
+def test_classes_are_learned_from_their_names_alone(fit):
+    teacher, accuracy = fit(["Red", "Green", "Blue", "class_3"], has_source=False)
+    assert accuracy > 0.9
+    assert [*teacher.learned_from.values()] == ["its name"] * 3 + ["nothing (its name says nothing)"]
+    assert teacher.unknown == (3,)
+
+
+def test_a_class_that_the_source_never_shows_is_learned_from_its_name(fit, tmp_path):
+    for k in range(8):
+        labels = np.minimum(scene(k), 1)
+        cv2.imwrite(str(tmp_path / f"source/video/{k}-label.png"), labels)
+        cv2.imwrite(str(tmp_path / f"source/video/{k}.png"), SPACE.colors[labels][..., ::-1])
+    teacher, accuracy = fit(["Red", "Green", "Blue", "class_3"])
+    assert accuracy > 0.9
+    assert [*teacher.learned_from.values()][:3] == ["your labels and its name"] * 2 + ["its name"]
+
+
+def test_shuffled_names_do_no_harm(fit):
+    teacher, accuracy = fit(["Green", "class_1", "Red", "Blue"])
+    assert accuracy > 0.9
+    assert teacher.learned_from["Green"] == "your labels (its name matches another class better)"
+    assert teacher.unknown == (3,)
+
+
+def test_without_labels_the_names_are_weighed_against_the_source_model(fit):
+    teacher, accuracy = fit(["Red", "Blue", "Green", "class_3"], False, ModelTeacher(reader(), ONCE))
+    assert accuracy > 0.9
+    assert teacher.learned_from["Red"] == "the source model and its name"
+    assert "matches another class" in teacher.learned_from["Blue"]
+
+
+def test_no_model_is_loaded_for_names_that_say_nothing(fit, monkeypatch):
+    monkeypatch.setattr(fitting, "PhraseScorer", None)
+    assert fit([f"class_{k}" for k in range(4)])[1] > 0.9
+
+
+def test_an_optional_teacher_does_without_names_that_cannot_be_downloaded(fit, tmp_path, monkeypatch, caplog):
+    from huggingface_hub.errors import LocalEntryNotFoundError
+
+    def offline(*_, **__):
+        raise LocalEntryNotFoundError("offline")
+
+    monkeypatch.setattr(fitting, "PhraseScorer", PhraseScorer)
+    monkeypatch.setattr("huggingface_hub.hf_hub_download", offline)
+    with pytest.raises(DownloadError, match="reads the class names, cannot be downloaded"):
+        fit(SPACE.classes)
+    with caplog.at_level(logging.WARNING):
+        assert fit(SPACE.classes, optional=True)[1] > 0.9
+    assert "downloading google/siglip2-base-patch16-224 (1.5 GB)" in caplog.text
+    assert fitted_version(tmp_path / "teacher") == "test_vit"
+    discard_stand_in(tmp_path / "teacher", FoundationOptions(**TEACHER, names="siglip2-base"))
+    assert not (tmp_path / "teacher").exists()
+
+
+def test_a_model_in_a_folder_scores_patches_and_serves_other_phrases_from_the_cache(tmp_path, monkeypatch):
+    features = FeatureCache(FrozenViT(FrozenViTConfig(encoder="test_vit", pretrained=False), 2).eval(), tmp_path)
+    image = np.random.default_rng(0).integers(0, 255, (64, 496, 3), np.uint8)
+    scores = PhraseScorer(str(tiny_siglip()), tmp_path, ["fish", "water"], features).scores(image)
+    assert scores.shape == (2, 4, 31)
+    assert not torch.allclose(scores[0], scores[1])
+    monkeypatch.setattr(PhraseScorer, "_embed", None)
+    again = PhraseScorer(str(tiny_siglip()), tmp_path, ["water"], features).scores(image)
+    torch.testing.assert_close(again, scores[1:], atol=1e-3, rtol=0)
+
+
+def test_a_folder_without_a_model_is_named(tmp_path):
+    with pytest.raises(UserError, match="'siglip' is neither siglip2-base nor a folder with config"):
+        image_text.model_folder("siglip", tmp_path)
