@@ -98,12 +98,13 @@ class Start:
         if self.is_new:
             torch.manual_seed(seed)
             config = VideoNetworkConfig.model_validate({"frame": student.network})
-            network, notes = build_video_network(config, len(space.classes)).eval(), {"licenses": {}}
+            network, licenses = build_video_network(config, len(space.classes)).eval(), dict[str, str]()
         else:
             street = load_named_model(student.for_streets)
             config = street.config.model_copy(update={"merging": class_merging(street, space)})
-            network, notes = with_classes(street, space), {"licenses": street.description.get("licenses")}
-        return Model(network, size, space.name, space.classes, space.colors, {"model": config.model_dump(), **notes})
+            network, licenses = with_classes(street, space), street.description["licenses"]
+        description = {"model": config.model_dump(), "licenses": licenses}
+        return Model(network, size, space.name, space.classes, space.colors, description)
 
 
 def is_default_model(model: Model) -> bool:

@@ -148,7 +148,8 @@ def teach(
     source_model = None
     if getattr(teacher, "names", None):
         inputs |= {"phrases": class_phrases(config.label_space), "start": _identity(model)}
-        source_model = model and ModelTeacher(model.network.to(work.context(config).device), ONCE, model.size)
+        if model is not None:
+            source_model = ModelTeacher(model.network.to(work.context(config).device), ONCE, model.size)
     if points:
         inputs["points"] = [[point.place[0].name, point.place[1], point.x, point.y, point.label] for point in points]
 
@@ -175,7 +176,7 @@ def label(teacher: Path, start: Model | None, frames: Frames, config: AdaptConfi
 
     def write() -> None:
         work.announce("label")
-        label_target(config.teacher, teacher, start and start.network, frames.target, context, folder, frames.chosen)
+        label_target(config.teacher, teacher, None if start is None else start.network, frames.target, context, folder, frames.chosen)
 
     make_once(folder, inputs, write)
     return PseudoLabels(read_pseudo_labels(frames.target, folder), folder, read_json(folder / LABELS))

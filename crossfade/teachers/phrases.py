@@ -1,6 +1,7 @@
 """Turn the classes into the phrases that an image-text model reads."""
 
 import re
+from collections.abc import Sequence
 
 from crossfade.data.label_space import CATCH_ALL_NAMES, LabelSpace, plain
 
@@ -23,7 +24,7 @@ def class_phrases(space: LabelSpace) -> list[tuple[str, ...]]:
     return own
 
 
-def surroundings(phrases: list[tuple[str, ...]]) -> tuple[str, ...]:
+def surroundings(phrases: Sequence[tuple[str, ...]]) -> tuple[str, ...]:
     """List the usual surroundings that none of the classes' phrases mentions."""
     words = {word.removesuffix("s") for texts in phrases for text in texts for word in re.findall(r"\w+", text)}
     return tuple(each for each in SURROUNDINGS if not any(word.startswith(each.removesuffix("s")) for word in words))

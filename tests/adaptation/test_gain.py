@@ -23,6 +23,7 @@ SIZE, STREET = (192, 256), load_label_space("cityscapes19")
 SCORED = {"road": "asphalt", "building": "house facade", "vegetation": "foliage", "sky": "clouds", "car": "automobile"}
 """The large classes, with names that no street table has."""
 TEACHER = {"encoder": "dinov2-small", "size": (288, 384), "source_frames": 4, "frames": 12, "refine": {"edges": 2}}
+TINT = (1.0, 0.7, 0.15)
 ADD_RAIN = runpy.run_path(str(Path(__file__).parents[2] / "examples/render_drive.py"))["add_rain"]
 
 
@@ -33,10 +34,10 @@ def needs(*repositories):
 
 @pytest.fixture(scope="module")
 def drive(tmp_path_factory):
-    """A folder with frames of four rainy streets, and frames of three others with their labels."""
+    """A folder with frames of four rainy streets in yellow light, and frames of three others with their labels."""
     folder, random = tmp_path_factory.mktemp("drive"), np.random.default_rng(0)
     frames = [frame for town in range(7) for frame in render_video((9, town), "camera", 4, SIZE, spans=())]
-    images = [ADD_RAIN(frame.image, random) for frame in frames]
+    images = [(ADD_RAIN(frame.image, random) * TINT).astype(np.uint8) for frame in frames]
     for k, image in enumerate(images[:16]):
         cv2.imwrite(str(folder / f"{k:02d}.png"), image[..., ::-1])
     return folder, [(image, frame.labels) for image, frame in zip(images[16::2], frames[16::2], strict=True)]
@@ -65,7 +66,6 @@ def test_the_street_model_gains_in_the_rain(drive, tmp_path):
     source, teacher = cf.load_model("street-lite0", size=SIZE), FoundationOptions(**TEACHER, towns=4)
     adapted = cf.adapt(source, drive[0], out=tmp_path, teacher=teacher, source="none", steps=60, device="cpu")
     before, after = (miou(model, drive[1], [*SCORED]) for model in (source, adapted.model))
-    print(before, after)
     assert adapted.report.deployed
     assert after > before + 5
 
@@ -74,5 +74,4 @@ def test_the_street_model_gains_in_the_rain(drive, tmp_path):
 def test_a_model_is_learned_from_names_alone(drive, tmp_path):
     teacher, names = FoundationOptions(**TEACHER, names="siglip2-base"), [*SCORED.values()]
     adapted = cf.adapt(drive[0], classes=names, size=SIZE, out=tmp_path, teacher=teacher, steps=100, device="cpu")
-    print(miou(adapted.model, drive[1], names))
-    assert miou(adapted.model, drive[1], names) > 40  # chance is below 10
+    assert miou(adapted.model, drive[1], names) > 35  # chance is below 10

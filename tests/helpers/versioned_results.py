@@ -104,6 +104,8 @@ def training(folder: Path) -> np.ndarray:
 def teaching(folder: Path) -> np.ndarray:
     """The probabilities and the refined pseudo-labels of a teacher that self-trains, and of one that reads names."""
     source, target = video_on_disk(folder / "source"), video_on_disk(folder / "target", frames=12, labeled=False)
+    space = replace(source.label_space, tables=source.label_space.tables | {"toy4": {k: k for k in range(4)}})
+    source, target = (replace(domain, label_space=space) for domain in (source, target))
     context, found = TeacherContext(source.label_space, folder, folder / "cache", torch.device("cpu")), []
     options = {"encoder": "test_vit", "pretrained": False, "precision": "fp32", "size": (96, 144), "frames": 3}
     options |= {

@@ -41,8 +41,8 @@ def videos_of(root: Element) -> Mapping[str | None, Video]:
         (each, int(named[1])) for each in root.iterfind("image") if (named := FRAME.fullmatch(each.attrib["name"]))
     ]
     numbers += [(track, int(shape.attrib["frame"])) for track in root.iterfind("track") for shape in track]
-    if any(number < found[task].offset for each, number in numbers if (task := each.get("task_id")) in found):
-        found = {task: video._replace(offset=0) for task, video in found.items()}
+    if any(number < found[owner].offset for each, number in numbers if (owner := each.get("task_id")) in found):
+        found = {key: video._replace(offset=0) for key, video in found.items()}
     return found | ({None: next(iter(found.values()))} if len(tasks) == 1 else {})
 
 

@@ -49,7 +49,7 @@ def _read_classes(tree: Tree, folder: str) -> dict[int, str | None]:
 
 
 def _read_ids(tree: Tree, file: str) -> NDArray[np.uint8]:
-    ids = np.atleast_3d(open_mask(tree, file))[..., :3]
+    ids = np.atleast_3d(np.asarray(open_mask(tree, file)))[..., :3]
     if ids.dtype != np.uint8 or (ids != ids[..., :1]).any():
         raise UserError(f"{tree.where(file)} does not hold ids as gray values of 8 bits: use the original export")
     return ids[..., 0]
