@@ -49,32 +49,38 @@ from crossfade.teachers.teach import LABELS, load_fitted
 
 MAX_SCORED = 80
 """Frames of a second half, evenly spaced."""
+NAMES = ("given", "numbered", "shuffled")
+"""The classes have their names, or are called `class_0` and so on, or each has the name of another one."""
 STEPS = {"lite0": 300}
 """The recipe's steps, where the command would otherwise limit them by the clock."""
 
 
 @dataclass(frozen=True)
 class Case:
-    """The sets of a target and of its source, if any; `tuned`: settings were chosen with its first half's labels."""
+    """A target set and its source, if any.
+
+    Attributes:
+        tuned: whether settings were chosen with the labels of the target's first half.
+        names: the variants of `NAMES` that it is run with.
+    """
 
     target: str
     source: str | None = None
     tuned: bool = False
+    names: Sequence[str] = NAMES[:1]
 
 
 CASES = {
-    "rooms": Case("indoor_real", "indoor_sim", tuned=True),
-    "drive": Case("0016E5", "CARLA", tuned=True),
-    "car_parts": Case("cars", "other_cars", tuned=True),
+    "rooms": Case("indoor_real", "indoor_sim", True, NAMES),
+    "drive": Case("0016E5", "CARLA", True, NAMES),
+    "car_parts": Case("cars", "other_cars", True, NAMES[:2]),
     "underwater": Case("underwater", tuned=True),
     "dusk": Case("0001TP", "CARLA"),
-    "crops_with_source": Case("later_crops", "first_crops"),
+    "crops_with_source": Case("later_crops", "first_crops", names=NAMES[:2]),
     "aerial": Case("aerial"),
     "crops": Case("crops"),
     "davis": Case("davis"),
 }
-NAMES = ("given", "numbered", "shuffled")
-"""The classes have their names, or are called `class_0` and so on, or each has the name of another one."""
 
 
 def main(words: Sequence[str] | None = None) -> int:
@@ -82,7 +88,7 @@ def main(words: Sequence[str] | None = None) -> int:
     add_arguments(parser)
     parser.add_argument("--cases", nargs="+", choices=CASES, default=[*CASES])
     parser.add_argument("--students", nargs="+", choices=STUDENTS, default=[FROZEN])
-    parser.add_argument("--names", nargs="+", choices=NAMES, default=NAMES, help="others than given need a source")
+    parser.add_argument("--names", nargs="+", choices=NAMES, default=NAMES)
     parser.add_argument("--seeds", nargs="+", type=int, default=[0, 1, 2])
     parser.add_argument("--tune", action="store_true", help="score the first halves, to choose settings")
     options = parser.parse_args(words)
@@ -92,7 +98,7 @@ def main(words: Sequence[str] | None = None) -> int:
     page.VIDEO_FRAMES = compare.MAX_HELD_OUT_FRAMES = compare.MAX_SOURCE_FRAMES = 1
     runs: dict[tuple[str, str, str], list[dict[str, Any]]] = {}
     for name in options.cases:
-        variants = [names for names in options.names if names == NAMES[0] or CASES[name].source]
+        variants = [names for names in options.names if names in CASES[name].names]
         for key in ((name, names, student) for names in variants for student in options.students):
             measure = partial(_adapted, *key, sets=sets, work=work, tune=options.tune)
             title = "-".join([*key, *(["tune"] if options.tune else [])])

@@ -176,7 +176,15 @@ def label(teacher: Path, start: Model | None, frames: Frames, config: AdaptConfi
 
     def write() -> None:
         work.announce("label")
-        label_target(config.teacher, teacher, None if start is None else start.network, frames.target, context, folder, frames.chosen)
+        label_target(
+            config.teacher,
+            teacher,
+            None if start is None else start.network,
+            frames.target,
+            context,
+            folder,
+            frames.chosen,
+        )
 
     make_once(folder, inputs, write)
     return PseudoLabels(read_pseudo_labels(frames.target, folder), folder, read_json(folder / LABELS))

@@ -99,16 +99,17 @@ class FrozenHead(Method):
         """Encode the frames, and train the head on their patches."""
         config, model = self.config, frozen_vit(self.network.eval())
         sides = {"target": (target, config.frames, 1.0), "source": (source, config.source_frames, config.source_weight)}
-        labeled, shares = [], []
+        labeled, shares, precision = [], [], Precision.fastest(model.mean.device)
         with TemporaryDirectory() as folder:
-            features = FeatureCache(model, Path(folder), Precision.fastest(model.mean.device))
+            features = FeatureCache(model, Path(folder), precision)
             for name, (clips, count, share) in sides.items():
                 if clips is not None:
                     labeled.append(_patches(_distinct_frames(clips, count), features, name))
                     shares.append(1.0 if target is None else share)
         model.normalize.requires_grad_(False)  # its gradient would cost as much as all others, and add nothing
         head = HeadConfig(source_steps=config.steps, batch=BATCH, lr=config.lr, class_balance=config.class_power)
-        supervise(self.network.frame, labeled, head, not config.keep_statistics, lambda values, step: None, shares)
+        is_new = not config.keep_statistics
+        supervise(self.network.frame, labeled, head, is_new, lambda values, step: None, shares, bf16=precision.bf16)
 
     def step(self, step: int, total: int, source: Clip | None, target: Clip | None, draw: bool = False) -> StepOutput:
         """Raise a RuntimeError; the trainer never calls this, because `trains` is False."""

@@ -126,6 +126,10 @@ class Fitting:
         built = build_network(config.encoder, config.pretrained, sources.parts, outputs, wanted, start)
         self.network, self._is_new = EncodedNetwork(*built, config.size, config.precision, self.context), start is None
 
+    @property
+    def _bf16(self) -> bool:
+        return self.network.features.precision.bf16
+
     def _head_of(self, extra: ExtraSource | None) -> str | None:
         config = self.config
         return extra.heads.get(config.encoder) if extra and config.street_head and config.pretrained else None
@@ -188,7 +192,7 @@ class Fitting:
         points = [Patches.joined(known)] if (known := self._points()) and config.point_weight else []
         shares = [1.0, *[LABELED_SHARE] * len(patches), *[config.point_weight] * len(points)]
         every = [Patches.joined(parts), *patches, *points]
-        supervise(network.frame, every, config, self._is_new, self.log, shares, "target")
+        supervise(network.frame, every, config, self._is_new, self.log, shares, "target", self._bf16)
         return trust
 
     def _first_predictions(self, patches: Sequence[Patches]) -> Callable[[Place], Tensor]:
@@ -201,7 +205,7 @@ class Fitting:
         visible = last_block if self._is_new else lambda features, dim: features
         if patches:
             seen = [Patches(visible(each.features, 1), each.labels) for each in patches]
-            supervise(network.frame, seen, self.config.head, self._is_new, self.log)
+            supervise(network.frame, seen, self.config.head, self._is_new, self.log, bf16=self._bf16)
 
         def predict(place: Place) -> Tensor:
             logits = network.logits(visible(network.embed(target, place), 0)).cpu()
@@ -224,9 +228,9 @@ class Fitting:
             return torch.zeros(len(places), len(self.phrases), *grids[0])
         scores = torch.stack([*self.network.each(scorer.scores, domain, places, f"class names in the {name}")])
         if domain is self.data.target:
-            scores = smoothed_across_frames(
-                scores, [self.network.embed(domain, at).chunk(BLOCKS)[-1].clone() for at in places]
-            )
+            features = [self.network.embed(domain, place).chunk(BLOCKS)[-1].clone() for place in places]
+            with torch.autocast("cpu", torch.bfloat16, self._bf16):
+                scores = smoothed_across_frames(scores, features)
         patches = scores.movedim(1, -1)
         probabilities = name_probabilities(patches.flatten(0, 2), [len(each) for each in self.phrases])
         return probabilities.unflatten(0, patches.shape[:3]).movedim(-1, 1)

@@ -115,11 +115,12 @@ def supervise(
     log: Log,
     shares: Sequence[float] | None = None,
     term: str = "source",
+    bf16: bool = False,
 ) -> None:
     """Train the head with patches of each labeled domain in every step, `shares` times `config.batch` of them.
 
     A `new` head estimates its batch-norm statistics; a trained one keeps those of its many training frames. The loss
-    is logged under the name `term`.
+    is logged under the name `term`. With `bf16`, a CPU computes the head in bfloat16.
     """
     model.train()
     for layer in batch_norms(model):
@@ -130,7 +131,9 @@ def supervise(
     ]
     optimizer = _optimizer(model)
     for step in range(config.source_steps):
-        terms = {term: _loss(model, Patches.joined([_sample(*domain) for domain in domains]))[0]}
+        batch = Patches.joined([_sample(*domain) for domain in domains])
+        with torch.autocast("cpu", torch.bfloat16, bf16):
+            terms = {term: _loss(model, batch)[0]}
         _update(optimizer, terms, config.lr, step, config.source_steps)
         _report(terms, step + 1, log)
     model.eval()
@@ -205,7 +208,7 @@ def _decode(model: FrameModel, features: Tensor, groups: int) -> FrameOutput:
 
 def _loss(model: FrameModel, batch: Patches) -> tuple[Tensor, Tensor, Tensor]:
     """Return the cross-entropy of a batch, and the logits and labels that it is computed from."""
-    logits = _decode(model, batch.features, DROPOUT_GROUPS).logits
+    logits = _decode(model, batch.features, DROPOUT_GROUPS).logits.float()
     labels = batch.labels.view(DROPOUT_GROUPS, -1, 2).to(logits.device)
     return cross_entropy(logits, labels), logits, labels
 

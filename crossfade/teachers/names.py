@@ -47,9 +47,9 @@ def smoothed_across_frames(scores: Tensor, features: Sequence[Tensor]) -> Tensor
     values = torch.cat([flat[k, own] for k, own in enumerate(drawn)])
     frames, result = torch.arange(len(flat)).repeat_interleave(len(drawn[0])), torch.empty_like(flat)
     for k in range(len(flat)):
-        others = frames != k
-        similarity, nearest = (directions(k) @ keys[others].T).topk(min(NEIGHBORS, int(others.sum())))
-        theirs = ((SHARPNESS * similarity).softmax(1)[..., None] * values[others][nearest]).sum(1)
+        similarity = (directions(k) @ keys.T).float().masked_fill_(frames == k, -torch.inf)
+        similarity, nearest = similarity.topk(min(NEIGHBORS, len(drawn[0])), sorted=False)
+        theirs = ((SHARPNESS * similarity).softmax(1)[..., None] * values[nearest]).sum(1)
         result[k] = flat[k].lerp(theirs, SHARE_OF_OTHERS)
     return result.transpose(1, 2).reshape(scores.shape)
 
