@@ -77,7 +77,7 @@ nav:
           - Predict and deploy: deploy.md
           - Speed: speed.md
   - Methods:
-      - The recipe dinov2_stcl: recipe.md
+      - The recipe: recipe.md
       - All methods: methods/index.md
       - STCL: methods/stcl.md
       - Self-training: methods/self-training.md

@@ -427,8 +427,11 @@ def adapt(  # type: ignore[misc]  # the overloads do not repeat the options
 
     Example:
         >>> module = nn.Sequential(nn.Conv2d(3, 8, 3, padding=1), nn.BatchNorm2d(8), nn.ReLU(), nn.Conv2d(8, 3, 1))
-        >>> adapted = adapt(module, "drive.mp4", classes=["road", "car", "sky"], size=(48, 64), out="adapted")
+        >>> given = {"classes": ["road", "car", "sky"], "size": (48, 64)}
+        >>> adapted = adapt(module, "drive.mp4", out="adapted", **given)  # doctest: +ELLIPSIS
         footage: read 24 frames of 1 video, found 6 moving clips (24 frames), kept 6 of them (1 for validation)
+        ...
+        check the teacher on adapted/teacher_preview.jpg
         >>> module.load_state_dict(adapted.model.state_dict())
         <All keys matched successfully>
     """

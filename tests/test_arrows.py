@@ -19,6 +19,7 @@ _CONFIG_FILES = {
     "config.experiments",
     "config.presets",
     "config.published",
+    "config.students",
 }
 _USES = {*_METHODS, "config.published", "training", "evaluation", "tracking", "report"}
 _PIPELINE = {*_USES, *_CONFIG_FILES, "config.schema", "config.project", "config.own_data", "pipeline"}
@@ -45,6 +46,7 @@ ALLOWED = {
     "methods": {*_DATA, "losses", "models", "teachers"},
     "pretrained": {*_DATA, "models"},
     "config.copies": set(),
+    "config.students": set(),
     "config.load": {"errors", "legacy", "io"},
     "config.paths": {"errors", "legacy", "io", "config.copies", "config.load"},
     "config.experiments": {"errors", "io", "config.load"},
@@ -57,7 +59,7 @@ ALLOWED = {
     "report": {*_METHODS, "config.published", "evaluation"},
     "config.schema": {*_METHODS, *_CONFIG_FILES, "training", "evaluation"},
     "config.project": {"errors", "io", "config.experiments"},
-    "config.own_data": {*_DATA, "datasets", *_CONFIG_FILES, "config.schema"},
+    "config.own_data": {*_DATA, "datasets", "teachers", *_CONFIG_FILES, "config.schema"},
     "config": set(),
     "pipeline": {*_USES, *_CONFIG_FILES, "config.schema"},
     "review": _USES,

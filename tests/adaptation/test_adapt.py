@@ -20,6 +20,7 @@ import crossfade as cf
 from crossfade.adaptation import adapt, steps
 from crossfade.adaptation.config import AdaptConfig
 from crossfade.adaptation.report import Findings
+from crossfade.adaptation.start import Start
 from crossfade.adaptation.verdict import Verdict
 from crossfade.cli.main import main
 from crossfade.config.schema import check_params
@@ -223,8 +224,8 @@ def test_a_source_of_ones_own_teaches_classes_that_no_street_has(out):
         cv2.imwrite(f"sim/images/{k}.png", np.dstack([200 * ids] * 3))
         cv2.imwrite(f"sim/labels/{k}.png", ids)
     module, about = torch.nn.Conv2d(3, 2, 1), {"classes": ["slag", "melt"], "size": (48, 64), "mean": [0.5] * 3}
-    with pytest.raises(UserError, match=r"\(slag, melt\), so nothing can teach it: give labeled images by --source"):
-        cf.adapt(module, "drive.mp4", out="melt", **about)
+    with pytest.raises(UserError, match="nothing can teach the classes c1, c2: give labeled images by --source"):
+        cf.adapt(module, "drive.mp4", out="melt", **about | {"classes": ["c1", "c2"]})
     adapted = cf.adapt(module, "drive.mp4", out="melt", source="sim", steps=2, force=True, device="cpu", **about)
     assert not torch.equal(adapted.model.weight, module.weight)
     assert load_model(Path("melt/.work/teacher")).classes == ("slag", "melt")
@@ -310,7 +311,7 @@ def test_the_source_model_gives_its_classes_and_its_size(out, monkeypatch):
     shorten_resnet(monkeypatch, 1)
     network = VideoNetworkConfig(frame=FrameModelConfig(kind="deeplab_v2", pretrained=False), temporal="fusion")
     save_model(Path("mine"), build_video_network(network, 11), network, space, size)
-    config = AdaptConfig.of_recipe(["drive.mp4"]).for_model(load_model(Path("mine")))
+    config = AdaptConfig.of_recipe(["drive.mp4"]).for_start(Start.of("mine", {}, None, None), torch.device("cpu"))
     assert (config.label_space, config.size, config.training.crop) == (space, size, (36, 48))
     assert config.training.optimizer.frozen_stride == 4  # the experiment has 8, which this network does not have
     repeated(out, "--model", "mine", "--steps", "2")

@@ -59,11 +59,11 @@ def test_a_model_of_smp_stays_as_it_is_and_keeps_its_library(place, capsys):
     for other in (model, adapted.model, again):
         assert not changed(before, other.network.state_dict())
     assert main([*ADAPT, "mine"]) == 2
-    assert "none of the model's classes has the name of a street class (class 0, " in capsys.readouterr().err
+    assert "nothing can teach the classes class 0, " in capsys.readouterr().err
     assert main([*ADAPT, "mine", "--classes", "road"]) == 2
     assert "the model has 4 classes, and 1 name is given: road" in capsys.readouterr().err
     assert main([*ADAPT[:-1], "--classes", "road"]) == 2
-    assert "--classes names the classes of your own model: give that model with --model" in capsys.readouterr().err
+    assert "needs two classes or more" in capsys.readouterr().err
     assert main(["adapt", "drive.mp4", "--out", "mine", "--model", "mine", "--classes", *names]) == 2
     assert "--model and --out are the same folder" in capsys.readouterr().err
 
@@ -77,7 +77,7 @@ def test_the_example_adapts_a_module(place):
     assert doctest.DocTestRunner().run(example, clear_globs=False).failed == 0
     assert isinstance(example.globs["adapted"].model, nn.Sequential)
     names = {"before_after.mp4", "first_look.png", "index.html", "model.safetensors"}
-    names |= {"models", "predictions.npz", "report.json"}
+    names |= {"models", "predictions.npz", "report.json", "teacher_preview.jpg"}
     assert {path.name for path in place.glob("adapted/[!.]*")} == names
 
 

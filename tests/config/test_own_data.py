@@ -4,6 +4,7 @@ import shutil
 
 import numpy as np
 import pytest
+import yaml
 from datasets.test_footage import drive
 
 from crossfade.cli.main import main
@@ -15,6 +16,7 @@ from crossfade.pipeline.domain_pair import DomainPair
 from crossfade.pipeline.prepare import prepare_pair
 from crossfade.pipeline.run import Run
 from crossfade.pipeline.workspace import Workspace
+from crossfade.teachers.phrases import class_phrases
 
 IDS = np.repeat(np.array([[1, 2, 7, 0]], np.uint8), 64, 0).repeat(32, 1)
 """ground, plants, sky, void."""
@@ -59,16 +61,34 @@ def test_from_folders_to_a_pair(here, capsys):
 
 def test_towns_join_the_source_as_far_as_classes_have_the_names_of_a_street(here, capsys):
     for names, said, start in (
-        ("1 melt\n2 slag\n7 wall_of_the_ladle", "the teacher is trained on your source alone", None),
-        ("1 ground\n2 plants\n7 sky", "synthetic street scenes show sky: the teacher is also trained on them", None),
-        ("1 road\n2 tree\n7 sky", "start from street-lite0 (they count vegetation as tree", "street-lite0"),
+        ("1 melt\n2 slag\n7 wall_of_the_ladle", "your source and the class names; it reads them with google", None),
+        ("1 class_1\n2 class_2\n7 class_7", "the teacher is trained on your source alone", None),
+        ("1 sofa\n2 lamp\n7 wall", "your source and the class names", None),
+        ("1 road\n2 crate\n7 sky", "synthetic street scenes show road, sky: the teacher is also trained on them", None),
+        ("1 road\n2 tree\n7 sky", "start from the street models (they count vegetation as tree", "street-lite0"),
     ):
         (here / "classes.txt").write_text(f"0 void\n{names}\n")
         shutil.rmtree(here / "mine", ignore_errors=True)
         assert init() == 0
         assert said in capsys.readouterr().out
         params = read_params(here / "mine/params.yaml")
-        assert (params.networks["lite0"].start, params.recipe_names[:2]) == (start, ["source_only", "dinov2_stcl"])
+        assert params.recipe_names[:3] == ["source_only", "dinov2_stcl", "dinov2_head"]
+        assert (params.networks["lite0"].start, params.networks["dinov2_small"].start) == (
+            start,
+            start and "street-dinov2",
+        )
+        assert (params.teachers["dinov2"].towns > 0) == ("street" in said)
+
+
+def test_synonyms_and_descriptions_reach_the_teacher_as_they_were_written(here):
+    listed = [
+        {"name": "melt", "id": 1, "also": ["liquid steel"]},
+        {"name": "slag", "id": 2, "description": "gray crust"},
+    ]
+    (here / "classes.yaml").write_text(yaml.safe_dump({"classes": [*listed, {"name": "rim", "id": 7}], "ignored": [0]}))
+    assert main(["init", "mine", "--source", "sim", "--target", "drives", "--classes", "classes.yaml"]) == 0
+    space = read_params(here / "mine/params.yaml").pairs["own"].space
+    assert class_phrases(space) == [("melt", "liquid steel"), ("gray crust",), ("rim",)]
 
 
 def test_a_target_without_labels(here, capsys):

@@ -22,7 +22,7 @@ pytestmark = pytest.mark.skipif(not SECOND_DEVICE.is_file(), reason=f"needs {SEC
 
 TESTS = Path(__file__).parents[1]
 CASES = on_second_device.recipes()
-TOGETHER = ("bf16", "resumed", "deterministic", "inference", "adapt")
+TOGETHER = ("bf16", "resumed", "deterministic", "inference", "adapt", "from_classes")
 """The parts that share one process, which saves importing torch for each."""
 
 
@@ -108,6 +108,11 @@ def test_what_cannot_be_deterministic_is_refused_before_the_first_step(result, n
     assert operation in found["error"]
     assert "set `deterministic: false`" in found["error"]
     assert not found["trained"]
+
+
+def test_a_model_is_learned_from_class_names(result):
+    learned_from = {"water": "its name", "fish": "its name"}
+    assert result("from_classes") == {"classes": ["water", "fish"], "learned_from": learned_from, "float64": 0}
 
 
 def test_stcl_trains_deterministically(result):

@@ -51,6 +51,7 @@ def recipes():
     """Return the temporal module, the method's options and the training's options of every case, by name."""
     temporal = {"stcl": "fusion", "tps": "fusion", "da_vsn": "fusion", "davss": "davss"}
     cases = {name: (temporal.get(name, "none"), method_config({"name": name}), {}) for name in METHODS}
+    del cases["frozen_head"]  # which needs a transformer, and runs in `from_classes`
     for experiment, module in (("footage", "none"), ("viper_cityscapes_dinov2", "fusion")):
         method = check_params(experiment_text(experiment)).recipes["dinov2_stcl"].method
         cases[f"dinov2_stcl ({experiment})"] = module, method, {"crop": (32, 64), "balanced_crop": True}
@@ -216,6 +217,16 @@ def adapt(folder, device, counted):
         "threads": sorted(threads),
         "float64": sorted(" ".join(key) for key in seen["float64"]),
     }
+
+
+def from_classes(folder, device, counted):
+    """Run `cf.adapt` without a source model; return the classes of the result and what they were learned from."""
+    write_pan(folder / "dive.mp4", 36)
+    with pytest.MonkeyPatch.context() as patch, counted() as seen:
+        make_small(patch)
+        adapted = cf.adapt(folder / "dive.mp4", out=folder / "new", classes=["water", "fish"], device=device, steps=2)
+    learned_from = cf.load_model(folder / "new/models/teacher").description["learned_from"]
+    return {"classes": adapted.model.classes, "learned_from": learned_from, "float64": len(seen["float64"])}
 
 
 def main(folder, *parts):

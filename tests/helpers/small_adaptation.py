@@ -14,7 +14,7 @@ from crossfade.config.students import FROZEN, LITE, STUDENTS
 from crossfade.data.video.writer import FAST_CODEC, VideoWriter
 from crossfade.datasets.street import towns
 from crossfade.pipeline.named_models import load_named_model
-from crossfade.teachers import image_text
+from crossfade.teachers import image_text, sources
 
 TEACHER = {
     "kind": "foundation",
@@ -54,6 +54,7 @@ def make_small(patch):
     patch.setattr(steps, "TIMED_STEPS", 2)
     patch.setattr(towns, "SIZE", (48, 64))
     patch.setattr(image_text, "model_folder", lambda name, root: tiny_siglip())
+    patch.setattr(sources, "MIN_RESEMBLANCE", -1.0)  # random features say nothing about the scene
     for name, encoder in ((FROZEN, "test_vit"), (LITE, "test_efficientnet")):
         network = {**STUDENTS[name].network, "encoder": encoder, "pretrained": False}
         patch.setitem(STUDENTS, name, STUDENTS[name]._replace(network=network))

@@ -23,6 +23,7 @@ REFUSES |= {("davss", kind) for kind in TEMPORAL_KINDS if kind != "davss"}
 REFUSES |= {("quadmix", kind) for kind in ("fusion", "tmanet", "dtern")}
 STEPS = 12
 """In which the loss of every method decreases, if all of them read and change one batch in the same way."""
+FOR_ANY_NETWORK = [name for name in METHODS if name != "frozen_head"]  # see test_frozen_head.py
 TRAINED = [name for name, method in METHODS.items() if method.trains]
 
 
@@ -94,7 +95,7 @@ def test_networks_of_several_frames_are_trained(name, temporal):
     assert any(key.startswith("classifier") for key in moved)
 
 
-@pytest.mark.parametrize("name", list(METHODS))
+@pytest.mark.parametrize("name", FOR_ANY_NETWORK)
 def test_unsupported_networks_are_errors_with_advice(name):
     for temporal in TEMPORAL_KINDS:
         if (name, temporal) in REFUSES:
@@ -140,7 +141,7 @@ def test_state_loads_with_weights_only(name, tmp_path):
     method.load_state_dict(torch.load(tmp_path / "state.pt", weights_only=True))
 
 
-@pytest.mark.parametrize("name", list(METHODS))
+@pytest.mark.parametrize("name", FOR_ANY_NETWORK)
 def test_only_the_oracle_reads_target_labels(name):
     needs = build(name).target_needs
     assert needs is None or not needs.labels
@@ -204,7 +205,7 @@ def tensors(value, visited):
             yield from tensors(item, visited)
 
 
-@pytest.mark.parametrize("name", list(METHODS))
+@pytest.mark.parametrize("name", FOR_ANY_NETWORK)
 def test_a_method_moves_to_a_device_as_a_whole(name):
     """All but the optimizers, whose parameters stay the same objects on a GPU, and the bank, which stays in memory."""
     options = {"stcl": {"labels": {"labeler": "frozen"}}, "self_training": {"guards": {"start_share": 0.5}}}
