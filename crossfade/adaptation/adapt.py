@@ -132,7 +132,8 @@ def adapt_footage(
             teach the classes.
     """
     _check_out(out, model)
-    start = Start.of(model, {"classes": classes, **(model_options or {})}, student, source)
+    is_mapped = table is not None and labels is None  # then the source's own list of classes is not read
+    start = Start.of(model, {"classes": classes, **(model_options or {})}, student, None if is_mapped else source)
     patterns = [video if is_address(str(video)) else str(expanded(video).absolute()) for video in videos]
     opened, _ = open_videos(patterns)
     paths, shape = [*opened], next(iter(opened.values())).size

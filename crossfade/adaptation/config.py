@@ -16,7 +16,7 @@ from crossfade.adaptation.start import Start, is_default_model
 from crossfade.config.experiments import experiment_text
 from crossfade.config.presets import preset, read_presets
 from crossfade.config.schema import check_params
-from crossfade.config.students import FROZEN, STUDENTS, TRAINED_HEAD
+from crossfade.config.students import FROZEN, STUDENTS
 from crossfade.data.class_list import find_classes
 from crossfade.data.dataset import fitted_size
 from crossfade.data.folders import existing_folder
@@ -55,7 +55,9 @@ OTHER_OPTIMIZER = {"head_multiplier": 1.0}
 """For other source models than that of the experiment, whose faster head was chosen for it alone."""
 NEW_STUDENT = {"guards": {"start_share": 0.0}, "batch_norm": {"statistics": "target", "student": "batch"}}
 NEW_OPTIMIZER = {"lr": 1e-3, "frozen_stride": 4}
-"""For a lite0 that starts from ImageNet, and so has no source model to stay close to."""
+"""For a new lite0, which has no source model to stay close to."""
+TRAINED_HEAD = {"lr": 3e-4, "keep_statistics": True}
+"""For a head on a frozen transformer that has been trained on many frames before."""
 OWN_MODEL_STEPS = 800
 """Steps, if there is time, for a model of another library, which has more to learn than one of crossfade's."""
 TEACHER_PIXELS = 480 * 640, 512 * 1024
@@ -141,9 +143,8 @@ class AdaptConfig:
             config = replace(config, size=start.given.size) if start.is_frozen else config.for_model(start.given)
         if start.is_frozen:
             budget = GPU_FROZEN_HEAD if device.type == "cuda" else {}
-            method = (
-                preset("recipes", STUDENTS[FROZEN].recipe)["method"] | budget | ({} if start.is_new else TRAINED_HEAD)
-            )
+            method = preset("recipes", STUDENTS[FROZEN].recipe)["method"] | budget
+            method |= {} if start.is_new else TRAINED_HEAD
             # A neighboring frame would cost the encoder as much as a new one, and teach less.
             return replace(config, method=FrozenHeadConfig(**method), teacher=updated(self.teacher, propagate=0))
         if start.is_new:
@@ -230,11 +231,17 @@ class AdaptConfig:
             return config
         config = replace(config, source=None, teacher=self._teacher_with_names(has_model))
         if source is None or source == NO_SOURCE:
-            is_alone = labels is None and isinstance(self.method, FrozenHeadConfig)
-            return replace(config, method=updated(self.method, source_weight=0.0)) if is_alone else config
+            return config if labels is not None else config._without_labels(has_model)
         root = existing_folder(Path(source), "--source").absolute()
         table, frames = table or str(find_classes(root) or OWN), 25 * self.teacher.frames
         return replace(config, source=OwnFolderConfig(root=root, table=table, splits={"train": 1.0}, frames=frames))
+
+    def _without_labels(self, has_model: bool) -> Self:
+        """Let a frozen student learn from the target alone. Without a model, no smaller teacher can stand in."""
+        method = updated(self.method, source_weight=0.0) if isinstance(self.method, FrozenHeadConfig) else self.method
+        return replace(
+            self, method=method, teacher=self.teacher if has_model else updated(self.teacher, optional=False)
+        )
 
     def _teacher_with_names(self, has_model: bool) -> TeacherOptions:
         """Let the teacher read the names, and render towns itself. Only a street model refines its labels."""

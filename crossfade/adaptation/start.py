@@ -39,7 +39,7 @@ class Start:
         given: the source model as the user gave it; None if there are only classes.
         model: a copy of it whose classes have distinct names.
         student: a key of `STUDENTS`; None: the source model itself is trained.
-        size: the student's input size, if the user has chosen one and there is no source model.
+        size: the student's input size, if the user has chosen one for a new student.
     """
 
     space: LabelSpace
@@ -49,7 +49,9 @@ class Start:
     size: tuple[int, int] | None = None
 
     @classmethod
-    def of(cls, model: str | Model | None, options: Mapping[str, Any], student: str | None, source: Any) -> Self:
+    def of(
+        cls, model: str | Model | None, options: Mapping[str, Any], student: str | None, source: str | Path | None
+    ) -> Self:
         """Load the source model, or read the classes if there is none, and say what was understood.
 
         `options` are the arguments of `crossfade.load_model`. Without a model, their `classes` are the classes, or else
@@ -61,21 +63,20 @@ class Start:
         if student is not None and student not in STUDENTS:
             raise unknown_name("student", student, STUDENTS)
         options = {name: value for name, value in options.items() if value is not None}
+        size = (options["size"][0], options["size"][1]) if model is None and "size" in options else None
         if model is None and (listed := _listed_classes(options.get("classes"), source)) is not None:
             if others := sorted(options.keys() - {"classes", "size"}):
                 raise UserError(f"--{others[0]} describes a model of your own: give it with --model, or leave this out")
             space = listed.label_space(OWN)
             print(f"{len(space.classes)} classes, and no source model: {', '.join(space.classes)}", flush=True)
-            size = (options["size"][0], options["size"][1]) if "size" in options else None
             return cls(with_street_table(space.with_names(street_synonyms(space))), None, None, student or FROZEN, size)
         if not isinstance(model, Model):
             name, model = model or DEFAULT_MODEL, load_named_model(model or DEFAULT_MODEL, **options)
             print(understood(model, name), flush=True)
-        own = with_distinct_classes(replace(model, network=copy.deepcopy(model.network)))  # the caller's stays as it is
-        is_that_student = student == (
-            LITE if is_default_model(model) else FROZEN if find_frozen_vit(own.network) else ""
-        )
-        return cls(_label_space(model), model, own, None if is_that_student else student)
+        own = replace(model, network=copy.deepcopy(model.network))  # the caller's stays on its device
+        if (student == LITE and is_default_model(model)) or (student == FROZEN and find_frozen_vit(own.network)):
+            student = None  # the model is that student already
+        return cls(_label_space(model), model, with_distinct_classes(own), student, size if student else None)
 
     @property
     def is_frozen(self) -> bool:
@@ -86,8 +87,8 @@ class Start:
 
     @property
     def is_new(self) -> bool:
-        """Whether the student's head starts from random weights."""
-        return self.student is not None and not all(street_classes(self.space))
+        """Whether the student has no weights worth keeping; only a source model shows that the videos are streets."""
+        return self.student is not None and (self.model is None or not all(street_classes(self.space)))
 
     def first_weights(self, size: tuple[int, int], seed: int) -> Model:
         """Return the model that the student's training starts from; `size` is its input size if it is a new one."""
@@ -95,7 +96,7 @@ class Start:
             assert self.model is not None
             return self.model
         space, student = self.space, STUDENTS[self.student]
-        if self.is_new:
+        if not all(street_classes(space)):
             torch.manual_seed(seed)
             config = VideoNetworkConfig.model_validate({"frame": student.network})
             network, licenses = build_video_network(config, len(space.classes)).eval(), dict[str, str]()
@@ -112,7 +113,7 @@ def is_default_model(model: Model) -> bool:
     return bool(model.description.get("weights") == read_description(model_path(DEFAULT_MODEL))["weights"])
 
 
-def _listed_classes(classes: Sequence[str] | None, source: Any) -> ClassList | None:
+def _listed_classes(classes: Sequence[str] | None, source: str | Path | None) -> ClassList | None:
     """Read the classes that were typed, or else those of a source that the default model does not know."""
     if classes is not None:
         return typed_classes([str(classes)] if isinstance(classes, str | Path) else classes)

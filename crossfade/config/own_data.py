@@ -17,7 +17,7 @@ import yaml
 from crossfade import visualization
 from crossfade.config.paths import Paths
 from crossfade.config.schema import check_params
-from crossfade.config.students import FROZEN, LITE, STUDENTS, TRAINED_HEAD
+from crossfade.config.students import FROZEN, LITE, STUDENTS
 from crossfade.data.class_list import CLASS_LIST_SUFFIXES
 from crossfade.data.clip import IGNORE
 from crossfade.data.dataset import fitted_size
@@ -57,7 +57,6 @@ STREET_SETTINGS = {
     "student_lr": "4.0e-4",
     "start_share": 0.3,
     "frozen": f"start: {STUDENTS[FROZEN].for_streets}",
-    "head": "".join(f", {key}: {json.dumps(value)}" for key, value in TRAINED_HEAD.items()),
 }
 """Settings if street-lite0 knows every class: it is fine-tuned at a low learning rate, so that it stays general."""
 IMAGENET_SETTINGS = {
@@ -68,7 +67,6 @@ IMAGENET_SETTINGS = {
     "student_lr": "1.0e-3",
     "start_share": 0.0,
     "frozen": _yaml_block(STUDENTS[FROZEN].network),
-    "head": "",
 }
 """Settings for other classes: training starts from ImageNet weights, without interpolation with the source model."""
 WITH_TOWNS = {

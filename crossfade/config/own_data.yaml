@@ -20,7 +20,7 @@ networks:
   lite0: $network
   dinov2_small:        # a head on a frozen encoder: slower than lite0, and it keeps more of what the teacher knows
     $frozen
-    pretraining: {name: frozen_head$head}   # in seconds, on cached features
+    pretraining: {name: frozen_head}   # in seconds, on cached features
 
 teachers:              # teachers write pseudo-labels for the target before a recipe is trained
   dinov2:
@@ -59,7 +59,7 @@ recipes:
   dinov2_head:         # the other student learns from the same pseudo-labels
     preset: dinov2_head
     network: dinov2_small
-    method: {frames: 80, source_frames: 24$head}   # for real: 600 and 400, with steps: 3000
+    method: {frames: 80, source_frames: 24}   # for real: 600 and 400, with steps: 3000
   adabn_half:          # AdaBN that blends source and target BatchNorm statistics equally
     network: lite0
     method: {name: adabn, batch_norm: {statistics: blend}}

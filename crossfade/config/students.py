@@ -35,5 +35,3 @@ STUDENTS = {
     ),
 }
 """The students by the values of `--student`."""
-TRAINED_HEAD = {"lr": 3e-4, "keep_statistics": True}
-"""The options of the method `frozen_head` for a head that has been trained on many frames before."""

@@ -14,7 +14,6 @@ from pydantic import BaseModel
 
 from crossfade.data.acquire import FolderConfig, acquire
 from crossfade.data.acquire.extract import index_path
-from crossfade.data.extra_source import ExtraSource
 from crossfade.data.files import FileState, file_states, note_files
 from crossfade.data.folders import real_path
 from crossfade.data.manifest import Manifest
@@ -41,9 +40,6 @@ _SPECS = {
 
 DATASETS: dict[str, DatasetSpec[Any]] = load_objects(__name__, _SPECS, DatasetSpec)
 """The kinds of data sets by the value of `kind` in params.yaml."""
-
-EXTRA_SOURCES: dict[str, ExtraSource] = load_objects(__name__, {"towns": "street.towns.TOWNS"}, ExtraSource)
-"""The labeled frames that can join the source of a teacher, by the value of its `extra_source`."""
 
 ARTIFACTS = Path("artifacts")
 """Folder in which the pipeline deletes and rewrites files, relative to the project's folder."""

@@ -42,6 +42,8 @@ MIN_PATCHES = 10
 
 Labeled = tuple[str, Domain, Sequence[Place]]
 """The name of a labeled domain in messages, the domain, and the frames of it that are read."""
+Predictor = Callable[[Place], Tensor]
+"""Gives the class probabilities (K, 2h, 2w) for a frame of the target with h by w patches."""
 
 
 @final
@@ -164,39 +166,48 @@ class Fitting:
 
     def _learn_by_names(self, labeled: Sequence[Labeled], patches: list[Patches], scorer: PhraseScorer | None) -> Trust:
         """Label the target by a first head and the names, and train the final head on that and the labeled patches."""
-        network, config, target, places = self.network, self.config.head, self.data.target, self.data.frames
+        network, config = self.network, self.config.head
         head = {name: part for name, part in frozen_vit(network.network).named_children() if name != "encoder"}
         untrained = copy.deepcopy(head)
-        learned, names = self._first_predictions(patches), self._read_names(scorer, target, places, "target")
-        checks = [self._check(scorer, *each) for each in labeled[:1] if scorer is not None]
-        if self._taught and scorer is not None:
-            found = [F.avg_pool2d(learned(place), 2).argmax(0).flatten() for place in places]
-            checks.append(Check(torch.cat([each.flatten(1).T for each in names]), torch.cat(found)))
-        shown = self._mask(self._taught)
+        learned = self._first_predictions(patches)
+        names = self._read_names(scorer, self.data.target, self.data.frames, "target")
+        trust = self._test_names(scorer, labeled, learned, names)
+        target = self._pseudo_label(trust, learned, names)
+        if self._is_new:  # a head of an extra source goes on, because it knows far more frames than these
+            for name, part in head.items():
+                part.load_state_dict(untrained[name].state_dict())
+        points = [Patches.joined(known)] if (known := self._points()) and config.point_weight else []
+        shares = [1.0, *[LABELED_SHARE] * len(patches), *[config.point_weight] * len(points)]
+        every = [target, *patches, *points]
+        supervise(network.frame, every, config, self._is_new, self.log, shares, "target", self._bf16)
+        return trust
+
+    def _test_names(
+        self, scorer: PhraseScorer | None, labeled: Sequence[Labeled], learned: Predictor, names: Tensor
+    ) -> Trust:
+        """Test the names on the first labeled domain, and against the `learned` predictions for the target."""
+        checks, shown = [], self._mask(self._taught)
+        if scorer is not None and self._taught:
+            predicted = [F.avg_pool2d(learned(place), 2).argmax(0) for place in self.data.frames]
+            checks = [self._check(scorer, *each) for each in labeled[:1]]
+            checks.append(Check(names.movedim(1, -1).flatten(0, 2), torch.stack(predicted).flatten()))
         if checks and self.sources.extra is None:
             shown &= checks[0].labels.bincount(minlength=len(shown))[: len(shown)] >= MIN_PATCHES
-        trust = Trust.of(checks, shown, self._mask(self.named))
+        return Trust.of(checks, shown, self._mask(self.named))
 
-        best = []
+    def _pseudo_label(self, trust: Trust, learned: Predictor, names: Tensor) -> Patches:
+        """Combine the `learned` predictions for the target with the names', and keep the confident labels."""
+        target, places, best = self.data.target, self.data.frames, []
         for place, by_names in zip(places, names, strict=True):
             first = learned(place)
             by_names = upsample(by_names[None], (first.shape[1], first.shape[2]))[0]
             best.append(trust.combine(first.flatten(1).T, by_names.flatten(1).T).T.view_as(first).max(0))
         labels = confident(*(torch.stack(maps) for maps in zip(*best, strict=True))).to(torch.uint8).numpy()
-        most = max(1, MAX_PATCHES // len(places))
-        parts = [Patches.of_frame(network.embed(target, at), ids, most) for at, ids in zip(places, labels, strict=True)]
+        most, features = max(1, MAX_PATCHES // len(places)), (self.network.embed(target, place) for place in places)
+        return Patches.joined([Patches.of_frame(*frame, most) for frame in zip(features, labels, strict=True)])
 
-        if self._is_new:
-            for name, part in head.items():
-                part.load_state_dict(untrained[name].state_dict())
-        points = [Patches.joined(known)] if (known := self._points()) and config.point_weight else []
-        shares = [1.0, *[LABELED_SHARE] * len(patches), *[config.point_weight] * len(points)]
-        every = [Patches.joined(parts), *patches, *points]
-        supervise(network.frame, every, config, self._is_new, self.log, shares, "target", self._bf16)
-        return trust
-
-    def _first_predictions(self, patches: Sequence[Patches]) -> Callable[[Place], Tensor]:
-        """Train a first head, and return what gives its probabilities (K, 2h, 2w) for a frame of the target.
+    def _first_predictions(self, patches: Sequence[Patches]) -> Predictor:
+        """Train a first head, and return what gives its probabilities.
 
         Without labeled patches, they are those of the source model, or else 0.
         """

@@ -56,7 +56,7 @@ class Sources:
 
 def find_extra_source(name: str) -> ExtraSource:
     """Look up an extra source; raises a UserError for an unknown name."""
-    from crossfade.datasets import EXTRA_SOURCES  # imported here because teachers depend on no kind of data set
+    from crossfade.datasets.extra_sources import EXTRA_SOURCES  # so that importing a teacher loads no renderer
 
     if name not in EXTRA_SOURCES:
         raise unknown_name("extra source", name, EXTRA_SOURCES, extensible=True)

@@ -44,7 +44,7 @@ def test_each_frame_is_encoded_once_and_only_the_head_learns(tmp_path, monkeypat
 
 def test_another_network_is_refused():
     with pytest.raises(UserError, match="trains networks of the kind frozen_vit"):
-        build_method("frozen_head", toy_video("none"), CLASSES)
+        build_method("frozen_head", toy_video("none"), [*CLASSES, "fifth"])
 
 
 def experiment(network):

@@ -90,7 +90,8 @@ def test_another_temporal_module_of_the_same_kind_is_no_start():
 @pytest.mark.parametrize("main", [True, False])
 def test_what_starts_from_a_left_out_model_is_left_out_by_one_process(tmp_path, monkeypatch, main):
     place, params = Workspace(tmp_path), read_params(PARAMS)
-    monkeypatch.setattr(train, "indexed_pair", lambda place, _, name: SimpleNamespace(workspace=place, name=name))
+    pair = SimpleNamespace(workspace=place, name="street", config=params.pairs["street"])
+    monkeypatch.setattr(train, "indexed_pair", lambda *_: pair)
     monkeypatch.setattr(train, "make_accelerator", lambda _: SimpleNamespace(is_main_process=main))
     origin = place.pretrained("street", params.recipes["stcl"].network, 0)
     origin.mkdir(parents=True)

@@ -14,7 +14,7 @@ from helpers.toy_video import SPACE, scene, video_on_disk
 from crossfade.data.class_list import ClassList
 from crossfade.data.extra_source import ExtraSource
 from crossfade.data.label_space import OWN, load_label_space
-from crossfade.datasets import EXTRA_SOURCES
+from crossfade.datasets.extra_sources import EXTRA_SOURCES
 from crossfade.datasets.street import towns
 from crossfade.errors import UserError
 from crossfade.models.checkpoint_io import load_model, save_model

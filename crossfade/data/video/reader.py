@@ -10,13 +10,13 @@ from pathlib import Path
 from typing import final
 
 import av
+import cv2
 import numpy as np
 from av.container import InputContainer
 from av.index import IndexEntry
 from av.video.frame import VideoFrame
 from av.video.stream import VideoStream
 
-from crossfade.data.dataset import resize_frame
 from crossfade.data.images import image_range, image_size, read_image
 from crossfade.data.spacing import evenly_spaced
 from crossfade.data.video.addresses import is_address, shown
@@ -166,7 +166,9 @@ class FolderFrames(FrameSource):
         for k in sorted(set(wanted)):
             if 0 <= k < len(self.files):
                 try:
-                    frame = resize_frame(read_image(self._folder, self.files[k].name), self.size)
+                    frame = read_image(self._folder, self.files[k].name)
+                    if frame.shape[:2] != self.size:
+                        frame = cv2.resize(frame, self.size[::-1], interpolation=cv2.INTER_AREA)
                     substitute = "the last frame that could be read"
                 except UserError as error:
                     _log.warning("%s; %s is used instead", error, substitute)
