@@ -21,6 +21,7 @@ networks:
   dinov2_small:        # a head on a frozen encoder: slower than lite0, and it keeps more of what the teacher knows
     $frozen
     pretraining: {name: frozen_head}   # in seconds, on cached features
+    optional: true     # if it cannot be downloaded, its recipe is left out
 
 teachers:              # teachers write pseudo-labels for the target before a recipe is trained
   dinov2:

@@ -181,9 +181,11 @@ class Network(FrameModelConfig):
         temporal: the temporal module.
         pretraining: `{name: frozen_head}`, to train the head of a `frozen_vit` on cached features of the source, in
             place of the method of the section `pretraining`.
+        optional: if its encoder cannot be downloaded, its recipes are left out of the comparison, with a warning.
     """
 
     start: str | None = None
+    optional: bool = False
     pretraining: FrozenHeadConfig | None = None
     temporal: TemporalModuleConfig = TemporalModuleConfig()
 

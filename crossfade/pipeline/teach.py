@@ -5,11 +5,12 @@ from pathlib import Path
 from crossfade.config.schema import Params
 from crossfade.device import choose_device
 from crossfade.errors import UserError
+from crossfade.io.files import read_json
 from crossfade.io.steps import inputs_of, make_once
 from crossfade.models.checkpoint_io import load_model
 from crossfade.pipeline.domain_pair import DomainPair, indexed_pair
 from crossfade.pipeline.versions import label_space_version, teacher_version
-from crossfade.pipeline.workspace import Workspace
+from crossfade.pipeline.workspace import LEFT_OUT, Workspace
 from crossfade.teachers.base import TeacherContext
 from crossfade.teachers.overview import PREVIEW, class_lines
 from crossfade.teachers.teach import LABELS, TEACHER, discard_stand_in, fit_teacher, fitted_version, label_target
@@ -54,8 +55,12 @@ def label(
     pair, fitted = indexed_pair(workspace, params, pair_name), workspace.teacher(pair_name, teacher, seed)
     if not (fitted / TEACHER).is_file():
         raise UserError(f"{fitted} holds no teacher: run dvc repro teach@{pair_name}-{teacher}-{seed} first")
-    start = load_model(workspace.pretrained(pair_name, network, seed), pair.label_space)
     folder, context = workspace.pseudo_labels(pair_name, teacher, network, seed), _context(pair, runtime)
+    pretrained = workspace.pretrained(pair_name, network, seed)
+    if (pretrained / LEFT_OUT).is_file():  # no recipe will read its labels
+        make_once(folder, read_json(pretrained / LEFT_OUT), lambda: None)
+        return folder
+    start = load_model(pretrained, pair.label_space)
     inputs = {"teacher": inputs_of(fitted), "fitted": fitted_version(fitted), "start": start.description["weights"]}
     config = params.teachers[teacher]
 

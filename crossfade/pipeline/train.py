@@ -1,12 +1,13 @@
 """The pipeline's two trainings: pretraining a network on the source, and adapting it to the target with a recipe."""
 
+import logging
 from dataclasses import replace
 from pathlib import Path
 
 from crossfade.config.schema import Continued, Params, Recipe
 from crossfade.data.checks import count_classes
 from crossfade.data.dataset import Domain
-from crossfade.errors import UserError, unknown_name
+from crossfade.errors import DownloadError, UserError, unknown_name
 from crossfade.io.environment import is_on
 from crossfade.io.files import atomic_folder, write_json
 from crossfade.methods import build_method
@@ -30,6 +31,8 @@ from crossfade.training.distributed import make_accelerator
 from crossfade.training.domains import Domains, TrainingPair, WithFewLabels, check_source, with_pseudo_labels
 from crossfade.training.mirror import mirrored
 from crossfade.training.trainer import Trainer
+
+_log = logging.getLogger(__name__)
 
 
 def train_recipe(
@@ -88,10 +91,16 @@ def pretrain(
     """Train a network on the labeled source of a pair, from ImageNet weights or from the model that it names.
 
     It returns the model folder, and raises a UserError if the pair is not indexed. With `keep`, an existing finished
-    model is reused.
+    model is reused. An optional network that cannot be downloaded is left out, as in `adapt`.
     """
     pair = indexed_pair(workspace, params, pair_name)
-    return train_run(Run.pretraining(pair, params, network, seed), runtime, keep)
+    try:
+        return train_run(Run.pretraining(pair, params, network, seed), runtime, keep)
+    except DownloadError as reason:
+        if not params.networks[network].optional:
+            raise
+        _log.warning("the recipes of the network '%s' are left out, because %s", network, reason)
+        return _leave_out(workspace.pretrained(pair_name, network, seed), f"'{network}' cannot be downloaded", runtime)
 
 
 def adapt(
@@ -116,11 +125,15 @@ def adapt(
     try:
         return train_run(Run.adaptation(pair, params, recipe_name, seed), runtime, keep)
     except LeftOutError as reason:
-        folder = workspace.model(pair_name, recipe_name, seed)
-        if make_accelerator(runtime.device).is_main_process:
-            with atomic_folder(folder) as temporary:
-                write_json(temporary / LEFT_OUT, {"reason": str(reason)})
-        return folder
+        return _leave_out(workspace.model(pair_name, recipe_name, seed), str(reason), runtime)
+
+
+def _leave_out(folder: Path, reason: str, runtime: Runtime) -> Path:
+    """Write the reason why there is no model in place of a model folder, and return the folder."""
+    if make_accelerator(runtime.device).is_main_process:
+        with atomic_folder(folder) as temporary:
+            write_json(temporary / LEFT_OUT, {"reason": reason})
+    return folder
 
 
 def train_run(run: Run, runtime: Runtime, keep: bool = False) -> Path:

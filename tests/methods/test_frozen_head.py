@@ -11,15 +11,18 @@ from helpers.toy_video import CLASSES, scene, video_on_disk
 
 from crossfade.config.schema import check_params, read_params
 from crossfade.data.dataset import ClipDataset
-from crossfade.errors import UserError
+from crossfade.errors import DownloadError, UserError
+from crossfade.io.files import read_json
 from crossfade.methods import build_method
 from crossfade.models.checkpoint_io import load_model
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
+from crossfade.models.frame import encoder_weights
 from crossfade.models.frame.base import upsample
 from crossfade.models.frame.frozen_vit import FrozenViT
 from crossfade.models.weight_files import module_hash
+from crossfade.pipeline.evaluate import score
 from crossfade.pipeline.train import train_recipe
-from crossfade.pipeline.workspace import Workspace
+from crossfade.pipeline.workspace import LEFT_OUT, Workspace
 from crossfade.training.config import Runtime, TrainingConfig
 from crossfade.training.domains import Domains
 from crossfade.training.trainer import Trainer
@@ -63,6 +66,19 @@ def test_a_project_pretrains_and_adapts_the_head(tmp_path, capsys):
     assert (pretrained.checkpoint["which"], adapted.checkpoint["which"], adapted.steady) == ("step 2", "step 3", True)
     assert module_hash(pretrained.network) != module_hash(adapted.network)
     assert "learned from" in capsys.readouterr().out
+
+
+def test_without_a_connection_an_optional_network_is_left_out(tmp_path, monkeypatch):
+    def offline(*_, **__):
+        raise DownloadError("there is no connection")
+
+    monkeypatch.setattr(encoder_weights, "_download_weights", offline)
+    network = {"kind": "frozen_vit", "pretraining": {"name": "frozen_head"}, "optional": True}
+    (tmp_path / "params.yaml").write_text(experiment(network))
+    workspace, params = Workspace(tmp_path), read_params(tmp_path / "params.yaml")
+    folder = train_recipe(workspace, params, "town", "dinov2_head", 0, Runtime(device="cpu"))
+    assert read_json(folder / LEFT_OUT) == {"reason": "'frozen' cannot be downloaded"}
+    assert "'frozen' cannot be downloaded" in score(workspace, params, "town", "dinov2_head", 0)
 
 
 def test_only_a_frozen_transformer_is_pretrained_on_cached_features():
