@@ -168,7 +168,7 @@ class FolderFrames(FrameSource):
                 try:
                     frame = read_image(self._folder, self.files[k].name)
                     if frame.shape[:2] != self.size:
-                        frame = cv2.resize(frame, self.size[::-1], interpolation=cv2.INTER_AREA)
+                        frame = np.asarray(cv2.resize(frame, self.size[::-1], interpolation=cv2.INTER_AREA), np.uint8)
                     substitute = "the last frame that could be read"
                 except UserError as error:
                     _log.warning("%s; %s is used instead", error, substitute)
