@@ -14,8 +14,8 @@ from crossfade.optical_flow.warp import warp_labels
 
 SIZE = (192, 256)
 """About the height and width at which flicker is measured."""
-MIN_FOLLOWED_SHARE = 0.2
-"""Optical flow follows fewer of the pixels between unrelated photos, which cannot flicker."""
+MIN_FOLLOWED_SHARE = 0.6
+"""Optical flow follows less than half of the pixels between unrelated photos, and over 80 % in video."""
 
 
 @final

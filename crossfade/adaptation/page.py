@@ -24,6 +24,7 @@ from crossfade.models.checkpoint_io import Model
 from crossfade.models.frame.own import can_run_in_threads
 from crossfade.report.page import PictureRow, environment
 from crossfade.report.tables import Cell, Column, Row, Table
+from crossfade.teachers.encoded import find_frozen_vit
 from crossfade.teachers.overview import PREVIEW, class_lines, class_table
 
 _log = logging.getLogger(__name__)
@@ -62,7 +63,7 @@ class BeforeAfter:
 
 def write_first_look(videos: Sequence[Path], model: Model, out: Path, device: str | None) -> None:
     """Write a picture of the first frame of each video with its segmentation by the model that training starts from."""
-    first = [next(_predictions(video, model, device)) for video in videos]
+    first = [next(_predictions(video, model, device, 1)) for video in videos]
     painted = [visualization.overlay(p.frame, p.labels, model.colors) for p in first]
     write_png(out, visualization.strip(painted, [video.name for video in videos], height=240))
     _log.warning("first look, before the adaptation: %s", out)
@@ -73,7 +74,8 @@ def write_before_after(video: Path, before: Model | None, after: Model, out: Pat
     models = {"result": after} if before is None else {"before": before, "after": after}
     counts = np.zeros((2, len(after.classes)), np.int64)
     rate = _shown_rate(open_frames(video, partly=True))
-    streams = [_predictions(video, model, device) for model in models.values()]
+    count = VIDEO_FRAMES if find_frozen_vit(after.network) is None else max(1, VIDEO_FRAMES // 2)  # it is slow
+    streams = [_predictions(video, model, device, count) for model in models.values()]
     if before is not None and can_run_in_threads(before.network):
         streams = [prefetched(stream, 1) for stream in streams]
     differing: dict[int, tuple[float, PictureRow]] = {}
@@ -87,7 +89,7 @@ def write_before_after(video: Path, before: Model | None, after: Model, out: Pat
             flicker.add(frame, labels)
             counts[-len(models) :] += [np.bincount(ids.ravel(), minlength=counts.shape[1]) for ids in labels]
             share = 1.0 if before is None else float((labels[0] != labels[1]).mean())
-            if share > differing.get(part := k * SHOWN_FRAMES // VIDEO_FRAMES, (0.0, None))[0]:
+            if share > differing.get(part := k * SHOWN_FRAMES // count, (0.0, None))[0]:
                 small = {name: visualization.fit(panel, 240) for name, panel in panels.items()}
                 note = "" if before is None else f": {share:.0%} of the pixels differ"
                 differing[part] = share, PictureRow(f"{k / rate:.1f} s{note}", small)
@@ -102,10 +104,10 @@ def write_before_after(video: Path, before: Model | None, after: Model, out: Pat
     )
 
 
-def _predictions(video: Path, model: Model, device: str | None) -> Iterator[Prediction]:
-    """Segment the beginning of a video."""
+def _predictions(video: Path, model: Model, device: str | None, count: int) -> Iterator[Prediction]:
+    """Segment the first `count` frames that are shown of a video."""
     source = open_frames(video, partly=True)
-    return segment(model, (frame for _, _, frame in islice(source.sampled(_shown_rate(source)), VIDEO_FRAMES)), device)
+    return segment(model, (frame for _, _, frame in islice(source.sampled(_shown_rate(source)), count)), device)
 
 
 def _shown_rate(source: FrameSource) -> float:
