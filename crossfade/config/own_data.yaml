@@ -1,6 +1,6 @@
 # From your labeled images to your unlabeled ones, in your own classes.
 #
-# Written by crossfade init, small enough for a first table in about 20 minutes on two CPU cores. Lines marked
+# Written by crossfade init, small enough for a first table on two CPU cores. Lines marked
 # "for real" say what to change after it. docs/params.md in crossfade's repository explains the keys.
 
 seeds: [0]             # for real: [0, 1, 2], which shows how much a result varies
