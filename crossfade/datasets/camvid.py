@@ -15,9 +15,9 @@ Source: Brostow, Fauqueur, Cipolla, "Semantic object classes in video", Pattern 
 """
 
 import re
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path, PurePosixPath
 from typing import Literal
 
@@ -60,6 +60,8 @@ class CamvidConfig(FolderConfig):
     Attributes:
         root: segnet: the folder that contains train.txt, train/, trainannot/, …; full: the one with stills and labels.
         rate: the frame rate, which converts the frame numbers in file names to seconds.
+        parts: splits of your own in place of the published ones, each a list of [sequence, first number, last number].
+            Stills that are in no part are left out.
         stills, labels: the folders of the stills and of their labels, in `root`.
         label_form: "colors" of the 32 classes; "ids": 0 … 10, 11 = unlabeled; "void_first": 0 = unlabeled, 1 … 11
             (TMANet).
@@ -84,6 +86,7 @@ class CamvidConfig(FolderConfig):
     before: NonNegativeInt = 0
     after: NonNegativeInt = 0
     shift: dict[str, int] = Field(default_factory=dict)
+    parts: dict[str, list[tuple[str, NonNegativeInt, NonNegativeInt]]] = Field(default_factory=dict)
 
 
 @dataclass(frozen=True)
@@ -112,7 +115,27 @@ def prepare(config: CamvidConfig, folder: Path, workers: int = 1) -> Manifest:
     manifest = (
         _index_full(root, folder, config) if config.layout == "full" else _index_segnet(root, folder.name, config)
     )
-    return manifest.save(folder)
+    return (_divided(manifest, config) if config.parts else manifest).save(folder)
+
+
+def _divided(manifest: Manifest, config: CamvidConfig) -> Manifest:
+    """Replace the published splits by `config.parts`; each part of a published video becomes a video."""
+    videos: list[Video] = []
+    for split, parts in config.parts.items():
+        for sequence, first, last in parts:
+            found = [
+                replace(video, name=f"{sequence}-{round(frames[0].time * config.rate)}", split=split, frames=frames)
+                for video in manifest.videos
+                if video.name.startswith(sequence)
+                and (frames := tuple(f for f in video.frames if first <= round(f.time * config.rate) <= last))
+            ]
+            if not found:
+                raise UserError(f"parts.{split}: {sequence} has no still from {first} to {last}: correct the numbers")
+            videos += found
+    stills = Counter(frame.label for video in videos for frame in video.frames if frame.label)
+    if twice := [label for label, count in stills.items() if count > 1]:
+        raise UserError(f"parts: {twice[0]} is in two parts: correct their numbers, so that they do not overlap")
+    return replace(manifest, videos=tuple(videos))
 
 
 def _index_segnet(root: Path, name: str, config: CamvidConfig) -> Manifest:

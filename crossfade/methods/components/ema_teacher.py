@@ -132,7 +132,9 @@ class EMATeacher(nn.Module):
         return self.labeler.enlarged(output.logits.float(), (frames.shape[-2], frames.shape[-1])).softmax(1)
 
     def update(self, student: VideoNetwork, step: int) -> None:
-        """Update the EMA with the student's weights after step `step`."""
+        """Update the EMA with the student's weights after step `step`, unless it neither labels nor is deployed."""
+        if self.config.labels_before and self.config.deploy == "student":
+            return
         moving = self.statistics.config.statistics == "moving"
         update_ema(self.network, student, self.config.decay_at(step), buffers=moving)
 
