@@ -16,6 +16,7 @@ _CLASSES = {
     "self_training": "self_training.SelfTraining",
     "stcl": "stcl.STCL",
     "frozen_head": "frozen_head.FrozenHead",
+    "temporal_only": "temporal_only.TemporalOnly",
     "tps": "tps.TPS",
     "advent": "advent.Advent",
     "da_vsn": "da_vsn.DAVSN",

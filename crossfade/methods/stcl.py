@@ -29,6 +29,7 @@ from crossfade.data.clip import IGNORE, Clip, ClipNeeds
 from crossfade.data.transforms.photometric import as_input, photometric_frames, wrapped
 from crossfade.data.transforms.target_style import transfer_color
 from crossfade.losses.dice import dice_loss
+from crossfade.losses.temporal_consistency import temporal_loss
 from crossfade.methods.components.category_alignment import AlignmentConfig, CategoryAlignment
 from crossfade.methods.components.cross_domain_mixing import (
     BlendConfig,
@@ -46,6 +47,7 @@ from crossfade.methods.components.forward import (
     enlarged_cross_entropy,
     fuse,
     newest,
+    read_at,
     run,
     supervised_terms,
     with_now_labels,
@@ -91,6 +93,8 @@ class STCLConfig(PseudoLabelMethodConfig, MICPartsConfig):
             `source_weight: 0`, the alignment is computed only in the steps of the mixed source domain.
         dice_weight: Weight of a Dice loss that is added to the cross-entropy of both mixed domains and of the unmixed
             target. It helps thin and rare classes; 0: off.
+        temporal_weight: Weight of ETC's temporal loss between neighboring frames of the unmixed target (published:
+            0.1). It costs one more forward pass, and needs `self_training` above 0 and optical flow; 0: off.
     """
 
     name: Literal["stcl"] = "stcl"
@@ -107,6 +111,16 @@ class STCLConfig(PseudoLabelMethodConfig, MICPartsConfig):
     clips_every: PositiveInt = 1
     alternate: bool = False
     dice_weight: NonNegativeFloat = 0.0
+    temporal_weight: NonNegativeFloat = Field(default=0.0, repr=False)
+
+    @model_validator(mode="after")
+    def _check_temporal_weight(self) -> Self:
+        if self.temporal_weight > 0 and (self.self_training * self.target_weight == 0 or self.clips_every > 1):
+            raise ValueError(
+                "the temporal loss is computed on clips of the unmixed target in every step: set self_training above 0 "
+                "and clips_every: 1, or remove temporal_weight"
+            )
+        return self
 
     @model_validator(mode="after")
     def _check_clips_every(self) -> Self:
@@ -185,7 +199,8 @@ class STCL(PseudoLabelMethod):
     def target_needs(self) -> ClipNeeds | None:
         """Describe unlabeled target clips that are long enough for mixing, pseudo-labeling and category alignment."""
         wide = 2 in self.aligner.spans
-        past = max(self.config.labels.past(self.network.past), 2 if wide else 0)
+        neighbor = self.network.past + 1 if self.config.temporal_weight > 0 else 0
+        past = max(self.config.labels.past(self.network.past), 2 if wide else 0, neighbor)
         needs = ClipNeeds.of(past, labels=False)
         return ClipNeeds(needs.offsets, (*needs.optical_flow, (past, past - 2)), labels=False) if wide else needs
 
@@ -246,10 +261,7 @@ class STCL(PseudoLabelMethod):
 
         factor, aligned = p.self_training * p.target_weight, p.alignment.on and "source" in seen
         if factor > 0 or (aligned and "target" not in seen):
-            shown = replace(target, frames=self.strong(target.frames))
-            output, alone = supervised_terms(
-                self.network, shown, "self_training", p.aux_weight, batch.weight, factor, dice_weight=p.dice_weight
-            )
+            output, shown, alone = self._unmixed_target_terms(target, batch, factor)
             seen["target"] = output, shown
             terms |= alone if factor > 0 else {}
 
@@ -258,6 +270,25 @@ class STCL(PseudoLabelMethod):
         if view is not None:
             terms |= self.aligner.terms(self.aligner.source(*seen["source"]), view)
         return terms, self.figures(batch, "mixed", pictures)
+
+    def _unmixed_target_terms(
+        self, target: Clip, batch: LabeledBatch, factor: float
+    ) -> tuple[VideoOutput, Clip, Terms]:
+        """Color-augment the target clip and run the student; returns its output, its input and the loss terms."""
+        p = self.config
+        longer = newest(batch.target, target.length + (p.temporal_weight > 0))
+        frames = self.strong(longer.frames)
+        shown = replace(target, frames=frames[:, -target.length :])
+        output, terms = supervised_terms(
+            self.network, shown, "self_training", p.aux_weight, batch.weight, factor, dice_weight=p.dice_weight
+        )
+        if p.temporal_weight > 0:
+            last = longer.length - 1
+            now, before = read_at(self.network, frames, longer.optical_flow, [last, last - 1], output)
+            images, optical_flow = (longer.now, longer.frames[:, -2]), longer.optical_flow[last, last - 1]
+            loss = temporal_loss(now.logits, before.logits, images, optical_flow, False, self.network.align_corners)
+            terms["target_temporal"] = p.temporal_weight * loss
+        return output, shown, terms
 
     def _cut_patches(self, now: Templates) -> Patches | None:
         """Cut patches from other clips; None if there are no such clips yet, or no mixed domain is in use."""

@@ -37,6 +37,19 @@ def test_lists_may_have_any_folder_before_the_last_one(tmp_path, folder):
     assert [len(video.frames) for video in index(root, tmp_path).split("train")] == [2, 1]
 
 
+def test_parts_replace_the_published_splits(tmp_path):
+    config = {"kind": "camvid", "root": str(camvid_segnet(tmp_path / "raw"))}
+    parts = {"early": [["0001TP", 0, 6690]], "late": [["0001TP", 6691, 9999], ["0016E5", 0, 9999]]}
+    manifest = prepare_data_set(config | {"parts": parts}, tmp_path / "data")
+    found = [(video.split, *(frame.image for frame in video.frames)) for video in manifest.videos]
+    assert found[:2] == [("early", "train/0001TP_006690.png"), ("late", "train/0001TP_006720.png")]
+    assert [split for split, _ in found[2:]] == ["late", "late"]
+    with pytest.raises(UserError, match=r"parts\.val: 0001TP has no still from 1 to 2"):
+        prepare_data_set(config | {"parts": {"val": [["0001TP", 1, 2]]}}, tmp_path / "none")
+    with pytest.raises(UserError, match=r"0001TP_006690\.png is in two parts"):
+        prepare_data_set(config | {"parts": parts | {"val": [["0001TP", 0, 6700]]}}, tmp_path / "twice")
+
+
 def test_user_errors(tmp_path):
     with pytest.raises(UserError, match="there is no folder"):
         index(tmp_path / "nowhere", tmp_path)

@@ -35,8 +35,8 @@ EXPERIMENTS = ["street", *(name for name in experiment_names() if parse(experime
 
 
 def trained_recipes(params: Params) -> list[str]:
-    """The recipes that have a loss."""
-    return [name for name in params.recipe_names if params.recipe(name).method.name != "adabn"]
+    """The recipes that have a loss and can train a toy network."""
+    return [name for name in params.recipe_names if params.recipe(name).method.name not in ("adabn", "temporal_only")]
 
 
 def setting(params: Params, recipe: str) -> tuple:

@@ -28,6 +28,7 @@ from crossfade.data.dataset import ClipDataset
 from crossfade.errors import UserError
 from crossfade.methods import METHODS, build_method, method_config
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
+from crossfade.models.frame.frozen_vit import FrozenViT, FrozenViTConfig
 from crossfade.models.temporal import TemporalModuleConfig, build_temporal_module
 from crossfade.models.video_network import VideoNetwork
 from crossfade.models.weight_files import module_hash
@@ -52,6 +53,7 @@ def recipes():
     temporal = {"stcl": "fusion", "tps": "fusion", "da_vsn": "fusion", "davss": "davss"}
     cases = {name: (temporal.get(name, "none"), method_config({"name": name}), {}) for name in METHODS}
     del cases["frozen_head"]  # which needs a transformer, and runs in `from_classes`
+    cases["temporal_only"] = "residual", cases["temporal_only"][1], {}
     for experiment, module in (("footage", "none"), ("viper_cityscapes_dinov2", "fusion")):
         method = check_params(experiment_text(experiment)).recipes["dinov2_stcl"].method
         cases[f"dinov2_stcl ({experiment})"] = module, method, {"crop": (32, 64), "balanced_crop": True}
@@ -62,6 +64,8 @@ def recipes():
         "target_style": {},
         "masked": {},
         "augment": "legacy_wrap",
+        "self_training": 1.0,
+        "temporal_weight": 0.1,
     }
     cases["stcl, other options"] = "fusion", method_config({"name": "stcl", **stcl}), {}
     cases["pixmatch, CutMix"] = "none", method_config({"name": "pixmatch", "perturbation": "fourier_cutmix"}), {}
@@ -89,6 +93,8 @@ def toy_method(pair, temporal, config):
     with torch.no_grad():
         frame.classifier.weight *= 6
         frame.classifier.bias *= 6
+    if config.name == "temporal_only":
+        frame = FrozenViT(FrozenViTConfig(encoder="test_vit", pretrained=False, channels=16), len(pair.classes))
     module = build_temporal_module(TemporalModuleConfig(kind=temporal, **TOY.get(temporal, {})), frame, 11)
     if hasattr(config, "batch_norm"):
         config = config.model_copy(update={"batch_norm": config.batch_norm.model_copy(update={"batches": 1})})

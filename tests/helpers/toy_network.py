@@ -16,6 +16,7 @@ TOY = {
     "davss": {"width": 0.1},
     "tmanet": {"frames": 2, "key_channels": 4, "value_channels": 4},
     "dtern": {"exemplars": 3, "channels": 4, "offsets": [-3, -1], "kernels": [3]},
+    "residual": {"inner": {"kind": "tmanet", "key_channels": 4, "value_channels": 4}},
 }
 """Arguments of temporal modules that are too large otherwise."""
 CLASSES = ("road", "building", "pole", "sign", "car")

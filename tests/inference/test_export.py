@@ -25,6 +25,7 @@ TEMPORAL_MODULES = {
     "tmanet": {"frames": 2, "key_channels": 8, "value_channels": 8},
     "davss": {"width": 0.1, "interval": 3},
     "dtern": {"exemplars": 5, "channels": 8, "kernels": [5, 3], "offsets": [-4, -2]},
+    "residual": {"inner": {"kind": "tmanet", "key_channels": 8, "value_channels": 8}},
 }
 
 
@@ -47,6 +48,8 @@ def model(folder, kind, **more):
     built = build_video_network(config, 4)
     if kind == "fusion":
         torch.nn.init.normal_(built.temporal.sf_layer.weight)
+    if kind == "residual":
+        torch.nn.init.normal_(built.temporal.gate.weight)
     save_model(folder, built, config, SPACE, SIZE)
     return folder
 

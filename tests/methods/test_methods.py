@@ -23,8 +23,8 @@ REFUSES |= {("davss", kind) for kind in TEMPORAL_KINDS if kind != "davss"}
 REFUSES |= {("quadmix", kind) for kind in ("fusion", "tmanet", "dtern")}
 STEPS = 12
 """In which the loss of every method decreases, if all of them read and change one batch in the same way."""
-FOR_ANY_NETWORK = [name for name in METHODS if name != "frozen_head"]  # see test_frozen_head.py
-TRAINED = [name for name, method in METHODS.items() if method.trains]
+FOR_ANY_NETWORK = [name for name in METHODS if name not in ("frozen_head", "temporal_only")]  # see their own files
+TRAINED = [name for name in FOR_ANY_NETWORK if METHODS[name].trains]
 
 
 def clips(method, seed=0, valid=0.8):

@@ -7,7 +7,9 @@ from helpers.unchanged import NO_GEOMETRIC
 from pydantic import ValidationError
 
 from crossfade.data.clip import Clip
+from crossfade.data.transforms.photometric import NO_PHOTOMETRIC
 from crossfade.errors import UserError
+from crossfade.losses.temporal_consistency import temporal_loss
 from crossfade.methods import build_method
 from crossfade.methods.components.cross_domain_mixing import MixingConfig, Patches, Templates, choose_patches
 from crossfade.methods.components.forward import run
@@ -17,6 +19,7 @@ from crossfade.methods.components.pseudo_labels import (
     LabelConfig,
     pseudo_labels,
 )
+from crossfade.models.weight_files import module_hash
 from crossfade.optical_flow.field import OpticalFlow
 
 
@@ -52,6 +55,31 @@ def test_fused_domains_take_turns_and_classes_are_aligned_where_the_source_is_re
 def test_the_dice_loss_adds_to_both_fused_domains():
     plain, more = (steps(stcl(dice_weight=weight), 1).terms for weight in (0.0, 1.0))
     assert all(0 < more[name] - plain[name] <= 1 for name in ("source_fused", "target_fused"))
+
+
+@pytest.mark.parametrize("temporal", ["none", "fusion"])
+def test_the_temporal_loss_compares_neighboring_target_frames(temporal):
+    options = {"self_training": 1.0, "target_geometric": NO_GEOMETRIC, "mix_photometric": NO_PHOTOMETRIC}
+    options |= {"alignment": {"kind": "off"}, "batch_norm": {"statistics": "source", "student": "fixed"}}
+    method = stcl(temporal, temporal_weight=0.5, **options)
+    assert method.target_needs.offsets[0] == -1 - method.network.past
+    target = toy_clip(method.target_needs, seed=1)
+    term = method.step(0, 1, toy_clip(method.source_needs), target).terms["target_temporal"]
+    last, flow = target.length - 1, target.optical_flow
+    now, before = (run(method.network, target.frames[:, :end], flow).logits for end in (last + 1, last))
+    expected = temporal_loss(now, before, (target.now, target.frames[:, -2]), flow[last, last - 1])
+    assert term.item() == pytest.approx(0.5 * expected.item(), rel=1e-4)
+    with pytest.raises((UserError, ValidationError), match="set self_training above 0"):
+        stcl(temporal_weight=0.5)
+
+
+@pytest.mark.parametrize(("deploy", "updated"), [("student", False), ("teacher", True)])
+def test_the_ema_is_updated_only_if_it_is_used(deploy, updated):
+    method = stcl(teacher={"kind": "pseudo_labels", "name": "any", "deploy": deploy})
+    before = module_hash(method.teacher.network)
+    torch.nn.init.normal_(method.network.frame.classifier.weight)
+    method.after_step(0)
+    assert (module_hash(method.teacher.network) != before) == updated
 
 
 SWITCHES = [

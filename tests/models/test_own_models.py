@@ -229,7 +229,9 @@ def test_classes_are_known_by_their_names():
     assert with_classes(model, space).frame.num_classes == 19
 
 
-@pytest.mark.parametrize("name", [name for name, method in METHODS.items() if method.trains and name != "davss"])
+@pytest.mark.parametrize(
+    "name", [name for name, method in METHODS.items() if method.trains and name not in ("davss", "temporal_only")]
+)
 def test_every_method_that_needs_logits_alone_trains_such_a_model(name):
     """What reads features is refused before the training; without it, the same method works."""
     needs = {"stcl": ("feature_blend", {"level": "off"}), "mic": ("feature_distance", None)}

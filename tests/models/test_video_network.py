@@ -20,6 +20,7 @@ SETTINGS: dict[str, dict] = {
     "tmanet": {"key_channels": 8, "value_channels": 8},
     "dtern": {"exemplars": 5, "channels": 8, "kernels": [5, 3]},
     "davss": {"width": 0.1, "interval": 5, "reach": 3},
+    "residual": {"inner": {"kind": "dtern", "exemplars": 5, "channels": 8, "kernels": [3], "offsets": [-2, -1]}},
 }
 """Arguments that make a temporal module small enough for these tests, by kind."""
 
@@ -29,7 +30,7 @@ def network_of(kind):
     temporal = {"kind": kind, **SETTINGS.get(kind, {})}
     network = build_video_network(VideoNetworkConfig(frame=SMALL, temporal=temporal), 4).eval()
     if network.temporal.starts_as_identity:  # or nothing below would see its memory
-        for parameter in network.temporal.parameters():
+        for parameter in getattr(network.temporal, "gate", network.temporal).parameters():
             torch.nn.init.normal_(parameter)
     return network
 

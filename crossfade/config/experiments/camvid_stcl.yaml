@@ -67,6 +67,10 @@ recipes:
     network: street
     method: {<<: *self_training, classes: half}
   reduced_stcl: {preset: dinov2_stcl, network: street, steady: false, training: {steps: 1200}}
+  etc:                 # the reduced STCL with ETC's temporal loss on the target, at its published weight
+    {preset: dinov2_stcl, network: street, steady: false, method: {temporal_weight: 0.1}, training: {steps: 1200}}
+  etc_strong:
+    {preset: dinov2_stcl, network: street, steady: false, method: {temporal_weight: 1.0}, training: {steps: 1200}}
   whole_stcl:          # clips, a source loss, both mixed domains in every step, rare classes, blended features, two spans
     preset: dinov2_stcl
     network: street

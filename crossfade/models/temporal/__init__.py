@@ -15,6 +15,7 @@ _CLASSES = {
     "tmanet": "tmanet.TMANet",
     "dtern": "dtern.DTERN",
     "davss": "davss.DAVSS",
+    "residual": "residual.Residual",
 }
 
 TEMPORAL_MODULES = load_classes(__name__, _CLASSES, TemporalModule)  # type: ignore[type-abstract]

@@ -1,0 +1,227 @@
+"""Score the models of the experiments `camvid_steps`, `camvid_stcl` and `camvid_temporal` on all their held-out frames.
+
+    python -m benchmarks.systems steps PROJECT --figure steps.png
+    python -m benchmarks.systems stcl PROJECT
+    python -m benchmarks.systems temporal PROJECT --davis PATH
+
+The pipeline scores each model on one split. This adds other drives, the teacher, and variants that need no training.
+It reads the models that the project has so far, and keeps their scores in the project's folder `benchmark`.
+"""
+
+import argparse
+import copy
+import os
+import sys
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
+from functools import partial
+from pathlib import Path
+from statistics import mean, stdev
+
+import torch
+
+from benchmarks.adapt import kept, spread
+from benchmarks.drives import print_table
+from benchmarks.temporal_variants import car_or_not, davis_cars, with_cached_head, without_past
+from crossfade.cli.command import run
+from crossfade.config.schema import Params, read_params
+from crossfade.data.dataset import Domain
+from crossfade.evaluation.evaluator import Options, evaluate
+from crossfade.metrics.confusion import ConfusionMatrix
+from crossfade.metrics.numbers import NUMBERS
+from crossfade.models.checkpoint_io import load_model, read_description
+from crossfade.models.frame.base import best_classes, upsample
+from crossfade.models.video_network import VideoNetwork
+from crossfade.pipeline.domain_pair import DomainPair, indexed_pair
+from crossfade.pipeline.workspace import Workspace
+from crossfade.report.figures import GRAY, new_figure
+from crossfade.teachers.base import TeacherContext
+from crossfade.teachers.features import VARIABLE
+from crossfade.teachers.teach import load_fitted
+
+VIDEO_METRICS = {"miou": "mIoU", "temporal_consistency": "TC", "vc8": "VC8", "vec8": "VEC8"}
+Scores = dict[str, float]
+Variant = Callable[[VideoNetwork], VideoNetwork]
+
+
+@dataclass(frozen=True)
+class Project:
+    """A project with one domain pair, some of whose recipes are trained."""
+
+    params: Params
+    pair: DomainPair
+
+    @classmethod
+    def open(cls, root: Path) -> "Project":
+        params = read_params(root / "params.yaml")
+        return cls(params, indexed_pair(Workspace(root), params, next(iter(params.pairs))))
+
+    @property
+    def folder(self) -> Path:
+        return self.pair.workspace.root / "benchmark"
+
+    def split(self, name: str) -> Domain:
+        return replace(self.pair.evaluation, splits=(name,))
+
+    def models(self, recipe: str) -> Iterator[Path]:
+        """The folders of a recipe's models; an untrained recipe has the same model for every seed."""
+        seeds = self.params.seeds if self.params.training_of(recipe).steps else self.params.seeds[:1]
+        return (
+            folder for seed in seeds if (folder := self.pair.workspace.model(self.pair.name, recipe, seed)).is_dir()
+        )
+
+    def scores(
+        self, recipe: str, domain: Domain, variants: Mapping[str, Variant] | None = None, steady: bool = False
+    ) -> list[Scores]:
+        """Score every seed's model on a domain, after each of the `variants` has changed its network."""
+        variants = variants or {}
+
+        def measure(folder: Path) -> Scores:
+            network = load_model(folder, self.pair.label_space).network
+            for variant in variants.values():
+                network = variant(network)
+            metrics = evaluate(network, domain, options=Options(strips=0, clip_frames=0), steady=steady).metrics
+            return {key: 100 * value for key in VIDEO_METRICS if (value := NUMBERS[key].read(metrics)) is not None}
+
+        def file(folder: Path) -> Path:
+            weights = read_description(folder)["weights"]["sha256"][:12]
+            return self.folder / f"{'-'.join([weights, *domain.splits, *variants, *['steady'] * steady])}.json"
+
+        return [kept(file(folder), partial(measure, folder)) for folder in self.models(recipe)]
+
+    def teacher_scores(self, name: str, split: str) -> list[Scores]:
+        """Score every seed's teacher, without the refinement that its pseudo-labels get."""
+        domain, place = self.split(split), self.pair.workspace
+        context = TeacherContext(self.pair.label_space, place.root, place.predictions, torch.device("cpu"))
+
+        def measure(folder: Path) -> Scores:
+            teacher, matrix = load_fitted(folder, context), ConfusionMatrix(len(self.pair.classes))
+            assert teacher is not None
+            for video in domain.videos:
+                for k, frame in enumerate(video.frames):
+                    label = torch.from_numpy(domain.label(str(frame.label)))
+                    matrix.update(
+                        best_classes(upsample(teacher.predict(domain, (video, k))[None], video.size))[0], label
+                    )
+            return {"miou": 100 * matrix.miou()}
+
+        folders = {seed: place.teacher(self.pair.name, name, seed) for seed in self.params.seeds}
+        return [
+            kept(self.folder / f"{name}-{seed}-{split}.json", partial(measure, folder))
+            for seed, folder in folders.items()
+            if folder.is_dir()
+        ]
+
+    def with_share(self, recipe: str, share: float) -> dict[str, Variant]:
+        """The variant of a recipe's models that keeps another share of the source model's weights."""
+        trained = vars(self.params.recipe(recipe).method)["guards"].start_share
+        if share == trained:
+            return {}
+        start = load_model(next(self.models("source_only")), self.pair.label_space).network
+
+        def moved(network: VideoNetwork) -> VideoNetwork:
+            network, factor = copy.deepcopy(network), (1 - share) / (1 - trained)
+            with torch.no_grad():
+                for mine, first in zip(network.frame.parameters(), start.frame.parameters(), strict=True):
+                    mine.copy_(first.lerp(mine, factor))
+            return network
+
+        return {f"share{share:g}": moved}
+
+
+def main(words: Sequence[str] | None = None) -> int:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("experiment", choices=("steps", "stcl", "temporal"))
+    parser.add_argument("project", type=Path)
+    parser.add_argument("--splits", nargs="+", default=["val", "dusk"], help="steps: the splits that are scored")
+    parser.add_argument("--shares", nargs="+", type=float, help="steps: other values of `guards.start_share`")
+    parser.add_argument("--figure", type=Path, help="steps: draw mIoU against the number of steps into this file")
+    parser.add_argument("--davis", type=Path, help="temporal: clips of DAVIS, with `images`, `labels` and classes.txt")
+    options = parser.parse_args(words)
+    project = Project.open(options.project)
+    os.environ.setdefault(VARIABLE, str(project.folder / "features"))
+    if options.experiment == "steps":
+        print_steps(project, options.splits, options.shares or ())
+        if options.figure:
+            draw_steps(project, options.splits, options.figure)
+    elif options.experiment == "stcl":
+        print_stcl(project)
+    else:
+        print_temporal(project, options.davis)
+    return 0
+
+
+def _cells(seeds: Sequence[Scores], keys: Sequence[str] = ("miou",)) -> list[str]:
+    return [spread([scores[key] for scores in seeds]) for key in keys]
+
+
+def _trained(project: Project) -> list[str]:
+    return [recipe for recipe in project.params.recipe_names if any(project.models(recipe))]
+
+
+def print_steps(project: Project, splits: Sequence[str], shares: Sequence[float]) -> None:
+    rows = []
+    for recipe in _trained(project):
+        variants = {recipe: dict[str, Variant]()}
+        if hasattr(project.params.recipe(recipe).method, "guards"):
+            variants |= {f"{recipe}, share {share:g}": project.with_share(recipe, share) for share in shares}
+        for title, variant in variants.items():
+            found = [project.scores(recipe, project.split(split), variant) for split in splits]
+            rows.append([title, str(len(found[0])), *(cell for seeds in found for cell in _cells(seeds))])
+    for name in project.params.teachers:
+        if all(found := [project.teacher_scores(name, split) for split in splits]):
+            rows.append([f"teacher {name}", str(len(found[0])), *(cell for seeds in found for cell in _cells(seeds))])
+    print_table(["model", "seeds", *splits], rows)
+
+
+def draw_steps(project: Project, splits: Sequence[str], file: Path) -> None:
+    """Draw the recipes `steps_N` between the source model and the teacher, in one color for each split."""
+    recipes = {project.params.training_of(name).steps: name for name in _trained(project) if name.startswith("steps_")}
+    figure, axes = new_figure(6.4, 3.6)
+    for split, color in zip(splits, ("#1f77b4", "#d95f02", GRAY), strict=False):
+        domain = project.split(split)
+        seeds = [[each["miou"] for each in project.scores(recipe, domain)] for recipe in recipes.values()]
+        errors = [stdev(each) if len(each) > 1 else 0.0 for each in seeds]
+        axes.errorbar(
+            [*recipes], [*map(mean, seeds)], errors, fmt="o-", color=color, capsize=2, label=f"student, {split}"
+        )
+        teacher = project.teacher_scores([*project.params.teachers][-1], split)
+        for name, found, style in (("teacher", teacher, "--"), ("source", project.scores("source_only", domain), ":")):
+            axes.axhline(mean(each["miou"] for each in found), color=color, ls=style, lw=1, label=f"{name}, {split}")
+    axes.set(xscale="log", xlabel="training steps", ylabel="mIoU on unseen frames, %")
+    axes.set_xticks([*recipes], [f"{steps:,}" for steps in recipes])
+    axes.minorticks_off()
+    figure.legend(loc="outside right center", frameon=False)
+    figure.savefig(file)
+
+
+def print_stcl(project: Project) -> None:
+    clip, rows = project.split("val"), []
+    for recipe in _trained(project):
+        for steady in (False, True):
+            seeds = project.scores(recipe, clip, steady=steady)
+            stills = [project.scores(recipe, project.split(split)) for split in ("drive", "dusk")]
+            cells = [*_cells(seeds, [*VIDEO_METRICS]), *("" if steady else _cells(each)[0] for each in stills)]
+            rows.append([recipe + ", steady" * steady, str(len(seeds)), *cells])
+    print_table(["recipe", "seeds", *VIDEO_METRICS.values(), "drive", "dusk"], rows)
+
+
+def print_temporal(project: Project, davis: Path | None) -> None:
+    cached: dict[str, Variant] = {"cached": with_cached_head}
+    domains: dict[str, tuple[Domain, dict[str, Variant]]] = {"CamVid": (project.split("val"), {})}
+    if davis is not None:
+        domains["DAVIS"] = davis_cars(davis, project.pair.evaluation, project.folder / "davis"), {"cars": car_or_not}
+    for name, (domain, last) in domains.items():
+        rows = []
+        for recipe in _trained(project):
+            steady, variants = project.params.recipe(recipe).steady, {recipe: cached | last}
+            if project.params.temporal_of(project.params.recipe(recipe)).kind == "residual":
+                variants[f"{recipe}, without its past"] = cached | {"alone": without_past} | last
+            for title, variant in variants.items():
+                seeds = project.scores(recipe, domain, variant, steady)
+                rows.append([title, str(len(seeds)), *_cells(seeds, [*VIDEO_METRICS])])
+        print_table([name, "seeds", *VIDEO_METRICS.values()], rows)
+
+
+if __name__ == "__main__":
+    sys.exit(run(main, "error"))

@@ -1,0 +1,107 @@
+"""Train only the temporal module of a head on a frozen transformer, on cached outputs of that head.
+
+The transformer and the head read each frame once, so that a step costs no more than the temporal module itself, and
+thousands of steps fit into minutes on a CPU. In return, frames are neither cropped nor augmented.
+"""
+
+from collections.abc import Sequence
+from functools import cached_property
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import Literal, final
+
+import torch
+from pydantic import Field, NonNegativeFloat
+from torch import Tensor
+
+from crossfade.data.clip import Clip, ClipNeeds
+from crossfade.errors import UserError
+from crossfade.losses.dice import dice_loss
+from crossfade.methods.base import Method, MethodConfig, StepOutput
+from crossfade.methods.components.forward import enlarged_cross_entropy
+from crossfade.models.frame.base import FrameOutput
+from crossfade.models.video_network import VideoNetwork
+from crossfade.models.weight_files import module_hash
+from crossfade.teachers.encoded import find_frozen_vit, frozen_vit
+from crossfade.teachers.features import FeatureCache
+from crossfade.teachers.precision import Precision
+
+
+class TemporalOnlyConfig(MethodConfig):
+    """Options of `temporal_only`.
+
+    Attributes:
+        class_balance: Exponent of the inverse class frequency that weights labeled pixels.
+        dice_weight: Weight of the Dice loss, which helps thin and rare classes; 0: none.
+    """
+
+    name: Literal["temporal_only"] = "temporal_only"
+    class_balance: float = Field(default=0.0, ge=0.0, le=1.0)
+    dice_weight: NonNegativeFloat = 0.0
+
+
+@final
+class TemporalOnly(Method):
+    """Trains the temporal module with cross-entropy on whole, labeled source clips."""
+
+    config_class = TemporalOnlyConfig
+    config: TemporalOnlyConfig
+
+    def __init__(self, config: MethodConfig, network: VideoNetwork, class_names: Sequence[str]) -> None:
+        """Raise a UserError if the network is not a head on a frozen transformer with a temporal module added."""
+        super().__init__(config, network, class_names)
+        if find_frozen_vit(network) is None or network.past == 0 or not network.temporal.starts_as_identity:
+            raise UserError(
+                "the method 'temporal_only' trains a module that is added to a network of the kind frozen_vit: choose "
+                "such a network, and set the recipe's `temporal` to fusion or {kind: residual, inner: …}"
+            )
+        network.frame.requires_grad_(False)
+
+    @cached_property
+    def _outputs(self) -> "CachedOutputs":
+        return CachedOutputs(self.network)  # at the first step, when the network has its weights and its device
+
+    @property
+    def target_needs(self) -> ClipNeeds | None:
+        """None: the target is not read."""
+        return None
+
+    def step(self, step: int, total: int, source: Clip | None, target: Clip | None, draw: bool = False) -> StepOutput:
+        """Compute the loss of the newest frame of each clip."""
+        assert source is not None
+        network, labels = self.network.train(), source.labels_now
+        past = {offset: self._outputs(source.frames[:, offset - 1]) for offset in network.offsets}
+        logits = network.reading(self._outputs(source.now), past, source.frames, source.optical_flow).logits
+        terms = {"source": enlarged_cross_entropy(network, logits, labels, self.true_weight(labels))}
+        if self.config.dice_weight > 0:
+            terms["source_dice"] = self.config.dice_weight * dice_loss(logits, labels)
+        return StepOutput(terms)
+
+
+@final
+class CachedOutputs:
+    """The logits and the embedding of a network's frozen frame model, computed once for each frame."""
+
+    def __init__(self, network: VideoNetwork) -> None:
+        """Keep them in a temporary folder, or in the one that `CROSSFADE_FEATURES` names."""
+        self._frame, self._model = network.frame, frozen_vit(network)
+        self._folder = TemporaryDirectory()
+        self._features = FeatureCache(self._model, Path(self._folder.name), Precision.fastest(self._model.mean.device))
+        self._key = f"outputs {module_hash(network.frame)} {getattr(network.frame, 'merged', None)}"
+
+    def __call__(self, frames: Tensor) -> FrameOutput:
+        """Return the frame model's output for frames (B, 3, H, W) in [0, 1], without the encoder's features."""
+        both = torch.stack([self._of(frame) for frame in frames]).to(frames.device, torch.float32)
+        classes = self._frame.num_classes
+        return FrameOutput(both[:, :classes], {1: frames}, both[:, classes:])
+
+    def _of(self, frame: Tensor) -> Tensor:
+        image = (255 * frame).round().to("cpu", torch.uint8).permute(1, 2, 0).contiguous().numpy()
+
+        @torch.no_grad()
+        def compute() -> Tensor:
+            features = self._features.of(image)[None].to(frame.device, torch.float32)
+            output = self._frame.eval().decode({1: frame[None], self._model.stride: features})
+            return torch.cat([output.logits[0], output.embedding[0]])
+
+        return self._features.derived(self._key, image, compute)
