@@ -36,7 +36,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         nargs="+",
         default=[],
         metavar="VIDEO",
-        help="quantize an ONNX graph to int8, calibrated on these videos or folders of frames",
+        help="quantize an ONNX graph to int8, calibrated on these videos, or folders of videos or frames",
     )
     add_model_options(parser)
 
@@ -44,6 +44,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 def main(options: argparse.Namespace) -> int:
     """Write the graphs and print how exactly they reproduce the network."""
     from crossfade.inference.export import export
+    from crossfade.inference.replacing import replaced_model
+    from crossfade.inference.runtimes import NAMES
     from crossfade.models.checkpoint_io import halve_model
 
     form = "onnx" if (options.format, options.out.suffix) == ("torch-export", ".onnx") else options.format
@@ -52,7 +54,8 @@ def main(options: argparse.Namespace) -> int:
             raise UserError(f"--labels, --size and --int8 are for graphs: leave them out, or leave out --format {form}")
         with TemporaryDirectory() as copies:
             (folder,) = read_model_folders(options, Path(copies), options.model)
-            halve_model(folder, options.out, with_encoder=form == "half")
+            with replaced_model(options.out) as staged:
+                halve_model(folder, staged, with_encoder=form == "half")
         print(f"wrote {options.out}")
         return 0
     (model,) = read_models(options, options.model)
@@ -68,6 +71,7 @@ def main(options: argparse.Namespace) -> int:
             f"calibrated on {agreement.calibrated} frames; on {agreement.compared} others, int8 agrees with the "
             f"original on {agreement.pixels:.1%} of the pixels, least for '{worst}' (IoU {agreement.iou[worst]:.1%})"
         )
+        print(f"measured in {NAMES[agreement.runtime]}; for TensorRT or OpenCV, export without --int8")
     elif exported.difference is None:
         print("the structure of the graphs was checked; install onnxruntime to compare their output, too")
     else:

@@ -4,9 +4,9 @@
 """
 
 import copy
+import json
 import logging
 from collections.abc import Sequence
-from contextlib import ExitStack
 from dataclasses import asdict, dataclass, replace
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -16,18 +16,19 @@ import numpy as np
 import torch
 from torch import Tensor
 
-from crossfade.data.dataset import fitted_size, frame_to_tensor, resize_frame
+from crossfade.data.dataset import fitted_size, frame_to_tensor
 from crossfade.data.input_size import InputSize
-from crossfade.data.video.reader import open_frames
 from crossfade.errors import UserError, first_line, unknown_name
-from crossfade.inference.exported import OnnxFrameModel
+from crossfade.inference.calibration import Samples, sample_videos
+from crossfade.inference.exported import VERSION, OnnxFrameModel
 from crossfade.inference.formats import FORMATS, TRACED, Format
 from crossfade.inference.graphs import Graph, Graphs, Run, plan_of
-from crossfade.inference.quantize import quantize, sample_frames
+from crossfade.inference.quantize import quantize
 from crossfade.inference.quantize_tokens import quantize_by_token
+from crossfade.inference.replacing import replaced_files
 from crossfade.inference.resizing import resize_in_graph
-from crossfade.inference.runtimes import NAMES, load_onnx, missing_packages, require_packages
-from crossfade.io.files import atomic_path, write_json
+from crossfade.inference.runtimes import NAMES, int8_runtime, load_onnx, missing_packages, require_packages
+from crossfade.io.files import sha256, write_json
 from crossfade.io.outputs import check_file
 from crossfade.models.checkpoint_io import Model
 from crossfade.models.frame.base import best_classes
@@ -57,12 +58,14 @@ class Agreement:
         compared: the number of held-out frames on which the graph was compared with the network.
         pixels: the fraction of the held-out pixels for which both predict the same class.
         iou: by class name, against the original's predictions, for the classes with at least 0.1 % of the pixels.
+        runtime: "onnx" or "openvino", which has run the graph; `predict` takes the same on this machine.
     """
 
     calibrated: int
     compared: int
     pixels: float
     iou: dict[str, float]
+    runtime: str = "onnx"
 
 
 @dataclass(frozen=True)
@@ -97,6 +100,8 @@ def export(
 ) -> Exported:
     """Write the graphs of a model, load them again, and compare them with the network.
 
+    An earlier export is replaced only after all of that has succeeded.
+
     Args:
         model: the model; its network is moved to another memory layout.
         form: a key of `FORMATS`.
@@ -104,7 +109,7 @@ def export(
         labels: whether the graph takes frames of any size and returns class ids of that size, instead of logits.
         size: (H, W), a fixed input size for the network. None: the model's size, or the one that `predict` uses for
             the first video of `int8`; an ONNX graph with `labels` chooses it for each frame where the network allows.
-        int8: videos or folders of frames on which to calibrate an int8 graph; none: the graph is float32.
+        int8: videos, or folders of videos or frames, on which to calibrate an int8 graph; none: the graph is float32.
 
     Raises:
         UserError: an unknown format, a wrong suffix, missing packages, a network that cannot be exported or quantized,
@@ -115,22 +120,25 @@ def export(
             f"{model.network.frame.file} is already an exported graph: give the model that it was exported from"
         )
     description = _check_output(form, out)
-    files = {"step": out}
+    files, start = {"step": out}, out.with_name(f"{out.stem}-start{out.suffix}")
     if plan_of(model.network).places:
-        files["start"] = out.with_name(f"{out.stem}-start{out.suffix}")
-    with ExitStack() as stack:  # files appear only after all comparisons have passed
-        temporary = {name: stack.enter_context(atomic_path(file)) for name, file in files.items()}
+        check_file(start)
+        files["start"] = start
+    has_start = "start" in files or json.dumps(start.name) in _text_of(description)  # an earlier export's is removed
+    with replaced_files([description, start, out] if has_start else [description, out]) as staged:
+        temporary = {name: staged / file.name for name, file in files.items()}
         agreement, written = None, None
         if int8:
             _check_int8(model, form)
-            size, images = _sample_calibration_images(model, int8, size)
+            samples = sample_videos(int8, model.size, size)
+            size = samples.size
             written = _write_as_onnx(model.network, size, temporary, labels)
-            agreement = _quantize_and_compare(model, temporary["step"], images)
+            agreement = _quantize_and_compare(model, temporary["step"], samples)
         elif labels and form == "onnx" and size is None and len(files) == 1:
             written = _write_for_any_aspect(model, temporary)
         size = size or model.size
         graphs, frames, difference = written or _write_graphs(model.network, size, FORMATS[form], temporary, labels)
-    write_json(description, _describe_export(model, form, size, graphs, files, bool(int8)))
+        write_json(staged / description.name, _describe_export(model, form, size, graphs, temporary, bool(int8)))
     keeps_aspect = graphs.graphs["step"].keeps_aspect
     return Exported((*files.values(), description), frames, difference, size, keeps_aspect, agreement)
 
@@ -145,12 +153,16 @@ def _check_output(form: str, out: Path) -> Path:
     description = out.with_suffix(".json")
     for file in (out, description):
         check_file(file)
-    if description.exists() and f'"format": "{form}"' not in description.read_text(encoding="utf-8", errors="replace"):
+    if description.exists() and f'"format": "{form}"' not in _text_of(description):
         raise UserError(
             f"{description} exists and does not describe a graph in the format {form}: choose another folder or name "
             f"than {out}"
         )
     return description
+
+
+def _text_of(file: Path) -> str:
+    return file.read_text(encoding="utf-8", errors="replace") if file.exists() else ""
 
 
 def _check_int8(model: Model, form: str) -> None:
@@ -161,45 +173,29 @@ def _check_int8(model: Model, form: str) -> None:
     require_packages("--int8", *ONNX_RUNTIME)
 
 
-def _sample_calibration_images(
-    model: Model, videos: Sequence[Path], size: tuple[int, int] | None
-) -> tuple[tuple[int, int], list[np.ndarray]]:
-    """Return the network's input size, and frames from all over the videos at that size."""
-    sources = [open_frames(video, resize=True) for video in videos]
-    size = size or fitted_size(sources[0].size, model.size)
-    images = [resize_frame(frame, size) for frame in sample_frames(sources)]
-    if len(images) < 2:
-        raise UserError(f"{videos[0]} has one frame, and --int8 needs several: give a video or a folder of frames")
-    return size, images
-
-
 @torch.no_grad()
-def _quantize_and_compare(model: Model, file: Path, images: Sequence[np.ndarray]) -> Agreement:
-    """Overwrite the ONNX graph `file` with an int8 version, and measure how well it agrees with the original.
-
-    Half of the `images` are used for calibration, and the other half for the comparison.
-    """
-    size, count = (images[0].shape[0], images[0].shape[1]), len(model.classes)
-    calibration, held_out = images[::2], images[1::2]
+def _quantize_and_compare(model: Model, file: Path, samples: Samples) -> Agreement:
+    """Overwrite the ONNX graph `file` with an int8 version, and measure how well it agrees with the original."""
+    size, count, runtime = samples.size, len(model.classes), int8_runtime()
     original = load_onnx(file, ["frame"])  # it equals the network, and is faster
     has_tokens = any(isinstance(module, FrozenViT | PlainViT) for module in model.network.modules())
-    inputs = (frame_to_tensor(image, size)[1].contiguous().numpy() for image in calibration)
+    inputs = (frame_to_tensor(image, size)[1].contiguous().numpy() for image in samples.calibration)
     (quantize_by_token if has_tokens else quantize)(file, file, inputs)
-    quantized = load_onnx(file, ["frame"])
+    quantized = load_onnx(file, ["frame"], runtime)
 
     def classes(run: Run, image: np.ndarray) -> Tensor:
         output = run(frame_to_tensor(image, size)[1])[0]
         return output.long() if output.ndim == 3 else best_classes(model.network.enlarged(output, size))
 
     confusion = torch.zeros(count, count)
-    for image in held_out:
+    for image in samples.held_out:
         pairs = classes(original, image) * count + classes(quantized, image)
         confusion += pairs.flatten().bincount(minlength=count * count).view(count, count)
     confusion /= confusion.sum()
     same, shares = confusion.diagonal(), confusion.sum(1)
     iou = same / (shares + confusion.sum(0) - same)
     by_name = {name: float(iou[k]) for k, name in enumerate(model.classes) if shares[k] >= 0.001}
-    return Agreement(len(calibration), len(held_out), float(same.sum()), by_name)
+    return Agreement(len(samples.calibration), len(samples.held_out), float(same.sum()), by_name, runtime)
 
 
 def runner_for(
@@ -303,6 +299,8 @@ def _write_for_any_aspect(model: Model, files: dict[str, Path]) -> Written | Non
         differences = [
             _measure_difference(written[0], shape, 1) for shape in ((height, 2 * width), (height, width // 2))
         ]
+    except OSError:  # a full disk says nothing about the network
+        raise
     except Exception as error:  # ONNX Runtime's errors for a wrong shape have no common base class
         _log.info("the network cannot be traced for several sizes: %s", first_line(error))
         return None
@@ -393,8 +391,14 @@ def _describe_export(
     labeled = graphs["step"].labeled is not None
     return {
         "format": form,
+        "version": VERSION,
         "graphs": {
-            name: {"file": files[name].name, "inputs": graph.inputs, "outputs": graph.outputs}
+            name: {
+                "file": files[name].name,
+                "sha256": sha256(files[name]),
+                "inputs": graph.inputs,
+                "outputs": graph.outputs,
+            }
             for name, graph in graphs.items()
         },
         "frame": "(1, 3, height, width) float32, RGB in [0, 1]" + (", of any size" if labeled else ""),

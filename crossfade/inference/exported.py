@@ -9,14 +9,17 @@ import torch.nn.functional as F
 from torch import Tensor, nn
 
 from crossfade.data.input_size import InputSize, Resizing
-from crossfade.errors import UserError
+from crossfade.errors import UserError, first_line
 from crossfade.inference.graphs import Run
-from crossfade.inference.runtimes import load_onnx, missing_packages
-from crossfade.io.files import read_json
+from crossfade.inference.runtimes import int8_runtime, load_onnx
+from crossfade.io.files import read_json, sha256
 from crossfade.models.checkpoint_io import Model
 from crossfade.models.frame.base import Edits, FrameModel, FrameOutput
 from crossfade.models.temporal.base import NoMemory
 from crossfade.models.video_network import VideoNetwork
+
+VERSION = 2
+"""Version of the JSON file beside a graph; one without `version` has no checksums of its graphs."""
 
 
 @final
@@ -24,7 +27,7 @@ class OnnxFrameModel(FrameModel):
     """A frame model whose logits come from an ONNX graph on the CPU. It cannot be trained.
 
     Attributes:
-        runtime: "onnx" or "openvino". The default is the faster OpenVINO for an int8 graph, if it is installed.
+        runtime: "onnx" or "openvino". The default is ONNX Runtime, and `int8_runtime` for an int8 graph.
     """
 
     def __init__(self, file: Path, description: dict[str, Any]) -> None:
@@ -32,8 +35,8 @@ class OnnxFrameModel(FrameModel):
         self.file, self.size = file, tuple(description["size"])
         self.num_classes = len(description["classes"])
         self.align_corners = description["enlargement"]["align_corners"]
-        is_int8 = description.get("precision") == "int8"
-        self.runtime = "openvino" if is_int8 and not missing_packages("openvino") else "onnx"
+        self.checksum = description["graphs"]["step"].get("sha256")
+        self.runtime = int8_runtime() if description.get("precision") == "int8" else "onnx"
         self.anchor = nn.Parameter(torch.zeros(0), requires_grad=False)  # callers read the device from a parameter
         self._runs: dict[str, Run] = {}
 
@@ -43,10 +46,38 @@ class OnnxFrameModel(FrameModel):
         return {}
 
     def load(self) -> Run:
-        """Load the ONNX graph into `runtime` on the first call, and return the function that runs it."""
+        """Load the ONNX graph into `runtime` on the first call, and return the function that runs it.
+
+        Raises:
+            UserError: the graph cannot be loaded, or is not the one that was described.
+        """
         if self.runtime not in self._runs:
-            self._runs[self.runtime] = load_onnx(self.file, ["frame"], self.runtime)
+            run = load_onnx(self.file, ["frame"], self.runtime)
+            self.check_file()  # which may have been replaced since its description was read
+            self._check_shapes(run)
+            self._runs[self.runtime] = run
         return self._runs[self.runtime]
+
+    def check_file(self) -> None:
+        """Raise a UserError if the description has a checksum, and the file has another."""
+        if self.checksum is not None and sha256(self.file) != self.checksum:
+            raise self._mismatch("its checksum differs; if you changed the graph on purpose, remove `sha256` there")
+
+    def _check_shapes(self, run: Run) -> None:
+        """Raise a UserError unless the graph maps a frame of the described size to logits of the described classes."""
+        try:
+            shape = run(torch.zeros(1, 3, *self.size))[0].shape
+        except Exception as error:  # the errors of ONNX Runtime have no common base class
+            reason = f"it fails on a frame of {self.size[1]}x{self.size[0]}: {first_line(error)}"
+            raise self._mismatch(reason) from error
+        if len(shape) != 4 or shape[1] != self.num_classes:
+            raise self._mismatch(f"it returns the shape {tuple(shape)}, not logits of {self.num_classes} classes")
+
+    def _mismatch(self, reason: str) -> UserError:
+        return UserError(
+            f"{self.file} is not the graph that {self.file.with_suffix('.json')} describes ({reason}): export the "
+            "model again, or copy both files again"
+        )
 
     def encode(self, image: Tensor, edits: Edits | None = None) -> dict[int, Tensor]:
         """Return no feature maps, because the graph has no separate encoder; `decode` runs the whole graph."""
@@ -92,7 +123,8 @@ def load_exported(file: Path) -> ExportedModel:
     """Load an ONNX graph with the JSON description beside it.
 
     Raises:
-        UserError: a file is missing or damaged, or the graph has a temporal module or was exported with `--labels`.
+        UserError: a file is missing or damaged, the two are of different exports, or the graph has a temporal module or
+            was exported with `--labels`.
     """
     described = file.with_suffix(".json")
     for needed in (file, described):
@@ -100,14 +132,18 @@ def load_exported(file: Path) -> ExportedModel:
             raise UserError(f"{needed} does not exist: `crossfade export MODEL --out {file}` writes it")
     found = read_json(described)
     try:
+        if found.get("version", 1) > VERSION:
+            raise UserError(f"{described} was written by a later version of crossfade: update crossfade")
         if found["plan"] or found["graphs"]["step"]["outputs"] != ["logits"]:
             raise UserError(
                 f"{file} has a temporal module or was exported with --labels, and crossfade runs only graphs from a "
                 "frame to logits: export it without --labels, or give the model that it was exported from"
             )
-        network = VideoNetwork(OnnxFrameModel(file, found), NoMemory()).eval()
+        frame = OnnxFrameModel(file, found)
         size, colors = InputSize(Resizing(size=found["size"])), np.array(found["colors"], np.uint8)
-    except (KeyError, TypeError, ValueError) as error:
+    except (AttributeError, KeyError, TypeError, ValueError) as error:
         raise UserError(f"{described} is not the description of an exported graph: export the model again") from error
+    frame.check_file()
+    network = VideoNetwork(frame, NoMemory()).eval()
     description = {"graph": str(file), "steady": found.get("steady", False)}
     return ExportedModel(network, size, found.get("label_space", "own"), tuple(found["classes"]), colors, description)

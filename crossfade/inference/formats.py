@@ -13,6 +13,7 @@ import torch
 
 from crossfade.errors import UserError
 from crossfade.inference.graphs import Graph, Run, Tensors
+from crossfade.inference.portable import portable
 from crossfade.inference.runtimes import load_onnx, missing_packages
 
 Format = tuple[str, Callable[[Graph, Tensors], bytes], Callable[[Path, list[str]], Run | None]]
@@ -55,7 +56,7 @@ def _write_onnx(graph: Graph, arguments: Tensors) -> bytes:
         )
     assert program is not None
     content: bytes = program.model_proto.SerializeToString()
-    return content
+    return portable(content) if graph.labeled else content
 
 
 def _trace_onnx(graph: Graph, arguments: Tensors) -> bytes:
@@ -73,7 +74,8 @@ def _trace_onnx(graph: Graph, arguments: Tensors) -> bytes:
             dynamic_axes=any_size,
             dynamo=False,
         )
-    return buffer.getvalue()
+    content: bytes = buffer.getvalue()
+    return portable(content) if graph.labeled else content
 
 
 @contextmanager

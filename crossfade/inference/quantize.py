@@ -1,7 +1,7 @@
 """Post-training quantization of an ONNX graph to int8, calibrated on the user's own frames."""
 
 import logging
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -9,29 +9,16 @@ from typing import Any
 
 import numpy as np
 
-from crossfade.data.spacing import evenly_spaced
-from crossfade.data.video.reader import FrameSource
 from crossfade.errors import UserError
-
-SAMPLED_FRAMES = 32
-"""Frames that are taken from the videos. Half are for calibration, and half for measuring the agreement."""
 
 _OPS_WITH_WEIGHTS = ("Conv", "ConvTranspose", "MatMul", "Gemm")
 
 
-def sample_frames(videos: Sequence[FrameSource]) -> Iterator[np.ndarray]:
-    """Yield about `SAMPLED_FRAMES` frames, evenly spaced over each video, and at least two of each."""
-    for video in videos:
-        count = video.count or sum(1 for _ in video)
-        for _, _, frame in video.picked(evenly_spaced(count, max(2, SAMPLED_FRAMES // len(videos)))):
-            yield frame
-
-
 def quantize(file: Path, out: Path, inputs: Iterable[np.ndarray]) -> None:
-    """Write a copy of a graph with int8 weights and activations, in the QDQ form that most runtimes read.
+    """Write a copy of a graph with int8 weights and activations, in QDQ form, for ONNX Runtime and OpenVINO.
 
     Weights get a scale for each channel, and 7 bits, because x86 CPUs without VNNI overflow with 8. Activations get one
-    scale for each tensor, from its range on `inputs`.
+    scale for each tensor, from its range on `inputs`, and a zero point, which TensorRT does not take.
 
     Args:
         file: a graph with one input.

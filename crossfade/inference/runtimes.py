@@ -4,6 +4,7 @@ Both are optional, and are imported when they are needed. `crossfade/__init__.py
 """
 
 import importlib.util
+import platform
 from collections.abc import Sequence
 from pathlib import Path
 
@@ -26,6 +27,15 @@ def require_packages(purpose: str, *names: str) -> None:
     """Raise a UserError that says how to install the packages that `purpose` lacks."""
     if lacking := missing_packages(*names):
         raise UserError(f"{purpose} needs {' and '.join(lacking)}, not installed here: pip install {' '.join(lacking)}")
+
+
+def int8_runtime() -> str:
+    """Return the default runtime of int8 graphs: OpenVINO if it is installed, on x86, and else ONNX Runtime.
+
+    On Arm, OpenVINO computes most of such a graph in floating point.
+    """
+    is_x86 = platform.machine().lower() in ("x86_64", "amd64")
+    return "openvino" if is_x86 and not missing_packages("openvino") else "onnx"
 
 
 def load_onnx(file: Path, inputs: Sequence[str], runtime: str = "onnx") -> Run:
