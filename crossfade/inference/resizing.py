@@ -88,7 +88,7 @@ def _resizing_matrix(given: Any, wanted: Any, weight_at: Callable[[Tensor], Tens
     centers = (2 * torch.arange(wanted)[:, None] + 1) * _as_tensor(given)
     sources = (2 * torch.arange(given) + 1) * _as_tensor(wanted)
     width = 2 * torch.maximum(_as_tensor(given), _as_tensor(wanted))
-    weights = weight_at((sources - centers).abs().float() / width.float())
+    weights = weight_at((sources - centers).float().abs() / width.float())  # OpenCV has no `abs` of integers
     return weights / weights.sum(1, keepdim=True)
 
 

@@ -12,6 +12,7 @@ import pytest
 import torch
 from helpers.toy_network import ToyFrame
 from helpers.toy_video import SPACE
+from timm.layers import Conv2dSame
 
 import crossfade as cf
 from crossfade.cli.main import main
@@ -20,7 +21,7 @@ from crossfade.data.video.writer import VideoWriter
 from crossfade.errors import UserError
 from crossfade.inference.export import export
 from crossfade.inference.resizing import fitted_size_in_graph, resize_in_graph
-from crossfade.inference.runtimes import load_onnx
+from crossfade.inference.runtimes import int8_runtime, load_onnx
 from crossfade.models.checkpoint_io import Model
 from crossfade.models.temporal.base import NoMemory
 from crossfade.models.video_network import VideoNetwork
@@ -84,6 +85,28 @@ def test_labels_agree_with_predict_at_any_aspect_ratio(runtime, least, model, tm
         assert (run(tensor(frame))[0][0].numpy() == expected).mean() > least
 
 
+@pytest.mark.parametrize(("size", "is_int8"), [(None, False), (SIZE, False), (SIZE, True)])
+def test_labels_are_the_same_in_opencv(size, is_int8, model, video, tmp_path):
+    padded = next(layer for layer in model.network.modules() if isinstance(layer, torch.nn.Conv2d))
+    padded.__class__, padded.padding = Conv2dSame, (0, 0)  # computes with the size of its input, as in street-lite0
+    exported = export(model, "onnx", tmp_path / "graph.onnx", True, size, [video] * is_int8)
+    assert exported.keeps_aspect == (size is None)
+    run, network = load_onnx(tmp_path / "graph.onnx", ["frame"]), cv2.dnn.readNetFromONNX(str(tmp_path / "graph.onnx"))
+    for frame in (tensor(image(shape)).contiguous() for shape in SHAPES):
+        network.setInput(frame.numpy())
+        found, expected = network.forward(), run(frame)[0].numpy()
+        assert (found.shape, len(np.unique(expected)) > 2) == ((1, *frame.shape[2:]), True)
+        assert (found == expected).mean() > (0.9 if is_int8 else 0.999)
+
+
+@pytest.mark.parametrize(("machine", "runtime"), [("x86_64", "openvino"), ("aarch64", "onnx"), ("arm64", "onnx")])
+def test_int8_is_measured_in_the_runtime_that_predicts(machine, runtime, model, video, tmp_path, monkeypatch):
+    needs("openvino")
+    monkeypatch.setattr("platform.machine", lambda: machine)
+    agreement = export(model, "onnx", tmp_path / "int8.onnx", int8=[video]).agreement
+    assert agreement.runtime == cf.load_model(tmp_path / "int8.onnx").network.frame.runtime == runtime
+
+
 def test_a_graph_of_one_size_says_which_size_suits_wide_video(model, tmp_path, capsys):
     assert main(["export", "toy", "--out", str(tmp_path / "graph.pt2")]) == 0
     assert "1920x1080 video, export with --size 96 160" in capsys.readouterr().out
@@ -101,9 +124,10 @@ def test_int8_prints_its_agreement_with_the_original(labels, model, video, tmp_p
     assert sum(tensor.data_type == onnx.TensorProto.INT8 for tensor in weights) == 3
     expected = [*cf.predict(model, video, device="cpu")][1::2]
     if labels:
-        found = [load_onnx(out, ["frame"])(tensor(result.frame))[0][0].numpy() for result in expected]
+        run = load_onnx(out, ["frame"], int8_runtime())
+        found = [run(tensor(result.frame))[0][0].numpy() for result in expected]
     else:
-        found = [cf.predict(cf.load_model(out), result.frame, runtime="onnx").labels for result in expected]
+        found = [cf.predict(cf.load_model(out), result.frame).labels for result in expected]
     agreement = 100 * np.mean([labels == result.labels for labels, result in zip(found, expected, strict=True)])
     assert 85 < agreement < 100
     assert float(printed[1]) == pytest.approx(agreement, abs=1)

@@ -115,6 +115,14 @@ def test_labels_agree_with_predict_at_any_aspect_ratio(runtime, model, tmp_path)
         assert (run(tensor(frame))[0][0].numpy() == cf.predict(model, frame, device="cpu").labels).mean() > 0.97
 
 
+def test_labels_are_the_same_in_opencv(model, tmp_path):
+    export(model, "onnx", tmp_path / "labels.onnx", labels=True)
+    network = cv2.dnn.readNetFromONNX(str(tmp_path / "labels.onnx"))
+    for frame in (image(0, shape) for shape in (SIZE, (180, 320))):
+        network.setInput(tensor(frame).numpy())
+        assert (network.forward()[0] == cf.predict(model, frame, device="cpu").labels).mean() > 0.97
+
+
 def test_torch_export_equals_the_network(model, tmp_path):
     export(model, "torch-export", tmp_path / "graph.pt2")
     frame = tensor(image(0))
