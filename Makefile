@@ -1,7 +1,9 @@
 # `make demo` and `make test` need Python >= 3.11, git and make, nothing else.
 PYTHON ?= python3
-# The build of PyTorch in a new environment: cpu, or a version of CUDA such as cu128; empty: that of PyPI.
+# The build of PyTorch in a new environment: cpu, or a version of CUDA (cu126, cu128, cu130); empty: that of PyPI.
 TORCH =
+# PyTorch's last build for CUDA 12.8 is 2.11, so for that one, sed removes the pins that require a later PyTorch.
+UNPIN = $(if $(filter cu128,$(TORCH)),/^(torch|torchvision|setuptools)==/d)
 BIN := .venv/bin
 export PATH := $(CURDIR)/$(BIN):$(PATH)
 READY := .venv/ready
@@ -74,7 +76,8 @@ repository:
 $(READY): pyproject.toml setup.py constraints.txt
 	test -x $(BIN)/python || $(PYTHON) -m venv .venv
 	$(BIN)/python -m pip install --quiet --disable-pip-version-check uv
+	sed -E '$(UNPIN)' constraints.txt > .venv/constraints.txt
 	$(BIN)/uv pip install --quiet --compile-bytecode --python $(BIN)/python $(TORCH:%=--torch-backend %) \
-	  -c constraints.txt -e '.[pipeline,dev]'
+	  -c .venv/constraints.txt -e '.[pipeline,dev]'
 	$(BIN)/python -m compileall -q crossfade stages tasks flows
 	touch $(READY)

@@ -12,10 +12,11 @@ RUN apt-get update \
  && useradd --uid 1000 --create-home crossfade \
  && install --directory --owner=crossfade /project
 
-# The build of PyTorch: cpu, or the version of CUDA that constraints.txt names.
+# The build of PyTorch: cpu, cu126, cu128 or cu130. The last one for CUDA 12.8 is 2.11, which the pins exclude.
 ARG TORCH=cpu
 COPY . /build
 RUN pip install --no-cache-dir uv \
+ && if [ "$TORCH" = cu128 ]; then sed -i -E '/^(torch|torchvision|setuptools)==/d' /build/constraints.txt; fi \
  && uv pip install --system --no-cache --torch-backend "$TORCH" --constraint /build/constraints.txt \
     '/build[pipeline,ray,servers]' \
  && rm -rf /build

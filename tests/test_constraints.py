@@ -1,5 +1,7 @@
 """The dependencies in pyproject.toml, and their pinned versions in constraints.txt."""
 
+import re
+import subprocess
 import sys
 import tomllib
 from importlib.metadata import PackageNotFoundError, metadata, packages_distributions
@@ -67,3 +69,20 @@ def test_no_timm_is_installed_whose_swin_reads_images_of_one_size_alone() -> Non
     assert not timm.specifier.contains("1.0.30")
     (pinned,) = [line for line in (ROOT / "constraints.txt").read_text().split() if line.startswith("timm==")]
     assert timm.specifier.contains(pinned.removeprefix("timm=="))
+
+
+def test_nothing_is_pinned_that_differs_between_the_builds_of_torch() -> None:
+    """Each build requires its own versions of these, so a pin leaves all other builds without a solution."""
+    pins = (ROOT / "constraints.txt").read_text().split()
+    assert not [pin for pin in pins if re.match(r"(cuda|nvidia)[-_]|(pytorch[-_])?triton|.*\+", pin, re.I)]
+
+
+@pytest.mark.parametrize("build", ["", "cpu", "cu126", "cu128", "cu130"])
+def test_only_the_build_for_cuda_12_8_does_without_the_pins_of_torch(build) -> None:
+    """Its last version is 2.11, which requires setuptools<82."""
+    dry = subprocess.check_output(["make", "-nB", "install", f"TORCH={build}"], cwd=ROOT, text=True)
+    (script,) = re.findall(r"^sed -E '(.*)' constraints.txt", dry, re.M)
+    kept = subprocess.check_output(["sed", "-E", script, "constraints.txt"], cwd=ROOT, text=True).split()
+    dropped = {pin.partition("==")[0] for pin in {*(ROOT / "constraints.txt").read_text().split()} - {*kept}}
+    assert dropped == ({"torch", "torchvision", "setuptools"} if build == "cu128" else set())
+    assert script in (ROOT / "deploy/Dockerfile").read_text()

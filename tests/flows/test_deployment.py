@@ -100,9 +100,9 @@ def test_pods_of_the_ray_cluster_are_valid_and_large_enough_for_a_training():
         check({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "ray"}, "spec": group["template"]["spec"]})
 
 
-def test_the_compose_worker_has_a_gpu_the_pinned_cuda_build_of_torch_and_shared_memory():
+def test_the_compose_worker_has_a_gpu_the_default_cuda_build_of_torch_and_shared_memory():
     services = yaml.safe_load(re.sub(r"\${TORCH:-(\w+)}", r"\1", COMPOSE.read_text()))["services"]
-    major, minor = re.search(r"^cuda-toolkit==(\d+)\.(\d+)", (ROOT / "constraints.txt").read_text(), re.M).groups()
+    major, minor = re.search(r"built for CUDA (\d+)\.(\d+)", (ROOT / "docs/gpu.md").read_text()).groups()
     worker = services["worker"]
     assert worker["build"]["args"] == {"TORCH": f"cu{major}{minor}"}
     assert worker["image"] != services["mlflow"]["image"]  # or the two builds would overwrite each other
