@@ -6,6 +6,7 @@ as the others: with one scale for the whole tensor, the others would be rounded 
 """
 
 import copy
+import logging
 from dataclasses import dataclass
 from typing import Self, final
 
@@ -16,6 +17,8 @@ from crossfade.models.frame.frozen_vit import FrozenViT
 
 MAX_INT8 = 127
 """The integer that the largest magnitude of a token, or of a row of weights, is mapped to."""
+
+_log = logging.getLogger(__name__)
 
 
 @dataclass(frozen=True)
@@ -34,10 +37,20 @@ class Precision:
     def fastest(cls, device: torch.device) -> Self:
         """Return the formats that a device has instructions for; emulating them is slower than float32."""
         has = torch.cpu.get_capabilities() if device.type == "cpu" else {}
-        return cls(bool(has.get("avx512_vnni")), bool(has.get("avx512_bf16")))
+        return cls(bool(has.get("avx512_vnni")) and _multiplies_int8_exactly(), bool(has.get("avx512_bf16")))
 
     def __str__(self) -> str:
         return " and ".join(name for name in ("int8", "bf16") if getattr(self, name)) or "fp32"
+
+
+def _multiplies_int8_exactly() -> bool:
+    """Try a product of large integers, which overflows without an error if oneDNN leaves the CPU's VNNI unused."""
+    matrix = torch.full((64, 64), MAX_INT8, dtype=torch.int8, device="cpu")
+    matrix[::2] *= -1
+    is_exact = torch.equal(torch._int_mm(matrix, matrix.T), matrix.int() @ matrix.int().T)
+    if not is_exact:
+        _log.warning("the encoder does without int8, because its products are wrong here: is ONEDNN_MAX_CPU_ISA set?")
+    return is_exact
 
 
 @final

@@ -1,5 +1,9 @@
 """The teacher's encoder in int8 and bfloat16."""
 
+import os
+import subprocess
+import sys
+
 import numpy as np
 import pytest
 import torch
@@ -43,5 +47,17 @@ def test_features_of_another_precision_are_cached_apart(model, tmp_path):
 
 def test_only_instructions_that_the_cpu_has_are_used(monkeypatch):
     monkeypatch.setattr(torch.cpu, "get_capabilities", lambda: {"avx2": True, "avx512_vnni": True})
+    monkeypatch.setattr(torch, "_int_mm", lambda a, b: a.int() @ b.int())
     assert Precision.fastest(torch.device("cpu")) == Precision(int8=True)
     assert Precision.fastest(torch.device("cuda")) == Precision()
+
+
+def test_int8_is_not_used_where_its_products_are_wrong():
+    """Without VNNI, which this variable hides from oneDNN but not from torch, sums of two products saturate."""
+    program = (
+        "import torch; from crossfade.teachers.precision import Precision; "
+        "a, b = torch.randint(-127, 128, (2, 300, 384), dtype=torch.int8); "
+        "is_exact = torch.equal(torch._int_mm(a, b.T), a.int() @ b.int().T); "
+        "assert is_exact or not Precision.fastest(torch.device('cpu')).int8"
+    )
+    subprocess.run([sys.executable, "-c", program], env=os.environ | {"ONEDNN_MAX_CPU_ISA": "AVX2"}, check=True)
