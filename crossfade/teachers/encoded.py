@@ -1,6 +1,7 @@
 """The network of a foundation teacher: a frozen encoder with cached features, and a head for the user's classes."""
 
 from collections.abc import Callable, Collection, Iterator, Sequence
+from functools import partial
 from typing import final
 
 import numpy as np
@@ -19,15 +20,18 @@ from crossfade.models.frame.merged_classes import ClassMerging, MergedClasses
 from crossfade.models.video_network import VideoNetwork
 from crossfade.progress import ProgressBar
 from crossfade.teachers.base import TeacherContext
-from crossfade.teachers.features import FeatureCache
+from crossfade.teachers.features import Entry, FeatureCache
 from crossfade.teachers.head import MAX_PATCHES, Patches
+from crossfade.teachers.image_text import PhraseScorer
 from crossfade.teachers.precision import Precision
-from crossfade.threads import parallel_map
+from crossfade.threads import Item, parallel_map
 
 ENCODERS = {f"dinov2-{size}": f"vit_{size}_patch14_dinov2" for size in ("small", "base", "large")}
 """Short names of encoders, and their names in timm."""
 DROPOUT = 0.25
 """Share of the channels of the features that dropout removes while the head is trained."""
+MIN_USED_SHARE = 0.25
+"""Of a labeled frame with a smaller share of patches in the training, only these are cached."""
 
 
 @final
@@ -70,20 +74,38 @@ class EncodedNetwork:
         self, function: Callable[[NDArray[np.uint8]], Tensor], domain: Domain, places: Sequence[Place], title: str
     ) -> Iterator[Tensor]:
         """Yield a thread-safe function of some frames, with a progress bar."""
-        results = parallel_map(lambda place: function(self.image(domain, place)), places, self.device.type == "cpu")
-        with ProgressBar(f"teacher: {title}", len(places)) as bar:
-            for result in results:
-                yield result
-                bar.advance()
+        return self._map(lambda place: function(self.image(domain, place)), places, title)
 
     def patches(self, domain: Domain, places: Sequence[Place], name: str) -> Patches:
         """Collect the patches of some frames of a domain, with their labels where there are any."""
-        parts, encoded = [], self.each(self.features.of, domain, places, f"features of the {name}")
-        for (video, k), features in zip(places, encoded, strict=True):
+        _, rows, columns = self.features.shape(self._fitted(domain).size)
+        positions, chosen = torch.arange(rows * columns).view(1, rows, columns), []
+        for video, k in places:  # the choice depends on the labels alone, so positions can stand in for the features
             labels = None if video.frames[k].label is None else self._fitted(domain).label_of(video, k)
             most = max(1, (MAX_PATCHES if labels is not None else MAX_PATCHES // 4) // len(places))
-            parts.append(Patches.of_frame(features, labels, most))
-        return Patches.joined(parts)
+            chosen.append(Patches.of_frame(positions, labels, most))
+        whole = self.caches_whole(domain, places)
+
+        def patches_of(k: int) -> Tensor:
+            return self._features_at(self.image(domain, places[k]), chosen[k].features.flatten(), whole)
+
+        features = torch.cat([*self._map(patches_of, range(len(places)), f"features of the {name}")])
+        return Patches(features, torch.cat([each.labels for each in chosen]))
+
+    def caches_whole(self, domain: Domain, places: Sequence[Place]) -> bool:
+        """Tell whether all features of some frames are cached; those of unlabeled ones are needed to label them."""
+        _, rows, columns = self.features.shape(self._fitted(domain).size)
+        is_labeled = all(video.frames[k].label is not None for video, k in places)
+        return not is_labeled or len(places) * rows * columns * MIN_USED_SHARE <= MAX_PATCHES
+
+    def entries(self, domain: Domain, places: Sequence[Place], scorer: PhraseScorer | None = None) -> list[Entry]:
+        """List what `patches` caches for some frames, and what a `scorer` does that reads them."""
+        size, readers = self._fitted(domain).size, [partial(self.image, domain, place) for place in places]
+        if self.caches_whole(domain, places):
+            own = [self.features.entry(size, read) for read in readers]
+        else:
+            own = [Entry(self.features.shape(size)[0] * max(1, MAX_PATCHES // len(places)))] * len(places)
+        return own + ([] if scorer is None else [scorer.entry(size, read) for read in readers])
 
     def forget(self, classes: Collection[int]) -> None:
         """Make some classes unknown, although the head has outputs for them."""
@@ -94,6 +116,20 @@ class EncodedNetwork:
             merging = ClassMerging(classes=inner.num_classes, merged=kept)
             self.network.frame = MergedClasses(inner, merging).eval()
             self.config = self.config.model_copy(update={"merging": merging})
+
+    def _features_at(self, image: NDArray[np.uint8], positions: Tensor, cache_whole: bool) -> Tensor:
+        """Return the features (N, C) of a frame's patches at some positions (N,), which count row by row."""
+        if cache_whole:
+            return self.features.of(image).flatten(1).T[positions]
+        key = f"patches {positions.tolist()}"
+        return self.features.derived(key, image, lambda: self.features.once(image).flatten(1).T[positions])
+
+    def _map(self, function: Callable[[Item], Tensor], items: Sequence[Item], title: str) -> Iterator[Tensor]:
+        results = parallel_map(function, items, self.device.type == "cpu")
+        with ProgressBar(f"teacher: {title}", len(items)) as bar:
+            for result in results:
+                yield result
+                bar.advance()
 
     def _fitted(self, domain: Domain) -> Domain:
         return domain.at(fitted_size(domain.size, self.size))

@@ -8,6 +8,7 @@ learns from the result. Only that head is kept, so the teacher needs no image-te
 import copy
 import logging
 from collections.abc import Callable, Sequence
+from functools import partial
 from typing import TYPE_CHECKING, final
 
 import torch
@@ -80,6 +81,7 @@ class Fitting:
         by_names = self.config.names is not None and (self.sources.extra is None or bool(self.named))
         scorer = self._scorer() if self.named else None  # first, because its download may fail
         labeled = self._labeled()
+        self._check_room(labeled, scorer)
         patches = {name: self.network.patches(domain, places, name) for name, domain, places in labeled}
         if not by_names:
             self._self_train(patches)
@@ -146,6 +148,15 @@ class Fitting:
         if data.labeled_target is not None:
             found.append(("labeled frames", data.labeled_target, self.sources.given))
         return found
+
+    def _check_room(self, labeled: Sequence[Labeled], scorer: PhraseScorer | None) -> None:
+        """Say how large the cache gets, and raise a UserError if the disk has no room for it."""
+        network, target = self.network, self.data.target
+        entries = network.entries(target, self.data.frames, scorer)
+        entries += network.entries(target, [point.place for point in self.data.points])
+        for k, (_, domain, places) in enumerate(labeled):  # the names are tested on the first
+            entries += network.entries(domain, places, scorer if k == 0 and self._taught else None)
+        network.features.check_room("teacher", entries)
 
     def _points(self) -> list[Patches]:
         return [
@@ -237,7 +248,8 @@ class Fitting:
         if scorer is None:
             grids = [each.shape[1:] for each in self.network.each(self.network.features.of, domain, places, name)]
             return torch.zeros(len(places), len(self.phrases), *grids[0])
-        scores = torch.stack([*self.network.each(scorer.scores, domain, places, f"class names in the {name}")])
+        read = partial(scorer.scores, keep_features=self.network.caches_whole(domain, places))
+        scores = torch.stack([*self.network.each(read, domain, places, f"class names in the {name}")])
         if domain is self.data.target:
             features = [self.network.embed(domain, place).chunk(BLOCKS)[-1].clone() for place in places]
             with torch.autocast("cpu", torch.bfloat16, self._bf16):

@@ -6,8 +6,8 @@ says what a thing is, and DINOv2 where it ends.
 """
 
 import logging
-from collections.abc import Sequence
-from contextlib import suppress
+import math
+from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Any, NamedTuple, final
 
@@ -21,8 +21,9 @@ from crossfade.data.dataset import frame_to_tensor
 from crossfade.errors import DownloadError, UserError
 from crossfade.io.files import expanded
 from crossfade.models.frame.frozen_vit import BLOCKS
+from crossfade.models.hub import cached_files, download_files, failure_of
 from crossfade.models.weight_files import weights_hash
-from crossfade.teachers.features import FeatureCache
+from crossfade.teachers.features import Entry, FeatureCache
 from crossfade.teachers.precision import reduce_linear_layers
 
 _log = logging.getLogger(__name__)
@@ -75,15 +76,23 @@ class PhraseScorer:
         embedded = F.normalize(torch.cat(parts).float().cpu(), dim=1)
         self._phrases = F.normalize(embedded.view(len(phrases), len(PROMPTS), -1).mean(1), dim=1)
 
-    def scores(self, image: NDArray[np.uint8]) -> Tensor:
-        """Return the logits (P, h, w) of the phrases for the patches of a frame (H, W, 3), on the CPU."""
-        embeddings = self._features.derived(self._key, image, lambda: self._embed(image))
+    def scores(self, image: NDArray[np.uint8], keep_features: bool = True) -> Tensor:
+        """Return the logits (P, h, w) of the phrases for the patches of a frame (H, W, 3), on the CPU.
+
+        The patches' embeddings are cached, and with `keep_features`, so are the features that they are computed from.
+        """
+        features = self._features.of if keep_features else self._features.once
+        embeddings = self._features.derived(self._key, image, lambda: self._embed(image, features(image)))
         return LOGIT_SCALE * torch.einsum("pc,chw->phw", self._phrases, embeddings.float())
 
+    def entry(self, size: tuple[int, int], read: Callable[[], NDArray[np.uint8]]) -> Entry:
+        """Describe the embeddings that `scores` caches for the frame of (H, W) that `read` returns."""
+        return Entry(math.prod(self._features.shape(size)[1:]) * self._phrases.shape[1], read, self._key)
+
     @torch.no_grad()
-    def _embed(self, image: NDArray[np.uint8]) -> Tensor:
-        """Compute an embedding (C, h, w) of unit length for each of DINOv2's patches."""
-        guide = self._features.of(image).chunk(BLOCKS)[-1].to(self._device).float()
+    def _embed(self, image: NDArray[np.uint8], features: Tensor) -> Tensor:
+        """Compute an embedding (C, h, w) of unit length for each patch of DINOv2's `features`."""
+        guide = features.chunk(BLOCKS)[-1].to(self._device).float()
         grid, head = guide.shape[1:], self._vision.head
         guide = F.normalize((guide - guide.mean((1, 2), keepdim=True)).flatten(1).T, dim=1)
         with self._autocast():
@@ -123,20 +132,17 @@ def model_folder(name: str, root: Path) -> Path:
                 "correct `names` of the teacher"
             )
         return folder
-    from huggingface_hub import hf_hub_download  # imported here because it takes a while to load
-    from huggingface_hub.errors import LocalEntryNotFoundError
-
     repository, size = MODELS[name]
-    with suppress(LocalEntryNotFoundError):
-        return [Path(hf_hub_download(repository, file, local_files_only=True)) for file in FILES][-1].parent
+    if cached := cached_files(repository, FILES):
+        return cached[-1].parent
     _log.warning("downloading %s (%s) from huggingface.co, once, to read the class names", repository, size)
     try:
-        return [Path(hf_hub_download(repository, file)) for file in FILES][-1].parent
+        return download_files(repository, FILES)[-1].parent
     except Exception as error:  # errors of the disk, the server and the connection have no common base
+        cause, advice = failure_of(error)
         raise NamesDownloadError(
-            f"{repository} ({size}), which reads the class names, cannot be downloaded from huggingface.co: run this "
-            "once on a machine with an internet connection, and copy the cache (HF_HOME, by default "
-            "~/.cache/huggingface) to this machine"
+            f"{repository} ({size}), which reads the class names, cannot be downloaded from huggingface.co ({cause}): "
+            f"{advice}"
         ) from error
 
 

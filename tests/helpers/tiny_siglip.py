@@ -9,6 +9,8 @@ import numpy as np
 import torch
 from helpers.toy_video import COLORS
 
+from crossfade.teachers.features import Entry
+
 WORDS = "a photo of the . red green blue sky road water fish reef".split()  # noqa: SIM905
 _FOLDERS = []
 
@@ -42,6 +44,9 @@ class ColorScorer:
         known = dict(zip(("red", "green", "blue"), COLORS, strict=False))
         self.colors = np.array([known.get(phrase, (255, 255, 255)) for phrase in phrases], np.float32)
 
-    def scores(self, image):
+    def entry(self, size, read):
+        return Entry(0, read)
+
+    def scores(self, image, keep_features=True):
         grid = cv2.resize(image, (-(-image.shape[1] // 16), -(-image.shape[0] // 16)), interpolation=cv2.INTER_AREA)
         return torch.from_numpy(-np.abs(grid[None] - self.colors[:, None, None]).sum(-1) / 20)

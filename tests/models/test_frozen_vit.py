@@ -114,7 +114,7 @@ def test_a_damaged_download_is_replaced(hub, dinov2, tmp_path, monkeypatch):
 
 def test_a_connection_that_breaks_off_is_a_download_that_failed(monkeypatch):
     """Libraries of the network raise errors of their own, which no common class describes."""
-    failing = Mock(side_effect=[LocalEntryNotFoundError("not there"), Exception("reset by peer")])
+    failing = Mock(side_effect=[*[LocalEntryNotFoundError("not there")] * 2, Exception("reset by peer")])
     monkeypatch.setattr("huggingface_hub.hf_hub_download", failing)
     with pytest.raises(DownloadError, match="run this once on a machine with an internet connection"):
         encoder_weights.hub_weights(ENCODER)

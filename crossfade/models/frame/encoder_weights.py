@@ -4,7 +4,6 @@ import importlib.util
 import logging
 import re
 from collections.abc import Mapping
-from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -13,6 +12,7 @@ import torch
 from torch import Tensor, nn
 
 from crossfade.errors import DownloadError, UserError
+from crossfade.models.hub import cached_files, download_files, failure_of
 from crossfade.models.weight_files import read_state, weights_hash
 
 _log = logging.getLogger(__name__)
@@ -168,19 +168,16 @@ def hub_weights(name: str) -> dict[str, Tensor] | None:
 
 def _download_weights(repository: str, again: bool = False) -> Path:
     """Return the weight file in the Hugging Face cache, downloading it if it is missing or `again` is set."""
-    from huggingface_hub import hf_hub_download  # imported here because it takes a while to load
-    from huggingface_hub.errors import LocalEntryNotFoundError
-
-    if not again:
-        with suppress(LocalEntryNotFoundError):
-            return Path(hf_hub_download(repository, "model.safetensors", local_files_only=True))
+    names = ["model.safetensors"]
+    if not again and (cached := cached_files(repository, names)):
+        return cached[0]
     _log.warning("downloading the weights of %s from huggingface.co", repository)
     try:
-        return Path(hf_hub_download(repository, "model.safetensors", force_download=again))
+        return download_files(repository, names, again)[0]
     except Exception as error:  # errors of the disk, the server and the connection have no common base
+        cause, advice = failure_of(error)
         raise DownloadError(
-            f"the weights of {repository} cannot be downloaded from huggingface.co: run this once on a machine with an "
-            "internet connection, and copy the cache (HF_HOME, by default ~/.cache/huggingface) to this machine"
+            f"the weights of {repository} cannot be downloaded from huggingface.co ({cause}): {advice}"
         ) from error
 
 

@@ -20,6 +20,7 @@ from crossfade.errors import DownloadError, UserError, first_line
 from crossfade.io.files import read_json
 from crossfade.models.checkpoint_io import DESCRIPTION, WEIGHTS
 from crossfade.models.frame.own import LOADED, library, transformers_class
+from crossfade.models.hub import failure_of
 from crossfade.models.own.found import CONFIG, Found, with_defaults
 from crossfade.models.own.preprocessing import PROCESSOR, with_encoder_colors
 from crossfade.models.weight_files import class_names
@@ -53,9 +54,10 @@ def model_file(source: str, name: str) -> Path | None:
     except Exception as error:  # errors of the name, the server and the connection have no common base class
         if name != CONFIG and isinstance(error, hub.errors.EntryNotFoundError):
             return None
+        cause, advice = failure_of(error)
         raise DownloadError(
-            f"{source} is not a folder, a name that `crossfade models` lists, or a reachable model at huggingface.co: "
-            "correct the name, or load it once with an internet connection"
+            f"{source} is not a folder, a name that `crossfade models` lists, or a reachable model at huggingface.co "
+            f"({cause}): correct the name, or {advice}"
         ) from error
 
 

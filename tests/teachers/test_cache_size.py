@@ -1,0 +1,83 @@
+"""How much disk the features of a teacher take, and what happens if there is less."""
+
+import re
+import shutil
+from types import SimpleNamespace
+
+import pytest
+import torch
+from helpers.small_adaptation import TEACHER
+from helpers.tiny_siglip import tiny_siglip
+from helpers.toy_video import SPACE, video_on_disk
+
+from crossfade.errors import UserError
+from crossfade.models.frame.frozen_vit import FrozenViT
+from crossfade.teachers import encoded, features
+from crossfade.teachers.base import TeacherContext
+from crossfade.teachers.foundation import FoundationOptions
+from crossfade.teachers.teach import fit_teacher
+
+FRAME = 256 * 12 * 18 * 2
+"""The bytes of the features of one frame."""
+
+
+@pytest.fixture(params=["without names", "with names"])
+def fit(request, tmp_path, monkeypatch):
+    """Fits a teacher to 3 frames of a source and 4 of a target; returns its weights and how many frames it encoded."""
+    source, target = video_on_disk(tmp_path / "source"), video_on_disk(tmp_path / "target", 12, labeled=False)
+    places = [(target.videos[0], k) for k in (8, 9, 10, 11)]  # which the source lacks
+    names = str(tiny_siglip()) if request.param == "with names" else None
+    config = FoundationOptions(**TEACHER | {"size": (192, 288), "names": names})
+    context = TeacherContext(SPACE, tmp_path, tmp_path / "cache", torch.device("cpu"))
+    calls, encode = [], FrozenViT.encode
+    monkeypatch.setattr(FrozenViT, "encode", lambda *given: calls.append(1) or encode(*given))
+    monkeypatch.setattr(features, "MIN_ANNOUNCED", 0)
+
+    def fitted():
+        calls.clear()
+        fit_teacher(config, source, target, None, context, tmp_path / "teacher", 0, frames=places)
+        return (tmp_path / "teacher/model.safetensors").read_bytes(), len(calls)
+
+    return fitted
+
+
+def sizes(tmp_path):
+    return [file.stat().st_size for file in tmp_path.glob("cache/features/*")]
+
+
+def leave_free(monkeypatch, size):
+    monkeypatch.setattr(shutil, "disk_usage", lambda _: SimpleNamespace(free=size))
+
+
+@pytest.mark.parametrize("patches", [48_000, 60])
+def test_the_announced_size_is_that_on_the_disk(fit, patches, tmp_path, monkeypatch, caplog):
+    monkeypatch.setattr(encoded, "MAX_PATCHES", patches)
+    monkeypatch.setattr(features, "readable", str)
+    fit()
+    said = re.search(rf"the teacher's features take about (\d+) in {tmp_path}/cache/features", caplog.text)
+    assert 0 <= int(said[1]) - sum(sizes(tmp_path)) < 4096 * len(sizes(tmp_path))
+
+
+def test_only_what_is_missing_needs_room_and_no_frame_is_encoded_without_it(fit, tmp_path, monkeypatch):
+    leave_free(monkeypatch, 6 * FRAME)
+    with pytest.raises(UserError, match=r"features need .* more in .*, and only 664 KB are free: .*CROSSFADE_FEATURES"):
+        fit()
+    assert not sizes(tmp_path)
+    leave_free(monkeypatch, 20 * FRAME)
+    weights, _ = fit()
+    leave_free(monkeypatch, 0)
+    assert fit() == (weights, 0)
+    max(tmp_path.glob("cache/features/*"), key=lambda file: file.stat().st_size).unlink()
+    with pytest.raises(UserError, match="need 115 KB more"):
+        fit()
+
+
+def test_of_source_frames_with_few_used_patches_only_these_are_cached(fit, tmp_path, monkeypatch):
+    monkeypatch.setattr(encoded, "MAX_PATCHES", 60)
+    weights, _ = fit()
+    assert sum(size > FRAME for size in sizes(tmp_path)) == 4
+    assert fit() == (weights, 0)
+    shutil.rmtree(tmp_path / "cache")
+    monkeypatch.setattr(encoded, "MIN_USED_SHARE", 0)
+    assert fit() == (weights, 7)
+    assert sum(size > FRAME for size in sizes(tmp_path)) == 7
