@@ -140,6 +140,7 @@ def _frames(clip: Clip) -> dict[str, LabeledFrame]:
 
 def _patches(frames: Sequence[LabeledFrame], features: FeatureCache, name: str) -> Patches:
     """Encode labeled frames, and keep as many of their patches as a domain may have in memory."""
+    features.check_room("student", [features.entry(image.shape, image.copy) for image, _ in frames])
     encoded, parts = parallel_map(features.of, [image for image, _ in frames], features.model.mean.is_cpu), []
     with ProgressBar(f"student: features of the {name}", len(frames)) as bar:
         for (_, labels), each in zip(frames, encoded, strict=True):
