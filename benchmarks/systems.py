@@ -1,6 +1,6 @@
 """Score the models of the experiments `camvid_steps`, `camvid_stcl` and `camvid_temporal` on all their held-out frames.
 
-    python -m benchmarks.systems steps PROJECT --figure steps.png
+    python -m benchmarks.systems steps PROJECT --carla PATH --figure steps.png
     python -m benchmarks.systems stcl PROJECT
     python -m benchmarks.systems temporal PROJECT --davis PATH
 
@@ -26,6 +26,8 @@ from benchmarks.temporal_variants import car_or_not, davis_cars, with_cached_hea
 from crossfade.cli.command import run
 from crossfade.config.schema import Params, read_params
 from crossfade.data.dataset import Domain
+from crossfade.datasets import prepare_data_set
+from crossfade.errors import UserError
 from crossfade.evaluation.evaluator import Options, evaluate
 from crossfade.metrics.confusion import ConfusionMatrix
 from crossfade.metrics.numbers import NUMBERS
@@ -40,6 +42,7 @@ from crossfade.teachers.features import VARIABLE
 from crossfade.teachers.teach import load_fitted
 
 VIDEO_METRICS = {"miou": "mIoU", "temporal_consistency": "TC", "vc8": "VC8", "vec8": "VEC8"}
+CARLA_HALVES = {"tune_carla": slice(25), "carla": slice(25, None)}
 Scores = dict[str, float]
 Variant = Callable[[VideoNetwork], VideoNetwork]
 
@@ -50,18 +53,29 @@ class Project:
 
     params: Params
     pair: DomainPair
+    carla: Path | None = None
 
     @classmethod
-    def open(cls, root: Path) -> "Project":
+    def open(cls, root: Path, carla: Path | None = None) -> "Project":
         params = read_params(root / "params.yaml")
-        return cls(params, indexed_pair(Workspace(root), params, next(iter(params.pairs))))
+        return cls(params, indexed_pair(Workspace(root), params, next(iter(params.pairs))), carla)
 
     @property
     def folder(self) -> Path:
         return self.pair.workspace.root / "benchmark"
 
     def split(self, name: str) -> Domain:
-        return replace(self.pair.evaluation, splits=(name,))
+        """A split of the target, or a half of the drive of CARLA."""
+        domain = replace(self.pair.evaluation, splits=(name,))
+        if name not in CARLA_HALVES:
+            return domain
+        if self.carla is None:
+            raise UserError(f"the split {name} needs --carla")
+        config = {"kind": "camvid", "root": str(self.carla.absolute())}
+        manifest = prepare_data_set(config, self.folder / "carla")
+        (video,) = manifest.videos
+        half = replace(video, split=name, frames=video.frames[CARLA_HALVES[name]])
+        return replace(domain, manifest=replace(manifest, videos=(half,)), optical_flow=None)
 
     def models(self, recipe: str) -> Iterator[Path]:
         """The folders of a recipe's models; an untrained recipe has the same model for every seed."""
@@ -134,11 +148,12 @@ def main(words: Sequence[str] | None = None) -> int:
     parser.add_argument("experiment", choices=("steps", "stcl", "temporal"))
     parser.add_argument("project", type=Path)
     parser.add_argument("--splits", nargs="+", default=["val", "dusk"], help="steps: the splits that are scored")
+    parser.add_argument("--carla", type=Path, help="steps: a drive of CARLA, for the splits `tune_carla` and `carla`")
     parser.add_argument("--shares", nargs="+", type=float, help="steps: other values of `guards.start_share`")
     parser.add_argument("--figure", type=Path, help="steps: draw mIoU against the number of steps into this file")
     parser.add_argument("--davis", type=Path, help="temporal: clips of DAVIS, with `images`, `labels` and classes.txt")
     options = parser.parse_args(words)
-    project = Project.open(options.project)
+    project = Project.open(options.project, options.carla)
     os.environ.setdefault(VARIABLE, str(project.folder / "features"))
     if options.experiment == "steps":
         print_steps(project, options.splits, options.shares or ())

@@ -11,15 +11,13 @@ from tempfile import TemporaryDirectory
 from typing import Literal, final
 
 import torch
-from pydantic import Field, NonNegativeFloat
 from torch import Tensor
 
 from crossfade.data.clip import Clip, ClipNeeds
 from crossfade.errors import UserError
-from crossfade.losses.dice import dice_loss
 from crossfade.methods.base import Method, MethodConfig, StepOutput
 from crossfade.methods.components.forward import enlarged_cross_entropy
-from crossfade.models.frame.base import FrameOutput
+from crossfade.models.frame.base import FrameOutput, resized_labels
 from crossfade.models.video_network import VideoNetwork
 from crossfade.models.weight_files import module_hash
 from crossfade.teachers.encoded import find_frozen_vit, frozen_vit
@@ -28,16 +26,9 @@ from crossfade.teachers.precision import Precision
 
 
 class TemporalOnlyConfig(MethodConfig):
-    """Options of `temporal_only`.
-
-    Attributes:
-        class_balance: Exponent of the inverse class frequency that weights labeled pixels.
-        dice_weight: Weight of the Dice loss, which helps thin and rare classes; 0: none.
-    """
+    """Options of `temporal_only`, which has none of its own."""
 
     name: Literal["temporal_only"] = "temporal_only"
-    class_balance: float = Field(default=0.0, ge=0.0, le=1.0)
-    dice_weight: NonNegativeFloat = 0.0
 
 
 @final
@@ -45,7 +36,6 @@ class TemporalOnly(Method):
     """Trains the temporal module with cross-entropy on whole, labeled source clips."""
 
     config_class = TemporalOnlyConfig
-    config: TemporalOnlyConfig
 
     def __init__(self, config: MethodConfig, network: VideoNetwork, class_names: Sequence[str]) -> None:
         """Raise a UserError if the network is not a head on a frozen transformer with a temporal module added."""
@@ -69,13 +59,12 @@ class TemporalOnly(Method):
     def step(self, step: int, total: int, source: Clip | None, target: Clip | None, draw: bool = False) -> StepOutput:
         """Compute the loss of the newest frame of each clip."""
         assert source is not None
-        network, labels = self.network.train(), source.labels_now
+        network = self.network.train()
         past = {offset: self._outputs(source.frames[:, offset - 1]) for offset in network.offsets}
         logits = network.reading(self._outputs(source.now), past, source.frames, source.optical_flow).logits
-        terms = {"source": enlarged_cross_entropy(network, logits, labels, self.true_weight(labels))}
-        if self.config.dice_weight > 0:
-            terms["source_dice"] = self.config.dice_weight * dice_loss(logits, labels)
-        return StepOutput(terms)
+        # At the frames' own size, the loss would take as long as the module.
+        labels = resized_labels(source.labels_now, (2 * logits.shape[-2], 2 * logits.shape[-1]))
+        return StepOutput({"source": enlarged_cross_entropy(network, logits, labels)})
 
 
 @final
