@@ -63,7 +63,8 @@ bench: $(READY)   ## run every benchmark, print one table
 	python -m benchmarks.run
 
 ui: $(READY)   ## serve MLflow's comparison of all runs at http://127.0.0.1:5000
-	MLFLOW_SERVER_ENABLE_JOB_EXECUTION=false MLFLOW_DISABLE_TELEMETRY=true mlflow ui --backend-store-uri sqlite:///mlflow.db
+	@MLFLOW_TRACKING_URI=sqlite:///mlflow.db python -m crossfade.tracking.relocation
+	MLFLOW_SERVER_ENABLE_JOB_EXECUTION=false MLFLOW_DISABLE_TELEMETRY=true python -m mlflow ui --backend-store-uri sqlite:///mlflow.db
 
 clean:   ## delete everything the pipeline generated and its cache; your data stay
 	rm -rf artifacts .dvc/cache .dvc/tmp mlflow.db mlartifacts .prefect

@@ -3,7 +3,7 @@
 import argparse
 from pathlib import Path
 from shlex import quote
-from typing import TYPE_CHECKING, Literal
+from typing import TYPE_CHECKING, Any, Literal
 
 from crossfade.cli.options import a_path
 from crossfade.errors import UserError
@@ -42,7 +42,7 @@ def main(options: argparse.Namespace) -> int:
     name, text, paths, own = options.experiment, None, Paths(), None
     if _uses_own_data(options):
         own = _plan(options)
-        text, paths = own.text, own.paths
+        text, paths = own.text, {key: _portable(entry, options.folder) for key, entry in own.paths.items()}
     files = create_project(options.folder, name, text)
     if paths:
         write_paths(paths, options.folder / FILE)
@@ -78,6 +78,12 @@ def _plan(options: argparse.Namespace) -> "Experiment":
         said += check_domains(load_named_model("street-lite0"), own.street_space, own.source, own.assumed_target)
     print("\n".join(said), end="\n\n")
     return own
+
+
+def _portable(entry: dict[str, Any], project: Path) -> dict[str, Any]:
+    """Make the root of a data set relative if it lies inside of the project, so that both can move together."""
+    root, project = Path(entry["root"]), project.resolve()
+    return entry | {"root": str(root.relative_to(project))} if root.is_relative_to(project) else entry
 
 
 def _uses_own_data(options: argparse.Namespace) -> bool:

@@ -1,7 +1,8 @@
 """The manifest: which videos, frames and labels a data set has, and where their files are.
 
 Every data set, rendered or found on disk, is read through a manifest. Frames are indexed, not copied; each is named by
-a ref (see `crossfade.data.images`), whose path is absolute or relative to the manifest's root.
+a ref (see `crossfade.data.images`), whose path is absolute or relative to the manifest's root. Data inside of a project
+move with it.
 """
 
 import hashlib
@@ -19,6 +20,7 @@ import numpy as np
 
 from crossfade.data.images import LabelForm, read_image, read_label, split_ref
 from crossfade.data.manifest_io import FRAMES, FileTable, damaged, hash_cache, hash_files, read_frames, write_tables
+from crossfade.data.manifest_places import present_place, project_of
 from crossfade.errors import UserError
 
 UNLABELED = "none"
@@ -138,6 +140,8 @@ class Manifest:
             "reading": asdict(self.reading),
             "videos": [[v.name, v.split, *v.size, self.saved_ref(v.truth), len(v.frames)] for v in self.videos],
         }
+        if (self.bases or not inside) and (project := project_of(folder)):
+            about["project"] = str(project)
         every = [(video, frame) for video in self.videos for frame in video.frames]
         frames: dict[str, list[Any]] = {
             "split": [video.split for video, _ in every],
@@ -165,7 +169,8 @@ class Manifest:
         """Load a manifest from `folder`; file sizes and hashes are read lazily. Raises UserError if it is damaged."""
         about, (images, labels, times) = read_frames(folder, ["image", "label", "time"])
         try:
-            bases = {name: Path(base) for name, base in about.get("bases", {}).items()}
+            present = partial(present_place, folder=folder, saved_in=about.get("project"))
+            bases = {name: present(Path(base)) for name, base in about.get("bases", {}).items()}
             resolve = partial(_resolve_ref, {f"@{name}": str(base) for name, base in bases.items()})
             frames = map(Frame, map(resolve, images), map(resolve, labels), times)
             contents = about.get("videos_content", [None] * len(about["videos"]))
@@ -173,7 +178,7 @@ class Manifest:
                 Video(name, split, (height, width), tuple(islice(frames, count)), resolve(truth), content)
                 for (name, split, height, width, truth, count), content in zip(about["videos"], contents, strict=True)
             )
-            root = folder if about["root"] == "." else Path(about["root"])
+            root = folder if about["root"] == "." else present(Path(about["root"]))
             reading, files = Reading(**about["reading"]), FileTable(folder, about["content"], resolve)
             ego_mask = resolve(about["ego_mask"])
             return Manifest(about["data_set"], about["labels"], root, videos, ego_mask, files, reading, bases)

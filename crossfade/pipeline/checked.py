@@ -21,6 +21,8 @@ from crossfade.errors import UserError
 from crossfade.io.files import atomic_path, expanded
 from crossfade.legacy.renamed import warn_once
 from crossfade.pipeline.workspace import Workspace
+from crossfade.tracking.database import tracking_uri
+from crossfade.tracking.relocation import follow_project
 
 if TYPE_CHECKING:
     from crossfade.config.schema import Params
@@ -34,6 +36,7 @@ def check(workspace: Workspace) -> None:
     Raises:
         UserError: for the first mistake in params.yaml or paths.yaml.
     """
+    follow_project(tracking_uri())  # here, because a run in which nothing is trained may still register a model
     note = workspace.artifacts / ".checked"
     known = note.read_text(encoding="utf-8", errors="replace") if note.is_file() else ""
     if known and known == _state(workspace, known.split("\n")[1:]):

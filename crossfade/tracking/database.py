@@ -1,20 +1,34 @@
-"""Create MLflow's SQLite database atomically, because MLflow cannot recover from a half-initialized one."""
+"""Find MLflow's SQLite database, and create it atomically: MLflow cannot recover from a half-initialized one."""
 
+import os
 import sqlite3
 import time
 from contextlib import closing, suppress
 from pathlib import Path
 
 from crossfade.io.files import temporary_folder
+from crossfade.tracking.spool import project
 
+DATABASE, ARTIFACTS = "mlflow.db", "mlartifacts"
+"""The database and the folder of the runs' files, in a project."""
 INITIALIZATION_SECONDS = 60.0
 """Seconds since its last change during which another process may still be initializing a database."""
 
 
+def tracking_uri() -> str:
+    """Return $MLFLOW_TRACKING_URI, or else the URI of the project's database."""
+    return os.environ.get("MLFLOW_TRACKING_URI", f"sqlite:///{project()}/{DATABASE}")
+
+
+def database_file(uri: str) -> Path | None:
+    """Return the file of an SQLite URI, and None for any other."""
+    return Path(uri.removeprefix("sqlite:///")) if uri.startswith("sqlite:///") else None
+
+
 def create_database(uri: str) -> None:
     """Create the database of an SQLite URI under a temporary name, then link it; replace a half-initialized one."""
-    path = Path(uri.removeprefix("sqlite:///"))
-    if not uri.startswith("sqlite:///") or (path.exists() and not _is_unfinished(path)):
+    path = database_file(uri)
+    if path is None or (path.exists() and not _is_unfinished(path)):
         return
     from mlflow import MlflowClient
 

@@ -8,9 +8,8 @@ from pathlib import Path
 from typing import Any
 
 from crossfade.io.lease import lease
+from crossfade.tracking.database import ARTIFACTS
 from crossfade.tracking.spool import Spool, project
-
-ARTIFACTS = "mlartifacts"
 
 PROVISIONAL_NAME_TAG = "crossfade.run"
 """The tag that holds a run's provisional name, which identifies it until the server has assigned an id."""
@@ -110,7 +109,7 @@ def _table(client: Any, spool: Spool, path: str, columns: list[str], data: list[
 
 
 def _file(client: Any, spool: Spool, path: str, folder: str | None) -> None:
-    client.log_artifact(spool.run, path, folder)
+    client.log_artifact(spool.run, str(project() / path), folder)
 
 
 def _end(client: Any, spool: Spool, status: str, time: int | None = None) -> None:

@@ -25,11 +25,11 @@ import numpy as np
 from crossfade.io.environment import is_on
 from crossfade.io.files import atomic_path, png_bytes
 from crossfade.tracking.base import NoTracker, Status, Tracker, flattened
+from crossfade.tracking.database import DATABASE, tracking_uri
 from crossfade.tracking.spool import SPOOLS, Spool, new_path, project, spools
 
 _log = logging.getLogger(__name__)
 
-DATABASE = "mlflow.db"
 DEFAULT_URI = f"sqlite:///{DATABASE}"
 
 UPLOAD_WAIT_SECONDS = 20.0
@@ -97,7 +97,9 @@ class MlflowTracker(Tracker):
 
     def file(self, path: Path, folder: str = "") -> None:
         """Queue a file for upload to a folder of the run's artifacts."""
-        self._add("file", path=str(path.resolve()), folder=folder or None)
+        path = path.resolve()
+        path = path.relative_to(project()) if path.is_relative_to(project()) else path  # the project may move meanwhile
+        self._add("file", path=str(path), folder=folder or None)
 
     def close(self, status: Status = "FINISHED") -> str | None:
         """End the run, wait a bounded time for the upload, and return the run's id or provisional name."""
@@ -182,5 +184,4 @@ def open_tracker(experiment: str, run_name: str, run_id: str | None = None, memo
     if find_spec("mlflow") is None:
         _log.warning("mlflow is not installed, so the run is not recorded: pip install 'crossfade[pipeline]'")
         return NoTracker()
-    uri = os.environ.get("MLFLOW_TRACKING_URI", f"sqlite:///{project()}/{DATABASE}")
-    return MlflowTracker(uri, experiment, run_name, run_id, memo)
+    return MlflowTracker(tracking_uri(), experiment, run_name, run_id, memo)

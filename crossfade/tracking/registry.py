@@ -9,6 +9,7 @@ from typing import Any
 
 from crossfade.errors import UserError, first_line
 from crossfade.tracking.mlflow import DEFAULT_URI
+from crossfade.tracking.relocation import follow_project
 from crossfade.tracking.send import quiet_environment
 
 MODEL_URI_PREFIX = "models:/"
@@ -29,6 +30,7 @@ def download_model(address: str) -> Path:
     uri = os.environ.get("MLFLOW_TRACKING_URI", DEFAULT_URI)
     copy = TemporaryDirectory(prefix="crossfade-")
     atexit.register(copy.cleanup)
+    follow_project(uri)
     mlflow.set_tracking_uri(uri)
     try:
         folder = Path(mlflow.artifacts.download_artifacts(address, dst_path=copy.name))

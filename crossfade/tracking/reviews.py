@@ -5,7 +5,8 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 
 from crossfade.errors import UserError, first_line
-from crossfade.tracking.mlflow import DATABASE, DEFAULT_URI, tracked_run
+from crossfade.tracking.database import DATABASE
+from crossfade.tracking.mlflow import DEFAULT_URI, tracked_run
 from crossfade.tracking.send import quiet_environment
 
 EXPERIMENT = "reviews"

@@ -23,6 +23,7 @@ from crossfade.io.environment import connect_directly_to_this_machine
 from crossfade.io.lease import has_ended
 from crossfade.tracking.database import create_database
 from crossfade.tracking.entries import SEND, is_there
+from crossfade.tracking.relocation import follow_project
 from crossfade.tracking.spool import SPOOLS, Spool, left_behind
 
 _log = logging.getLogger(__name__)
@@ -128,6 +129,7 @@ def _connect(uri: str) -> Any:
     for name in ("mlflow", "alembic", "urllib3"):
         logging.getLogger(name).setLevel(logging.ERROR)
     create_database(uri)
+    follow_project(uri)
     mlflow.set_tracking_uri(uri)
     return mlflow.MlflowClient()
 

@@ -6,6 +6,7 @@ import json
 import os
 import time
 from collections.abc import Iterator
+from contextlib import suppress
 from pathlib import Path
 from typing import Any, final
 
@@ -74,8 +75,21 @@ def project() -> Path:
 
 
 def spools(uri: str) -> Path:
-    """Return the folder of a server's queues, named by a hash because the URI may contain a password."""
-    return project() / SPOOLS / hashlib.sha256(uri.encode()).hexdigest()[:12]
+    """Return the folder of a server's queues. That of a database inside the project stays the same if this moves."""
+    return _named_by(uri.replace(f"sqlite:///{project()}/", "sqlite:///"))
+
+
+def adopt_spools(uri: str) -> None:
+    """Take over the queues that are filed under the absolute URI of the project's database, at any of its places."""
+    known, folder = _named_by(uri), spools(f"sqlite:///{uri.rpartition('/')[2]}")
+    for file in [] if known == folder else sorted(known.glob("*.*"), reverse=True):  # an offset before its queue
+        folder.mkdir(exist_ok=True)
+        with suppress(FileNotFoundError):  # another process was quicker
+            file.rename(folder / file.name)
+
+
+def _named_by(uri: str) -> Path:
+    return project() / SPOOLS / hashlib.sha256(uri.encode()).hexdigest()[:12]  # the URI may contain a password
 
 
 def new_path(folder: Path) -> Path:
