@@ -14,7 +14,7 @@ import numpy as np
 import yaml
 from pydantic import BaseModel, ConfigDict, Field, field_validator, model_validator
 
-from crossfade.data.class_files.frame_tables import first_frame_table
+from crossfade.data.class_files.frame_tables import first_frame_table, with_other_frames
 from crossfade.data.class_files.structured import KEYS, from_structure
 from crossfade.data.class_files.table import Entry
 from crossfade.data.class_files.text import from_text
@@ -158,7 +158,7 @@ def read_classes(path: Path) -> ClassList:
         return _build_class_list(from_text(text, str(path)), path)
     if _is_native_format(raw):
         return validated(ClassList, raw, str(path))
-    return _build_class_list(from_structure(raw, str(path)), path)
+    return _build_class_list(with_other_frames(from_structure(raw, str(path)), path), path)
 
 
 def typed_classes(words: Sequence[str]) -> ClassList:

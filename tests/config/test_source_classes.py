@@ -119,6 +119,8 @@ def test_a_scene_with_few_labeled_objects_gets_a_background():
     classes, labels, _ = planned()
     assert classes == ("background", "sky", "car")
     assert np.array_equal(labels, meant)
+    Path("mine.txt").write_text("background\nsky\ncar")
+    assert "the classes need the entry `background = unlabelled`" in planned("mine.txt")[2]
 
 
 def test_a_list_may_name_the_colors_of_tables_that_agree(space):

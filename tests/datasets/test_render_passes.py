@@ -8,6 +8,7 @@ from datasets.test_labeled import COLORS, LABEL, PHOTO, save
 
 from crossfade.datasets.folder.config import OwnFolderConfig
 from crossfade.datasets.folder.index import find_files
+from crossfade.datasets.footage.files import left_out, open_videos
 
 SMOOTH = np.dstack([*np.indices(LABEL.shape) * 2, LABEL]).astype(np.uint8)
 
@@ -75,3 +76,13 @@ def test_scenes_and_cameras_with_the_same_numbers_are_frames(photos, labels, tmp
     files = found(tmp_path, dict.fromkeys(photos.split(), PHOTO) | dict.fromkeys(labels.split(), LABEL))
     assert (len(files.images), len(files.labels)) == (3 * len(photos.split()), 3 * len(labels.split()))
     assert all(Path(image).stem == label.stem for image, label in files.labels.items())
+
+
+@pytest.mark.parametrize("pattern", ["{}_#.png", "{}/#.png", "#_{}.png"])
+def test_a_video_is_the_photos_among_the_passes(pattern, tmp_path):
+    passes = {pattern.format(name): SMOOTH for name in ("albedo", "depth", "normal", "unheard_of")}
+    found(tmp_path, {pattern.format("rgb"): PHOTO, **passes})
+    (video,) = open_videos([str(tmp_path)])[0].values()
+    assert np.array_equal([*video], [PHOTO] * 3)
+    assert video.notes[0].startswith("left out 12 other pictures of the same frames")
+    assert not left_out([str(tmp_path)])

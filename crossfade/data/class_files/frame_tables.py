@@ -5,14 +5,14 @@ shows, and another frame may have other ids or colors for the same classes.
 """
 
 import re
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from functools import cached_property
 from pathlib import Path
 from typing import final
 
-from crossfade.data.class_files.table import parse_color, whole_number
+from crossfade.data.class_files.table import Entry, parse_color, whole_number
 from crossfade.data.folders import files_with_suffix
-from crossfade.data.label_space import plain
+from crossfade.data.label_space import IGNORE, plain
 from crossfade.errors import UserError
 from crossfade.io.files import read_json
 
@@ -89,6 +89,18 @@ def read_frame_table(file: Path) -> Mapping[Key, str] | None:
 def first_frame_table(folder: Path) -> Path | None:
     """Find the first of Isaac Sim's tables in a folder, or in those of its cameras."""
     return next(filter(None, (min(folder.glob(above + _ISAAC), default=None) for above in ("", "*/", "*/*/"))), None)
+
+
+def with_other_frames(entries: Sequence[Entry], file: Path) -> Sequence[Entry]:
+    """Complete the `entries` of one of Isaac Sim's tables by the classes of the other frames; other files have none.
+
+    Ids that no label of 8 bits can hold are dropped, as each label is read with its own table.
+    """
+    if not file.match(_ISAAC):
+        return entries
+    own = [entry | {"id": None} if (entry.get("id") or 0) > IGNORE else entry for entry in entries]
+    tables = (read_frame_table(other) or {} for other in sorted(file.parent.glob(_ISAAC)))
+    return [*own, *({"name": name, "id": None} for name in dict.fromkeys(n for each in tables for n in each.values()))]
 
 
 def _series(stem: Path) -> Path:

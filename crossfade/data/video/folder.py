@@ -1,7 +1,8 @@
 """Find the images of a folder that are the frames of a video, and their order.
 
 Beside the photos there may be other pictures of the same frames, as data sets and cameras name them: "x_mask.png",
-"x_L.png", "x_gtFine_color.png", "x_thumb.jpg", "depth_0001.png", or "x.png" for the photo "x.jpg".
+"x_L.png", "x_gtFine_color.png", "x_thumb.jpg", "depth_0001.png", or "x.png" for the photo "x.jpg". A renderer
+writes its passes beside them, as "albedo_0001.png" for "rgb_0001.png", or into a folder for each.
 """
 
 import re
@@ -11,8 +12,9 @@ from decimal import Decimal
 from pathlib import Path
 from typing import NamedTuple
 
-from crossfade.data.folders import files_with_suffix
-from crossfade.data.picture_content import masks_among
+from crossfade.data.folders import files_with_suffix, is_hidden
+from crossfade.data.picture_content import content_of, masks_among
+from crossfade.data.picture_passes import names_photos, pair_passes
 from crossfade.errors import UserError
 
 IMAGE_SUFFIXES = {".png", ".jpg", ".jpeg", ".bmp", ".tif", ".tiff", ".webp"}
@@ -47,6 +49,15 @@ def frame_files(folder: Path) -> tuple[list[Path], list[Path]]:
     pictures of the same frames, and their names do not tell which are the photos.
     """
     files = files_with_suffix(folder, IMAGE_SUFFIXES)
+    if not files and (inner := photo_folder(folder)):
+        frames, beside = frame_files(inner)
+        beside += (
+            file for each in _folders(folder) if each != inner for file in files_with_suffix(each, IMAGE_SUFFIXES)
+        )
+        return frames, sorted(beside)
+    pairs = pair_passes((file.name for file in files), lambda name: content_of(folder / name) == "mask")
+    others = {folder / name for series, _ in pairs for name in series.paths.values()}
+    files = [file for file in files if file not in others]
     shown: dict[_Kind, dict[str, Path]] = defaultdict(dict)
     kinds_of: dict[str, set[_Kind]] = defaultdict(set)
     for file, (frame, kind) in zip(files, _parse_names(files), strict=True):
@@ -55,7 +66,6 @@ def frame_files(folder: Path) -> tuple[list[Path], list[Path]]:
     rivals = sorted(
         {kind for kinds in kinds_of.values() if len(kinds) > 1 for kind in kinds}, key=lambda kind: (kind.rank(), kind)
     )
-    others: set[Path] = set()
     for kind in rivals[1:]:
         repeats = shown[kind].keys() <= shown[rivals[0]].keys()
         if repeats and kind.rank() == rivals[0].rank():
@@ -68,6 +78,17 @@ def frame_files(folder: Path) -> tuple[list[Path], list[Path]]:
             others.update(shown[kind].values())
     others |= masks_among([file for file in files if file not in others])  # whatever they are called
     return in_order([file for file in files if file not in others]), sorted(others)
+
+
+def photo_folder(folder: Path) -> Path | None:
+    """Return the only folder within a folder that has images and is named for photos, as rgb/ beside depth/ is."""
+    named = [each for each in _folders(folder) if names_photos(each.name.lower())]
+    found = [each for each in named if files_with_suffix(each, IMAGE_SUFFIXES)]
+    return found[0] if len(found) == 1 else None
+
+
+def _folders(folder: Path) -> list[Path]:
+    return [each for each in folder.iterdir() if each.is_dir() and not is_hidden(each.name)]
 
 
 def _parse_names(files: Sequence[Path]) -> list[tuple[str, _Kind]]:

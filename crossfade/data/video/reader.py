@@ -141,7 +141,7 @@ class FolderFrames(FrameSource):
         if damaged:
             plural = "s" * (len(damaged) != 1)
             self.notes.append(f"left out {len(damaged)} damaged frame{plural}, first: {damaged[0]}")
-        self._folder, self.files = folder, [file for file, size in sizes.items() if size == self.size]
+        self._folder, self.files = files[0].parent, [file for file, size in sizes.items() if size == self.size]
         with suppress(UserError):  # a damaged frame is reported when it is read
             if (band := image_range(self.files[0])) is not None and band.bits != 16:
                 self.notes.append(f"the frames in {folder} have more than 8 bits: {band}")

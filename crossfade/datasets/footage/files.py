@@ -9,7 +9,7 @@ from typing import Any
 
 from crossfade.data.folders import files_with_suffix, is_hidden, real_path
 from crossfade.data.video.addresses import is_address, shown
-from crossfade.data.video.folder import IMAGE_SUFFIXES, frame_files
+from crossfade.data.video.folder import IMAGE_SUFFIXES, frame_files, photo_folder
 from crossfade.data.video.reader import VIDEO_SUFFIXES, FrameSource, open_frames
 from crossfade.datasets.footage.config import FootageConfig, input_paths
 from crossfade.errors import UserError
@@ -64,7 +64,7 @@ def left_out(patterns: Sequence[str]) -> dict[str, list[Path]]:
     for folder in (path for path in map(expanded, patterns) if path.is_dir()):
         videos = files_with_suffix(folder, VIDEO_SUFFIXES)
         read, others = (videos, []) if videos else frame_files(folder)
-        for path in sorted({*folder.iterdir()} - {*read, *others}):
+        for path in sorted({*folder.iterdir()} - {*read, *others} - {file.parent for file in (*read, *others)}):
             unknown = "folders within the named one" if path.is_dir() else "files that are not known as videos"
             found["hidden files" if is_hidden(path.name) else unknown].append(path)
     return found
@@ -77,7 +77,7 @@ def _expand_pattern(pattern: str) -> list[Path]:
         raise UserError(f"{shown(address)} is a stream, and a file is needed here: record it first")
     if path.is_dir():
         videos = files_with_suffix(path, VIDEO_SUFFIXES)
-        if not videos and not files_with_suffix(path, IMAGE_SUFFIXES):
+        if not videos and not files_with_suffix(path, IMAGE_SUFFIXES) and not photo_folder(path):
             raise UserError(
                 f"the folder {path} contains neither videos ({', '.join(sorted(VIDEO_SUFFIXES))}) nor frames "
                 f"({', '.join(sorted(IMAGE_SUFFIXES))}): name another folder, or the files themselves"

@@ -85,10 +85,14 @@ def classes_of(example: Example, reader: LabelReader, space: LabelSpace) -> np.n
     return np.asarray(space.table(reader.labels)[example.ids])
 
 
-def share_without_class(examples: Sequence[Example], reader: LabelReader) -> float:
-    """Return the fraction of the pixels that labels with named classes leave as background or unlabeled."""
+def share_without_class(examples: Sequence[Example], reader: LabelReader, space: LabelSpace | None = None) -> float:
+    """Return the fraction of the pixels that labels with named classes leave as background or unlabeled.
+
+    With a label space, only those count that it ignores.
+    """
     counts = np.sum([example.counts for example in examples], 0)
     bare = [k for k in np.flatnonzero(counts).tolist() if NO_CLASS.fullmatch(plain(reader.stored_as(k)))]
+    bare = [k for k in bare if space is None or space.table(reader.labels)[k] == IGNORE]
     return float(counts[bare].sum() / counts.sum()) if reader.exports or reader.frame_tables.files else 0.0
 
 
@@ -133,10 +137,12 @@ def mapping_lines(examples: Sequence[Example], reader: LabelReader, space: Label
         if k != IGNORE and color in mapping and plain(color) not in space.names
     ]
     said.append(f"classes in {counted(len(examples), 'label')}: {', '.join(entries)}{more}")
-    if (bare := share_without_class(examples, reader)) > MAX_UNANNOTATED_SHARE and not has_background:
+    bare = share_without_class(examples, reader, space)
+    if bare > MAX_UNANNOTATED_SHARE and (reader.frame_tables.files or not has_background):
+        entry = "background = unlabelled" if reader.frame_tables.files else "background"
         said.append(
             f"warning: no label covers {bare:.0%} of the pixels, so mistakes there are neither trained on nor scored: "
-            "if only objects are labeled, the classes need one that is called `background`, as in --classes of init"
+            f"if only objects are labeled, the classes need the entry `{entry}`, as in --classes of init and adapt"
         )
     if is_black_and_white(examples, reader, space):
         said.append(f"warning: {white_is_ignored(space)}")
