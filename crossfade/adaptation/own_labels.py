@@ -20,7 +20,7 @@ from crossfade.datasets.labeled.overview import (
 from crossfade.datasets.labeled.reader import LabelReader
 from crossfade.datasets.labeled.table import read_table
 from crossfade.errors import UserError, error_context
-from crossfade.evaluation.agreement import agreement, predictions_by_id
+from crossfade.evaluation.agreement import agreement, describe_contradictions, predictions_by_id
 from crossfade.io.files import write_png
 from crossfade.models.checkpoint_io import Model
 
@@ -37,11 +37,11 @@ def check_labels(config: AdaptConfig, model: Model | None, sheet: Path) -> None:
         UserError: labels cannot be read, or the model's predictions contradict that assumption.
     """
     rows, space = [], config.label_space
-    for option, (labels, table) in _given(config).items():
+    for option, (labels, notes, table) in _given(config).items():
         with error_context(option):
             reader = LabelReader(labels, read_table(table))
             examples = read_examples(labels, reader, CHECKED_LABELS)
-            said = mapping_lines(examples, reader, space)
+            said = [*notes, *mapping_lines(examples, reader, space)]
             found = model and agreement(predictions_by_id(model, examples), model, space, reader.labels, reader)
             contradictions = found.contradictions if found else []
             is_assumed = table == OWN and not reader.exports
@@ -55,8 +55,8 @@ def check_labels(config: AdaptConfig, model: Model | None, sheet: Path) -> None:
         if is_assumed:
             whose = "the positions of the classes as ids" if model is None else "the model's ids or colors"
             said.insert(0, f"assumed: the labels use {whose}; --table corrects it")
-        elif contradictions and not reader.exports:
-            said.append(f"warning: by {reader.table.where}, {'; '.join(contradictions)}")
+        elif contradictions:
+            said.append(f"warning: {describe_contradictions(contradictions, reader)}")
         print("\n".join(f"{option}: {sentence}" for sentence in said))
         rows.append(sheet_rows(option, examples, reader, space))
     if rows:
@@ -64,21 +64,24 @@ def check_labels(config: AdaptConfig, model: Model | None, sheet: Path) -> None:
         print(f"check the labels on {sheet}", flush=True)
 
 
-def _given(config: AdaptConfig) -> dict[str, tuple[Sequence[Label], str]]:
-    """Return {option: its labels, and their table} for the options that were given."""
+def _given(config: AdaptConfig) -> dict[str, tuple[Sequence[Label], Sequence[str], str]]:
+    """Return {option: its labels, notes on how they found their frames, their table} for the given options."""
     given = {}
     if (labels := config.footage.train_labels) is not None:
         with error_context("--labels"):
-            given["--labels"] = open_footage(config.footage.patterns, labels).labels, labels.table
+            opened = open_footage(config.footage.patterns, labels)
+        given["--labels"] = opened.labels, opened.notes[1:], labels.table
     if isinstance(source := config.source, OwnFolderConfig):
         with error_context("--source"):
             files = find_files(source)
-            footage = None if files.images else as_footage(source)
-            found = (
-                [*files.matched.values()] if footage is None else open_footage(footage.patterns, footage.labels).labels
-            )
+            found: Sequence[Label] = [*files.matched.values()]
+            notes = files.notes[1:]
+            if not files.images:
+                footage = as_footage(source)
+                opened = open_footage(footage.patterns, footage.labels)
+                found, notes = opened.labels, opened.notes[1:]
             if not found:
-                reasons = "".join(f" ({note})" for note in files.notes[1:])
+                reasons = "".join(f" ({note})" for note in notes)
                 raise UserError(f"there are no labels in {source.root}{reasons}: put PNGs into labels/ there")
-        given["--source"] = found, str(source.table_file or source.table)
+        given["--source"] = found, notes, str(source.table_file or source.table)
     return given

@@ -31,7 +31,7 @@ def file_states(paths: Iterable[Path]) -> list[FileState]:
     for path in map(os.path.abspath, paths):  # Links are not resolved, because the files are named by them.
         if not any(path.startswith(f"{folder}/") for folder in folders):
             states += sorted(_scan_states(path))
-            folders.append(path)
+            folders += [path] if Path(path).is_dir() else []
     return states
 
 

@@ -7,7 +7,7 @@ import re
 from collections import defaultdict
 from collections.abc import Iterable, Sequence
 from pathlib import Path
-from typing import Literal
+from typing import IO, Literal
 
 import numpy as np
 from PIL import Image
@@ -32,7 +32,7 @@ def is_jpeg(path: Path | str) -> bool:
     return str(path).lower().endswith((".jpg", ".jpeg"))
 
 
-def content_of(file: Path) -> Content:
+def content_of(file: Path | IO[bytes]) -> Content:
     """Decode one image and classify it as "photo", "mask" or "unclear" by its number of colors and its flat regions."""
     try:
         with Image.open(file) as image:

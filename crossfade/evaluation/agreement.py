@@ -75,14 +75,23 @@ def agreement(counts: np.ndarray, model: Model, space: LabelSpace, labels: str, 
             both >= MIN_REGION_IOU * (pixels[k] + predicted - both)
             and both >= (pixels[k] / total + MIN_MARGIN_OVER_CHANCE) * predicted
         )
-        if right.get(k, 0.0) < MAX_MISSED_RECALL and is_same and other not in explained:
-            meant = "ignored" if table[k] == IGNORE else space.classes[table[k]]
-            contradictions.append(f"{reader.stored_as(k)} would be {meant}, but looks like {space.classes[other]}")
+        is_unannotated = bool(reader.exports) and table[k] == IGNORE  # such pixels may show anything
+        if right.get(k, 0.0) < MAX_MISSED_RECALL and is_same and other not in explained and not is_unannotated:
+            stored, meant = reader.stored_as(k), "ignored" if table[k] == IGNORE else space.classes[table[k]]
+            subject = stored if plain(stored) == plain(meant) else f"{stored} would be {meant}, but"
+            contradictions.append(f"{subject} looks like {space.classes[other]}")
     unconfirmed = [
         k for k, share in right.items() if share < MIN_CONFIRMED_RECALL and pixels[k] >= MIN_FREQUENT_SHARE * total
     ]
     same = sum(share * pixels[k] for k, share in right.items())
     return Agreement(float(same / total), tuple(unconfirmed), tuple(contradictions))
+
+
+def describe_contradictions(contradictions: Sequence[str], reader: LabelReader) -> str:
+    """Say where labels contradict a model: under their label mapping, or in their export, which needs none."""
+    if not reader.exports:
+        return f"by {reader.table.where}, {'; '.join(contradictions)}"
+    return f"in {reader.exports[0].path}, {'; '.join(contradictions)}: check the classes and the frames of these labels"
 
 
 def looks(counts: np.ndarray, model: Model, reader: LabelReader) -> str:

@@ -21,7 +21,7 @@ from crossfade.datasets.labeled.overview import Example, is_black_and_white, map
 from crossfade.datasets.labeled.reader import LabelReader
 from crossfade.datasets.labeled.table import IdTable, binary_table, read_table
 from crossfade.errors import UserError
-from crossfade.evaluation.agreement import agreement, classes_in, predictions_by_id
+from crossfade.evaluation.agreement import agreement, classes_in, describe_contradictions, predictions_by_id
 from crossfade.evaluation.label_mapping import MAPPING_ADVICE, guess_table, scored_space
 from crossfade.inference.predict import FOLDER_RATE
 from crossfade.io.files import expanded, write_png
@@ -119,7 +119,7 @@ class LabeledFrames:
 def find_labeled_frames(
     frames: Sequence[str], labels: Path | None, table: str | None, models: Sequence[Model]
 ) -> LabeledFrames:
-    """Match labels to frames by name, determine the label mapping, and choose the label space for the evaluation.
+    """Match labels to frames, determine the label mapping, and choose the label space for the evaluation.
 
     Args:
         frames: videos, folders of videos or of images, or patterns.
@@ -140,7 +140,7 @@ def find_labeled_frames(
     reader = LabelReader(opened.labels, read_table(name))
     examples = read_examples(opened.labels, reader)
     tried = spread_evenly(examples, MAPPING_CHECK_FRAMES)
-    counts = [] if reader.exports else [predictions_by_id(model, tried) for model in models]
+    counts = [predictions_by_id(model, tried) for model in models]
     origin = f"the label mapping is {_mapping_name(reader)}"
     if listed is not None:
         origin = f"assumed: the label mapping is {listed}; --table corrects it"
@@ -152,13 +152,14 @@ def find_labeled_frames(
         guess = "the model's own class list" if reader.table.labels == OWN else _mapping_name(reader)
         origin = f"assumed: the label mapping is {guess}, which the predictions confirm; --table corrects it"
     space = scored_space(models, reader)
-    said = [*opened.notes, *reader.sentences(), *([] if reader.exports else [origin])]
+    is_own_table = listed is not None and listed.name in {file.name for file in reader.frame_tables.files}
+    said = [*opened.notes, *reader.sentences(), *([] if reader.exports or is_own_table else [origin])]
     said += mapping_lines(examples, reader, space)
 
-    doubts = [agreement(seen, model, space, reader.labels, reader) for seen, model in zip(counts, models, strict=False)]
-    if doubts and all(doubt.contradictions for doubt in doubts):
-        problem = f"by {reader.table.where}, {'; '.join(doubts[0].contradictions)}"
-        if table is None:
+    doubts = [agreement(seen, model, space, reader.labels, reader) for seen, model in zip(counts, models, strict=True)]
+    if all(doubt.contradictions for doubt in doubts):
+        problem = describe_contradictions(doubts[0].contradictions, reader)
+        if table is None and not reader.exports:
             raise UserError(f"{problem}: {MAPPING_ADVICE}")
         said.append(f"warning: {problem}")
     first = opened.sources[0].size

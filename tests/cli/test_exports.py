@@ -71,7 +71,9 @@ def matched(folder):
 
 @pytest.mark.parametrize("suffix", ["jpg", "png"])
 def test_the_pictures_in_an_export_are_not_taken_for_its_labels(suffix):
-    write_photo(f"export/images/drive_000003.{suffix}")
+    write_pan(Path("drive.mp4"), 6)
+    Path("export/images").mkdir(parents=True)
+    cv2.imwrite(f"export/images/drive_000003.{suffix}", [*open_frames(Path("drive.mp4"))][3])
     write_coco("export/result.json", [f"drive_000003.{suffix}"])
     assert matched("export") == {3: True}
 

@@ -10,6 +10,7 @@ from datasets.test_footage import drive
 from PIL import Image
 
 from crossfade.data.class_list import read_classes
+from crossfade.data.video.reader import open_frames
 from crossfade.datasets import prepare_data_set
 from crossfade.datasets.folder.config import OwnFolderConfig
 from crossfade.datasets.folder.index import find_files
@@ -98,13 +99,14 @@ def test_polygons_are_read_by_all(space):
     square = [[8, 40, 40, 40, 40, 56, 8, 56]]
     annotations = [{"id": k, "image_id": k, "category_id": 90, "segmentation": square} for k in (5, 20)]
     categories = [{"id": 90, "name": "Van"}, {"id": 91, "name": "never used"}]
-    for image in images:
-        save(f"d/{image['file_name']}", PHOTO)
+    Path("d").mkdir()
     Path("d/export.json").write_text(
         json.dumps({"images": images, "annotations": annotations, "categories": categories})
     )
     Path("list.txt").write_text(LIST.replace("142", "142 = van"))
     drive(Path("a.mp4"), [(36, 2)])
+    for k, _, frame in open_frames(Path("a.mp4")).picked({5, 20}):
+        save(f"d/a_{k}.jpg", frame)
     given = {"folder": "d/export.json", "table": "list.txt"}
     for labels in (
         folder(space),

@@ -1,5 +1,6 @@
 """What the ids of labels mean is assumed only where the model's predictions confirm it."""
 
+import json
 from pathlib import Path
 
 import numpy as np
@@ -10,6 +11,7 @@ import crossfade as cf
 from crossfade.adaptation.config import AdaptConfig
 from crossfade.adaptation.own_labels import check_labels
 from crossfade.cli.main import main
+from crossfade.data.class_list import read_classes
 from crossfade.data.label_space import load_label_space
 from crossfade.errors import UserError
 from crossfade.evaluation.labeled_frames import find_labeled_frames
@@ -147,3 +149,35 @@ def test_adapt_refuses_ids_that_are_not_the_models(capsys):
     with pytest.raises(UserError, match=r"--labels: .*3 would be wall, but looks like sky.*--table"):
         check(range(5))
     assert "23 = sky" in check([7, 8, 11, 23, 21], "cityscapes_ids")
+
+
+def test_contradictions_of_an_export_are_warned_of(capsys):
+    def said(names):
+        rows = {name: np.flatnonzero(STRIPES[:, 0] == k) for k, name in enumerate(names) if name}
+        corners = {name: [[0, own[0]], [64, own[0]], [64, own[-1]], [0, own[-1]]] for name, own in rows.items()}
+        shapes = [{"label": name, "points": np.array(points).tolist()} for name, points in corners.items()]
+        Path("0.json").write_text(json.dumps({"shapes": shapes, "imagePath": "0.png"}))
+        config = AdaptConfig.of_recipe([str(Path("frames").absolute())]).for_model(model := perfect())
+        check_labels(config.with_data("none", Path("0.json")), model, Path("sheet.png"))
+        return capsys.readouterr().out, "\n".join(
+            find_labeled_frames(["frames"], Path("0.json"), None, [model]).sentences
+        )
+
+    assert all("0.json, sky looks like road" in each for each in said(["sky", "sidewalk", "building"]))
+    assert not any("looks like" in each for each in said([None, "sidewalk", "building", "sky", "vegetation"]))
+
+
+def test_a_simulators_large_ids_need_no_table(capsys):
+    for k, shown in enumerate((STRIPES.clip(0, 3), STRIPES)):
+        ids = np.roll([300, 2, 70_000, 5, 1000], k)
+        np.save(f"frames/semantic_segmentation_{k}.npy", ids[shown].astype(np.uint32))
+        table = {str(ids[c]): {"class": CITY.classes[SHOWN[c]]} for c in np.unique(shown)}
+        Path(f"frames/semantic_segmentation_labels_{k}.json").write_text(json.dumps(table))
+    shares = "road (38%), sidewalk (12%), building (31%), sky (14%), vegetation (5%)"
+    model = perfect()
+    assert shares in "\n".join(find_labeled_frames(["frames"], None, None, [model]).sentences)
+    config = AdaptConfig.of_recipe([str(Path("frames").absolute())]).for_model(model)
+    check_labels(config.with_data(Path("frames"), Path("frames")), model, Path("sheet.png"))
+    assert capsys.readouterr().out.count(shares) == 2
+    listed = read_classes(Path("frames/semantic_segmentation_labels_0.json"))
+    assert [entry.name for entry in listed.classes] == [CITY.classes[k] for k in SHOWN]

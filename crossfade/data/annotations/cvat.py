@@ -35,8 +35,10 @@ def read(tree: Tree) -> Annotations | None:
             for label in root.iterfind("meta//labels/label"):
                 if label.findtext("type", "any") in ("any", "polygon", "mask", "ellipse"):
                     found.add_class(label.findtext("name", ""), parse_color(label.findtext("color")))
-            _read_images(root, file, found)
-            _read_tracks(root, file, found)
+            videos = videos_of(root)
+            found.videos |= {video.name: video.stated for video in videos.values()}
+            _read_images(root, file, videos, found)
+            _read_tracks(root, file, videos, found)
     return found.result() if files else None
 
 
@@ -100,9 +102,8 @@ def _uncorrected(tree: Tree) -> list[str]:
     return tree.matching(".xml", f"<name>{_UNCORRECTED}</name>".encode())
 
 
-def _read_images(root: Element, file: str, found: Collector) -> None:
+def _read_images(root: Element, file: str, videos: Mapping[str | None, Video], found: Collector) -> None:
     """Add the annotated pictures of a "CVAT for images" file to `found`; they may be frames of videos."""
-    videos = videos_of(root)
     is_assisted = any(shape.get("source") in (*_UNTOUCHED, "semi-auto") for shape in root.iterfind("image/*"))
     for image in root.iterfind("image"):
         regions = _regions(
@@ -119,12 +120,11 @@ def _read_images(root: Element, file: str, found: Collector) -> None:
         found.add_image(f"{image.get('subset', '')}/{name}", size, regions, file, f"{folder}/{name}", frame=frame)
 
 
-def _read_tracks(root: Element, file: str, found: Collector) -> None:
+def _read_tracks(root: Element, file: str, videos: Mapping[str | None, Video], found: Collector) -> None:
     """Add the annotated frames of a "CVAT for video" file to `found`.
 
     CVAT writes a track's shape for every frame, including the interpolated ones.
     """
-    videos = videos_of(root)
     frames: dict[tuple[Video, int], list[tuple[str, Element]]] = defaultdict(list)
     for track in root.iterfind("track"):
         video = videos.get(track.get("task_id"), videos.get(None))

@@ -6,7 +6,7 @@ from pathlib import PureWindowsPath
 from typing import NamedTuple
 from xml.etree.ElementTree import Element
 
-from crossfade.data.annotations.export import stated_size
+from crossfade.data.annotations.export import StatedVideo, stated_size
 from crossfade.data.annotations.shapes import Size
 
 FRAME = re.compile(r"frame_(\d+)(?:\.\w+)?")
@@ -14,11 +14,16 @@ FRAME = re.compile(r"frame_(\d+)(?:\.\w+)?")
 
 
 class Video(NamedTuple):
-    """The video of a task: its name without the suffix ("" if unstated), its size, and the number of its frame 0."""
+    """The video of a task: what the export says about it, its size, and the number of its frame 0."""
 
-    name: str
+    stated: StatedVideo
     size: Size | None
     offset: int = 0
+
+    @property
+    def name(self) -> str:
+        """The name of its file without the suffix; "" if the export does not state it."""
+        return PureWindowsPath(self.stated.file).stem
 
 
 def videos_of(root: Element) -> Mapping[str | None, Video]:
@@ -48,4 +53,6 @@ def videos_of(root: Element) -> Mapping[str | None, Video]:
 
 def _video(element: Element, prefix: str) -> Video:
     size = stated_size(*(element.findtext(f"{prefix}original_size/{side}") for side in ("height", "width")))
-    return Video(PureWindowsPath(element.findtext(f"{prefix}source") or "").stem, size)  # it takes both kinds of slash
+    file = PureWindowsPath(element.findtext(f"{prefix}source") or "").name  # it takes both kinds of slash
+    is_whole = not int(element.findtext(f"{prefix}start_frame") or 0) and not element.findtext(f"{prefix}frame_filter")
+    return Video(StatedVideo(file, int(element.findtext(f"{prefix}size") or 0) if is_whole else None), size)

@@ -4,16 +4,15 @@ import re
 from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from functools import partial
 from pathlib import Path
-from typing import final
+from typing import NamedTuple, final
 
 import numpy as np
 from numpy.typing import NDArray
 
 from crossfade.data.annotations.corrections import Drawing, Prediction, draw_corrected
 from crossfade.data.annotations.shapes import Region, Size
-from crossfade.data.annotations.tree import Tree, understanding, without_suffix
+from crossfade.data.annotations.tree import PictureFile, Tree, understanding, without_suffix
 from crossfade.data.class_list import ClassList
 from crossfade.data.label_space import IGNORE, plain
 from crossfade.data.spacing import spread_evenly
@@ -35,6 +34,13 @@ ROBOFLOW_ENDING = re.compile(r"_(?:jpe?g|png|bmp|webp)\.rf\.[0-9a-zA-Z]{20,32}(?
 Color = tuple[int, int, int]
 
 
+class StatedVideo(NamedTuple):
+    """What an export says about an annotated video: the name of its file, and its number of frames, if it says that."""
+
+    file: str
+    length: int | None
+
+
 @dataclass(frozen=True)
 class AnnotatedImage:
     """The annotations of one picture.
@@ -48,7 +54,7 @@ class AnnotatedImage:
         predictions: the masks that the person may have started from.
         frame: the name of the picture's video without its suffix, and its index in it, if the export states them.
         from_roboflow: whether the picture went through Roboflow, which resizes pictures by default.
-        read_picture: returns the file of the picture that was annotated, if that is in the export or beside it.
+        picture_file: the picture that was annotated, if the export includes it.
     """
 
     name: str
@@ -59,7 +65,7 @@ class AnnotatedImage:
     predictions: tuple[Prediction, ...] = ()
     frame: tuple[str, int] | None = None
     from_roboflow: bool = False
-    read_picture: Callable[[], bytes] | None = field(default=None, compare=False, repr=False)
+    picture_file: PictureFile | None = field(default=None, compare=False, repr=False)
 
     @property
     def stem(self) -> str:
@@ -82,6 +88,7 @@ class Annotations:
         images: the images that have at least one region.
         overlaps: which region wins where several overlap; None in formats in which they cannot.
         left_out: {what was not read: how often it occurs}.
+        videos: the videos that the `frame` of an image may name.
     """
 
     format: str
@@ -91,6 +98,7 @@ class Annotations:
     images: tuple[AnnotatedImage, ...]
     overlaps: str | None
     left_out: Mapping[str, int]
+    videos: Mapping[str, StatedVideo] = field(default_factory=dict)
 
     def has_background(self) -> bool:
         """Return whether the export lists a class "background"."""
@@ -197,6 +205,7 @@ class Collector:
         """
         self.tree, self.format, self.overlaps, self.search = tree, format_, overlaps, search
         self.left_out: Counter[str] = Counter()
+        self.videos: dict[str, StatedVideo] = {}
         self._classes: dict[str, str] = {}
         self._colors: dict[str, Color] = {}
         self._images: dict[str, AnnotatedImage] = {}
@@ -216,10 +225,12 @@ class Collector:
         original: str | None = None,
         predictions: Sequence[Prediction] = (),
         frame: tuple[str, int] | None = None,
+        embedded: PictureFile | None = None,
     ) -> None:
         """Add the regions that `file` has for the image `name`; `original` is its name before the tool renamed it.
 
         An image without regions is left out, because tools also list the images that nobody has worked on.
+        `embedded` is the picture, if `file` itself holds it.
         """
         if not regions:
             self.left_out["images without a polygon or mask"] += 1
@@ -236,12 +247,10 @@ class Collector:
                 f"{known} is annotated twice, in {self._images[key].where} and in {self.tree.where(file)}: remove one "
                 "of the two annotations, or name a single file"
             )
-        read: Callable[[], bytes] | None = None if picture is None else partial(self.tree.read, picture)
+        source = embedded if picture is None else self.tree.picture_file(picture)
         from_roboflow = bool(ROBOFLOW_ENDING.search(known))
-        if read is None and from_roboflow and (beside := self.tree.root / _relative(name)).is_file():
-            read = beside.read_bytes
         self._images[key] = AnnotatedImage(
-            known, size, (*regions,), self.tree.where(file), picture, (*predictions,), frame, from_roboflow, read
+            known, size, (*regions,), self.tree.where(file), picture, (*predictions,), frame, from_roboflow, source
         )
 
     def result(self) -> Annotations:
@@ -258,7 +267,8 @@ class Collector:
                 f"{path} has {len(self._classes)} classes: merge or remove some, so that at most 254 remain"
             )
         classes, images = tuple(self._classes.values()), _strip_roboflow_suffixes(list(self._images.values()))
-        return Annotations(self.format, path, classes, self._colors, images, self.overlaps, dict(self.left_out))
+        left_out = dict(self.left_out)
+        return Annotations(self.format, path, classes, self._colors, images, self.overlaps, left_out, self.videos)
 
 
 def parse_color(text: object) -> Color | None:

@@ -3,6 +3,7 @@
 import base64
 import io
 import math
+from functools import partial
 from typing import Any
 
 import numpy as np
@@ -10,7 +11,7 @@ from PIL import Image
 
 from crossfade.data.annotations.export import Annotations, Collector, stated_size
 from crossfade.data.annotations.shapes import Patch, Region, Shape, ellipse, polygon
-from crossfade.data.annotations.tree import Tree, understanding
+from crossfade.data.annotations.tree import PictureFile, Tree, understanding
 
 
 def read(tree: Tree) -> Annotations | None:
@@ -27,8 +28,15 @@ def read(tree: Tree) -> Annotations | None:
                 else:
                     regions.append(Region(str(entry["label"]), shape))
             size = stated_size(content.get("imageHeight"), content.get("imageWidth"))
-        found.add_image(file[: -len(".json")], size, regions, file)  # `imagePath` is outdated once files are renamed
+        picture = PictureFile(f"the picture in {tree.where(file)}", partial(_read_picture, tree, file))
+        name = file[: -len(".json")]  # `imagePath` is outdated once files are renamed
+        found.add_image(name, size, regions, file, embedded=picture if content.get("imageData") else None)
     return found.result() if files else None
+
+
+def _read_picture(tree: Tree, file: str) -> bytes:
+    with understanding(tree.where(file), "LabelMe"):
+        return base64.b64decode(tree.json(file)["imageData"])
 
 
 def _shape(kind: str, entry: dict[str, Any]) -> Shape | None:

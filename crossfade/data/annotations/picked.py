@@ -7,13 +7,13 @@ from pathlib import Path
 
 from crossfade.data.annotations import cvat
 from crossfade.data.annotations.corrections import Prediction
-from crossfade.data.annotations.export import Annotations
-from crossfade.data.annotations.tasks import CVAT
-from crossfade.data.annotations.tree import Tree
+from crossfade.data.annotations.export import AnnotatedImage, Annotations
+from crossfade.data.annotations.tasks import CVAT, IMAGES
+from crossfade.data.annotations.tree import PictureFile, Tree
 
 
 def with_picked_masks(export: Annotations) -> Annotations:
-    """Add the teacher's masks to the images that may have been drawn over them.
+    """Add the teacher's masks, and the picked pictures, to the images that may have been drawn over them.
 
     The folder of `pick` is looked for around the export, beside it, and in the current folder.
     """
@@ -23,9 +23,16 @@ def with_picked_masks(export: Annotations) -> Annotations:
     folders = [place, *place.parents[:2], Path.cwd()]
     folders += [inner for folder in (place, place.parent, Path.cwd()) for inner in sorted(folder.glob("*/"))]
     found: dict[str, list[Prediction]] = defaultdict(list)
-    for file in dict.fromkeys(folder / CVAT / "annotations.xml" for folder in folders):
-        if os.access(file, os.R_OK):  # other people's folders may lie there, too
+    pictures: dict[str, list[Path]] = defaultdict(list)
+    for folder in dict.fromkeys(folders):
+        if os.access(file := folder / CVAT / "annotations.xml", os.R_OK):  # other people's folders may lie there, too
             for stem, prediction in cvat.read_uncorrected(Tree(file)):
                 found[stem].append(prediction)
-    images = (replace(image, predictions=(*image.predictions, *found[image.stem])) for image in export.images)
-    return replace(export, images=tuple(images))
+                pictures[stem] += filter(Path.is_file, [folder / IMAGES / f"{stem}.jpg"])
+
+    def completed(image: AnnotatedImage) -> AnnotatedImage:
+        picked = PictureFile.at(pictures[image.stem][0]) if len(pictures[image.stem]) == 1 else None
+        predictions = *image.predictions, *found[image.stem]
+        return replace(image, predictions=predictions, picture_file=image.picture_file or picked)
+
+    return replace(export, images=tuple(map(completed, export.images)))

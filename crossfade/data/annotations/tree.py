@@ -4,12 +4,12 @@ import json
 import os
 import re
 import zipfile
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from functools import cached_property
+from functools import cached_property, partial
 from itertools import groupby
 from pathlib import Path, PurePosixPath
-from typing import IO, Any, final
+from typing import IO, Any, NamedTuple, final
 from xml.etree.ElementTree import ParseError
 
 from yaml import YAMLError
@@ -24,6 +24,19 @@ SAMPLED_FILES = 20
 """Number of files sampled per folder and suffix; if none has the wanted format, the rest are skipped."""
 PEEKED_BYTES = 1 << 16
 """Number of bytes at each end of a file by which its format is recognized."""
+
+
+class PictureFile(NamedTuple):
+    """A picture that was annotated: where it is, a function that reads its bytes, and whether `where` is a path."""
+
+    where: str
+    read: Callable[[], bytes]
+    is_on_disk: bool = False
+
+    @classmethod
+    def at(cls, path: Path) -> "PictureFile":
+        """Describe an ordinary file."""
+        return cls(str(path), path.read_bytes, True)
 
 
 @final
@@ -66,6 +79,10 @@ class Tree:
         """Read a file."""
         with self._open(name) as file:
             return file.read()
+
+    def picture_file(self, name: str) -> PictureFile:
+        """Describe the file of a picture, without reading it."""
+        return PictureFile(self.where(name), partial(self.read, name), name not in self._members)
 
     def text(self, name: str) -> str:
         """Read a text file in any of Unicode's encodings."""

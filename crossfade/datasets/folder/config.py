@@ -9,6 +9,7 @@ from pydantic import Field, PositiveFloat, PositiveInt
 from crossfade.data.acquire import FolderConfig
 from crossfade.data.class_list import CLASS_LIST_SUFFIXES
 from crossfade.data.label_space import OWN
+from crossfade.datasets.labeled.drawn_on import inputs_beside
 from crossfade.datasets.spec import input_paths as usual_paths
 from crossfade.io.files import expanded
 
@@ -50,5 +51,7 @@ class OwnFolderConfig(FolderConfig):
 def input_paths(config: OwnFolderConfig) -> Iterator[tuple[str, Path]]:
     """Yield (configuration key, path) for every file or folder that the data set reads."""
     yield from usual_paths(config)
+    if config.labels and (place := expanded(config.root) / expanded(config.labels)).is_file():
+        yield from (("labels", path) for path in inputs_beside(place))
     if config.table_file is not None:
         yield "table", config.table_file

@@ -2,7 +2,6 @@
 
 from collections.abc import Sequence
 from dataclasses import replace
-from functools import partial
 from itertools import groupby
 from pathlib import Path
 
@@ -19,16 +18,9 @@ from crossfade.datasets.folder.sorting import Sorted, label_pictures, sort_pictu
 from crossfade.datasets.folder.splits import CLIP_FRAMES, SHARES, Files, find_videos
 from crossfade.datasets.footage import index as footage
 from crossfade.datasets.footage.config import FootageConfig, FootageLabels
-from crossfade.datasets.labeled.matching import (
-    Label,
-    Matches,
-    counted,
-    label_count,
-    left_out,
-    match_at,
-    places,
-    range_notes,
-)
+from crossfade.datasets.labeled.assigning import match_at
+from crossfade.datasets.labeled.frames import Frames, Place
+from crossfade.datasets.labeled.matching import Label, Matches, counted, label_count, left_out, places, range_notes
 from crossfade.datasets.spec import DatasetSpec
 from crossfade.errors import UserError
 from crossfade.io.files import expanded
@@ -95,10 +87,9 @@ def _match_labels(config: OwnFolderConfig, root: Path, place: Path, found: Sorte
     flat = "it consists of a few flat colors, like a label"
     if config.labels is False:
         return Matches({}, unused(found.masks, flat))
-    assign, table = partial(match, found.images), id_table(config)
     if place == root:
         required = bool(found.labels or config.labels)
-        matches = match_at(root, found.labels or found.masks, assign, table, required)
+        matches = _match_images(config, root, found.images, root, found.labels or found.masks, required)
         notes = unused(found.masks, flat) if found.labels else []
         if not matches.labels and found.owners:
             matches = Matches({frame.path: Label(root / mask) for mask, frame in found.owners.items()})
@@ -107,11 +98,30 @@ def _match_labels(config: OwnFolderConfig, root: Path, place: Path, found: Sorte
             notes += unused([p for p in found.masks if p.path not in found.owners], flat)
     else:
         pictures = label_pictures(place, [root / p.path for p in found.images])
-        matches = match_at(place, [p for p in pictures if p.kind != "other"], assign, table)
+        matches = _match_images(config, root, found.images, place, [p for p in pictures if p.kind != "other"])
         notes = unused([*found.labels, *found.masks] if not root.is_relative_to(place) else (), "it is not a photo")
     if config.labels and not matches.labels:
         raise UserError(f"there are no PNGs in {place}, and no export of a labeling tool: correct the path")
     return Matches(matches.labels, [*matches.notes, *notes])
+
+
+def _match_images(
+    config: OwnFolderConfig,
+    root: Path,
+    images: Sequence[Picture],
+    place: Path,
+    labels: Sequence[Picture],
+    required: bool = True,
+) -> Matches[str]:
+    """Call `match_at` for the images below `root`, and return their labels by the images' paths."""
+    frame_of = {image.path: (0, k) for k, image in enumerate(images)}
+
+    def assign(pictures: Sequence[Picture]) -> dict[Place, str]:
+        return {frame_of[image]: label for image, label in match(images, pictures).items()}
+
+    frames = Frames([root], {frame: root / image for image, frame in frame_of.items()})
+    found = match_at(place, labels, assign, frames, id_table(config), required)
+    return Matches({images[k].path: label for (_, k), label in sorted(found.labels.items())}, found.notes)
 
 
 def as_footage(config: OwnFolderConfig) -> FootageConfig:

@@ -6,6 +6,7 @@ from typing import Literal, Self
 
 from pydantic import BaseModel, ConfigDict, Field, model_validator
 
+from crossfade.datasets.labeled.drawn_on import inputs_beside
 from crossfade.io.files import expanded
 
 
@@ -88,4 +89,5 @@ def input_paths(config: FootageConfig) -> Iterator[tuple[str, Path]]:
     for key, labels in (("labels", config.labels), ("train_labels", config.train_labels)):
         if labels is not None:
             yield f"{key}.folder", expanded(labels.folder)
+            yield from ((f"{key}.folder", path) for path in inputs_beside(expanded(labels.folder)))
             yield f"{key}.table", expanded(labels.table)

@@ -2,7 +2,8 @@
 
 A label is named `<video's name>_<frame number>.png`, with frames counted from 0, or like its frame if the footage is a
 folder of frames. The number alone is enough for a single video, or in a folder with the video's name: `000012.png`
-(`crossfade predict --labels`) or `frame_000012.png` (CVAT). The images in an export are named in the same way.
+(`crossfade predict --labels`) or `frame_000012.png` (CVAT). The images in an export are named in the same way. A
+label that comes with the picture that it was drawn on belongs to the frame that this shows, whatever its name.
 
 Around the labeled frames, clips are kept that no other clip overlaps; labeled frames that are close together share one.
 """
@@ -26,7 +27,9 @@ from crossfade.data.video.reader import FolderFrames, FrameSource
 from crossfade.datasets.folder.pictures import Picture, describe, match
 from crossfade.datasets.folder.sorting import label_pictures
 from crossfade.datasets.footage.config import FootageConfig, FootageLabels
-from crossfade.datasets.labeled.matching import Label, Matches, label_count, match_at
+from crossfade.datasets.labeled.assigning import match_at
+from crossfade.datasets.labeled.frames import Frames, Place
+from crossfade.datasets.labeled.matching import Label, Matches, label_count
 from crossfade.datasets.labeled.reader import LabelReader
 from crossfade.datasets.labeled.table import IdTable, read_table
 from crossfade.errors import UserError
@@ -47,9 +50,6 @@ __all__ = [
     "read_labels",
     "read_table",
 ]  # fmt: skip
-
-Place = tuple[int, int]
-"""A frame of the footage, as (index of the video, index of the frame in it)."""
 
 MAX_CLIP_FACTOR = 5
 """Maximum length of a clip around labeled frames, as a multiple of the usual length; such a clip is held in memory."""
@@ -89,16 +89,18 @@ def match_footage(labels: FootageLabels, paths: Sequence[Path], sources: Sequenc
     """Match labels with the frames of videos and of folders of frames, `paths`, which are opened as `sources`.
 
     Raises:
-        UserError: there are no labels, or the name of one fits several frames, or no frame of any video.
+        UserError: there are no labels, or one fits several frames, or no frame of any video.
     """
     place = expanded(labels.folder)
     folders = {v: source for v, source in enumerate(sources) if isinstance(source, FolderFrames)}
     photos = {(v, k): file for v, source in folders.items() for k, file in enumerate(source.files)}
     videos = {v: path for v, path in enumerate(paths) if v not in folders}
     table = read_table(labels.table) if labels.table else None
-    found = match_at(
-        place, label_pictures(place, [*photos.values()]), partial(_assign_labels, place, photos, videos), table
+    frames, assign = (
+        Frames(paths, photos, {v: sources[v] for v in videos}),
+        partial(_assign_labels, place, photos, videos),
     )
+    found = match_at(place, label_pictures(place, [*photos.values()]), assign, frames, table)
     if not found.labels:
         raise UserError(
             f"there is no folder with PNGs at {place}, and no export of a labeling tool: correct the path of the labels"

@@ -1,18 +1,14 @@
-"""Finds the labels of frames: label images, or else the export of a labeling tool."""
+"""Labels that have been matched with their frames, and the phrases in which messages speak of them."""
 
-from collections.abc import Callable, Collection, Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Generic, TypeVar
 
-from crossfade.data.annotations import AnnotatedImage, Annotations, read_annotations
-from crossfade.data.annotations.export import ROBOFLOW_ENDING
-from crossfade.data.annotations.tree import without_suffix
+from crossfade.data.annotations import AnnotatedImage, Annotations
 from crossfade.data.images import image_range
 from crossfade.data.video.reader import FrameSource
-from crossfade.datasets.folder.pictures import Picture, describe
-from crossfade.datasets.labeled.table import IdTable
-from crossfade.errors import UserError
+from crossfade.datasets.labeled.searching import Copy
 
 Key = TypeVar("Key")
 """The type that identifies a frame, such as a path or (video, frame index)."""
@@ -27,17 +23,19 @@ class Label:
         photo: the frame's file, unless it belongs to a video.
         frame: that video, and the index of the frame in it.
         annotation: the export and its entry, from which the label is drawn.
+        copy: the picture that the label was drawn on, if that is known to be a copy of the frame.
     """
 
     path: Path
     photo: Path | None = None
     frame: tuple[FrameSource, int] | None = None
     annotation: tuple[Annotations, AnnotatedImage] | None = field(default=None, compare=False)
+    copy: Copy | None = field(default=None, compare=False)
 
     @property
     def title(self) -> str:
         """How messages name the label: by its file, or by the picture and the export."""
-        return f"label image {self.path}" if self.annotation is None else _title(self.annotation[1])
+        return f"label image {short(self.path)}" if self.annotation is None else annotation_title(self.annotation[1])
 
 
 @dataclass(frozen=True)
@@ -46,50 +44,6 @@ class Matches(Generic[Key]):
 
     labels: Mapping[Key, Label]
     notes: Sequence[str] = ()
-
-
-def match_at(
-    place: Path,
-    pictures: Sequence[Picture],
-    assign: Callable[[Sequence[Picture]], Mapping[Key, str]],
-    table: IdTable | None = None,
-    required: bool = True,
-) -> Matches[Key]:
-    """Match frames with the label images at a path or, if these do not match, with a labeling tool's export there.
-
-    Args:
-        place: a folder, or the file of an export.
-        pictures: the label images below it.
-        assign: returns {frame: path of its label} for some labels, or raises a UserError if they do not fit.
-        table: names the classes of an export that has only numbers.
-        required: whether labels that cannot be used are an error. Otherwise they are left out with a note.
-    """
-    problem: UserError | None = None
-    if pictures:
-        try:
-            assigned = assign(pictures)
-            labels = {key: Label(place / path) for key, path in assigned.items()}
-            return Matches(labels, _describe_unused(place, pictures, {*assigned.values()}))
-        except UserError as error:
-            problem = error
-    try:
-        export = read_annotations(place, dict(table.listed.ids()) if table and table.listed else None)
-        if export is not None:
-            entries = {f"{without_suffix(image.name)}.png": image for image in export.images}
-            pictures = [replace(describe(name), origin=_title(own), frame=own.frame) for name, own in entries.items()]
-            try:
-                assigned = assign(pictures)
-            except UserError:
-                _refuse_augmented(export)
-                raise
-            labels = {key: Label(place / path, annotation=(export, entries[path])) for key, path in assigned.items()}
-            return Matches(labels, _describe_unused(place, pictures, {*assigned.values()}))
-    except UserError as error:
-        problem = error
-    if problem is not None and required:
-        raise problem
-    what = f"what looks like labels ({counted(len(pictures), 'file')})" if pictures else "the annotations"
-    return Matches({}, [] if problem is None else [f"left out {what} in {short(place)}, because {problem}"])
 
 
 def counted(count: int, noun: str) -> str:
@@ -129,23 +83,7 @@ def range_notes(photo: Path) -> list[str]:
     return [] if values is None else [f"the frames in {short(photo.parent)} have more than 8 bits: {values}"]
 
 
-def _title(image: AnnotatedImage) -> str:
+def annotation_title(image: AnnotatedImage) -> str:
+    """Name an annotation, which has no file of its own, by its picture and its export."""
     name = image.name if image.frame is None else f"frame {image.frame[1]} of '{image.frame[0]}'"
     return f"the annotation of {name} in {image.where}"
-
-
-def _refuse_augmented(export: Annotations) -> None:
-    """Raise a UserError if Roboflow has made several pictures of one, which cannot all be the frame itself."""
-    if any(ROBOFLOW_ENDING.search(image.name) for image in export.images):
-        raise UserError(
-            f"{export.path} has several copies of the same pictures, which Roboflow may have flipped or cropped: "
-            "export a version without augmentations, or use the export's own pictures as the frames"
-        )
-
-
-def _describe_unused(place: Path, pictures: Sequence[Picture], used: Collection[str]) -> list[str]:
-    frames = {(p.split, p.folder, p.name) for p in pictures if p.path in used}
-    unused = [p for p in pictures if p.path not in used]
-    doubles = [p.origin or place / p.path for p in unused if (p.split, p.folder, p.name) in frames]
-    strays = [p.origin or place / p.path for p in unused if (p.split, p.folder, p.name) not in frames]
-    return left_out(doubles, "file", "the frame has another label") + left_out(strays, "label", "no frame has its name")

@@ -15,7 +15,7 @@ from crossfade.data.orientation import UPRIGHT, is_sideways, upright
 from crossfade.data.spacing import spread_evenly
 from crossfade.datasets.labeled.blending import Survey, nearest, survey, unique_colors
 from crossfade.datasets.labeled.decoding import ONE_CHANNEL, read_header, read_ids, read_pixels, read_values
-from crossfade.datasets.labeled.fitting import Fitter, annotated_size
+from crossfade.datasets.labeled.fitting import Fitter, annotated_size, is_of_copy
 from crossfade.datasets.labeled.matching import Label, counted, short
 from crossfade.datasets.labeled.table import IdTable
 from crossfade.datasets.labeled.turning import follow_stored_pixels
@@ -122,9 +122,10 @@ class LabelReader:
             _check_not_blended(ids, path)
             ids = self.table.translate(ids, path)
         ids = upright(ids, self._orientation_for(label, (ids.shape[0], ids.shape[1]), size))
-        if label.annotation is not None and ids.shape != tuple(size):
+        shape = ids.shape[0], ids.shape[1]
+        if shape != tuple(size) and (label.annotation is not None or is_of_copy(label, shape)):
             return self._fitter.fit(label, ids, size)
-        _check_size(path, (ids.shape[0], ids.shape[1]), size)
+        _check_size(path, shape, size)
         return ids
 
     def is_plain(self, path: Path, size: tuple[int, int]) -> bool:
@@ -134,6 +135,8 @@ class LabelReader:
             return False
         format_, mode, shape = read_header(path)
         if format_ != "PNG" or mode not in ONE_CHANNEL or self._orientation_for(label, shape, size) != UPRIGHT:
+            return False
+        if shape != tuple(size) and is_of_copy(label, shape):
             return False
         _check_size(path, shape, size)
         return True

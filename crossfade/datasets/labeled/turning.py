@@ -1,4 +1,4 @@
-"""Detects whether labels were drawn before or after a photo's EXIF rotation, because labeling tools differ in that."""
+"""Tells from the edges in photos whether labels fit them, and whether they were drawn before the EXIF rotation."""
 
 from collections.abc import Iterable
 
@@ -11,6 +11,8 @@ COMPARISON_SIDE = 256
 """Length in pixels of the longer side at which labels and photos are compared."""
 MIN_ALIGNMENT_RATIO = 1.15
 """Factor by which one orientation must align label boundaries with image edges better than the other to be chosen."""
+SHIFT = 0.03
+"""The share of a photo's longer side by which a label is moved off its place."""
 
 
 def follow_stored_pixels(pairs: Iterable[tuple[np.ndarray, np.ndarray, int]]) -> bool | None:
@@ -20,10 +22,7 @@ def follow_stored_pixels(pairs: Iterable[tuple[np.ndarray, np.ndarray, int]]) ->
     """
     as_they_are = turned = 0.0
     for photo, label, orientation in pairs:
-        scale = min(1.0, COMPARISON_SIDE / max(label.shape))
-        size = [max(1, round(side * scale)) for side in label.shape[::-1]]
-        small = cv2.resize(photo, size, interpolation=cv2.INTER_AREA)
-        edges = np.atleast_3d(_morphological_gradient(small)).max(2).astype(np.float32)
+        edges = _edges(photo)
         as_they_are += _boundary_strength(edges, label)
         turned += _boundary_strength(edges, upright(label, orientation))
     return (
@@ -33,6 +32,25 @@ def follow_stored_pixels(pairs: Iterable[tuple[np.ndarray, np.ndarray, int]]) ->
         if as_they_are > MIN_ALIGNMENT_RATIO * turned
         else None
     )
+
+
+def border_contrast(pairs: Iterable[tuple[np.ndarray, np.ndarray]]) -> float:
+    """Return how many times stronger the edges of photos are on their labels' boundaries than a little beside them."""
+    on = beside = 0.0
+    for photo, label in pairs:
+        edges = _edges(photo)
+        step = max(2, round(SHIFT * max(edges.shape)))
+        shifted = [np.roll(edges, (down, right), (0, 1)) for down in (-step, step) for right in (-step, step)]
+        on += _boundary_strength(edges, label)
+        beside += _boundary_strength(np.mean(shifted, 0), label)
+    return on / beside if beside else 0.0
+
+
+def _edges(photo: np.ndarray) -> np.ndarray:
+    scale = min(1.0, COMPARISON_SIDE / max(photo.shape[:2]))
+    size = [max(1, round(side * scale)) for side in photo.shape[1::-1]]
+    small = cv2.resize(photo, size, interpolation=cv2.INTER_AREA)
+    return np.asarray(np.atleast_3d(_morphological_gradient(small)).max(2), np.float32)
 
 
 def _boundary_strength(edges: np.ndarray, label: np.ndarray) -> float:
