@@ -220,9 +220,9 @@ def predict(
 
     Args:
         model: from `load_model`; its network is moved to the device.
-        video: a video file, a folder of frames, any iterable of frames, (H, W, 3) uint8 RGB or images of PIL, or a
-            single such image. For live video, give a camera's number, the address of a stream, or "-" for standard
-            input.
+        video: a video file, a folder of frames, a ROS bag ("drive.bag#/front/image_raw"), any iterable of frames,
+            (H, W, 3) uint8 RGB or images of PIL, or a single such image. For live video, give a camera's number, the
+            address of a stream, or "-" for standard input.
         optical_flow: "dis", "farneback" or "none"; None: "dis" where the network uses optical flow.
         device: a torch device such as "cuda:1"; None: a GPU if there is one.
         flip: test-time augmentation with the flipped frame: often more accurate, and half as fast.
@@ -298,17 +298,13 @@ def _validate_frames(video: Iterable[np.ndarray | Image.Image]) -> Iterator[np.n
     """Validate the frames and yield copies, because they are read ahead and the caller may reuse their buffer.
 
     Raises:
-        UserError: one of them is not (H, W, 3) uint8, or differs in size from the first.
+        UserError: one of them is not (H, W, 3) uint8.
     """
-    size = None
     for k, given in enumerate(video):
         frame = np.asarray(given.convert("RGB")) if isinstance(given, Image.Image) else given
         if not isinstance(frame, np.ndarray) or frame.ndim != 3 or frame.shape[2] != 3 or frame.dtype != np.uint8:
             form = f"{frame.dtype} of shape {tuple(frame.shape)}" if hasattr(frame, "shape") else type(frame).__name__
             raise UserError(f"frame {k} is {form}: give a sequence of numpy arrays, (H, W, 3) uint8 RGB")
-        size = size or frame.shape
-        if frame.shape != size:
-            raise UserError(f"frame {k} is {frame.shape[:2]} pixels, and those before it are {size[:2]}: resize them")
         yield frame.copy()
 
 

@@ -141,7 +141,6 @@ def test_one_image_and_images_of_pil_are_segmented():
         (np.zeros((48, 64, 3)), r"frame 0 is float64 of shape \(48, 64, 3\)"),
         ([torch.zeros(3, 48, 64)], r"frame 0 is torch.float32 of shape \(3, 48, 64\)"),
         ([[0, 0, 0]], "frame 0 is list"),
-        ([np.zeros((k, 64, 3), np.uint8) for k in (48, 32)], "frame 1 is .*those before it"),
     ],
 )
 def test_frames_of_another_form_are_refused(frames, words):

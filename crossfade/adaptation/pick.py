@@ -24,7 +24,8 @@ from crossfade.data.label_space import IGNORE, OWN, LabelSpace, label_space_name
 from crossfade.data.manifest import Manifest
 from crossfade.data.spacing import spread_evenly
 from crossfade.data.synonyms import with_synonyms
-from crossfade.data.video.reader import FileFrames, FrameSource
+from crossfade.data.video.reader import FolderFrames, FrameSource
+from crossfade.data.video.tracks import name_of
 from crossfade.datasets.footage.config import FootageConfig
 from crossfade.datasets.footage.files import open_videos
 from crossfade.device import choose_device
@@ -209,9 +210,9 @@ def _label_space(classes: Sequence[str]) -> LabelSpace:
 
 def _name(video: Path, source: FrameSource, index: int, videos: Sequence[Path]) -> str:
     """Name a frame after its video, with as many of the folders above that as tell it from the other videos."""
-    if not isinstance(source, FileFrames) and len(videos) == 1:
+    if isinstance(source, FolderFrames) and len(videos) == 1:
         return source.name(index)
-    paths = {path: (path if path.is_dir() else path.with_suffix("")).parts for path in videos}
+    paths = {path: name_of(path).parts for path in videos}
     parts, others = paths.pop(video), paths.values()
     depth = next((n for n in range(1, len(parts)) if all(other[-n:] != parts[-n:] for other in others)), 1)
     return "_".join([*parts[-depth:], source.name(index)])

@@ -18,7 +18,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "video",
         type=parse_input,
         metavar="VIDEO",
-        help="a video file, a folder of frames, a camera's number, a stream such as rtsp://…, or - for standard input",
+        help="a video file, a folder of frames, a ROS bag (BAG#TOPIC), a camera's number, a stream such as rtsp://…, "
+        "or - for standard input",
     )
     parser.add_argument(
         "--model", default="street-lite0", help="a folder, name, repository or .onnx file; default: street-lite0"

@@ -23,7 +23,7 @@ from crossfade.data.folders import files_with_suffix
 from crossfade.data.orientation import UPRIGHT, is_sideways, orientation_of
 from crossfade.data.picture_arrays import HDF5_SIGNATURE, HDF5_SUFFIXES, read_hdf5_frame
 from crossfade.data.spacing import spread_evenly
-from crossfade.data.value_range import ValueRange, value_range
+from crossfade.data.value_range import MAX_CLIPPED_SHARE, ValueRange, value_range
 from crossfade.errors import UserError
 from crossfade.io.files import DAMAGED_ZIP, png_bytes
 
@@ -35,8 +35,6 @@ JPEG = ("JPEG", "MPO")
 """Pillow's names of JPEG files; the second kind has a preview behind the image."""
 RANGE_SAMPLE_IMAGES = 64
 """Number of images of a folder from which the range of its 16-bit values is determined."""
-MAX_CLIPPED_SHARE = 0.05
-"""The user is warned if more than this fraction of a frame's values lies outside that range."""
 
 _log = logging.getLogger(__name__)
 

@@ -18,6 +18,7 @@ from crossfade.data.files import FileState, file_states, note_files
 from crossfade.data.folders import real_path
 from crossfade.data.manifest import Manifest
 from crossfade.data.packing import pack
+from crossfade.data.video.tracks import file_of
 from crossfade.datasets.footage.files import find_videos
 from crossfade.datasets.spec import DatasetSpec
 from crossfade.errors import UserError, error_context, unknown_name
@@ -95,7 +96,7 @@ def input_states(config: BaseModel) -> list[FileState]:
     for key, path in data_set_spec(vars(config)).inputs(config):
         if key == "videos" and not isinstance(config, FolderConfig):
             try:
-                paths += find_videos([str(path)])
+                paths += map(file_of, find_videos([str(path)]))
             except UserError:
                 return []
         elif key not in ("archives", "fetch") or not _is_unchanged_since_extraction(path, extracted):

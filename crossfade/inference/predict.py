@@ -4,7 +4,7 @@ import signal
 import statistics
 import threading
 import time
-from collections import deque
+from collections import Counter, deque
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import ExitStack, closing, contextmanager
 from dataclasses import dataclass, field
@@ -19,6 +19,8 @@ from crossfade.data.input_size import InputSize
 from crossfade.data.video.live import DEFAULT_RECONNECT_SECONDS, LiveVideo
 from crossfade.data.video.live_writer import LiveFileWriter, StreamWriter
 from crossfade.data.video.reader import DEFAULT_FRAME_RATE, FrameSource, open_frames
+from crossfade.data.video.sizes import letterboxed
+from crossfade.data.video.tracks import file_of
 from crossfade.data.video.writer import BROWSER_CODEC, FAST_CODEC, LOWEST_RATE, VideoWriter
 from crossfade.device import device_name
 from crossfade.errors import UserError
@@ -47,7 +49,7 @@ class Request:
     """Input, output and options of a prediction.
 
     Attributes:
-        video: the Path of a video file or a folder of frames, or a str that names live video; see `LiveVideo`.
+        video: the Path of a video as `open_frames` takes it, or a str that names live video; see `LiveVideo`.
         out: the Path of the overlay video, which ends in .mp4, or a str that names a stream; see `StreamWriter`.
         labels: a folder for one PNG of class ids for each frame; None: write none.
         optical_flow: "dis", "farneback" or "none"; None: "dis" where the network uses optical flow.
@@ -98,7 +100,7 @@ class Summary:
         network_seconds: the part of it that the first model's network took.
         device: the name of the device.
         notes: remarks for the user.
-        runtime: the runtime that ran the first model's network.
+        runtime: the runtime that ran the first model's network on most frames.
         dropped: how many frames of live video were dropped; None for other video.
         delay: for live video, the median seconds from the decoding of a frame until its overlay was written.
     """
@@ -126,6 +128,7 @@ def predict_video(request: Request, progress: bool = True) -> Summary:
     models = [model for model in (request.model, request.beside) if model is not None]
     how = (request.device, request.optical_flow, request.averaging, request.runtime)
     done, dropped, network_seconds, delays = 0, 0, 0.0, deque[float](maxlen=MAX_KEPT_DELAYS)
+    runtimes = Counter[str]()
     with ExitStack() as stack:
         frames = stack.enter_context(open_video(request.video, request.drop_frames, request.reconnect))
         write = stack.enter_context(
@@ -152,6 +155,7 @@ def predict_video(request: Request, progress: bool = True) -> Summary:
                 name = frames.name(done if position is None else position.index)
                 write_png(folder / f"{name}.png", first.labels)
             done += 1
+            runtimes[first.runtime] += 1
             network_seconds += first.seconds
             speed = f"{done / (time.perf_counter() - start):.1f} frames/s"
             bar.advance(1, speed if position is None else f"{speed}, {dropped} dropped")
@@ -159,16 +163,19 @@ def predict_video(request: Request, progress: bool = True) -> Summary:
         raise KeyboardInterrupt
     seconds, device = time.perf_counter() - start, device_name(next(request.model.network.parameters()).device)
     notes = [*_notes(request, frames, request.rate or frames.rate or FOLDER_RATE)]
+    runtime = runtimes.most_common(1)[0][0]
+    if len(runtimes) > 1:
+        notes.append(f"PyTorch segmented {runtimes['torch']} of the frames, whose shape the graph does not take")
     if not isinstance(frames, LiveVideo):
-        return Summary(done, seconds, network_seconds, device, notes, first.runtime)
+        return Summary(done, seconds, network_seconds, device, notes, runtime)
     assert position is not None
     notes += _live_notes(frames, skipped=position.index + 1 - done - dropped)
-    return Summary(done, seconds, network_seconds, device, notes, first.runtime, dropped, statistics.median(delays))
+    return Summary(done, seconds, network_seconds, device, notes, runtime, dropped, statistics.median(delays))
 
 
 def check_not_input(out: Path, video: object) -> None:
     """Raise a UserError if `video` is a path to the same file as `out`."""
-    if isinstance(video, Path) and out.exists() and video.exists() and out.samefile(video):
+    if isinstance(video, Path) and out.exists() and file_of(video).exists() and out.samefile(file_of(video)):
         raise UserError(f"{out} is the input video: choose another output file")
 
 
@@ -183,7 +190,7 @@ def open_video(video: Path | str, drop_frames: bool | None, reconnect: float) ->
             f"only frames of live video can be dropped, and {video} is a file or folder: leave out --drop-frames"
         )
     else:
-        yield open_frames(video)
+        yield open_frames(video, own_sizes=True)
 
 
 @contextmanager
@@ -197,7 +204,8 @@ def overlay_writer(
 ) -> Iterator[Callable[[Sequence[Prediction]], None]]:
     """Yield a function that takes the predictions of one or two models for a frame, and writes their overlay.
 
-    Frames of live video keep their times unless a `rate` is given. The arguments are those of `Request`.
+    Frames of live video keep their times unless a `rate` is given. All are fitted into the `size` of the video, or into
+    that of its first frame. The arguments are those of `Request`.
     """
     is_live, keeps_times = isinstance(video, LiveVideo), rate is None
     if rate is None:
@@ -212,11 +220,14 @@ def overlay_writer(
         writer = StreamWriter(out, rate, reconnect, paced=not (isinstance(video, LiveVideo) and video.drops))
     else:
         writer = (LiveFileWriter if is_live else VideoWriter)(out, rate, BROWSER_CODEC if browser else FAST_CODEC)
-    numbers = count()
+    numbers, size = count(), video.size if isinstance(video, FrameSource | LiveVideo) else None
 
     def write(found: Sequence[Prediction]) -> None:
+        nonlocal size
         shown = [visualization.overlay(p.frame, p.labels, m.colors) for p, m in zip(found, models, strict=True)]
         image, position = shown[0] if len(shown) == 1 else visualization.split_diagonally(*shown), found[0].position
+        size = size or (image.shape[0], image.shape[1])
+        image = letterboxed(image, size)
         if isinstance(writer, VideoWriter):
             writer.add(image)
         elif position is None:

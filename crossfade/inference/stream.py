@@ -32,6 +32,9 @@ from crossfade.optical_flow.estimators import build_estimator
 from crossfade.optical_flow.field import OpticalFlow
 from crossfade.optical_flow.warp import forward_backward_validity
 
+FRAMES_AHEAD = 3
+"""Number of prepared frames that may wait for the network."""
+
 Item = TypeVar("Item")
 
 OpticalFlowBetween = Callable[[np.ndarray, np.ndarray], OpticalFlow]
@@ -72,7 +75,7 @@ def segment(
     """Segment every frame of a video with a model, whose network is moved to the device.
 
     Args:
-        frames: (H, W, 3) uint8 RGB, oldest first.
+        frames: (H, W, 3) uint8 RGB, oldest first. Where their size changes, the network starts again without memory.
         device: a torch device; None: a GPU if there is one.
         optical_flow: as in `optical_flow_for`.
         averaging: the test-time augmentation.
@@ -89,9 +92,8 @@ def segment(
         first = [*islice(rest, 1)]
         shape, frames = (first[0].shape[0], first[0].shape[1]) if first else model.size, chain(first, rest)
     runner, between, chosen = _set_up(model, shape, count, device, optical_flow, averaging, runtime)
-    return stream(
-        runner, frames, model.size, between, chosen, confidence=confidence, averaging=averaging, steady=steady
-    )
+    segmenter = _Segmenter(runner, chosen, confidence, averaging, steady, shape and fitted_size(shape, model.size))
+    return _segment_ahead(segmenter, prepared(frames, model.size, between), FRAMES_AHEAD)
 
 
 def segment_live(
@@ -110,7 +112,8 @@ def segment_live(
     steps = []
     for model in models:
         runner, between, chosen = _set_up(model, video.size, sys.maxsize, device, optical_flow, averaging, runtime)
-        steps.append((_Preparer(model.size, between), _Segmenter(runner, chosen, confidence, averaging, model.steady)))
+        segmenter = _Segmenter(runner, chosen, confidence, averaging, model.steady, fitted_size(video.size, model.size))
+        steps.append((_Preparer(model.size, between), segmenter))
 
     def predictions() -> Generator[tuple[Prediction, ...], None, None]:
         previous = 0.0
@@ -155,7 +158,7 @@ def stream(
     size: tuple[int, int],
     optical_flow: OpticalFlowBetween | None = None,
     device: torch.device | str = "cpu",
-    ahead: int = 3,
+    ahead: int = FRAMES_AHEAD,
     confidence: bool = False,
     averaging: AveragingConfig = ONCE,
     steady: bool = False,
@@ -165,7 +168,7 @@ def stream(
     Decoding, resizing and the estimation of optical flow run in a thread, up to `ahead` frames before the network.
 
     Args:
-        network: in eval mode, on `device`; or its graphs, made for frames of this size.
+        network: in eval mode, on `device`; or its graphs, made for the first frame.
         frames: as in `segment`, and so are `averaging` and `confidence`.
         size: (H, W) of the frames that the network was made for; see `fitted_size` for those of another aspect ratio.
         optical_flow: estimates optical flow between consecutive frames; None for a network that does not use any.
@@ -173,7 +176,13 @@ def stream(
         steady: blend the probabilities of neighboring frames along optical flow; see `SteadyStream`.
     """
     segmenter = _Segmenter(network, device, confidence, averaging, steady)
-    for inputs in prefetched(prepared(frames, size, optical_flow), ahead):
+    yield from _segment_ahead(segmenter, prepared(frames, size, optical_flow), ahead)
+
+
+def _segment_ahead(
+    segmenter: "_Segmenter", frames: Iterable[tuple[np.ndarray, Tensor, OpticalFlow | None]], ahead: int
+) -> Generator[Prediction, None, None]:
+    for inputs in prefetched(frames, ahead):
         yield segmenter(*inputs)
 
 
@@ -188,16 +197,17 @@ class _Preparer:
     def __call__(self, image: np.ndarray) -> tuple[np.ndarray, Tensor, OpticalFlow | None]:
         small, tensor = frame_to_tensor(image, fitted_size((image.shape[0], image.shape[1]), self._size))
         previous, self._previous = self._previous, small
-        return (
-            image,
-            tensor,
-            None if self._optical_flow is None or previous is None else self._optical_flow(small, previous),
-        )
+        if self._optical_flow is None or previous is None or previous.shape != small.shape:
+            return image, tensor, None
+        return image, tensor, self._optical_flow(small, previous)
 
 
 @final
 class _Segmenter:
-    """Segments the prepared frames of one video in order; the arguments are those of `stream`."""
+    """Segments the prepared frames of one video in order; the arguments are those of `stream`.
+
+    Graphs take inputs of one size, `graph_size` or else that of the first one. PyTorch segments those of other sizes.
+    """
 
     def __init__(
         self,
@@ -206,12 +216,29 @@ class _Segmenter:
         confidence: bool,
         averaging: AveragingConfig,
         steady: bool,
+        graph_size: tuple[int, int] | None = None,
     ) -> None:
-        state: AnyStream = network.stream() if averaging == ONCE else AveragedStream(network.stream, averaging)
-        self._state = SteadyStream(state) if steady else state
+        self._network, self._averaging, self._steady, self._graph_size = network, averaging, steady, graph_size
         self._device, self._confidence, self._align_corners = device, confidence, network.align_corners
+        self._size: tuple[int, int] | None = None
+        self._start(network)
+
+    def _start(self, network: VideoNetwork | Graphs) -> None:
+        """Begin a stream that remembers no frame."""
+        state: AnyStream = (
+            network.stream() if self._averaging == ONCE else AveragedStream(network.stream, self._averaging)
+        )
+        self._state = SteadyStream(state) if self._steady else state
         computes = network if isinstance(network, Graphs) else network.frame
         self._runtime = computes.runtime if isinstance(computes, Graphs | OnnxFrameModel) else "torch"
+
+    def _follow_size(self, size: tuple[int, int]) -> None:
+        """Begin again if the size of the input changes, because the memory of earlier frames does not fit it."""
+        self._graph_size = self._graph_size or size
+        if size != (self._size or tuple(self._graph_size)):
+            network = self._network
+            self._start(network.network if isinstance(network, Graphs) and size != tuple(self._graph_size) else network)
+        self._size = size
 
     def skip_blending(self) -> None:
         """Skip temporal smoothing for the next frame, so that it is not blended with the previous prediction."""
@@ -219,6 +246,7 @@ class _Segmenter:
             self._state.forget()
 
     def __call__(self, image: np.ndarray, tensor: Tensor, optical_flow: OpticalFlow | None) -> Prediction:
+        self._follow_size((tensor.shape[-2], tensor.shape[-1]))
         start = time.perf_counter()
         logits = frame_logits(self._state, tensor, optical_flow, self._device)
         full = (image.shape[0], image.shape[1])
@@ -343,6 +371,6 @@ def prepared(
 ) -> Iterator[tuple[np.ndarray, Tensor, OpticalFlow | None]]:
     """Yield (original frame, frame as a (1, 3, h, w) tensor at the network's size, optical flow) for every frame.
 
-    The optical flow leads to the previous frame, and is None for the first frame or without an estimator.
+    The optical flow leads to the previous frame, and is None for the first frame of a size, or without an estimator.
     """
     yield from map(_Preparer(size, optical_flow), frames)

@@ -58,7 +58,6 @@ _RENAMED_CONSTANTS = {
     "data.synonyms:REST": "CATCH_ALL_NAMES",
     "data.transforms.crop:GRID": "ANCHOR_STRIDE",
     "data.transforms.crop:SPECK": "MIN_CLASS_SHARE",
-    "data.video.reader:JOINT": "MIN_REWIND_SECONDS",
     "data.video.reader:PROBED": "PROBED_FRAMES",
     "data.video.reader:STRAY": "MAX_ODD_SIZE_SHARE",
     "data.video.reader:USUAL_RATE": "DEFAULT_FRAME_RATE",
@@ -154,6 +153,9 @@ NAMES = {
     },
     "config.checks:check_references": Kept("legacy.kept.checks:check_references", "check_params checks references too"),
     "config.schema:RENAMED": Kept("legacy.kept.constants:RENAMED"),
+    "data.video.reader:Clock": Kept("data.video.source:Clock"),
+    "data.video.reader:JOINT": Kept("data.video.source:MIN_REWIND_SECONDS"),
+    "data.video.reader:LONGEST_PAUSE": Kept("data.video.source:LONGEST_PAUSE"),
     "data.video.reader:name_for_opencv": Kept(
         "legacy.kept.data:name_for_opencv", "open_frames opens a file of any name"
     ),

@@ -16,7 +16,8 @@ import numpy as np
 import pytest
 
 from crossfade.data.video.folder import frame_files
-from crossfade.data.video.reader import Clock, FileFrames, FolderFrames, open_frames
+from crossfade.data.video.reader import FileFrames, FolderFrames, open_frames
+from crossfade.data.video.source import Clock
 from crossfade.data.video.writer import BROWSER_CODEC, VideoWriter
 from crossfade.errors import UserError
 

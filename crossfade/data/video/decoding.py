@@ -1,57 +1,192 @@
-"""Decoding with FFmpeg, for files and live video alike: from a container to upright RGB frames."""
+"""Decoding with FFmpeg, for files and live video alike: from a container to deinterlaced frames."""
 
-import re
+import time
+import warnings
 from collections import Counter
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
-from itertools import chain, islice
-from typing import final
+from itertools import groupby, islice
+from typing import Any, cast, final
 
 import av
-import numpy as np
 from av.container import InputContainer
 from av.filter import Graph
+from av.format import Flags
 from av.packet import Packet
-from av.sidedata.sidedata import Type as SideDataType
-from av.video.frame import VideoFrame
+from av.stream import Disposition
+from av.video.frame import PictureType, VideoFrame
 from av.video.stream import VideoStream
 
-from crossfade.data.value_range import ValueRange, value_range
-from crossfade.data.video.hdr import TRANSFERS, tone_map
+from crossfade.data.video.tracks import bag_kind
+from crossfade.errors import UserError
+
+DEVICE_POLL_INTERVAL, DEVICE_TIMEOUT = 0.005, 5.0
+"""Seconds after which a device that has no frame ready is asked again, and after which it counts as broken."""
+SAMPLED_FRAMES = 8
+"""Frames from all over a recording that give its size and its range of values."""
+KEY_FRAME_REACH = 2**24
+"""Bytes before a place in a file without an index in which a key frame is looked for."""
+
+# PyAV 18 raises an error for tags that are not UTF-8. PyAV 19 does not, and has no such argument.
+_LENIENT_TAGS: dict[str, Any] = {"metadata_errors": "ignore"} if av.__version__.startswith("18.") else {}
+_TEXT_CODECS = ("ansi", "bintext", "xbin", "idf")  # FFmpeg draws text files as a terminal shows them
+_SELF_RECOVERING_CODECS = ("h264", "hevc")  # they hold frames back until the picture is whole, even without key frames
+_PREDICTED = (PictureType.P, PictureType.B, PictureType.S)
 
 
-def main_stream(container: InputContainer, packets: int) -> int:
-    """Return the index of the largest video stream, ignoring cover images; reads at most `packets` packets."""
+def open_container(file: str, **arguments: Any) -> InputContainer:
+    """Open a file, an address or a device for reading, with the arguments and the errors of `av.open`."""
+    # Which options apply is not known beforehand: those for TLS do only if a server redirects to https.
+    warnings.filterwarnings("ignore", "The demuxer did not use these options", module=__name__)
+    return av.open(file, **arguments, **_LENIENT_TAGS)
+
+
+def has_flag(container: InputContainer, flag: Flags) -> bool:
+    """Tell whether a container's format has a property."""
+    return bool(container.format.flags & cast(int, flag.value))
+
+
+def is_mp4(container: InputContainer) -> bool:
+    """Tell whether a container is an mp4 or one of its relatives, such as mov."""
+    return "mp4" in container.format.name.split(",")
+
+
+def choose_track(container: InputContainer, name: str, wanted: str | None, packets: int = 0) -> tuple[int, list[str]]:
+    """Return the number of the video track to read, and a note if that is a choice among several.
+
+    Without a `wanted` one it is the largest, ignoring cover images, for which up to `packets` packets are read.
+
+    Raises:
+        UserError: there is no such track, or none that can be decoded.
+    """
     streams = container.streams.video
-    if len(streams) == 1:
-        return 0
-    counts = Counter(packet.stream.index for packet in islice(container.demux(streams), packets) if packet.size)
-    return max(range(len(streams)), key=lambda k: (counts[streams[k].index] > 1, streams[k].width * streams[k].height))
+    sizes = {
+        k: (codec.width, codec.height)
+        for k, stream in enumerate(streams)
+        if (codec := stream.codec_context) is not None and codec.name not in _TEXT_CODECS
+    }
+    if not sizes:
+        raise UserError(f"{name} is not a video, or one of an unknown codec: convert it to mp4 if it plays elsewhere")
+    probed = islice(Decoder(container, *streams).packets(), packets if len(sizes) > 1 else 0)
+    counts = Counter(packet.stream.index for packet in probed if packet.size)
+    covers = {
+        k
+        for k, stream in enumerate(streams)
+        if Disposition.attached_pic in stream.disposition or (stream.frames or counts[stream.index]) == 1
+    }
+    tracks = [k for k in sizes if k not in covers] or [*sizes]
+    listed = ", ".join(f"#{k} ({sizes[k][0]}x{sizes[k][1]})" for k in tracks)
+    if wanted is not None:
+        if wanted not in map(str, sizes):
+            raise UserError(f"{name} has no video track #{wanted}: end its name with one of {listed}, or with none")
+        return int(wanted), []
+    chosen = max(tracks, key=lambda k: sizes[k][0] * sizes[k][1])
+    note = f"{name} has the video tracks {listed}: #{chosen} is read; to choose one, end the name with its #number"
+    return chosen, [note] if len(tracks) > 1 else []
 
 
-def decode(container: InputContainer, stream: VideoStream) -> Iterator[VideoFrame]:
-    """Yield the deinterlaced frames of a stream, until it ends or cannot be read any further."""
-    graph: Graph | None = None
-    with suppress(av.FFmpegError):  # callers tell from the frames whether the end came early
-        for packet in container.demux(stream):
+def stated_rate(container: InputContainer, stream: VideoStream, live: bool = False) -> float | None:
+    """Return the frames per second that a video states, or None.
+
+    A format without time stamps, such as bare H.264, has only the rate of its codec: FFmpeg makes up any other.
+    """
+    if has_flag(container, Flags.no_timestamps):
+        rates = [stream.codec_context.framerate]
+    else:  # of live video, the average is that of the first few frames
+        rates = [stream.guessed_rate, stream.average_rate] if live else [stream.average_rate, stream.guessed_rate]
+    rate = next((float(rate) for rate in rates if rate), 0.0)
+    return rate if 0 < rate <= 1000 else None
+
+
+def seconds_before(container: InputContainer, first: VideoFrame) -> float:
+    """Return how much of a container's duration lies before its first decoded frame."""
+    start = container.start_time
+    return 0.0 if start is None or first.time is None else max(0.0, first.time - start / av.time_base)
+
+
+@final
+class Decoder:
+    """Iterates over the whole, deinterlaced frames of a video track, until it ends or cannot be read any further.
+
+    Attributes:
+        skipped: how many frames at the beginning could not be decoded, because they precede the first key frame.
+        broken: whether an error has ended the frames.
+        is_bag: whether the input is a ROS bag, in which FFmpeg finds the JPEGs of all cameras; none is yielded then.
+    """
+
+    def __init__(self, container: InputContainer, *streams: VideoStream) -> None:
+        self._container, self._streams = container, streams
+        self.skipped, self.broken, self.is_bag = 0, False, False
+
+    def __iter__(self) -> Iterator[VideoFrame]:
+        for _, alike in groupby(self._frames(), lambda frame: (frame.width, frame.height, frame.format.name)):
+            yield from _deinterlaced(alike, self._streams[0])
+
+    def packets(self) -> Iterator[Packet]:
+        """Yield the encoded frames; they end with empty ones, which flush the codecs, unless the input is `broken`."""
+        deadline = time.monotonic() + DEVICE_TIMEOUT
+        while True:
+            try:
+                for packet in self._container.demux(*self._streams):
+                    yield packet
+                    deadline = time.monotonic() + DEVICE_TIMEOUT
+                return
+            except av.FFmpegError as error:
+                if not isinstance(error, av.BlockingIOError) or time.monotonic() > deadline:
+                    self.broken = True
+                    return
+                time.sleep(DEVICE_POLL_INTERVAL)
+
+    def _frames(self) -> Iterator[VideoFrame]:
+        smears = self._streams[0].codec_context.name not in _SELF_RECOVERING_CODECS
+        started, has_key, before_key, first_stamp = False, False, 0, None
+        for k, packet in enumerate(self.packets()):
+            if k == 0:
+                first_stamp, self.is_bag = packet.pts, bag_kind(bytes(packet)) is not None
+                if self.is_bag:
+                    return
+                smears = smears and not packet.is_keyframe  # an mp4 that was cut hides its first key frame
+            has_key = has_key or packet.is_keyframe
+            before_key += not has_key and packet.size > 0 and not packet.is_discard
             for frame in _decode_packet(packet):
+                if not started:
+                    if smears and not frame.key_frame and frame.pict_type in _PREDICTED:
+                        continue  # changes to a picture that is missing
+                    started = True
+                    is_first = not has_key or (frame.pts is not None and frame.pts == first_stamp)
+                    self.skipped = 0 if is_first else before_key  # some files do not mark their key frames
                 frame.pts = frame.best_effort_timestamp
-                if graph is None and frame.interlaced_frame:
-                    graph = Graph()
-                    source = graph.add_buffer(stream)
-                    graph.link_nodes(source, graph.add("bwdif", "send_frame:deint=interlaced"), graph.add("buffersink"))
-                    graph.configure()
-                yield from [frame] if graph is None else _run_filter(graph, frame)
-    if graph is not None:
-        yield from _run_filter(graph, None)
+                yield frame
+
+    def notes(self, name: object) -> list[str]:
+        """Return a note on the skipped frames, if there are any; to be called after the first frame."""
+        frames = "frame" if self.skipped == 1 else f"{self.skipped} frames"
+        note = f"the beginning of {name} cannot be decoded: left out the {frames} before its first key frame"
+        return [note] if self.skipped else []
 
 
 def _decode_packet(packet: Packet) -> list[VideoFrame]:
-    """Decode a packet; a damaged one is skipped, as players do."""
+    """Decode a packet; a damaged one is skipped, as players do. Codecs report damage by errors of any kind."""
     try:
         return packet.decode()
-    except av.InvalidDataError:
+    except av.FFmpegError as error:
+        if isinstance(error, MemoryError):
+            raise
         return []
+
+
+def _deinterlaced(frames: Iterable[VideoFrame], stream: VideoStream) -> Iterator[VideoFrame]:
+    """Deinterlace those frames that need it; all have one size and pixel format."""
+    graph: Graph | None = None
+    for frame in frames:
+        if graph is None and frame.interlaced_frame:
+            graph = Graph()
+            source = graph.add_buffer(None, frame.width, frame.height, frame.format, time_base=stream.time_base)
+            graph.link_nodes(source, graph.add("bwdif", "send_frame:deint=interlaced"), graph.add("buffersink"))
+            graph.configure()
+        yield from [frame] if graph is None else _run_filter(graph, frame)
+    if graph is not None:
+        yield from _run_filter(graph, None)
 
 
 def _run_filter(graph: Graph, frame: VideoFrame | None) -> Iterator[VideoFrame]:
@@ -62,58 +197,23 @@ def _run_filter(graph: Graph, frame: VideoFrame | None) -> Iterator[VideoFrame]:
             yield graph.vpull()
 
 
-@final
-class RgbConverter:
-    """Converts the frames of one video to upright (H, W, 3) uint8 RGB, all at the size of the first one.
-
-    HDR video is tone-mapped. Gray video with more than 8 bits is stretched if it uses only a narrow band of values,
-    as thermal cameras do.
-
-    Args:
-        first: the first frame.
-        name: the name of the video, which is used in `notes`.
-        others: further frames from which to find that band; they are read for such video only.
-
-    Attributes:
-        size: (H, W) of the converted frames.
-        notes: sentences for the user about the conversion.
-    """
-
-    def __init__(self, first: VideoFrame, name: str, others: Iterable[VideoFrame] = ()) -> None:
-        self._width, self._height = first.width, first.height
-        self.size = (first.width, first.height) if orientation(first)[0] else (first.height, first.width)
-        self.notes: list[str] = []
-        self._band: ValueRange | None = None
-        if first.color_trc in TRANSFERS:
-            self.notes.append(f"{name} is HDR video ({TRANSFERS[first.color_trc]}): its frames are tone-mapped to SDR")
-        elif depth := re.fullmatch(r"gray(1[0-6])[lb]e", first.format.name):
-            self._gray = f"gray{depth[1]}le"
-            band = value_range(map(self._gray_values, chain([first], others)))
-            if band is not None and band.bits != int(depth[1]):
-                self._band = band
-                self.notes.append(f"the frames of {name} have more than 8 bits: {band}")
-
-    def __call__(self, frame: VideoFrame) -> np.ndarray:
-        """Convert a frame."""
-        if self._band is not None:
-            image = self._band.to_8_bits(self._gray_values(frame))[..., None].repeat(3, 2)
-        else:
-            image = frame.to_ndarray(format="rgb24", width=self._width, height=self._height, threads=1)
-            if frame.color_trc in TRANSFERS:
-                image = tone_map(image, TRANSFERS[frame.color_trc])
-        transposed, rows, columns = orientation(frame)
-        return np.ascontiguousarray((image.transpose(1, 0, 2) if transposed else image)[::rows, ::columns])
-
-    def _gray_values(self, frame: VideoFrame) -> np.ndarray:
-        return frame.to_ndarray(format=self._gray, width=self._width, height=self._height, threads=1)
-
-
-def orientation(frame: VideoFrame) -> tuple[bool, int, int]:
-    """Return how to turn a frame upright: whether to transpose it, and the steps (1 or -1) of rows and columns."""
-    data = frame.side_data.get(SideDataType.DISPLAYMATRIX)
-    if data is None:
-        return False, 1, 1
-    a, b, _, c, d = np.frombuffer(data, np.int32)[:5].tolist()
-    transposed = abs(b) > abs(a)
-    rows, columns = (b, c) if transposed else (d, a)
-    return transposed, -1 if rows < 0 else 1, -1 if columns < 0 else 1
+def sample_frames(container: InputContainer, stream: VideoStream) -> Iterator[VideoFrame]:
+    """Yield up to `SAMPLED_FRAMES` key frames from all over a file: the last one before evenly spaced places."""
+    shares = [k / SAMPLED_FRAMES for k in range(1, SAMPLED_FRAMES + 1)]
+    with suppress(av.FFmpegError):  # a file that cannot seek has fewer samples, and damage is reported when it is read
+        if container.duration and not has_flag(container, Flags.ts_discont):
+            for share in shares:
+                container.seek((container.start_time or 0) + int(container.duration * share))
+                yield from islice(Decoder(container, stream), 1)
+            return
+        key, position = None, 0  # time stamps are missing or may begin again, so the places are bytes
+        for place in (int((container.size or 0) * share) for share in shares):
+            if place - KEY_FRAME_REACH > position:
+                container.seek(place - KEY_FRAME_REACH, unsupported_byte_offset=True)
+            for packet in Decoder(container, stream).packets() if position < place else ():
+                key, position = packet if packet.is_keyframe else key, packet.pos or position
+                if position >= place:
+                    break
+            if key is not None:
+                stream.codec_context.flush_buffers()
+                yield from (_decode_packet(key) + stream.codec_context.decode(None))[:1]

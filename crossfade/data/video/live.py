@@ -5,15 +5,12 @@ fall behind.
 """
 
 import logging
-import os
-import stat
-import sys
 import threading
 import time
 from collections.abc import Iterator
 from dataclasses import dataclass
 from itertools import chain
-from typing import Any, Self, cast, final
+from typing import Self, final
 
 import av
 import numpy as np
@@ -22,26 +19,24 @@ from av.format import Flags
 from av.video.frame import VideoFrame
 from av.video.stream import VideoStream
 
-from crossfade.data.video.addresses import PIPE, is_address, is_camera, scheme, shown
-from crossfade.data.video.decoding import RgbConverter, decode
-from crossfade.data.video.reader import DEFAULT_FRAME_RATE, Clock
-from crossfade.errors import UserError, unknown_name
+from crossfade.data.video.addresses import PIPE
+from crossfade.data.video.connection import Connector, NotOpenedError
+from crossfade.data.video.conversion import RgbConverter, upright_size
+from crossfade.data.video.decoding import Decoder, choose_track, has_flag, is_mp4, seconds_before, stated_rate
+from crossfade.data.video.sizes import size_note
+from crossfade.data.video.source import DEFAULT_FRAME_RATE, Clock
+from crossfade.errors import UserError
 
-SCHEMES = ("rtsp", "rtsps", "rtmp", "rtmps", "http", "https", "tcp", "udp")
-"""The protocols of the streams that can be read."""
 DEFAULT_RECONNECT_SECONDS = 30.0
 """Default time for which reconnecting to an interrupted stream is tried."""
 RETRY_INTERVAL = 0.5
 """Seconds between two attempts to open a stream."""
 OPEN_TIMEOUT, READ_TIMEOUT = 15.0, 5.0
 """Seconds without an answer, and without data, after which a stream counts as broken."""
+FRAGMENT_PATIENCE = 0.75
+"""Share of its duration for which a frame of a fragmented mp4 waits to be taken; below 1, so that a backlog shrinks."""
 
-_NETWORK_OPTIONS = {
-    "protocol_whitelist": ",".join((*SCHEMES, "rtp", "tls", "crypto", "httpproxy")),  # a playlist may not name files
-    "rtsp_flags": "prefer_tcp",  # UDP loses packets while the machine is busy
-    "overrun_nonfatal": "1",
-}
-_PROBE_OPTIONS = {"analyzeduration": "500000"}  # microseconds; FFmpeg's default delays the start by 5 s
+_PLAYLISTS = ("hls", "dash")  # their size is that of the list, which live video has too
 
 _log = logging.getLogger(__name__)
 
@@ -68,17 +63,16 @@ class LiveVideo:
     """A camera, a stream or standard input; a context manager that waits for the first frame. Iterate over it once.
 
     Args:
-        source: an address, a camera's number or device file, or "-".
+        source: as in `Connector`.
         drop_frames: whether to drop the frames that the consumer has no time for. None: yes, unless the source is a
             recording, such as an mp4 on a web server.
         reconnect: seconds during which an interrupted stream or camera is reconnected; may be infinite.
 
     Attributes:
         title: the source without passwords, for messages.
-        size: (H, W) of the first frame; later frames are resized to it.
+        size: (H, W) of the first frame; later ones may have another.
         rate: frames per second as the source states them, or None.
-        recorded: whether the source has a known length.
-        drops: whether frames are dropped.
+        recorded: whether the source has a known length, in bytes or in seconds.
         reconnections: how often the source was opened again.
 
     Raises:
@@ -93,10 +87,12 @@ class LiveVideo:
     ) -> None:
         if not reconnect >= 0:
             raise UserError(f"reconnect is {reconnect}: give a number of seconds, 0 or more")
-        self.title = "standard input" if source == PIPE else f"camera {source}" if is_camera(source) else shown(source)
-        self._arguments = _open_arguments(source)
+        self._connector = Connector(source, (OPEN_TIMEOUT, READ_TIMEOUT))
+        self.title = self._connector.title
         self._drop_frames, self._reconnect = drop_frames, 0.0 if source == PIPE else reconnect
-        self.recorded, self.drops, self.reconnections = source == PIPE and _is_file(sys.stdin.fileno()), True, 0
+        self.recorded, self.reconnections = self._connector.is_file, 0
+        self._notes: set[str] = set()
+        self._to_rgb = RgbConverter(self.title, self._note)
         self._changed = threading.Condition()
         self._newest: tuple[VideoFrame, int, float, float] | None = None  # with index, seconds and time received
         self._received, self._seconds, self._first_received, self._last_received = 0, 0.0, 0.0, 0.0
@@ -128,6 +124,11 @@ class LiveVideo:
             self._changed.notify_all()
 
     @property
+    def drops(self) -> bool:
+        """Whether frames are dropped."""
+        return not self.recorded if self._drop_frames is None else self._drop_frames
+
+    @property
     def too_fast(self) -> bool:
         """Whether the video has arrived more than twice as fast as it plays, as a piped recording does."""
         return self._seconds > 2 * (self._last_received - self._first_received) + 0.5
@@ -140,6 +141,7 @@ class LiveVideo:
     def __iter__(self) -> Iterator[tuple[np.ndarray, Position]]:
         """Yield the newest frame, (H, W, 3) uint8 RGB, whenever there is one, until the source ends or `stop`."""
         previous: int | None = None
+        has_other_size = False
         while True:
             with self._changed:
                 self._changed.wait_for(lambda: self._newest or self._ended or self._stopped)
@@ -149,10 +151,18 @@ class LiveVideo:
                 break
             frame, index, seconds, received = newest
             dropped = 0 if previous is None else index - previous - 1
+            if upright_size(frame) != self.size and not has_other_size:
+                has_other_size = True
+                self._note(size_note(self.title, self.size, upright_size(frame), own_sizes=True))
             yield self._to_rgb(frame), Position(index, seconds, received, dropped)
             previous = index
         if self._error is not None:
             raise self._error
+
+    def _note(self, sentence: str) -> None:
+        if sentence not in self._notes:
+            self._notes.add(sentence)
+            _log.warning("%s", sentence)
 
     def _run(self) -> None:
         """Read the source in the thread, and hand an error over to the consumer."""
@@ -166,9 +176,9 @@ class LiveVideo:
 
     def _read_and_reconnect(self) -> None:
         """Read until the source ends, and then open it again for as long as `reconnect` allows."""
-        reason = self._read_connection()
+        reason, is_download = self._read_connection()
         if not self._received:
-            raise UserError(f"{self.title} cannot be read ({reason}): {self._advice()}")
+            raise self._connector.error(reason, is_download)
         while self._reconnect and not self.recorded and not self._stopped:
             _log.warning("%s was interrupted; trying to reconnect for %g s", self.title, self._reconnect)
             received, deadline = self._received, time.monotonic() + self._reconnect
@@ -176,37 +186,37 @@ class LiveVideo:
                 with self._changed:
                     if self._changed.wait_for(lambda: self._stopped, RETRY_INTERVAL):
                         return
-                reason = self._read_connection()
+                reason, _ = self._read_connection()
                 if self._received == received and time.monotonic() > deadline:
                     _log.warning("%s could not be reconnected (%s), so the video ends here", self.title, reason)
                     return
 
-    def _advice(self) -> str:
-        """Say what to check when the source cannot be opened."""
-        if self.title == "standard input":
-            return "send a format that can be streamed, as with `ffmpeg … -f mpegts -`"
-        if "format" in self._arguments:
-            return "check that it is connected, that you have permission to use it, and that no other program uses it"
-        return "check the address and the password, and that the stream is running"
+    def _read_connection(self) -> tuple[str, bool]:
+        """Open the source and read it to its end.
 
-    def _read_connection(self) -> str:
-        """Open the source and read it to its end; return the explanation to show if it delivered no frame."""
+        Returns the explanation to show if it delivered no frame, and whether it is a file on a server.
+        """
         try:
-            container = av.open(**self._arguments)
-        except av.FFmpegError as error:  # not re-raised, because it contains the address with its password
-            return "no answer in time" if isinstance(error, av.ExitError) else str(error.strerror)
+            container = self._connector.open()
+        except NotOpenedError as error:
+            return str(error), False
         with container:
             if not container.streams.video:
-                return "it holds no video"
+                return "it holds no video", False
+            is_download = _has_size(container)
             self._read_frames(container)
-        return "no frame could be decoded"
+        return "no frame could be decoded", is_download
 
     def _read_frames(self, container: InputContainer) -> None:
         """Decode the frames of one connection, and hand each one to the thread that iterates over the video."""
-        stream = max(container.streams.video, key=lambda stream: stream.width * stream.height)
-        stream.thread_type = "SLICE"  # threads for whole frames would each hold one back
-        frames = decode(container, stream)
+        track, notes = choose_track(container, self.title, self._connector.track)
+        stream = container.streams.video[track]
+        stream.codec_context.thread_type = "SLICE"  # threads for whole frames would each hold one back
+        decoder = Decoder(container, stream)
+        frames = iter(decoder)
         first = next(frames, None)
+        if decoder.is_bag:
+            raise self._connector.bag_error()
         if first is None:
             return
         opened = time.monotonic()
@@ -215,65 +225,67 @@ class LiveVideo:
             _log.warning("%s was reconnected after %.1f s", self.title, opened - self._last_received)
         else:
             self._first_received = self._last_received = opened
-            self._describe(container, first, float(stream.guessed_rate or stream.average_rate or 0))
+            self._describe(container, stream, first)
+            for note in (*notes, *decoder.notes(self.title)):
+                self._note(note)
         offset, clock = self._seconds + opened - self._last_received, Clock(self.rate)
-        untimed = container.format.name == "mpjpeg" or container.format.flags & cast(int, Flags.no_timestamps.value)
+        untimed = container.format.name == "mpjpeg" or has_flag(container, Flags.no_timestamps)
         segmented = container.format.name == "hls"
-        for frame in chain([first], frames):
+        # An mp4 of unknown size may go on in fragments, after the frames that its index lists.
+        listed = stream.frames if is_mp4(container) and not _has_size(container) else None
+        for k, frame in enumerate(chain([first], frames)):
             seconds = time.monotonic() - opened if untimed and self.drops else clock.seconds(frame.time)
+            fragmented = listed is not None and k >= listed
             with self._changed:
+                self.recorded = self.recorded and not fragmented
                 if not self.drops:
                     self._changed.wait_for(lambda: self._newest is None or self._stopped)
                 elif segmented:  # seconds of video arrive at once, and all but the last frame would be dropped
                     self._changed.wait_for(lambda: self._stopped, opened + seconds - time.monotonic())
+                elif fragmented:  # so may those of a fragment
+                    due = self._last_received + FRAGMENT_PATIENCE * min(offset + seconds - self._seconds, 1.0)
+                    self._changed.wait_for(lambda: self._newest is None or self._stopped, due - time.monotonic())
                 if self._stopped:
                     return
                 self._seconds, self._last_received = offset + seconds, time.monotonic()
                 self._newest = frame, self._received, self._seconds, self._last_received
                 self._received += 1
                 self._changed.notify_all()
-        if self.recorded and frame.time is not None and first.time is not None:
-            self._check_length(
-                container, stream, frame.time - first.time + float(frame.duration * (stream.time_base or 0))
-            )
+        if self.recorded:
+            self._check_length(container, stream, first, frame, decoder.broken)
 
-    def _check_length(self, container: InputContainer, stream: VideoStream, seconds: float) -> None:
-        """Raise a UserError if a recording ended before its stated duration; only warn if that may be the audio's."""
-        own = float((stream.duration or 0) * (stream.time_base or 0))
-        stated = own or (container.duration or 0) / av.time_base
-        if stated - seconds > (max(0.1, 3 / (self.rate or DEFAULT_FRAME_RATE)) if own else 1.0):
-            ended = f"{self.title} ended after {seconds:.1f} of its {stated:.1f} s"
-            if own:
-                raise UserError(f"{ended}, so the results are incomplete: copy it to a file, and give that")
-            _log.warning("%s: the results are incomplete, unless the rest is audio only", ended)
+    def _check_length(
+        self, container: InputContainer, stream: VideoStream, first: VideoFrame, last: VideoFrame, broken: bool
+    ) -> None:
+        """Raise a UserError if a recording broke off or ended before its duration; only warn if that is the audio's."""
+        incomplete = "so the results are incomplete: copy it to a file, and give that"
+        if first.time is not None and last.time is not None:
+            unit = float(stream.time_base or 0)
+            seconds = seconds_before(container, first) + last.time - first.time + last.duration * unit
+            own = (stream.duration or 0) * unit
+            stated = own or (container.duration or 0) / av.time_base
+            if stated - seconds > (max(0.1, 3 / (self.rate or DEFAULT_FRAME_RATE)) if own else 1.0):
+                ended = f"{self.title} ended after {seconds:.1f} of its {stated:.1f} s"
+                if own or broken:
+                    raise UserError(f"{ended}, {incomplete}")
+                _log.warning("%s: the results are incomplete, unless the rest is audio only", ended)
+        if broken and _has_size(container) and self._received != stream.frames:
+            raise UserError(f"{self.title} broke off after {self._seconds:.1f} s, {incomplete}")
 
-    def _describe(self, container: InputContainer, first: VideoFrame, rate: float) -> None:
-        """Set the frame size, the frame rate, `recorded` and `drops` from the container and its first frame."""
-        self._to_rgb = RgbConverter(first, self.title)
-        self.size = self._to_rgb.size
-        self.rate = rate if 0 < rate <= 1000 else None
-        self.recorded = self.recorded or bool(container.duration)
-        self.drops = not self.recorded if self._drop_frames is None else self._drop_frames
-        for note in self._to_rgb.notes:
-            _log.warning("%s", note)
-
-
-def _open_arguments(source: str) -> dict[str, Any]:
-    """Return the arguments with which `av.open` opens a source."""
-    timeout = (OPEN_TIMEOUT, READ_TIMEOUT)
-    if source == PIPE:
-        if sys.stdin is None or sys.stdin.isatty():
-            raise UserError("'-' reads a video from standard input, and nothing is piped into it: give a video file")
-        options = {"fd": str(sys.stdin.fileno()), "protocol_whitelist": "fd"}
-        return {"file": "fd:", "container_options": _PROBE_OPTIONS | options}
-    if is_address(source):
-        if scheme(source) not in SCHEMES:
-            raise unknown_name("protocol", scheme(source), SCHEMES)
-        return {"file": source, "container_options": _PROBE_OPTIONS | _NETWORK_OPTIONS, "timeout": timeout}
-    if sys.platform == "darwin":  # AVFoundation's default rate, 29.97, is one that few cameras have
-        return {"file": source, "format": "avfoundation", "container_options": {"framerate": "30"}, "timeout": timeout}
-    return {"file": f"/dev/video{source}" if source.isdigit() else source, "format": "v4l2", "timeout": timeout}
+    def _describe(self, container: InputContainer, stream: VideoStream, first: VideoFrame) -> None:
+        """Set the frame size, the frame rate and `recorded` from the container and its first frame."""
+        self.size, self.rate = upright_size(first), stated_rate(container, stream, live=True)
+        self.recorded = self.recorded or _has_size(container) or bool(container.duration)
+        if self.rate is None and not self.drops:  # otherwise frames have the times at which they arrive
+            self._note(f"{self.title} states no frame rate: {DEFAULT_FRAME_RATE:g} frames per second are assumed")
+        is_secure = self.title.startswith("https:")
+        if is_secure and container.format.name in _PLAYLISTS and not self._connector.verifies_playlists:
+            self._note(f"certificates are not verified for the parts of {self.title}, unless its name ends in .m3u8")
 
 
-def _is_file(descriptor: int) -> bool:
-    return stat.S_ISREG(os.fstat(descriptor).st_mode)
+def _has_size(container: InputContainer) -> bool:
+    """Tell whether a source states its number of bytes, as a web server does for a file.
+
+    Some cameras state a huge number for their endless series of JPEGs.
+    """
+    return bool(container.size) and container.format.name not in (*_PLAYLISTS, "mpjpeg")

@@ -6,6 +6,7 @@ import sys
 import time
 from contextlib import suppress
 from fractions import Fraction
+from itertools import count
 from pathlib import Path
 from typing import Self, final
 
@@ -14,6 +15,7 @@ import numpy as np
 from av.video.stream import VideoStream
 
 from crossfade.data.video.addresses import PIPE, scheme, shown
+from crossfade.data.video.certificates import CERTIFICATE_ADVICE, TLS_SCHEMES, check_authorities, tls_options
 from crossfade.data.video.live import DEFAULT_RECONNECT_SECONDS, READ_TIMEOUT, RETRY_INTERVAL
 from crossfade.data.video.writer import (
     ENCODERS,
@@ -28,7 +30,7 @@ from crossfade.data.video.writer import (
 from crossfade.errors import UserError, unknown_name
 from crossfade.io.files import writing
 
-CONTAINERS = {"udp": "mpegts", "tcp": "mpegts", "rtmp": "flv", "rtmps": "flv", "rtsp": "rtsp"}
+CONTAINERS = {"udp": "mpegts", "tcp": "mpegts", "rtmp": "flv", "rtmps": "flv", "rtsp": "rtsp", "rtsps": "rtsp"}
 """The container format for each protocol that can be written."""
 STREAM_ENCODER = ("libx264", {"preset": "ultrafast", "tune": "zerolatency", "crf": "23"})
 """H.264 is the codec that every streaming server takes; these options hold no frame back."""
@@ -61,7 +63,8 @@ class LiveFileWriter:
     """Records live video as a fragmented mp4; a context manager.
 
     Live video cannot be replayed, so the file is written in place and kept whatever happens. After a crash it plays
-    up to its last key frame. The arguments and errors are those of `VideoWriter`.
+    up to its last key frame. For the same reason, a file that is in its place is renamed and not replaced. The
+    arguments and errors are those of `VideoWriter`.
     """
 
     def __init__(self, path: Path, rate: float, codec: str = FAST_CODEC) -> None:
@@ -77,12 +80,19 @@ class LiveFileWriter:
         frame = with_even_size(frame)
         with writing(self._path):
             if self._video is None:
+                self._keep_earlier_file()
                 self._file = self._path.open("wb", buffering=0)
                 options = {"movflags": "frag_keyframe+empty_moov+default_base_moof", "flush_packets": "1"}
                 container = av.open(self._file, "w", format="mp4", container_options=options)
                 stream = add_video_stream(container, ENCODERS[self._codec], self._rate, frame, TIME_BASE)
                 self._video = _TimedVideo(stream, seconds)
             self._video.add(frame, seconds)
+
+    def _keep_earlier_file(self) -> None:
+        if self._path.exists() and self._path.stat().st_size:
+            names = (self._path.with_stem(f"{self._path.stem}-{k}") for k in count(1))
+            kept = self._path.rename(next(name for name in names if not os.path.lexists(name)))
+            _log.warning("%s exists already: the earlier recording is kept as %s", self._path, kept)
 
     def __exit__(self, *error: object) -> None:
         if self._video is not None:
@@ -102,7 +112,7 @@ class StreamWriter:
         paced: send no frame before its time, for video that is segmented faster than it plays.
 
     Raises:
-        UserError: the protocol is unknown, or standard output is a terminal.
+        UserError: the protocol is unknown, standard output is a terminal, or SSL_CERT_FILE is wrong.
     """
 
     def __init__(
@@ -116,6 +126,9 @@ class StreamWriter:
         if address != PIPE and scheme(address) not in CONTAINERS:
             raise unknown_name("protocol for writing", scheme(address), CONTAINERS)
         self._address, self._rate, self._reconnect = address, check_rate(rate), reconnect
+        self._tls = tls_options() if scheme(address) in TLS_SCHEMES else {}
+        if self._tls:
+            check_authorities()
         self._paced = paced and address != PIPE
         self._video: _TimedVideo | None = None
         self._origin: float | None = None  # `time.monotonic()` at second 0 of the video; None until a frame was sent
@@ -149,7 +162,7 @@ class StreamWriter:
         if self._broken_since is None or now - self._broken_since >= self._reconnect:
             raise UserError(
                 f"{name} cannot be written ({reason}): check the address and the password, and that the receiver is "
-                "running"
+                f"running{f'; {CERTIFICATE_ADVICE}' if self._tls else ''}"
             )
         self._next_attempt = now + RETRY_INTERVAL
 
@@ -168,15 +181,16 @@ class StreamWriter:
     def _open(self, frame: np.ndarray) -> VideoStream:
         if STREAM_ENCODER[0] not in av.codecs_available:
             raise UserError("this build of PyAV cannot encode H.264 for a stream: install it with `pip install av`")
-        options = {"flush_packets": "1", "rw_timeout": str(round(READ_TIMEOUT * 1e6))}
+        microseconds = str(round(READ_TIMEOUT * 1e6))
+        options = {"flush_packets": "1", "rw_timeout": microseconds} | self._tls
         if self._address == PIPE:
             address, form = f"pipe:{sys.stdout.fileno()}", "mpegts"
         else:
             address, form = self._address, CONTAINERS[scheme(self._address)]
         if form == "mpegts":  # with the length of a frame, a receiver need not wait for the next one
             options |= {"omit_video_pes_length": "0", "pkt_size": "1316"}
-        elif form == "rtsp":
-            options |= {"rtsp_transport": "tcp"}
+        elif form == "rtsp":  # it opens its own socket, with its own limit
+            options |= {"rtsp_transport": "tcp", "timeout": microseconds}
         container = av.open(address, "w", format=form, container_options=options)
         return add_video_stream(container, STREAM_ENCODER, self._rate, frame, TIME_BASE)
 

@@ -140,9 +140,9 @@ def add_video_stream(
     """
     stream = container.add_stream(encoder[0], rate, encoder[1])
     assert isinstance(stream, VideoStream)
-    stream.height, stream.width, stream.pix_fmt = frame.shape[0], frame.shape[1], "yuv420p"
     codec = stream.codec_context
-    codec.colorspace = _BT709 if stream.width >= 1280 or stream.height > 576 else _BT601
+    codec.height, codec.width, codec.pix_fmt = frame.shape[0], frame.shape[1], "yuv420p"
+    codec.colorspace = _BT709 if codec.width >= 1280 or codec.height > 576 else _BT601
     codec.color_range, codec.color_primaries, codec.color_trc = ColorRange.MPEG, ColorPrimaries.BT709, ColorTrc.BT709
     if time_base is not None:
         stream.time_base = codec.time_base = time_base
@@ -151,9 +151,10 @@ def add_video_stream(
 
 def write_frame(stream: VideoStream, frame: np.ndarray, stamp: int | None = None, is_key: bool = False) -> None:
     """Encode an RGB frame of the stream's size, at the time `stamp` or else after the previous frame."""
-    if frame.shape[:2] != (stream.height, stream.width):
-        raise ValueError(f"a {frame.shape[1]}x{frame.shape[0]} frame in a {stream.width}x{stream.height} video")
-    matrix = Colorspace.ITU709 if stream.codec_context.colorspace == _BT709 else Colorspace.ITU601
+    codec = stream.codec_context
+    if frame.shape[:2] != (codec.height, codec.width):
+        raise ValueError(f"a {frame.shape[1]}x{frame.shape[0]} frame in a {codec.width}x{codec.height} video")
+    matrix = Colorspace.ITU709 if codec.colorspace == _BT709 else Colorspace.ITU601
     # PyAV keeps the converter, and a process that is forked later would wait forever for its threads.
     picture = VideoFrame.from_ndarray(frame).reformat(
         format="yuv420p", dst_colorspace=matrix, dst_color_range=ColorRange.MPEG, threads=1

@@ -6,6 +6,7 @@ from typing import Literal, Self
 
 from pydantic import BaseModel, ConfigDict, Field, model_validator
 
+from crossfade.data.video.tracks import file_of
 from crossfade.io.files import expanded
 
 
@@ -84,7 +85,7 @@ class FootageConfig(BaseModel):
 
 def input_paths(config: FootageConfig) -> Iterator[tuple[str, Path]]:
     """Yield (configuration key, path) for every input of the footage; glob patterns are not expanded."""
-    yield from (("videos", expanded(pattern)) for pattern in config.patterns)
+    yield from (("videos", file_of(expanded(pattern))) for pattern in config.patterns)
     for key, labels in (("labels", config.labels), ("train_labels", config.train_labels)):
         if labels is not None:
             yield f"{key}.folder", expanded(labels.folder)

@@ -11,6 +11,7 @@ from crossfade.data.folders import files_with_suffix, is_hidden, real_path
 from crossfade.data.video.addresses import is_address, shown
 from crossfade.data.video.folder import IMAGE_SUFFIXES, frame_files
 from crossfade.data.video.reader import VIDEO_SUFFIXES, FrameSource, open_frames
+from crossfade.data.video.tracks import BAG_SUFFIXES, bags_in, file_of, split_pattern, split_track, with_track
 from crossfade.datasets.footage.config import FootageConfig, input_paths
 from crossfade.errors import UserError
 from crossfade.io.files import expanded
@@ -52,8 +53,8 @@ def listing(raw: Mapping[str, Any]) -> str:
     config = FootageConfig.model_validate(raw)
     paths = find_videos(config.patterns)
     labels = [path for key, path in input_paths(config) if key != "videos"]
-    read = [*paths, *labels]
-    files = [f for path in read for f in (files_with_suffix(path, IMAGE_SUFFIXES) if path.is_dir() else [path])]
+    read, suffixes = [*map(file_of, paths), *labels], IMAGE_SUFFIXES | BAG_SUFFIXES
+    files = [f for path in read for f in (files_with_suffix(path, suffixes) if path.is_dir() else [path])]
     known = [(str(f), f.stat().st_size, f.stat().st_mtime_ns) for f in files if f.exists()]
     return f"{len(paths)} videos, {hashlib.sha256(repr(known).encode()).hexdigest()[:12]}"
 
@@ -62,7 +63,9 @@ def left_out(patterns: Sequence[str]) -> dict[str, list[Path]]:
     """List the entries of the given folders that are not read, as {kind of entry: paths}."""
     found: dict[str, list[Path]] = defaultdict(list)
     for folder in (path for path in map(expanded, patterns) if path.is_dir()):
-        videos = files_with_suffix(folder, VIDEO_SUFFIXES)
+        videos = _videos_in(folder)
+        if videos == [folder]:  # a ROS 2 bag
+            continue
         read, others = (videos, []) if videos else frame_files(folder)
         for path in sorted({*folder.iterdir()} - {*read, *others}):
             unknown = "folders within the named one" if path.is_dir() else "files that are not known as videos"
@@ -70,27 +73,42 @@ def left_out(patterns: Sequence[str]) -> dict[str, list[Path]]:
     return found
 
 
+def _videos_in(folder: Path) -> list[Path]:
+    """List the videos in a folder. Bags count only where there are no videos or frames, which may be made from them."""
+    videos = files_with_suffix(folder, VIDEO_SUFFIXES)
+    return videos if videos or files_with_suffix(folder, IMAGE_SUFFIXES) else bags_in(folder)
+
+
 def _expand_pattern(pattern: str) -> list[Path]:
-    """List the videos that one pattern matches, in order; a folder without videos counts as a folder of frames."""
-    path = expanded(pattern)
+    """List the videos that one pattern matches, in order; a folder without videos counts as a folder of frames.
+
+    A track at the end of the pattern applies to each of them.
+    """
+    path, track = split_track(expanded(pattern))
     if not path.exists() and is_address(address := re.sub(":/+", "://", pattern, count=1)):  # a Path drops a slash
         raise UserError(f"{shown(address)} is a stream, and a file is needed here: record it first")
     if path.is_dir():
-        videos = files_with_suffix(path, VIDEO_SUFFIXES)
+        videos = _videos_in(path)
         if not videos and not files_with_suffix(path, IMAGE_SUFFIXES):
             raise UserError(
                 f"the folder {path} contains neither videos ({', '.join(sorted(VIDEO_SUFFIXES))}) nor frames "
                 f"({', '.join(sorted(IMAGE_SUFFIXES))}): name another folder, or the files themselves"
             )
-        return videos or [path]
+        return [with_track(video, track) for video in videos or [path]]
     if path.exists():
-        return [path]
+        return [with_track(path, track)]
+    files, track = split_pattern(path)
+    found = _glob(path) or [with_track(file, track) for file in _glob(files)]
+    if not found:
+        raise UserError(f"there is nothing at {pattern}: give videos, a pattern in quotes, or a folder of frames")
+    return found
+
+
+def _glob(path: Path) -> list[Path]:
+    """List what a pattern matches, in order and without hidden files."""
     base, parts = Path(path.anchor), list(path.parts[len(Path(path.anchor).parts) :])
     # A folder that exists is meant literally, even if its name has brackets.
     while parts and (base / parts[0]).exists():
         base /= parts.pop(0)
     parts = [part if part == "**" else re.sub(r"\*+", "*", part) for part in parts]  # as shells do
-    found = sorted(match for match in base.glob("/".join(parts)) if not is_hidden(match.name)) if parts else []
-    if not found:
-        raise UserError(f"there is nothing at {pattern}: give videos, a pattern in quotes, or a folder of frames")
-    return found
+    return sorted(match for match in base.glob("/".join(parts)) if not is_hidden(match.name)) if parts else []

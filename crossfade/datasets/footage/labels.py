@@ -23,6 +23,7 @@ from crossfade.data.class_list import CLASS_LIST_SUFFIXES
 from crossfade.data.label_space import LabelSpace, plain
 from crossfade.data.picture_names import is_label_ending
 from crossfade.data.video.reader import FolderFrames, FrameSource
+from crossfade.data.video.tracks import name_of
 from crossfade.datasets.folder.pictures import Picture, describe, match
 from crossfade.datasets.folder.sorting import label_pictures
 from crossfade.datasets.footage.config import FootageConfig, FootageLabels
@@ -160,7 +161,7 @@ def _assign_labels(
 
 
 def _no_frame_error(place: Path, picture: Picture, videos: Mapping[int, Path]) -> UserError:
-    known = f"videos: {', '.join(sorted(path.stem for path in videos.values())) or 'none'}"
+    known = f"videos: {', '.join(sorted(name_of(path).name for path in videos.values())) or 'none'}"
     if picture.frame:
         return UserError(
             f"{picture.origin} is of another video: give that one or, if it was renamed, correct <source> in the "
@@ -194,7 +195,7 @@ def _video_names(videos: Mapping[int, Path]) -> dict[str, list[int]]:
     """Map every name for a video, such as "drive" or "monday_drive", and its simplified form to the matching videos."""
     names: dict[str, list[int]] = defaultdict(list)
     for v, path in videos.items():
-        for name in _joined_names(path.parent, path.stem):
+        for name in _joined_names(name_of(path).parent, name_of(path).name):
             names[name].append(v)
             names[f"/{plain(name)}"].append(v)  # The slash keeps simplified names apart, as no file name contains one.
     return names

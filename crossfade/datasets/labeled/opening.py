@@ -8,6 +8,7 @@ from pathlib import Path
 from crossfade.data.folders import files_with_suffix
 from crossfade.data.images import image_size
 from crossfade.data.video.reader import VIDEO_SUFFIXES, FolderFrames, FrameSource
+from crossfade.data.video.tracks import bags_in
 from crossfade.datasets.folder.config import OwnFolderConfig
 from crossfade.datasets.folder.index import as_footage, find_files
 from crossfade.datasets.folder.splits import Files
@@ -54,6 +55,8 @@ def open_labeled(frames: Sequence[str], labels: Path | None, table: str) -> Open
             root=root, labels=labels and labels.absolute(), table=str(file.absolute()) if file.suffix else table
         )
         files = None if files_with_suffix(root, VIDEO_SUFFIXES) else find_files(config)
+        if files is not None and not files.images and bags_in(root) and labels is not None:
+            return open_footage(frames, FootageLabels(folder=labels, table=table))
         if files is not None and files.labels:
             return _open_images(files)
         if files is not None and files.images:
