@@ -31,9 +31,10 @@ def in_original(name: str, folder: Path) -> Path | None:
 
     Its path there is returned only if `folder` itself lacks it.
     """
+    files = name.rpartition("#")[0] or name  # a video may be followed by its track
     for place in (folder, *originals(folder)):
         # Unlike those of Path, these functions accept any text.
-        if os.path.exists(place / name) or next(iglob(name, root_dir=place), None) is not None:  # noqa: PTH110, PTH207
+        if any(os.path.exists(place / each) or any(iglob(each, root_dir=place)) for each in {name, files}):  # noqa: PTH110, PTH207
             return None if place is folder else place / name
     return None
 

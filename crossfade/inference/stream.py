@@ -75,7 +75,7 @@ def segment(
     """Segment every frame of a video with a model, whose network is moved to the device.
 
     Args:
-        frames: (H, W, 3) uint8 RGB, oldest first. Where their size changes, the network starts again without memory.
+        frames: (H, W, 3) uint8 RGB, oldest first. Where their shape changes, the network starts again without memory.
         device: a torch device; None: a GPU if there is one.
         optical_flow: as in `optical_flow_for`.
         averaging: the test-time augmentation.

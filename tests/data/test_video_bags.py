@@ -3,11 +3,10 @@
 import tracemalloc
 from pathlib import Path
 
-import av
 import cv2
 import numpy as np
 import pytest
-from helpers.recordings import compressed, gray, numbers, raw, thermal, write_bag
+from helpers.recordings import compressed, gray, numbers, raw, thermal, write_bag, write_two_tracks
 
 from crossfade.data.video.reader import open_frames
 from crossfade.data.video.tracks import file_of, name_of
@@ -161,11 +160,7 @@ def test_memory_does_not_grow_with_the_bag(kind, tmp_path):
 
 
 def test_one_of_several_video_tracks_is_named_and_another_can_be_chosen(tmp_path):
-    with av.open(str(path := tmp_path / "dash.mp4"), "w") as container:
-        streams = [container.add_stream("mpeg4", 10, {"qmax": "2"}, width=64, height=48) for _ in range(2)]
-        for k in (*range(5), None):
-            for stream, first in zip(streams, (10, 40), strict=True):
-                container.mux(stream.encode(None if k is None else av.VideoFrame.from_ndarray(gray(first + k))))
+    write_two_tracks(path := tmp_path / "dash.mp4")
     video, rear = open_frames(path), open_frames(Path(f"{path}#1"))
     assert (numbers(video), numbers(rear), rear.notes) == ([*range(10, 15)], [*range(40, 45)], [])
     assert "has the video tracks #0 (64x48), #1 (64x48): #0 is read" in video.notes[0]

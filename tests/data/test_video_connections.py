@@ -29,6 +29,7 @@ from helpers.recordings import (
     thermal,
     web_server,
     write_bag,
+    write_two_tracks,
 )
 
 from crossfade.data.video import connection, decoding, live_writer
@@ -135,6 +136,13 @@ def test_a_pipe_is_read_from_its_first_key_frame(codec, piped, caplog):
 def test_tags_of_a_stream_need_not_be_utf_8(piped):
     data = encoded(FRAMES, "matroska", title="Strasse").replace(b"Strasse", b"Stra\xdfe ")
     assert len(read(piped(data), drop_frames=False)) == 20
+
+
+def test_a_track_of_a_stream_can_be_chosen(tmp_path, caplog):
+    write_two_tracks(tmp_path / "a.mkv")
+    with web_server(tmp_path) as web:
+        assert [numbers(read(f"{web.address}/a.mkv{track}"))[0] for track in ("", "#1")] == [10, 40]
+    assert caplog.text.count("has the video tracks #0 (64x48), #1 (64x48): #0 is read") == 1
 
 
 def test_a_bag_is_not_read_as_a_stream(piped, tmp_path):

@@ -51,6 +51,15 @@ def joined(*parts, options=None):
     )
 
 
+def write_two_tracks(path):
+    """A dashcam's file, whose tracks have the frames 10 to 14 and 40 to 44."""
+    with av.open(str(path), "w") as container:
+        streams = [container.add_stream("mpeg4", 10, {"qmax": "2"}, width=64, height=48) for _ in range(2)]
+        for k in (*range(5), None):
+            for stream, first in zip(streams, (10, 40), strict=True):
+                container.mux(stream.encode(None if k is None else av.VideoFrame.from_ndarray(gray(first + k))))
+
+
 def cut_before_key_frame(codec):
     """MPEG-TS that begins with frame 5 of 45, whose next key frame is number 30."""
     options = {"g": "30"} if codec == "libx264" else {"g": "30", "sc_threshold": "1000000000"}

@@ -1,11 +1,13 @@
 """Frames of several sizes in one prediction: each is segmented as it would be alone."""
 
+from dataclasses import replace
+
 import cv2
 import numpy as np
 import pytest
 import torch
 from helpers.recordings import joined
-from helpers.toy_network import ToyFrame
+from helpers.toy_network import ToyFrame, toy_video
 from helpers.toy_video import SPACE
 
 import crossfade as cf
@@ -43,6 +45,13 @@ def test_a_folder_of_photos_of_several_sizes(runtime, model, photos, tmp_path):
     assert overlay[2][:, :40].max() < 16 < overlay[2][:, 48:80].mean()
     assert summary.runtime == runtime
     assert any("PyTorch segmented 2 of the frames" in note for note in summary.notes) == (runtime == "onnx")
+
+
+def test_a_network_with_a_memory_begins_again_at_a_new_shape(model, photos):
+    remembering = replace(model, network=toy_video().eval())
+    together, alone = ([*cf.predict(remembering, frames, steady=True)] for frames in (photos[:4], photos[2:4]))
+    for result, expected in zip(together[2:], alone, strict=True):
+        assert np.array_equal(result.confidence, expected.confidence)
 
 
 def test_a_video_that_grows_gets_labels_of_each_size(model, tmp_path):

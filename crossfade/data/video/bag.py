@@ -15,7 +15,7 @@ from crossfade.data.video.decoding import SAMPLED_FRAMES
 from crossfade.data.video.ros_images import ASSUMED_BGR, COMPRESSED, RAW, pixels_of
 from crossfade.data.video.sizes import usual_size
 from crossfade.data.video.source import DEFAULT_FRAME_RATE, TimedFrames
-from crossfade.data.video.tracks import split_track, with_track
+from crossfade.data.video.tracks import dotted, split_track
 from crossfade.errors import UserError
 
 RUN_LENGTH = 4
@@ -116,6 +116,7 @@ class BagFrames(TimedFrames[Any]):
             yield _Times(message.header.stamp.sec * NANOSECONDS + message.header.stamp.nanosec, recorded), message
 
     def _stamped(self) -> Iterator[tuple[Any, float | None]]:
+        self._previous = None
         try:
             with open_bag(self._file) as bag:
                 for times, message in self._messages(bag):
@@ -144,7 +145,7 @@ class BagFrames(TimedFrames[Any]):
 
 
 def _choose_topic(file: Path, topics: Mapping[str, Topic], wanted: str | None) -> str:
-    """Return the name of the wanted image topic, whose first slash may be missing, or else of the only one."""
+    """Return the name of the wanted image topic, or else of the only one."""
     images = sorted(
         name for name, topic in topics.items() if topic.kind in (RAW, COMPRESSED) and topic.encoding in ("ros1", "cdr")
     )
@@ -154,9 +155,9 @@ def _choose_topic(file: Path, topics: Mapping[str, Topic], wanted: str | None) -
             f"the bag {file} has no images of the types {RAW} or {COMPRESSED}: give one that has, or convert its "
             f"camera to a video. It holds {kinds}"
         )
-    fitting = [name for name in images if wanted is None or name.strip("/") == wanted.strip("/")]
+    fitting = [name for name in images if wanted is None or dotted(name) == dotted(wanted)]
     if len(fitting) == 1:
         return fitting[0]
     problem = f"has {len(images)} image topics" if wanted is None else f"has no image topic {wanted}"
     listed = ", ".join(f"{name} ({topics[name].messages} frames)" for name in images)
-    raise UserError(f"the bag {file} {problem}: name one of {listed}, as in {with_track(file, images[0])}")
+    raise UserError(f"the bag {file} {problem}: name one of {listed}, as in {file}#{images[0]}")

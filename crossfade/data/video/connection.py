@@ -52,7 +52,8 @@ class Connector:
 
     def __init__(self, source: str, timeout: tuple[float, float]) -> None:
         named = re.fullmatch(r"(.+://.+)#(\d\d?)", source)
-        self._source, self.track = (named[1], named[2]) if named else (source, None)
+        self._source: str = named[1] if named else source
+        self.track: str | None = named[2] if named else None
         self._timeout, self._scheme = timeout, scheme(source) if is_address(source) else None
         self.title = (
             "standard input" if source == PIPE else f"camera {source}" if is_camera(source) else shown(self._source)

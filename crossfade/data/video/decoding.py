@@ -5,6 +5,7 @@ import warnings
 from collections import Counter
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
+from fractions import Fraction
 from itertools import groupby, islice
 from typing import Any, cast, final
 
@@ -90,6 +91,7 @@ def stated_rate(container: InputContainer, stream: VideoStream, live: bool = Fal
 
     A format without time stamps, such as bare H.264, has only the rate of its codec: FFmpeg makes up any other.
     """
+    rates: list[Fraction | None]
     if has_flag(container, Flags.no_timestamps):
         rates = [stream.codec_context.framerate]
     else:  # of live video, the average is that of the first few frames

@@ -33,8 +33,13 @@ def split_pattern(pattern: Path) -> tuple[Path, str | None]:
 
 
 def with_track(path: Path, track: str | None) -> Path:
-    """Join what `split_track` splits."""
-    return path if track is None else Path(f"{path}#{track}")
+    """Join what `split_track` splits, so that the result has the `parent` of the file, and a `name` that tells all."""
+    return path if track is None else Path(f"{path}#{dotted(track)}")
+
+
+def dotted(track: str) -> str:
+    """Spell a track without slashes, which names it too: "front.image_raw" for "/front/image_raw"."""
+    return track.strip("/").replace("/", ".")
 
 
 def file_of(video: Path) -> Path:

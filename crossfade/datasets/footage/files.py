@@ -31,7 +31,7 @@ def open_videos(patterns: Sequence[str], most: int | None = None) -> tuple[dict[
     Returns {path: frame source} and a note for each skipped video; a damaged video yields its readable frames. Raises a
     UserError if a pattern matches nothing, an explicitly named video is damaged, or no video can be read.
     """
-    named = {real_path(expanded(pattern)) for pattern in patterns}
+    named = {real_path(with_track(*split_track(expanded(pattern)))) for pattern in patterns}
     found: dict[Path, FrameSource] = {}
     errors: list[UserError] = []
     for path in find_videos(patterns):
