@@ -10,6 +10,7 @@ from crossfade.data.label_space import plain
 from crossfade.data.picture_likeness import have_same_proportions
 from crossfade.data.spacing import spread_evenly
 from crossfade.data.video.reader import FrameSource
+from crossfade.data.video.tracks import file_of, name_of
 from crossfade.datasets.labeled.frames import Frames, Place
 from crossfade.datasets.labeled.turning import border_contrast
 from crossfade.errors import UserError
@@ -35,7 +36,7 @@ def find_renamed(
     Raises:
         UserError: no video has a label, and none is the one that the export names.
     """
-    given = {plain(frames.paths[v].stem) for v in frames.videos}
+    given = {plain(name_of(frames.paths[v]).name) for v in frames.videos}
     numbers: dict[str, dict[str, int]] = defaultdict(dict)
     for key, image in images.items():
         if image.frame and plain(image.frame[0]) not in given:
@@ -78,7 +79,7 @@ def _doubt(
     stated, size = export.videos[name], next(iter(images.values())).size
     for other in (folder / stated.file for folder in (path.parent, export.path.parent, Path())):
         if other.is_file():
-            return None if filecmp.cmp(other, path, shallow=False) else f"there is another file {other}"
+            return None if filecmp.cmp(other, file_of(path), shallow=False) else f"there is another file {other}"
     if size is not None and not have_same_proportions(size, video.size):
         return f"the annotated frames have {size[1]}x{size[0]} pixels, and its own {video.size[1]}x{video.size[0]}"
     if problem := _other_length(stated.length, video):
