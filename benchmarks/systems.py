@@ -22,7 +22,7 @@ import torch
 
 from benchmarks.adapt import kept, spread
 from benchmarks.drives import print_table
-from benchmarks.temporal_variants import car_or_not, davis_cars, with_cached_head, without_past
+from benchmarks.temporal_variants import car_or_not, davis_cars, rendered_clips, with_cached_head, without_past
 from crossfade.cli.command import run
 from crossfade.config.schema import Params, read_params
 from crossfade.data.dataset import Domain
@@ -224,6 +224,7 @@ def print_stcl(project: Project) -> None:
 def print_temporal(project: Project, davis: Path | None) -> None:
     cached: dict[str, Variant] = {"cached": with_cached_head}
     domains: dict[str, tuple[Domain, dict[str, Variant]]] = {"CamVid": (project.split("val"), {})}
+    domains["rendered"] = rendered_clips(project.params, project.pair, project.folder / "rendered"), {}
     if davis is not None:
         domains["DAVIS"] = davis_cars(davis, project.pair.evaluation, project.folder / "davis"), {"cars": car_or_not}
     for name, (domain, last) in domains.items():

@@ -1,4 +1,4 @@
-"""Changes to a trained network with a temporal module, and DAVIS's cars as a domain, for `benchmarks.systems`."""
+"""Changes to a trained network with a temporal module, and other clips to score it on, for `benchmarks.systems`."""
 
 from collections.abc import Callable
 from dataclasses import replace
@@ -9,11 +9,14 @@ import numpy as np
 import torch
 from torch import Tensor, nn
 
+from crossfade.config.schema import Params
 from crossfade.data.dataset import Domain, fitted_size
 from crossfade.data.estimate_optical_flow import estimate_data_set
 from crossfade.data.images import image_size, read_label
 from crossfade.data.label_space import IGNORE, load_label_space
 from crossfade.data.manifest import Frame, Manifest, Video
+from crossfade.data.manifest_io import FRAMES
+from crossfade.datasets import prepare_data_set
 from crossfade.io.files import write_png
 from crossfade.methods.temporal_only import CachedOutputs
 from crossfade.models.frame.base import Edits, FrameModel, FrameOutput
@@ -22,10 +25,13 @@ from crossfade.models.temporal.base import Reading, Slot, TemporalModule
 from crossfade.models.video_network import VideoNetwork
 from crossfade.optical_flow.config import OpticalFlowConfig
 from crossfade.optical_flow.field import OpticalFlow
+from crossfade.pipeline.domain_pair import DomainPair
 
 CAR, OTHER = (load_label_space("camvid11").classes.index(name) for name in ("car", "building"))
 """DAVIS labels one object. All other classes count as one, which takes the id of a building."""
 DAVIS_RATE = 24.0
+FLOW = OpticalFlowConfig(estimator="dis", preset="medium", spans=(1,))
+HELD_OUT_TOWNS = {"seed": 2, "splits": {"test": {"videos": 8, "frames": 10}}}
 
 
 def with_cached_head(network: VideoNetwork) -> VideoNetwork:
@@ -64,9 +70,17 @@ def davis_cars(root: Path, like: Domain, folder: Path) -> Domain:
                 write_png(folder / str(frame.label), mapped.astype(np.uint8))
             videos.append(Video(clip.name, "davis", image_size(images[0]), tuple(frames)))
     manifest = Manifest("davis", like.label_space.name, folder.absolute(), tuple(videos)).save(folder)
-    estimate_data_set(manifest, OpticalFlowConfig(estimator="dis", preset="medium", spans=(1,)), folder / "flow")
+    estimate_data_set(manifest, FLOW, folder / "flow")
     size = fitted_size(videos[0].size, like.size)
     return replace(like, manifest=manifest, optical_flow=folder / "flow", size=size, splits=("davis",))
+
+
+def rendered_clips(params: Params, pair: DomainPair, folder: Path) -> Domain:
+    """Clips of the source's kind from other towns, which tell what a module has learned from what it transfers."""
+    config = params.data_sets[pair.config.source].model_dump() | HELD_OUT_TOWNS
+    manifest = Manifest.load(folder) if (folder / FRAMES).is_file() else prepare_data_set(config, folder)
+    estimate_data_set(manifest, FLOW, folder.with_name("rendered flow"))
+    return replace(pair.evaluation, manifest=manifest, optical_flow=folder.with_name("rendered flow"), splits=("test",))
 
 
 def _reading_by(network: VideoNetwork, read: Callable[[FrameOutput, list[Slot]], Reading]) -> VideoNetwork:
