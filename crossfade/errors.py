@@ -6,6 +6,7 @@ The message of a `UserError` is one or more whole sentences that state what is w
 import difflib
 import errno
 import logging
+import os
 import re
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager
@@ -63,6 +64,7 @@ NO_ACCESS = (
 """Error numbers of a path that does not exist or that this user may not open or write to."""
 
 _CREDENTIALS = re.compile(r"(?<=://)[^/\s]*@")
+_RUST_OS_ERROR = re.compile(r"\(os error (\d+)\)|Os \{ code: (\d+)")
 _NO_MEMORY = re.compile(r"out of memory|can't allocate memory|CUBLAS_STATUS_ALLOC_FAILED|insufficient memory", re.I)
 _REQUESTED = re.compile(r"tried to allocate ([\d.]+ \w+)|Unable to allocate ([\d.]+ \w+)", re.I)
 _KILLED = re.compile(r"DataLoader worker .*(exited unexpectedly|killed by signal)|shared memory")
@@ -82,8 +84,8 @@ def message_for(error: Exception) -> str | None:
         return str(error)
     if isinstance(error, RuntimeError) and isinstance(error.__context__, OSError):
         error = error.__context__  # so does pathlib report a link that leads to itself, before Python 3.13
-    if isinstance(error, OSError):
-        return _describe_os_error(error)
+    if (refusal := as_os_error(error)) is not None:
+        return _describe_os_error(refusal)
     # How Python holds bytes that are not UTF-8.
     if isinstance(error, UnicodeEncodeError) and error.reason == "surrogates not allowed":
         return f"the name {error.object[:200]!r} is not UTF-8: rename it, for example with convmv"
@@ -127,6 +129,14 @@ def message_for(error: Exception) -> str | None:
     return None
 
 
+def as_os_error(error: BaseException) -> OSError | None:
+    """Return an error of the operating system as an OSError, also one that safetensors reports only in its text."""
+    if type(error).__name__ == "SafetensorError" and (match := _RUST_OS_ERROR.search(str(error))):
+        number = int(match[1] or match[2])
+        return OSError(number, os.strerror(number))
+    return error if isinstance(error, OSError) else None
+
+
 def exit_status(error: BaseException | None) -> int:
     """Return the exit status for an error that has a message.
 
@@ -134,7 +144,7 @@ def exit_status(error: BaseException | None) -> int:
     the user can fix.
     """
     while error is not None:
-        if isinstance(error, OSError) and error.errno in DISK_BROKEN:
+        if (refusal := as_os_error(error)) is not None and refusal.errno in DISK_BROKEN:
             return 1
         error = error.__cause__
     return 2

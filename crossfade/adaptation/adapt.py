@@ -15,17 +15,20 @@ from typing import Any
 from crossfade.adaptation.compare import compare, encoding_ahead
 from crossfade.adaptation.config import RECIPE, AdaptConfig
 from crossfade.adaptation.forecast import Forecast
+from crossfade.adaptation.layout import PAGE, VIDEO
+from crossfade.adaptation.layout import WORK as WORK
 from crossfade.adaptation.own_labels import check_labels
 from crossfade.adaptation.page import describe_teacher, show_teacher, write_before_after, write_first_look
-from crossfade.adaptation.points import labeled_points, learned
-from crossfade.adaptation.result import PAGE, write_result
+from crossfade.adaptation.points import answers_with_pictures, labeled_points, learned
+from crossfade.adaptation.result import is_result, replacing_result, write_result
 from crossfade.adaptation.start import DEFAULT_MODEL as DEFAULT_MODEL
 from crossfade.adaptation.start import Start
 from crossfade.adaptation.steps import Work, fit_student, label, select_frames, steps_within, teach
 from crossfade.adaptation.verdict import Verdict
 from crossfade.adaptation.write import describe_adapted, write_models, write_teacher
-from crossfade.data.answers import ANSWERS, mark_taught, read_answers
+from crossfade.data.answers import ANSWERS, mark_taught
 from crossfade.data.dataset import fitted_size
+from crossfade.data.folders import is_hidden
 from crossfade.data.video.addresses import is_address
 from crossfade.datasets.footage.files import open_videos
 from crossfade.datasets.footage.index import SELECTION
@@ -33,6 +36,7 @@ from crossfade.datasets.labeled.overview import SHEET
 from crossfade.device import choose_device
 from crossfade.errors import UserError
 from crossfade.io.files import expanded, read_json
+from crossfade.io.results import locked
 from crossfade.legacy.verdicts import WithEarlierRecipes
 from crossfade.models.checkpoint_io import Model
 from crossfade.teachers.config import TeacherOptions
@@ -40,8 +44,6 @@ from crossfade.training.config import Runtime
 
 RECIPES = (RECIPE,)
 """The key of `Adapted.verdicts`, unless the student is a head on a frozen transformer."""
-WORK = ".work"
-"""The folder of the intermediate results, inside the result's folder."""
 DEFAULT_MINUTES = 3.0
 """Minutes for which the recipe's number of steps is meant; in more of them, a training has more steps."""
 
@@ -102,7 +104,7 @@ def adapt_footage(
 
     The source model's predictions for the first frames, `first_look.png`, and some pseudo-labels,
     `teacher_preview.jpg`, are written before the training. If `out` holds answers of `crossfade review`, the teacher
-    learns from them.
+    learns from them. An earlier result in `out` stays until the new one is complete.
 
     Args:
         videos: files, patterns, folders of videos or folders of frames; they need no labels.
@@ -128,8 +130,8 @@ def adapt_footage(
         student: "dinov2-small" or "lite0"; None: a copy of the source model, and "dinov2-small" if there is none.
 
     Raises:
-        UserError: a video cannot be read, `out` holds something else, there is too little footage, or nothing can
-            teach the classes.
+        UserError: a video cannot be read, `out` holds something else or another process works in it, there is too
+            little footage, or nothing can teach the classes.
     """
     _check_out(out, model)
     is_mapped = table is not None and labels is None  # then the source's own list of classes is not read
@@ -144,43 +146,47 @@ def adapt_footage(
     config = config.lengthened(minutes / DEFAULT_MINUTES if steps is None else steps / config.steps)
     config = config.with_steps(steps or config.steps)
     config.check_teachable(has_model)
-    answers = read_answers(out / ANSWERS)
     runtime = replace(runtime, track="MLFLOW_TRACKING_URI" in os.environ)  # else a database would appear beside `out`
     work, first = Work(out / WORK, seed, runtime, workers), start.first_weights(config.size, seed)
-    check_labels(config, start.model, out / SHEET)
-    work.folder.mkdir(parents=True, exist_ok=True)
-    if start.model is not None:
-        write_first_look(paths[:4], start.model, out / "first_look.png", runtime.device)
-    forecast = Forecast.of(config, first, [*opened.values()], math.inf if steps else minutes, work)
-    work = replace(work, announce=forecast.announce)
+    with locked(out):
+        answers = answers_with_pictures(out)
+        check_labels(config, start.model, out / SHEET)
+        work.folder.mkdir(exist_ok=True)
+        if start.model is not None:
+            write_first_look(paths[:4], start.model, out / "first_look.png", runtime.device)
+        forecast = Forecast.of(config, first, [*opened.values()], math.inf if steps else minutes, work)
+        work = replace(work, announce=forecast.announce)
 
-    frames = select_frames(config, work)
-    points = labeled_points(answers, paths, frames.target, config.teacher)
-    fitted = teach(frames, config, work, [*points.values()], start.model)
-    pseudo_labels = label(fitted, start.model, frames, config, work)
-    show_teacher(pseudo_labels, out)
-    config = config.with_steps(steps or steps_within(minutes, first, frames, pseudo_labels, config, work))
+        frames = select_frames(config, work)
+        points = labeled_points(answers, paths, frames.target, config.teacher)
+        fitted = teach(frames, config, work, [*points.values()], start.model)
+        pseudo_labels = label(fitted, start.model, frames, config, work)
+        show_teacher(pseudo_labels, out)
+        config = config.with_steps(steps or steps_within(minutes, first, frames, pseudo_labels, config, work))
 
-    answered = [point.place for point in points.values()]
-    with encoding_ahead(fitted, frames, answered, work.context(config)):
-        trained = fit_student(first, frames, pseudo_labels, config, work)
+        answered = [point.place for point in points.values()]
+        with encoding_ahead(fitted, frames, answered, work.context(config)):
+            trained = fit_student(first, frames, pseudo_labels, config, work)
 
-    forecast.announce("compare")
-    before = start.model and replace(start.model, size=fitted_size(shape, start.model.size))
-    description = describe_adapted(first, paths, pseudo_labels, config, work)
-    after = replace(first, network=trained, size=config.size, description=description)
-    findings, predictions = compare(before, after, fitted, frames, paths, config, work, answered)
-    shown = write_before_after(paths[0], before, after, out / "before_after.mp4", runtime.device)
-
-    loaded = write_models(out, before, after, start.given, work)
-    write_teacher(out, fitted)
-    title = paths[0].name + (f" and {len(paths) - 1} more" if len(paths) > 1 else "")
-    footage = read_json(frames.target.manifest.root / SELECTION)["sentences"]
-    taught = describe_teacher(pseudo_labels.summary, config, has_model)
-    mark_taught(out / ANSWERS, learned(points, pseudo_labels.summary))
-    report = write_result(out, findings, predictions, shown, title, footage, taught, force, pseudo_labels)
+        forecast.announce("compare")
+        before = start.model and replace(start.model, size=fitted_size(shape, start.model.size))
+        description = describe_adapted(first, paths, pseudo_labels, config, work)
+        after = replace(first, network=trained, size=config.size, description=description)
+        findings, predictions = compare(before, after, fitted, frames, paths, config, work, answered)
+        title = paths[0].name + (f" and {len(paths) - 1} more" if len(paths) > 1 else "")
+        footage = read_json(frames.target.manifest.root / SELECTION)["sentences"]
+        taught = describe_teacher(pseudo_labels.summary, config, has_model)
+        used = learned(points, frames.target.manifest, pseudo_labels.summary)
+        with replacing_result(out) as new:
+            shown = write_before_after(paths[0], before, after, new / VIDEO, runtime.device)
+            loaded = write_models(new, before, after, start.given, work)
+            write_teacher(new, fitted)
+            report = write_result(
+                out, new, findings, predictions, shown, title, footage, taught, force, pseudo_labels, used
+            )
+        mark_taught(out / ANSWERS, used)
     return Adapted(
-        out, out / PAGE, shown.video, config.recipe, report.kept == "adapted",
+        out, out / PAGE, out / VIDEO, config.recipe, report.kept == "adapted",
         WithEarlierRecipes({config.recipe: report.verdict}), shown.shares, loaded[report.kept],
         "" if has_model else report.summary,
     )  # fmt: skip
@@ -195,5 +201,8 @@ def _check_out(out: Path, model: str | Model | None) -> None:
                 "--model and --out are the same folder, or --out contains the model: choose a new --out, so that the "
                 "source model is kept"
             )
-    if out.exists() and not (out / WORK).is_dir() and (not out.is_dir() or any(out.iterdir())):
+    if not out.exists() or (out / WORK).is_dir() or is_result(out):
+        return
+    # The sheet is all that an adaptation writes before it has the folder `WORK`.
+    if not out.is_dir() or not all(is_hidden(path.name) or path.name == SHEET for path in out.iterdir()):
         raise UserError(f"{out} exists and is not the result of an earlier `crossfade adapt`: choose a new --out")

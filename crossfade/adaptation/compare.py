@@ -11,6 +11,7 @@ import numpy as np
 import torch
 
 from crossfade.adaptation.config import AdaptConfig
+from crossfade.adaptation.footage import moment_of, thumbnail_of
 from crossfade.adaptation.report import Findings, Scores, Shrunk
 from crossfade.adaptation.steps import Frames, Work
 from crossfade.data.clip import IGNORE
@@ -22,8 +23,7 @@ from crossfade.device import choose_device
 from crossfade.metrics.confusion import ConfusionMatrix
 from crossfade.models.checkpoint_io import Model
 from crossfade.models.frame.own import can_run_in_threads
-from crossfade.review.clips import Moment
-from crossfade.review.predictions import Predictions, Reviewed, fingerprint, last_labels, thumbnail
+from crossfade.review.predictions import Predictions, Reviewed, contents_of, fingerprint, last_labels
 from crossfade.teachers.base import Teacher, TeacherContext
 from crossfade.teachers.teach import fitted_version, load_fitted
 from crossfade.threads import in_background, parallel_map
@@ -101,17 +101,17 @@ def compare(
         source=_score_on_source(models, frames, config, work),
         shrunk=[] if before is None else _shrunk_classes(labels, reference, classes),
     )
-    # The name of a clip begins with the position of its video.
-    moments = [Moment(str(videos[int(clip.name.partition("-")[0])]), clip.frames[k].time) for clip, k in places]
+    moments = [moment_of(place, videos) for place in places]
     return findings, Predictions(
         models=(Reviewed("The adapted model", fingerprint(after)), name),
         classes=classes,
         colors=after.colors,
         moments=tuple(moments),
         rate=config.footage.rate,
-        thumbnails=np.stack([thumbnail(clip[-1]) for clip in clips]),
+        thumbnails=np.stack([thumbnail_of(place, domain.manifest) for place in places]),
         labels=np.stack([labels[-1], other]),
         teacher=None if before is None else reference,  # it cannot be the judge of itself
+        contents=contents_of(moments),
     )
 
 

@@ -155,11 +155,11 @@ def result_section(summary: str, advice: Sequence[str], table: Table) -> Markup:
     return Markup(f"{BEGIN}\n{text}\n{END}")
 
 
-def replace_result(page: Path, result: Markup) -> None:
-    """Put another `result_section` into a page that was written before. A page that the user has removed stays so."""
+def replace_result(page: Path, result: Markup, new: Path) -> None:
+    """Write a page to `new` with another `result_section`. A page that the user has removed stays so."""
     if page.is_file():
-        before, _, rest = page.read_text(encoding="utf-8").partition(BEGIN)
-        write_page(page, f"{before}{result}{rest.partition(END)[2]}")
+        before, _, rest = page.read_text(encoding="utf-8", errors="replace").partition(BEGIN)
+        write_page(new, f"{before}{result}{rest.partition(END)[2]}")
 
 
 def write_page(page: Path, text: str) -> None:

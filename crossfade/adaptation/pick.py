@@ -5,7 +5,9 @@ Only frames of the training clips are picked. The held-out clips stay unseen, so
 """
 
 from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 from typing import final
 
@@ -15,36 +17,41 @@ import torch
 import torch.nn.functional as F
 from numpy.typing import NDArray
 
-from crossfade.adaptation.adapt import WORK
 from crossfade.adaptation.coverage import FramePatches, most_covering
-from crossfade.data.annotations.tasks import write_tasks
-from crossfade.data.dataset import Domain, Place, frame_to_tensor, resize_frame
+from crossfade.adaptation.footage import FOOTAGE, recorded_videos, thumbnail_of, video_number
+from crossfade.adaptation.layout import WORK
+from crossfade.adaptation.unchecked import data_set_seems_whole, labels_seem_whole, teacher_seems_whole
+from crossfade.data.annotations.tasks import IMAGES, write_tasks
+from crossfade.data.dataset import Domain, Place, frame_to_tensor
 from crossfade.data.folders import is_hidden
 from crossfade.data.label_space import IGNORE, OWN, LabelSpace, label_space_names, load_label_space, usual_colors
 from crossfade.data.manifest import Manifest
+from crossfade.data.manifest_io import read_about
 from crossfade.data.spacing import spread_evenly
 from crossfade.data.synonyms import with_synonyms
-from crossfade.data.video.reader import FileFrames, FrameSource
-from crossfade.datasets.footage.config import FootageConfig
-from crossfade.datasets.footage.files import open_videos
+from crossfade.data.thumbnails import same_picture, thumbnail
+from crossfade.data.video.reader import FileFrames, FrameSource, open_frames
 from crossfade.device import choose_device
-from crossfade.errors import UserError, error_context
-from crossfade.io.files import read_json, temporary_folder
-from crossfade.io.steps import NOTE, inputs_of
+from crossfade.errors import UserError
+from crossfade.io.results import creating, locked, recover, replacing
+from crossfade.io.steps import find_damage, inputs_of
+from crossfade.models.checkpoint_io import is_whole
+from crossfade.models.shipped import shipped_models
 from crossfade.pipeline.named_models import load_named_model
 from crossfade.progress import ProgressBar
-from crossfade.teachers.base import TeacherContext
+from crossfade.review.videos import find_video, possible_paths
+from crossfade.teachers.base import Teacher, TeacherContext
 from crossfade.teachers.label import read_pseudo_labels
-from crossfade.teachers.model import ModelTeacher
+from crossfade.teachers.model import ModelOptions, ModelTeacher
 from crossfade.teachers.select import varied_frames
-from crossfade.teachers.teach import SOURCE_MODEL_AVERAGING, load_fitted
+from crossfade.teachers.teach import SOURCE_MODEL_AVERAGING, fitted_options, load_fitted, teacher_code
 
 MAX_CANDIDATES = 120
 """At most this many of the teacher's frames are compared, which bounds time and memory."""
 GRID = (30, 40)
 """Rows and columns of patches for a teacher that has no features."""
-MAX_GRAY_DIFFERENCE = 10.0
-"""Mean difference, in gray levels, from which a frame of a video is not the one that the adaptation kept."""
+STEPS = {FOOTAGE: data_set_seems_whole, "teacher": teacher_seems_whole, "labels": labels_seem_whole}
+"""The steps of the adaptation that are read, each with the check of a folder without checksums."""
 
 
 @dataclass(frozen=True)
@@ -76,11 +83,11 @@ def pick_frames(result: Path, count: int, device: str | None = None) -> list[tup
         (video, index of the frame, counted from 0) of each frame, the most useful first.
 
     Raises:
-        UserError: `result` is not a finished adaptation, has too few frames, or its videos have moved or changed.
+        UserError: `result` is not a finished adaptation, has too few frames, or its videos are gone or changed.
     """
-    adaptation = _Adaptation(result, device)
-    chosen = adaptation.choose(count)
-    found = {place: frame for place, frame, _ in adaptation.originals(chosen)}
+    with _opened(result, device) as adaptation:
+        chosen = adaptation.choose(count)
+        found = {place: frame for place, frame, _ in adaptation.originals(chosen)}
     return [(found[place].video, found[place].index) for place in chosen]
 
 
@@ -89,22 +96,57 @@ def write_picked(result: Path, count: int, out: Path, device: str | None = None)
 
     `out` has to be new or empty; see `write_tasks` for its files. Returns the frames, the most useful first.
     """
+    _check_empty(out)
+    found: dict[Place, PickedFrame] = {}
+    with _opened(result, device) as adaptation, _filling(out) as folder:
+        chosen = adaptation.choose(count)
+
+        def frames() -> Iterator[tuple[str, NDArray[np.uint8], NDArray[np.uint8]]]:
+            for place, frame, image in adaptation.originals(chosen):
+                found[place] = frame
+                yield frame.name, image, _enlarged(adaptation.mask(place), (image.shape[0], image.shape[1]))
+
+        write_tasks(folder, frames(), adaptation.target.label_space)
+    return [found[place] for place in chosen]
+
+
+def _check_empty(out: Path) -> None:
+    recover(out)
     if out.exists() and (not out.is_dir() or not all(is_hidden(path.name) for path in out.iterdir())):
         raise UserError(f"{out} exists and is not empty: choose a new --out, so that no work on labels is overwritten")
-    adaptation = _Adaptation(result, device)
-    chosen = adaptation.choose(count)
-    found: dict[Place, PickedFrame] = {}
 
-    def frames() -> Iterator[tuple[str, NDArray[np.uint8], NDArray[np.uint8]]]:
-        for place, frame, image in adaptation.originals(chosen):
-            found[place] = frame
-            yield frame.name, image, _enlarged(adaptation.mask(place), (image.shape[0], image.shape[1]))
 
-    with temporary_folder(out / "picked") as folder:  # `out` itself stays, because it may be the current folder
-        write_tasks(folder, frames(), adaptation.target.label_space)
-        for written in sorted(folder.iterdir()):
-            written.replace(out / written.name)
-    return [found[place] for place in chosen]
+@contextmanager
+def _filling(out: Path) -> Iterator[Path]:
+    """Yield a folder whose entries appear in `out` together. An existing `out` stays, as it may be the current one."""
+    if not out.exists():
+        with creating(out) as folder:
+            yield folder
+        return
+    with locked(out):
+        _check_empty(out)  # another process may have filled it meanwhile
+        with replacing(out, [IMAGES]) as folder:
+            yield folder
+
+
+@contextmanager
+def _opened(result: Path, device: str | None) -> Iterator["_Adaptation"]:
+    """Lock and open an adaptation; raises UserError unless its steps are whole and belong together."""
+    work = result / WORK
+    if not work.is_dir():
+        raise UserError(
+            f"{result} is not a result of `crossfade adapt` with its folder {WORK}: run `crossfade adapt VIDEO "
+            "--out` with this folder, and let it finish"
+        )
+    with locked(result):
+        for step, seems_whole in STEPS.items():
+            if (damaged := find_damage(work / step, seems_whole)) is not None:
+                raise UserError(f"{damaged} is damaged, missing or unfinished: repeat crossfade adapt, and then pick")
+        teacher = inputs_of(work / "teacher")
+        is_current = read_about(work / FOOTAGE)["content"] in teacher["data"]
+        if not is_current or inputs_of(work / "labels")["teacher"] != teacher:
+            raise UserError(f"the last adaptation in {result} was interrupted: repeat crossfade adapt, and then pick")
+        yield _Adaptation(result, device)
 
 
 @final
@@ -113,18 +155,10 @@ class _Adaptation:
 
     def __init__(self, result: Path, device: str | None) -> None:
         work = result / WORK
-        notes = [work / step / NOTE for step in ("footage", "teacher", "labels")]
-        if not all(note.is_file() and read_json(note)["done"] for note in notes):
-            raise UserError(
-                f"{result} is not a result of `crossfade adapt` with its folder {WORK}: run `crossfade adapt VIDEO "
-                "--out` with this folder, and let it finish"
-            )
         inputs = inputs_of(work / "teacher")
-        self._footage = FootageConfig.model_validate(inputs_of(work / "footage")["options"])
-        with error_context(f"the videos of {result} have to be where they were during the adaptation"):
-            self._videos, _ = open_videos(self._footage.patterns)
+        self._rate: float = inputs_of(work / FOOTAGE)["options"]["rate"]
         manifest, space, (height, width) = (
-            Manifest.load(work / "footage"),
+            Manifest.load(work / FOOTAGE),
             _label_space(inputs["classes"]),
             inputs["size"],
         )
@@ -133,11 +167,12 @@ class _Adaptation:
         self._pseudo_labeled = read_pseudo_labels(self.target, work / "labels")
         self._seen: int = inputs["teacher"]["frames"]
         self._uncertainty: dict[Place, float] = {}
+        self._videos = [
+            find_video(*video, result, partial(self._begins_with_clip, number))
+            for number, video in enumerate(recorded_videos(result))
+        ]
         context = TeacherContext(space, Path(), work / "cache", choose_device(device))
-        # If no teacher could be downloaded, the model has labeled the frames itself.
-        self._teacher = load_fitted(work / "teacher", context) or ModelTeacher(
-            load_named_model(str(result)).network.to(context.device), SOURCE_MODEL_AVERAGING
-        )
+        self._teacher = _load_teacher(result, inputs["version"], context)
 
     def choose(self, count: int) -> list[Place]:
         """Choose among the frames that the teacher has read, or among more if these would leave no choice."""
@@ -169,27 +204,35 @@ class _Adaptation:
 
     def originals(self, places: Sequence[Place]) -> Iterator[tuple[Place, PickedFrame, NDArray[np.uint8]]]:
         """Find frames of the clips in the videos, and yield each with its full-size image, in the videos' order."""
-        left = set(places)
-        for number, (path, source) in enumerate(self._videos.items()):
-            # A clip's name begins with the number of its video.
-            wanted = {clip.frames[k].time: (clip, k) for clip, k in places if int(clip.name.split("-")[0]) == number}
-            for index, seconds, image in source.sampled(self._footage.rate) if wanted else ():
-                place = wanted.pop(round(seconds, 6), None)
-                if place is not None and self._shows(place, image):
-                    left.remove(place)
-                    name = _name(path, source, index, list(self._videos))
-                    yield place, PickedFrame(path, index, name, self._uncertainty[place]), image
-                if not wanted:
-                    break
-        if left:
-            raise UserError(
-                f"the videos {', '.join(self._footage.patterns)} have changed since the adaptation: run `crossfade "
-                "adapt` again, and then pick"
-            )
+        for number, path in enumerate(self._videos):
+            wanted = [place for place in places if video_number(place[0]) == number]
+            for place, index, source, image in self._read(path, wanted) if wanted else ():
+                name = _name(path, source, index, self._videos)
+                yield place, PickedFrame(path, index, name, self._uncertainty[place]), image
 
-    def _shows(self, place: Place, image: NDArray[np.uint8]) -> bool:
-        kept, read = (resize_frame(each, GRID).astype(float) for each in (self.target.image(*place), image))
-        return bool(np.abs(kept - read).mean() < MAX_GRAY_DIFFERENCE)
+    def _read(
+        self, video: Path, places: Sequence[Place]
+    ) -> Iterator[tuple[Place, int, FrameSource, NDArray[np.uint8]]]:
+        """Yield frames of the clips from their video, with their indices; raises UserError if it shows others."""
+        wanted, source = {clip.frames[k].time: (clip, k) for clip, k in places}, open_frames(video, partly=True)
+        for index, seconds, image in source.sampled(self._rate):
+            if (place := wanted.pop(round(seconds, 6), None)) is not None:
+                if not same_picture(thumbnail_of(place, self.target.manifest), thumbnail(image)):
+                    break
+                yield place, index, source, image
+                if not wanted:
+                    return
+        raise UserError(
+            f"the frames of {video} have changed since the adaptation: repeat crossfade adapt, and then pick"
+        )
+
+    def _begins_with_clip(self, number: int, video: Path) -> bool:
+        """Return whether a video has the first frame that was kept of the video with a number."""
+        first = [(clip, 0) for clip in self.target.manifest.videos if video_number(clip) == number][:1]
+        try:
+            return not first or bool([*self._read(video, first)])
+        except UserError:  # it only has the name of the video
+            return False
 
     @torch.no_grad()
     def _patches(self, place: Place) -> FramePatches:
@@ -199,6 +242,23 @@ class _Adaptation:
             _, frame = frame_to_tensor(self.target.image(*place), self.target.size)
             features = F.adaptive_avg_pool2d(torch.cat([probabilities.sqrt(), frame[0]]), GRID)
         return FramePatches.of(features, probabilities)
+
+
+def _load_teacher(result: Path, version: str, context: TeacherContext) -> Teacher:
+    """Load the teacher of a result. One that is a model folder of some `version` may have moved with the result."""
+    options = fitted_options(result / WORK / "teacher")
+    if isinstance(options, ModelOptions) and Path(options.folder).is_absolute():
+        for folder in filter(is_whole, (*possible_paths(Path(options.folder), result), *shipped_models().values())):
+            if teacher_code(moved := options.model_copy(update={"folder": str(folder)}), Path()) == version:
+                return ModelTeacher.load(moved, context, folder)
+        raise UserError(
+            f"the teacher {options.folder} is missing or has changed: put it back or beside {result}, or repeat "
+            "crossfade adapt"
+        )
+    # If no teacher could be downloaded, the model has labeled the frames itself.
+    return load_fitted(result / WORK / "teacher", context) or ModelTeacher(
+        load_named_model(str(result)).network.to(context.device), SOURCE_MODEL_AVERAGING
+    )
 
 
 def _label_space(classes: Sequence[str]) -> LabelSpace:

@@ -2,12 +2,12 @@
 
 from collections.abc import Sequence
 from pathlib import Path
-from typing import NamedTuple, Self
+from typing import Literal, NamedTuple, Self
 
+from crossfade.adaptation.layout import Choice
 from crossfade.adaptation.verdict import Verdict
-from crossfade.adaptation.write import Choice
-from crossfade.errors import error_context
-from crossfade.io.files import read_json, write_json
+from crossfade.errors import UserError
+from crossfade.io.files import read_note, write_json
 from crossfade.report.tables import Cell, Column, Row, Table
 from crossfade.review.estimate import Estimate
 from crossfade.validation import Section, validated
@@ -96,28 +96,34 @@ class Report(Section):
     """The content of report.json.
 
     Attributes:
+        format: the version of the file; version 1 has no `checksums`.
         findings: what is known without labels.
         taught: sentences on what the student has learned from.
         predictions: the id of the predictions that a review of this result asks about.
         review: what the answers of that review say; None while there are too few.
         kept: the model that the folder holds.
+        checksums: {file: SHA-256} of each of the two models.
     """
 
+    format: Literal[1, 2] = 1
     findings: Findings
     taught: str
     predictions: str
     review: Estimate | None
     kept: Choice
+    checksums: dict[Choice, dict[str, str]] | None = None
 
     @classmethod
     def read(cls, out: Path) -> Self:
         """Read the report of a result; a damaged one is a UserError."""
-        with error_context(str(out / REPORT)):
-            return validated(cls, read_json(out / REPORT))
+        try:
+            return validated(cls, read_note(out / REPORT) or {})
+        except UserError as error:
+            raise UserError(f"{out / REPORT} is damaged, edited or missing: repeat crossfade adapt") from error
 
     def write(self, out: Path) -> None:
         """Write the report into the result's folder."""
-        write_json(out / REPORT, self.model_dump(mode="json"))
+        write_json(out / REPORT, self.model_dump(mode="json"), checked=True)
 
     @property
     def verdict(self) -> Verdict:

@@ -1,38 +1,62 @@
 """The folder that `crossfade adapt` writes, and how a review or the user changes which model it holds."""
 
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
+from contextlib import AbstractContextManager
 from pathlib import Path
 from shlex import quote
 
 from markupsafe import Markup
 
+from crossfade.adaptation.layout import PAGE, Choice, model_folder
 from crossfade.adaptation.page import BeforeAfter, adaptation_page, replace_result, result_section, write_page
 from crossfade.adaptation.report import REPORT, Findings, Report, Scores
 from crossfade.adaptation.steps import PseudoLabels
-from crossfade.adaptation.write import MODELS, TEACHER_MODEL, Choice, model_folder, put_in_use
+from crossfade.adaptation.unchecked import model_seems_whole
+from crossfade.adaptation.write import MODEL_FILES, put_in_use
+from crossfade.data.answers import Answer
 from crossfade.errors import UserError
+from crossfade.io.results import checksums, first_damaged, locked, recover, replacing
+from crossfade.models.checkpoint_io import CARD
 from crossfade.review.estimate import Estimate
 from crossfade.review.predictions import PREDICTIONS, Predictions
-from crossfade.review.session import Review
-
-PAGE = "index.html"
+from crossfade.review.session import Review, continued
 
 
 def is_result(folder: Path) -> bool:
     """Return whether a folder is a finished adaptation that can be reviewed."""
+    recover(folder)
     return (folder / REPORT).is_file() and (folder / PREDICTIONS).is_file()
 
 
-def baseline_folder(out: Path) -> Path:
-    """Return the folder of the model that the adapted one is compared with: the source model, or else the teacher."""
-    folder = model_folder(out, "source") if Report.read(out).findings.has_source_model else out / MODELS / TEACHER_MODEL
-    if not folder.is_dir():
+def open_review(out: Path) -> Review:
+    """Open the review of a result; raises UserError if its models, predictions and report do not belong together."""
+    with locked(out):
+        report = Report.read(out)
+        for which in _choices(report.findings):
+            _check_model(out, report, which)
+        return Review(_predictions(out, report), out)
+
+
+def compared_folders(out: Path) -> tuple[Path, Path]:
+    """Check and return the folders of the adapted model and of the source model, or else of the teacher."""
+    report = Report.read(out)
+    for which in _choices(report.findings):
+        _check_model(out, report, which)
+    baseline = model_folder(out, "source" if report.findings.has_source_model else "teacher")
+    if not baseline.is_dir():
         raise UserError(f"{out} holds no model to compare the adapted one with: name one by --beside")
-    return folder
+    return model_folder(out, "adapted"), baseline
+
+
+def replacing_result(out: Path) -> AbstractContextManager[Path]:
+    """Yield the folder for a new result, which then replaces all of the earlier one in the locked folder `out`."""
+    models = [model_folder(Path(), which).as_posix() for which in ("adapted", "source", "teacher")]
+    return replacing(out, [REPORT, *MODEL_FILES, *models])
 
 
 def write_result(
     out: Path,
+    new: Path,
     findings: Findings,
     predictions: Predictions,
     shown: BeforeAfter,
@@ -40,25 +64,31 @@ def write_result(
     footage: Sequence[str],
     taught: str,
     force: bool,
-    labels: PseudoLabels | None = None,
+    labels: PseudoLabels,
+    learned: Collection[Answer],
 ) -> Report:
-    """Choose one of the two models that are in `out` already, and write the report and the page.
+    """Choose one of the two models in `new`, which will replace the result in `out`, and add the report and the page.
 
-    Answers that were given about the same predictions before still count. `footage` and `taught` are sentences for the
-    page, which also shows the pseudo-`labels`. `force` keeps the adapted model whatever the verdict is.
+    Answers that were given about the same predictions before still count, unless the teacher has `learned` from them.
+    `footage` and `taught` are sentences for the page, which also shows the pseudo-`labels`. `force` keeps the adapted
+    model whatever the verdict is.
     """
-    predictions.save(out / PREDICTIONS)
-    estimate, force = Review(predictions, out).estimate(), force or not findings.has_source_model
+    predictions = continued(predictions, out)
+    predictions.save(new / PREDICTIONS)
+    estimate, force = Review(predictions, out).estimate(learned), force or not findings.has_source_model
     report = Report(
+        format=2,
         findings=findings.model_copy(update={"flicker": shown.flicker and Scores.of(shown.flicker)}),
         taught=taught,
         predictions=predictions.id,
         review=estimate,
         kept="adapted" if force else _choice(estimate, "adapted" if findings.verdict.deploy else "source"),
+        # The model card is the user's to edit.
+        checksums={which: checksums(model_folder(new, which), without=[CARD]) for which in _choices(findings)},
     )
-    put_in_use(out, report.kept)
-    write_page(out / PAGE, adaptation_page(title, _section(out, report), shown, footage, labels))
-    report.write(out)
+    put_in_use(model_folder(new, report.kept), new)
+    write_page(new / PAGE, adaptation_page(title, _section(out, report), shown, footage, labels))
+    report.write(new)
     return report
 
 
@@ -68,21 +98,27 @@ def take_review(out: Path, review: Review) -> Report:
     Raises:
         UserError: `crossfade adapt` has written other models into the folder during the review.
     """
-    report, estimate = Report.read(out), review.estimate()
-    if report.predictions != review.predictions.id:
-        raise UserError(f"the models in {out} have changed during the review: start crossfade review again")
-    if estimate == report.review:  # without new answers, a choice by --keep stands
-        return report
-    kept = _choice(estimate, report.kept) if report.findings.has_source_model else report.kept
-    return _update(out, report.model_copy(update={"review": estimate, "kept": kept}))
+    with locked(out):
+        report, estimate = Report.read(out), review.estimate()
+        if report.predictions != review.predictions.id:
+            raise UserError(f"the models in {out} have changed during the review: start crossfade review again")
+        if estimate == report.review:  # without new answers, a choice by --keep stands
+            return report
+        kept = _choice(estimate, report.kept) if report.findings.has_source_model else report.kept
+        return _update(out, report.model_copy(update={"review": estimate, "kept": kept}))
 
 
 def keep_model(out: Path, which: Choice) -> Report:
     """Make the folder hold the adapted model or the source model, without training."""
-    report = Report.read(out)
-    if which == "source" and not report.findings.has_source_model:
-        raise UserError(f"{out} was made from classes, without a source model, so there is none to keep")
-    return _update(out, report.model_copy(update={"kept": which}))
+    with locked(out):
+        report = Report.read(out)
+        if which not in _choices(report.findings):
+            raise UserError(f"{out} was made from classes, without a source model, so there is none to keep")
+        return _update(out, report.model_copy(update={"kept": which}))
+
+
+def _choices(findings: Findings) -> tuple[Choice, ...]:
+    return ("adapted", "source") if findings.has_source_model else ("adapted",)
 
 
 def _choice(estimate: Estimate | None, otherwise: Choice) -> Choice:
@@ -91,10 +127,32 @@ def _choice(estimate: Estimate | None, otherwise: Choice) -> Choice:
     return "adapted" if estimate.gain > 0 else "source"
 
 
+def _predictions(out: Path, report: Report) -> Predictions:
+    predictions = Predictions.load(out / PREDICTIONS)
+    if predictions.id != report.predictions:
+        raise UserError(f"{out / PREDICTIONS} does not belong to {out / REPORT}: repeat crossfade adapt")
+    return predictions
+
+
+def _check_model(out: Path, report: Report, which: Choice) -> None:
+    """Raise a UserError unless one of the two models is whole, and the one that the report is about."""
+    folder = model_folder(out, which)
+    if report.checksums is not None:
+        damaged = first_damaged(folder, report.checksums[which])
+    else:
+        adapted, source = _predictions(out, report).models
+        reviewed = adapted if which == "adapted" else source
+        damaged = None if model_seems_whole(folder, reviewed.fingerprint) else folder
+    if damaged is not None:
+        raise UserError(f"{damaged} is damaged, missing, or not what {REPORT} describes: repeat crossfade adapt")
+
+
 def _update(out: Path, report: Report) -> Report:
-    put_in_use(out, report.kept)
-    replace_result(out / PAGE, _section(out, report))
-    report.write(out)
+    _check_model(out, report, report.kept)
+    with replacing(out, [REPORT, *MODEL_FILES]) as new:
+        put_in_use(model_folder(out, report.kept), new)
+        replace_result(out / PAGE, _section(out, report), new / PAGE)
+        report.write(new)
     return report
 
 

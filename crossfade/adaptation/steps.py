@@ -1,36 +1,45 @@
 """The steps of `crossfade adapt`, on the functions that the stages of the pipeline call.
 
-Each writes a folder of its own below the result's `.work`, and is skipped when that folder is up to date, so that an
-interrupted adaptation resumes where it stopped.
+Each writes a folder of its own below the result's `.work`, and is skipped when that folder is up to date and whole, so
+that an interrupted adaptation resumes where it stopped.
 """
 
 import copy
 import logging
-import shutil
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any, final
 
-from safetensors.torch import load_file, save_file
+from safetensors.torch import load_file, save
 
 from crossfade.adaptation.config import PAIR, AdaptConfig
+from crossfade.adaptation.footage import FOOTAGE, record_paths
+from crossfade.adaptation.unchecked import (
+    data_set_seems_whole,
+    labels_seem_whole,
+    student_seems_whole,
+    teacher_seems_whole,
+)
 from crossfade.data.checks import count_classes
 from crossfade.data.dataset import STRETCHED, Domain, Place, stretch
 from crossfade.data.estimate_optical_flow import estimate_data_set
 from crossfade.data.manifest import Manifest
 from crossfade.data.manifest_io import read_about
 from crossfade.datasets import data_set_spec, input_states, prepare_data_set
+from crossfade.datasets.footage.files import open_videos
 from crossfade.device import choose_device
 from crossfade.errors import UserError
 from crossfade.inference.averaging import ONCE
-from crossfade.io.files import atomic_path, read_json, write_json
-from crossfade.io.steps import inputs_of, make_once
+from crossfade.io.files import atomic_path, read_json, read_note, write_json
+from crossfade.io.readable import discard_unreadable
+from crossfade.io.steps import CHECKPOINTS, inputs_of, make_once
 from crossfade.methods import METHODS, build_method
 from crossfade.methods.base import Method
 from crossfade.models.checkpoint_io import WEIGHTS, Model
 from crossfade.models.video_network import VideoNetwork
 from crossfade.models.weight_files import module_hash
+from crossfade.review.videos import content_id
 from crossfade.teachers.base import LabeledPoint, TeacherContext
 from crossfade.teachers.label import read_pseudo_labels
 from crossfade.teachers.model import ModelTeacher
@@ -111,14 +120,18 @@ def select_frames(config: AdaptConfig, work: Work) -> Frames:
     Raises:
         UserError: a video or a label cannot be read, or there is too little footage.
     """
-    footage, flow = _prepare_data_set(config.footage, work.folder / "footage", work), work.folder / "optical_flow"
+    footage, flow = _prepare_footage(config, work), work.folder / "optical_flow"
+    for cached in (flow, work.folder / "cache"):  # their archives are reused without being read to the end
+        discard_unreadable(cached)
     clips = Domain(footage, flow, config.label_space, config.size, ("train",))
     has_labels = config.footage.train_labels is not None
     if has_labels and not count_classes(footage, clips.splits, config.label_space).any():
         raise UserError("no pixel in the folder of --labels has one of the classes: save PNGs of its class ids")
     source = None
     if config.source is not None:
-        manifest = _prepare_data_set(config.source, work.folder / "source", work)
+        manifest = _prepare_data_set(
+            config.source, work.folder / "source", work, {"options": options_of(config.source)}
+        )
         source = Domain(manifest, None, config.label_space, config.size, ("train",))
         if not count_classes(manifest, source.splits, config.label_space).any():
             raise UserError(
@@ -164,7 +177,7 @@ def teach(
 
     discard_stand_in(folder, teacher)
     with in_background(lambda check: _estimate_optical_flow(frames, config, work, check)):
-        make_once(folder, inputs, fit)
+        make_once(folder, inputs, fit, teacher_seems_whole)
     return folder
 
 
@@ -186,7 +199,7 @@ def label(teacher: Path, start: Model | None, frames: Frames, config: AdaptConfi
             frames.chosen,
         )
 
-    make_once(folder, inputs, write)
+    make_once(folder, inputs, write, labels_seem_whole)
     return PseudoLabels(read_pseudo_labels(frames.target, folder), folder, read_json(folder / LABELS))
 
 
@@ -198,7 +211,7 @@ def steps_within(
         return config.steps
     note = work.folder / "steps.json"
     inputs = _student_inputs(start, labels, config) | {"minutes": minutes}
-    if note.is_file() and up_to_date((known := read_json(note))["inputs"], inputs):
+    if (known := read_note(note)) and "steps" in known and up_to_date(known.get("inputs"), inputs):
         return int(known["steps"])
     work.announce("fit")
     pace, runtime = _Pace(), replace(work.runtime, title="trial to measure the speed", log_every=1, figure_every=0)
@@ -217,7 +230,7 @@ def steps_within(
             config.training.steps,
             minutes,
         )
-    write_json(note, {"inputs": inputs, "steps": steps})
+    write_json(note, {"inputs": inputs, "steps": steps}, checked=True)
     return steps
 
 
@@ -232,29 +245,39 @@ def fit_student(start: Model, frames: Frames, labels: PseudoLabels, config: Adap
         parameters = {key: inputs[key] for key in ("method", "training")}
         with tracked_run(PAIR, f"{config.recipe} seed-{work.seed}", work.runtime.track, tags, parameters) as run:
             trainer = Trainer(config.training, replace(work.runtime, title="student"), run.tracker)
-            trainer.fit(method, domains, work.seed, folder / "checkpoints")
+            trainer.fit(method, domains, work.seed, folder / CHECKPOINTS)
         weights = {name: value.cpu().contiguous().clone() for name, value in method.deployed().state_dict().items()}
         with atomic_path(folder / WEIGHTS) as temporary:
-            save_file(weights, temporary)
+            temporary.write_bytes(save(weights))
         write_json(folder / "run.json", {"mlflow_run": run.name})
 
-    make_once(folder, inputs, fit)
-    shutil.rmtree(folder / "checkpoints", ignore_errors=True)  # which are gone if it was done before
+    make_once(folder, inputs, fit, student_seems_whole)
     student = copy.deepcopy(start.network).cpu()
     student.load_state_dict(load_file(folder / WEIGHTS))
     return student.eval()
 
 
-def _prepare_data_set(config: Any, folder: Path, work: Work) -> Manifest:
-    """Render or index a data set, unless its options and the user's files are those of the last time."""
+def _prepare_footage(config: AdaptConfig, work: Work) -> Manifest:
+    """Keep clips of the videos, which are known by their content and not by their paths."""
+    folder, options = work.folder / FOOTAGE, options_of(config.footage)
+    videos = [*open_videos(config.footage.patterns)[0]]
+    del options["videos"]
+    inputs = {"options": options, "contents": [content_id(video) for video in videos]}
+    manifest = _prepare_data_set(config.footage, folder, work, inputs)
+    record_paths(folder, videos)
+    return manifest
+
+
+def _prepare_data_set(config: Any, folder: Path, work: Work, given: Mapping[str, Any]) -> Manifest:
+    """Render or index a data set, unless the `given` inputs and the user's files are those of the last time."""
     files = [list(state[:3]) for state in input_states(config)]
-    inputs = {"options": options_of(config), "files": files, "version": data_set_spec(vars(config)).version}
+    inputs = {**given, "files": files, "version": data_set_spec(vars(config)).version}
 
     def prepare() -> None:
         work.announce("select")
         prepare_data_set(config, folder, work.workers)
 
-    make_once(folder, inputs, prepare)
+    make_once(folder, inputs, prepare, data_set_seems_whole)
     return Manifest.load(folder)
 
 

@@ -3,15 +3,14 @@
 import shutil
 from collections.abc import Sequence
 from pathlib import Path
-from typing import Any, Literal
+from typing import Any
 
 from crossfade.adaptation.config import AdaptConfig
+from crossfade.adaptation.layout import Choice, model_folder
 from crossfade.adaptation.steps import PseudoLabels, Work
 from crossfade.data.label_space import LabelSpace
 from crossfade.datasets.folder.config import OwnFolderConfig
 from crossfade.device import choose_device
-from crossfade.errors import UserError
-from crossfade.io.files import atomic_folder, atomic_path
 from crossfade.methods.stcl import STCLConfig
 from crossfade.models.checkpoint_io import CARD, DESCRIPTION, WEIGHTS, Model, load_model, save_model
 from crossfade.models.frame.own import OwnModel
@@ -19,49 +18,34 @@ from crossfade.models.own import CONFIG, NOTES, PREPROCESSING_FILES, SETTINGS, s
 from crossfade.tracking.provenance import read_run, write_run
 from crossfade.versions import options_of
 
-STALE_FILES = (DESCRIPTION, CARD, CONFIG, SETTINGS, *PREPROCESSING_FILES, "run.json")
-"""Files of an earlier result that one in another format would not replace."""
-MODELS = "models"
-"""The subfolder of a result that holds both models, each in the folder of its `Choice`."""
-TEACHER_MODEL = "teacher"
-"""The folder of the teacher beside them."""
-
-Choice = Literal["adapted", "source"]
+MODEL_FILES = (DESCRIPTION, CONFIG, WEIGHTS, CARD, SETTINGS, *PREPROCESSING_FILES, "run.json")
+"""The files of the model in use, in any format; the first two mark a model folder."""
 
 
-def model_folder(out: Path, which: Choice) -> Path:
-    """Return the folder of one of the two models of a result."""
-    return out / MODELS / which
-
-
-def write_models(out: Path, before: Model | None, after: Model, given: Model | None, work: Work) -> dict[Choice, Model]:
-    """Write the source model, if any, and the adapted model below the result's folder; return them as they load."""
+def write_models(new: Path, before: Model | None, after: Model, given: Model | None, work: Work) -> dict[Choice, Model]:
+    """Write the source model, if any, and the adapted model below a new result's folder; return them as they load."""
     models: dict[Choice, Model] = {"adapted": after} if before is None else {"source": before, "adapted": after}
-    if before is None:
-        shutil.rmtree(model_folder(out, "source"), ignore_errors=True)  # an earlier adaptation may have had one
-    return {which: _write_model(model_folder(out, which), model, given, work) for which, model in models.items()}
+    return {which: _write_model(model_folder(new, which), model, given, work) for which, model in models.items()}
 
 
-def write_teacher(out: Path, fitted: Path) -> None:
+def write_teacher(new: Path, fitted: Path) -> None:
     """Copy the teacher in the folder `fitted` beside the two models, if it is a model folder."""
-    shutil.rmtree(out / MODELS / TEACHER_MODEL, ignore_errors=True)
     if (fitted / DESCRIPTION).is_file():
-        with atomic_folder(out / MODELS / TEACHER_MODEL) as temporary:
-            for name in (WEIGHTS, CARD, DESCRIPTION):
-                shutil.copyfile(fitted / name, temporary / name)
+        model_folder(new, "teacher").mkdir()
+        for name in (WEIGHTS, CARD, DESCRIPTION):
+            shutil.copyfile(fitted / name, model_folder(new, "teacher") / name)
 
 
 def _write_model(folder: Path, model: Model, given: Model | None, work: Work) -> Model:
-    """Write a model in place of a folder and return it. One of another library is written as a copy of `given`."""
+    """Write a model into a new folder and return it. One of another library is written as a copy of `given`."""
     if given is not None and isinstance(given.network.frame, OwnModel) and _is_own(model):
         model = trained_own_model(given, model.network).with_steady(model.steady)
         save_own_model(folder, model)
         return model
     space = LabelSpace(model.label_space, model.classes, model.colors, {})
     notes = {key: model.description[key] for key in NOTES if key in model.description}
-    with atomic_folder(folder) as temporary:
-        save_model(temporary, model.network, model.config, space, model.size, **notes)
-        write_run(temporary, choose_device(work.runtime.device), **model.description.get("run", {}))
+    save_model(folder, model.network, model.config, space, model.size, **notes)
+    write_run(folder, choose_device(work.runtime.device), **model.description.get("run", {}))
     return load_model(folder)
 
 
@@ -69,16 +53,11 @@ def _is_own(model: Model) -> bool:
     return any(isinstance(part, OwnModel) for part in model.network.modules())
 
 
-def put_in_use(out: Path, which: Choice) -> None:
-    """Copy the files of one of the two models into the result's folder itself, where commands load it from."""
-    files = sorted(file for file in model_folder(out, which).glob("[!.]*") if file.is_file())
-    if not files:
-        raise UserError(f"{model_folder(out, which)} is missing or empty: repeat crossfade adapt to write it")
-    for name in STALE_FILES:
-        (out / name).unlink(missing_ok=True)
-    for file in sorted(files, key=lambda file: file.name in (DESCRIPTION, CONFIG)):  # these mark a complete model
-        with atomic_path(out / file.name) as copy:
-            shutil.copyfile(file, copy)
+def put_in_use(model: Path, new: Path) -> None:
+    """Copy the files of a model folder into a new result's folder itself, where commands load it from."""
+    for file in sorted(model.glob("[!.]*")):
+        if file.is_file():
+            shutil.copyfile(file, new / file.name)
 
 
 def describe_adapted(

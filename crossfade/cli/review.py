@@ -4,11 +4,8 @@ import argparse
 import os
 import platform
 import sys
-import threading
-import webbrowser
-from contextlib import suppress
+from contextlib import ExitStack, suppress
 from pathlib import Path
-from tempfile import TemporaryDirectory
 from typing import TYPE_CHECKING
 
 from crossfade.cli.options import a_path, add_device, add_model_options, at_least, one_of, read_models
@@ -45,8 +42,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 def main(options: argparse.Namespace) -> int:
     """Serve the review page until the user finishes or presses Ctrl-C, then report which model the answers favor."""
-    from crossfade.adaptation.result import is_result, keep_model, take_review
-    from crossfade.review.predictions import PREDICTIONS, Predictions
+    from crossfade.adaptation.result import is_result, keep_model, open_review, take_review
+    from crossfade.data.answers import describe_left_out
     from crossfade.review.session import Review
 
     folder, is_own = expanded(options.model), not options.videos and options.beside is None
@@ -55,10 +52,12 @@ def main(options: argparse.Namespace) -> int:
         print(keep_model(folder, options.keep).summary)
         return 0
     if is_own:
-        review = Review(Predictions.load(folder / PREDICTIONS), folder)
+        review = open_review(folder)
     else:
         out = options.out or Path("review")
         review = Review(_predict(options, folder if is_result(folder) else None, out), out)
+    if left_out := review.left_out():
+        print(describe_left_out(left_out, "not counted"))
     if not review.points:
         print("The two models predict the same on all reviewed frames, so there is nothing to ask.")
         return 0
@@ -96,14 +95,16 @@ def _predict(options: argparse.Namespace, result: Path | None, out: Path) -> "Pr
 
     `result` is the folder MODEL if it is an output of `crossfade adapt`, and otherwise None.
     """
-    from crossfade.adaptation.result import baseline_folder, is_result
-    from crossfade.adaptation.write import model_folder
+    from crossfade.adaptation.result import compared_folders, is_result
+    from crossfade.data.folders import is_hidden
     from crossfade.datasets.footage.files import open_videos
     from crossfade.review.clips import spread_moments
+    from crossfade.review.pictures import present_moments
     from crossfade.review.predictions import PREDICTIONS, Predictions, predict_both
+    from crossfade.review.session import continued
 
-    is_review = (out / PREDICTIONS).is_file() and not is_result(out)
-    if out.exists() and not is_review and (not out.is_dir() or any(out.iterdir())):
+    is_review = not is_result(out) and (out / PREDICTIONS).is_file()
+    if out.exists() and not is_review and (not out.is_dir() or not all(is_hidden(p.name) for p in out.iterdir())):
         raise UserError(f"{out} exists and is not the folder of an earlier review: choose a new --out")
     if options.videos:
         videos, left_out = open_videos(options.videos)
@@ -113,38 +114,34 @@ def _predict(options: argparse.Namespace, result: Path | None, out: Path) -> "Pr
     else:
         assert result is not None
         held_out = Predictions.load(result / PREDICTIONS)
-        moments, rate = [*held_out.moments], held_out.rate
+        moments, rate = present_moments(held_out, result), held_out.rate
     names = options.model, options.beside
     if result is not None and options.beside is None:
-        names = str(model_folder(result, "adapted")), str(baseline_folder(result))
+        adapted, other = compared_folders(result)
+        names = str(adapted), str(other)
     model, baseline = read_models(options, *names)
-    predictions = predict_both(names, (model, baseline), moments, rate, options.device)
+    predictions = continued(predict_both(names, (model, baseline), moments, rate, options.device), out)
     predictions.save(out / PREDICTIONS)
     return predictions
 
 
 def _serve(review: "Review", port: int) -> None:
+    from crossfade.review.browser import opened_in_browser
     from crossfade.review.pictures import read_pictures
     from crossfade.review.server import HOST, ReviewServer
 
     review.answers()  # a mistake in the file is reported here, and not in the browser
     pictures = read_pictures(review.predictions, review.file.parent)
-    with ReviewServer(review, pictures, port) as server, TemporaryDirectory() as private, suppress(KeyboardInterrupt):
+    with ReviewServer(review, pictures, port) as server, ExitStack() as stack, suppress(KeyboardInterrupt):
         print(f"open:          {server.address}")
         if "SSH_CONNECTION" in os.environ or "SLURM_JOB_ID" in os.environ:
             tunnel = f"ssh -N -L {server.server_port}:{HOST}:{server.server_port} {platform.node()}"
             print(f"but first, on your own computer: {tunnel}")
         elif sys.platform != "linux" or "DISPLAY" in os.environ or "WAYLAND_DISPLAY" in os.environ:
-            _open_browser(server.address, Path(private))
+            stack.enter_context(opened_in_browser(server.address))
+            print("If the browser shows no review, copy that address into it.")
         print("Press Finish on the page, or Ctrl-C here. Every answer is saved at once.", flush=True)
         server.serve_forever(poll_interval=0.1)
-
-
-def _open_browser(address: str, private: Path) -> None:
-    """Open an address by way of a file in a private folder, because other users can read a browser's command line."""
-    redirect = private / "review.html"
-    redirect.write_text(f'<meta http-equiv="refresh" content="0;url={address}">', encoding="utf-8")
-    threading.Thread(target=webbrowser.open, args=(redirect.as_uri(),), daemon=True).start()
 
 
 def _conclude(review: "Review") -> None:

@@ -1,26 +1,30 @@
 """Reads and writes the answers file: the true classes of single points, given by a person in `crossfade review`."""
 
 import json
-from collections.abc import Collection, Sequence
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from pathlib import Path
 from typing import Literal
 
-from pydantic import Field
+from pydantic import Field, field_validator
 
+from crossfade.data.thumbnails import from_text
 from crossfade.errors import UserError, error_context
-from crossfade.io.files import atomic_path, read_json
+from crossfade.io.files import atomic_path, read_json, writing
+from crossfade.io.lease import lease
 from crossfade.validation import Section, validated
 
 ANSWERS = "answers.json"
 """The name of the file in the folder of an adaptation or a review."""
-FORMAT = 1
+FORMAT = 2
+"""The version of the file; in version 1, no answer has a `picture`."""
 
 
 class Answer(Section):
     """The class of one point in one frame.
 
     Attributes:
-        video: the absolute path of the video file or the folder of frames.
+        video: the absolute path that the video file or the folder of frames had when the answer was given.
         frame: the index of the frame in it, counted from 0.
         seconds: the time of that frame, if it is known.
         x, y: the point, as fractions of the frame's width and height from its top left corner.
@@ -28,6 +32,7 @@ class Answer(Section):
         review: the id of the comparison that the point was drawn for. An answer counts only in that comparison; one
             without an id, which was written by hand, is used only for training.
         taught: whether a model was trained on the answer, which excludes it from comparisons.
+        picture: the thumbnail of the frame (see `to_text`), by which the answer finds it under any path.
     """
 
     video: str
@@ -38,6 +43,17 @@ class Answer(Section):
     label: str | None
     review: str | None = None
     taught: bool = False
+    picture: str | None = None
+
+    @field_validator("picture")
+    @classmethod
+    def _check_picture(cls, picture: str | None) -> str | None:
+        try:
+            if picture is not None:
+                from_text(picture)
+        except ValueError as error:
+            raise ValueError("it is damaged: copy it from another answer about the same frame, or remove it") from error
+        return picture
 
     def pixel(self, size: Sequence[int]) -> tuple[int, int]:
         """Return the (row, column) of the point in a frame or a grid of features of the size (H, W)."""
@@ -45,7 +61,7 @@ class Answer(Section):
 
 
 class _File(Section):
-    format: Literal[1]
+    format: Literal[1, 2]
     answers: list[Answer]
 
 
@@ -66,14 +82,33 @@ def read_answers(path: Path) -> list[Answer]:
 
 def write_answers(path: Path, answers: Sequence[Answer]) -> None:
     """Write the answers atomically, one on each line."""
-    lines = ",\n".join(f"  {json.dumps(answer.model_dump())}" for answer in answers)
+    entries = (answer.model_dump(exclude=None if answer.picture else {"picture"}) for answer in answers)
+    lines = ",\n".join(f"  {json.dumps(entry)}" for entry in entries)
     with atomic_path(path) as temporary:
         temporary.write_text(f'{{"format": {FORMAT}, "answers": [\n{lines}\n]}}\n', encoding="utf-8")
 
 
-def mark_taught(path: Path, taught: Collection[Answer]) -> None:
-    """Mark the given answers in the file as used for training."""
-    answers, chosen = read_answers(path), set(taught)
-    marked = [answer.model_copy(update={"taught": True}) if answer in chosen else answer for answer in answers]
-    if marked != answers:
-        write_answers(path, marked)
+@contextmanager
+def editing_answers(path: Path) -> Iterator[list[Answer]]:
+    """Yield the answers as a list, and write it back if it was changed; other processes and threads wait meanwhile."""
+    with writing(path), lease(path.parent, "answers"):
+        before = read_answers(path)
+        yield (answers := list(before))
+        if answers != before:
+            write_answers(path, answers)
+
+
+def mark_taught(path: Path, taught: Mapping[Answer, str]) -> None:
+    """Mark answers in the file as used for training; each that has no picture gets the one that it is given with."""
+    if taught:
+        with editing_answers(path) as answers:
+            for k, answer in enumerate(answers):
+                if answer in taught:
+                    answers[k] = answer.model_copy(update={"taught": True, "picture": answer.picture or taught[answer]})
+
+
+def describe_left_out(reasons: Mapping[str, int], what: str) -> str:
+    """Say in one line how many answers are `what`, such as "not used", given {reason: number of answers}."""
+    total = sum(reasons.values())
+    why = "; ".join(f"{count} because {reason}" for reason, count in reasons.items())
+    return f"{total} answers are {what}, and stay in {ANSWERS}: {why}"

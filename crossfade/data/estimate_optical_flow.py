@@ -4,7 +4,6 @@ import hashlib
 import json
 import multiprocessing
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from concurrent.futures import ProcessPoolExecutor, as_completed
 from dataclasses import dataclass, replace
 from functools import cached_property
 from pathlib import Path
@@ -21,7 +20,8 @@ from crossfade.data.manifest import Manifest, Video, optical_flow_file
 from crossfade.data.manifest_io import hash_cache, hash_files
 from crossfade.data.published_optical_flow import Published, check_published
 from crossfade.errors import UserError
-from crossfade.io.files import expanded, read_json, sha256, write_json
+from crossfade.io.files import expanded, read_json, read_note, sha256, write_json
+from crossfade.io.workers import in_processes
 from crossfade.optical_flow.archive import OpticalFlowArchive, OpticalFlowWriter, check_fits
 from crossfade.optical_flow.config import OpticalFlowConfig
 from crossfade.optical_flow.estimators import build_estimator
@@ -137,7 +137,7 @@ def estimate_data_set(
         "videos": videos,
     }
     file = folder / INDEX
-    if not file.is_file() or read_json(file) != index:
+    if read_note(file) != index:
         write_json(file, index)
     note_files(folder, before, _input_file_states(config))
 
@@ -159,12 +159,7 @@ def _run(jobs: list[_Job], workers: int) -> Iterator[None]:
         return
     context = multiprocessing.get_context("forkserver")
     context.set_forkserver_preload([__name__])
-    with ProcessPoolExecutor(min(workers, len(jobs)), context, initializer=_use_one_thread) as pool:
-        try:
-            for future in as_completed([pool.submit(_estimate_video, job) for job in jobs]):
-                yield future.result()
-        finally:
-            pool.shutdown(cancel_futures=True)
+    yield from in_processes(_estimate_video, [(job,) for job in jobs], workers, context, _use_one_thread)
 
 
 def _use_one_thread() -> None:

@@ -15,7 +15,7 @@ from typing import Any
 from crossfade.data.folders import is_hidden
 from crossfade.data.manifest_io import FRAMES, cached_hashes, hash_cache, hash_files
 from crossfade.errors import UserError
-from crossfade.io.files import read_json, write_json
+from crossfade.io.files import read_json, read_note, write_json
 
 GENERATED = ("artifacts", "dvc.lock", "mlflow.db", "mlartifacts", "mlruns")
 """Files and folders that a project generates; they are skipped if the user's data are in the project's folder."""
@@ -81,7 +81,7 @@ def note_files(folder: Path, before: Sequence[FileState], after: Sequence[FileSt
     """
     if before:
         note, state, content = _note_path(folder), _hash_states(before), None
-        version = read_json(note)["version"] if note.is_file() else state[:12]
+        version = (read_note(note) or {}).get("version", state[:12])
         if before == after:
             hashes = hash_files({path: path for _, _, _, path in after}, hash_cache(folder))
             content = _digest([each["sha256"] for each in hashes.values()])

@@ -17,6 +17,7 @@ from torch.utils.data import DataLoader, Dataset, Sampler
 from crossfade.data.clip import Clip
 from crossfade.data.dataset import Clips
 from crossfade.errors import UserError
+from crossfade.io.workers import end_with_parent
 from crossfade.optical_flow.field import OpticalFlow
 
 
@@ -216,6 +217,7 @@ def _prepare_worker(_: int) -> None:
 
     The training process handles these signals, and still needs the clips of its current step.
     """
+    end_with_parent()
     for request in (signal.SIGINT, signal.SIGTERM):
         signal.signal(request, signal.SIG_IGN)
     cv2.setNumThreads(1)

@@ -16,7 +16,7 @@ from functools import cache
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from crossfade.errors import DISK_BROKEN, DISK_FULL, NO_ACCESS, UserError
+from crossfade.errors import DISK_BROKEN, DISK_FULL, NO_ACCESS, UserError, as_os_error
 from crossfade.io.lease import has_ended, this_process
 from crossfade.io.text import read_text
 
@@ -56,20 +56,22 @@ def writing(path: Path, *also: Path) -> Iterator[None]:
     """
     try:
         yield
-    except OSError as error:
+    except Exception as raised:
+        if (error := as_os_error(raised)) is None:
+            raise
         if error.errno in DISK_FULL:
             raise UserError(
                 f"no space left on the device while writing {path}: free some space and start again"
-            ) from error
+            ) from raised
         if error.errno in DISK_BROKEN:
             raise UserError(
                 f"the disk failed while writing {path} ({error.strerror}): check it and start again"
-            ) from error
+            ) from raised
         here = error.filename is not None and Path(error.filename) in (path, *also, *path.parents)
         if here and error.errno in NO_ACCESS:
             raise UserError(
                 f"cannot write {path} ({error.filename}: {error.strerror}): choose a writable location"
-            ) from error
+            ) from raised
         raise
 
 
@@ -200,6 +202,15 @@ def read_json(path: Path) -> Any:
             f"{path} is not valid JSON ({error}): correct it if you wrote it, else delete it and run its stage again"
         ) from error
     return _without_checksum(path, value) if isinstance(value, dict) and value else value
+
+
+def read_note(path: Path) -> dict[str, Any] | None:
+    """Read a JSON object that the caller can make again; None if it is missing or damaged."""
+    try:
+        value = read_json(path)
+    except UserError:
+        return None
+    return value if isinstance(value, dict) else None
 
 
 def _without_checksum(path: Path, value: dict[str, Any]) -> dict[str, Any]:

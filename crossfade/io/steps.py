@@ -1,31 +1,63 @@
-"""Cache a step's result in a folder, and skip the step if its inputs have not changed."""
+"""Skip a step whose folder holds its whole result for the same inputs."""
 
+import logging
 import shutil
 from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Any
 
-from crossfade.io.files import read_json, write_json
+from crossfade.io.files import read_json, read_note, write_json
+from crossfade.io.readable import discard_unreadable
+from crossfade.io.results import checksums, first_damaged
 from crossfade.versions import up_to_date
 
-NOTE = "inputs.json"
+NOTE, FORMAT = "inputs.json", 2
+"""The file that says what a folder was made from, and its version. In version 1 it has no checksums."""
+CHECKPOINTS = "checkpoints"
+"""The subfolder from which a step resumes; it is removed when the step is done."""
+
+_log = logging.getLogger(__name__)
 
 
-def make_once(folder: Path, inputs: Mapping[str, Any], make: Callable[[], object]) -> None:
-    """Call `make` to fill a folder, unless the folder already holds the result for the same inputs.
+def make_once(
+    folder: Path,
+    inputs: Mapping[str, Any],
+    make: Callable[[], object],
+    seems_whole: Callable[[Path], bool] = Path.is_dir,
+) -> None:
+    """Call `make` to fill a folder, unless the folder already holds the undamaged result for the same inputs.
 
-    `inputs` are JSON values that determine the result. The files of an interrupted call with the same inputs are kept,
-    so that `make` can resume; files from other inputs are deleted first.
+    `inputs` are JSON values that determine the result. The readable files of an interrupted call with the same inputs
+    are kept, so that `make` can resume; files from other inputs, and a damaged result, are deleted first. `seems_whole`
+    judges a folder whose note has no checksums.
     """
-    known = read_json(folder / NOTE) if (folder / NOTE).is_file() else {}
-    if not up_to_date(known.get("inputs"), inputs):
+    known = read_note(folder / NOTE) or {}
+    is_same, is_done = up_to_date(known.get("inputs"), inputs), known.get("done", False)
+    damaged = find_damage(folder, seems_whole) if is_same and is_done else None
+    if damaged is not None:
+        _log.warning("%s is damaged or missing, so its step is done again", damaged)
+    if not is_same or damaged is not None:
+        (folder / NOTE).unlink(missing_ok=True)  # first, so that a half-deleted folder never counts as done
         if folder.exists():
             shutil.rmtree(folder)
-        write_json(folder / NOTE, {"inputs": inputs, "done": False})
-    elif known["done"]:
-        return
-    make()
-    write_json(folder / NOTE, {"inputs": inputs, "done": True})
+        write_json(folder / NOTE, {"format": FORMAT, "inputs": inputs, "done": False}, checked=True)
+        is_done = False
+    if not is_done:
+        discard_unreadable(folder)
+        make()
+        files = checksums(folder, without=(NOTE, CHECKPOINTS))
+        write_json(folder / NOTE, {"format": FORMAT, "inputs": inputs, "done": True, "files": files}, checked=True)
+    shutil.rmtree(folder / CHECKPOINTS, ignore_errors=True)  # most steps have none
+
+
+def find_damage(folder: Path, seems_whole: Callable[[Path], bool] = Path.is_dir) -> Path | None:
+    """Return what is damaged, missing or unfinished in a folder of `make_once`; None if its result is whole."""
+    known = read_note(folder / NOTE) or {}
+    if not known.get("done") or "inputs" not in known:
+        return folder
+    if "files" in known:
+        return first_damaged(folder, known["files"])
+    return None if seems_whole(folder) else folder
 
 
 def inputs_of(folder: Path) -> Any:

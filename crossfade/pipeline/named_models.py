@@ -13,6 +13,7 @@ from crossfade.data.label_space import load_label_space
 from crossfade.errors import UserError, unknown_name
 from crossfade.inference.exported import is_exported, load_exported
 from crossfade.io.files import expanded
+from crossfade.io.results import recover
 from crossfade.models.checkpoint_io import DESCRIPTION, Model, load_model, read_description
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
 from crossfade.models.frame import FrameModelConfig
@@ -117,6 +118,8 @@ def _find(name: str | Path, workspace: Workspace) -> Path | None:
     if str(name).startswith(MODEL_URI_PREFIX):
         return download_model(str(name))
     path = expanded(name)
+    for result in (path, path.parent.parent):  # the result of an adaptation, or one of the models in it
+        recover(result)
     names = named_models(workspace)
     if path.exists() and (str(name) not in names or (path / DESCRIPTION).is_file()):
         return path

@@ -11,7 +11,6 @@ import numpy as np
 
 from crossfade.data.spacing import spread_evenly
 from crossfade.data.video.reader import FolderFrames, FrameSource, open_frames
-from crossfade.errors import UserError
 
 TIME_TOLERANCE = 1e-4
 """Timestamps that differ by less than this many seconds count as equal."""
@@ -61,8 +60,6 @@ def read_clips(moments: Sequence[Moment], rate: float) -> Iterator[ClipAround]:
     """
     reach = math.ceil(rate / 2)
     for video in dict.fromkeys(moment.video for moment in moments):
-        if not Path(video).exists():
-            raise UserError(f"the review needs {video}, which is missing: put it back, or create a link at that path")
         times = deque(sorted(moment.seconds for moment in moments if moment.video == video))
         window: deque[tuple[int, float, np.ndarray]] = deque(maxlen=2 * reach + 1)
         for sampled in _sample_frames(open_frames(Path(video), partly=True), times, rate, reach):

@@ -2,24 +2,23 @@
 
 import json
 import zipfile
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 
-import numpy as np
-
+from crossfade.data.thumbnails import same_picture, thumbnail
 from crossfade.datasets.footage.index import shrink
 from crossfade.errors import UserError
 from crossfade.io.files import DAMAGED_ZIP, jpeg_bytes, write_zip
 from crossfade.progress import ProgressBar
-from crossfade.review.clips import read_clips
-from crossfade.review.predictions import Predictions, thumbnail
+from crossfade.review.clips import Moment, read_clips
+from crossfade.review.predictions import Predictions
+from crossfade.review.videos import find_video
 
 CACHE = ".clips.zip"
 MAX_STILL_HEIGHT, MAX_CLIP_HEIGHT = 1440, 540
 """Maximum height in pixels of the frame to label, which the page magnifies, and of the frames around it."""
-MAX_THUMBNAIL_DIFFERENCE = 4.0
-"""The mean difference of two thumbnails, in gray levels, above which they show different frames."""
 
 
 @dataclass(frozen=True)
@@ -38,35 +37,55 @@ def read_pictures(predictions: Predictions, folder: Path) -> list[Pictures]:
         UserError: a video is gone, or is not the one that was segmented.
     """
     try:
-        return _read_cache(folder / CACHE, predictions.id)
+        with zipfile.ZipFile(folder / CACHE) as archive:
+            return _unpack(archive.read, predictions.id)
     except DAMAGED_ZIP:  # The cache may also be missing, or belong to other predictions.
-        write_zip(folder / CACHE, _encode_clips(predictions))
-    return _read_cache(folder / CACHE, predictions.id)
+        members = dict(_encode_clips(predictions, present_moments(predictions, folder)))
+    write_zip(folder / CACHE, members.items())
+    return _unpack(members.__getitem__, predictions.id)
 
 
-def _read_cache(path: Path, name: str) -> list[Pictures]:
-    with zipfile.ZipFile(path) as archive:
-        return [
-            Pictures(index, [archive.read(f"{k}-{n}.jpg") for n in range(count)], center)
-            for k, (index, count, center) in enumerate(json.loads(archive.read(f"{name}.json")))
-        ]
+def present_moments(predictions: Predictions, folder: Path) -> list[Moment]:
+    """Return the moments of the predictions in a folder with the paths that their videos have now; see `find_video`.
+
+    Raises:
+        UserError: a video is gone.
+    """
+
+    def shows(k: int, video: Path) -> bool:
+        try:
+            clip = next(read_clips([Moment(str(video), predictions.moments[k].seconds)], predictions.rate), None)
+        except UserError:  # it only has the name of the video
+            return False
+        return clip is not None and same_picture(thumbnail(clip.frames[clip.center]), predictions.thumbnails[k])
+
+    paths: dict[str, str] = {}
+    for k, (video, _) in enumerate(predictions.moments):
+        if video not in paths:
+            paths[video] = str(find_video(Path(video), predictions.contents.get(video), folder, partial(shows, k)))
+    return [Moment(paths[video], seconds) for video, seconds in predictions.moments]
 
 
-def _encode_clips(predictions: Predictions) -> Iterator[tuple[str, bytes]]:
-    positions, about = {moment: k for k, moment in enumerate(predictions.moments)}, {}
-    with ProgressBar("reading the videos", len(positions)) as bar:
-        for clip in read_clips(predictions.moments, predictions.rate):
-            k, seen = positions.get(clip.moment), thumbnail(clip.frames[clip.center]).astype(float)
-            if k is None or np.abs(seen - predictions.thumbnails[k]).mean() > MAX_THUMBNAIL_DIFFERENCE:
-                break
-            for n, frame in enumerate(clip.frames):
-                yield (
-                    f"{k}-{n}.jpg",
-                    jpeg_bytes(shrink(frame, MAX_STILL_HEIGHT if n == clip.center else MAX_CLIP_HEIGHT), 90),
-                )
-            about[k] = clip.index, len(clip.frames), clip.center
+def _unpack(read: Callable[[str], bytes], name: str) -> list[Pictures]:
+    return [
+        Pictures(index, [read(f"{k}-{n}.jpg") for n in range(count)], center)
+        for k, (index, count, center) in enumerate(json.loads(read(f"{name}.json")))
+    ]
+
+
+def _encode_clips(predictions: Predictions, moments: Sequence[Moment]) -> Iterator[tuple[str, bytes]]:
+    about = {}
+    with ProgressBar("reading the videos", len(moments)) as bar:
+        for clip in read_clips(moments, predictions.rate):
+            seen = thumbnail(clip.frames[clip.center])
+            for k, moment in enumerate(moments):  # two copies of a video may have become one
+                if moment == clip.moment and same_picture(seen, predictions.thumbnails[k]):
+                    for n, frame in enumerate(clip.frames):
+                        height = MAX_STILL_HEIGHT if n == clip.center else MAX_CLIP_HEIGHT
+                        yield f"{k}-{n}.jpg", jpeg_bytes(shrink(frame, height), 90)
+                    about[k] = clip.index, len(clip.frames), clip.center
             bar.advance()
-    if missing := [moment for moment, k in positions.items() if k not in about]:
+    if missing := [moment for k, moment in enumerate(moments) if k not in about]:
         raise UserError(
             f"{missing[0].video} has changed since the models segmented it: put the earlier one back, or repeat the "
             "command that made this folder"

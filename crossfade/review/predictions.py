@@ -2,8 +2,8 @@
 
 import hashlib
 import json
-from collections.abc import Sequence
-from dataclasses import dataclass, replace
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field, replace
 from functools import cached_property
 from pathlib import Path
 from typing import NamedTuple, Self
@@ -13,6 +13,7 @@ import numpy as np
 
 from crossfade.data.dataset import fitted_size, resize_labels
 from crossfade.data.label_space import LabelSpace, label_space_names, load_label_space
+from crossfade.data.thumbnails import same_picture, thumbnail
 from crossfade.errors import UserError
 from crossfade.inference.stream import segment
 from crossfade.io.files import DAMAGED_ZIP, atomic_path
@@ -22,9 +23,15 @@ from crossfade.models.starting_weights import with_classes
 from crossfade.models.weight_files import module_hash
 from crossfade.progress import ProgressBar
 from crossfade.review.clips import Moment, read_clips
+from crossfade.review.frames import FrameFinder
+from crossfade.review.videos import content_id
 
 PREDICTIONS = "predictions.npz"
 """The name of the file in the folder of an adaptation or a review."""
+FORMAT = 2
+"""The version of that file. Version 1 has no `contents`, and RGB thumbnails of 8 by 8 pixels."""
+MAX_NOISE = 0.001
+"""The share of the pixels in which the predictions of one model may differ between two machines."""
 COMPARISON_SIZE = (480, 640)
 """The approximate height and width at which `predict_both` compares predictions."""
 
@@ -46,9 +53,11 @@ class Predictions:
         colors: (K, 3) uint8 RGB.
         moments: where the frames are in the footage.
         rate: the frames per second at which the footage was read.
-        thumbnails: (N, 8, 8, 3) downscaled frames, to detect that a video has changed.
+        thumbnails: (N, h, h) gray thumbnails, by which the frames are recognized.
         labels: (2, N, H, W) uint8 class ids of the model and the baseline.
         teacher: (N, H, W) the pseudo-labels of a teacher, 255 where it has none; None without a teacher.
+        contents: {path of a video in `moments`: its `content_id`}, as far as that is known.
+        former_id: the id under which the same predictions were reviewed before, if it is not their hash.
     """
 
     models: tuple[Reviewed, Reviewed]
@@ -59,20 +68,45 @@ class Predictions:
     thumbnails: np.ndarray
     labels: np.ndarray
     teacher: np.ndarray | None = None
+    contents: Mapping[str, str] = field(default_factory=dict)
+    former_id: str | None = None
 
     @cached_property
     def id(self) -> str:
-        """A hash of everything that determines which pixels a person is asked to label."""
-        digest = hashlib.sha256(repr((self.classes, self.moments)).encode() + self.labels.tobytes())
-        digest.update(b"" if self.teacher is None else self.teacher.tobytes())
-        return digest.hexdigest()[:12]
+        """A hash of everything that determines which pixels a person is asked to label; no path is part of it."""
+        return self.former_id or self._hash((self._seconds, self.thumbnails.tobytes()))
+
+    @cached_property
+    def frames(self) -> FrameFinder:
+        """Finds the frame of an answer among the `moments`."""
+        return FrameFinder(self.moments, self.thumbnails.__getitem__)
+
+    @property
+    def id_by_paths(self) -> str:
+        """The id that these predictions have in format 1."""
+        return self._hash(self.moments)
+
+    def continuing(self, earlier: "Predictions") -> "Predictions":
+        """Take the id and the labels of earlier predictions, if the same models made them for the same frames."""
+        mine, theirs = (
+            (each.classes, each._seconds, [model.fingerprint for model in each.models], each._maps.shape)
+            for each in (self, earlier)
+        )
+        if mine != theirs or not all(map(same_picture, self.thumbnails, earlier.thumbnails)):
+            return self
+        if (self._maps != earlier._maps).mean() > MAX_NOISE:
+            return self
+        return replace(self, labels=earlier.labels, teacher=earlier.teacher, former_id=earlier.id)
 
     def save(self, path: Path) -> None:
         """Write the predictions into one file, atomically."""
-        about = {"models": self.models, "classes": self.classes, "moments": self.moments, "rate": self.rate}
+        about = {
+            name: getattr(self, name) for name in ("models", "classes", "moments", "rate", "contents", "former_id")
+        }
         arrays = {name: getattr(self, name) for name in ("colors", "thumbnails", "labels", "teacher")}
         with atomic_path(path) as temporary, temporary.open("wb") as file:
-            np.savez_compressed(file, about=json.dumps(about), **{k: v for k, v in arrays.items() if v is not None})
+            known = {name: array for name, array in arrays.items() if array is not None}
+            np.savez_compressed(file, about=json.dumps({"format": FORMAT, **about}), **known)
 
     @classmethod
     def load(cls, path: Path) -> Self:
@@ -82,22 +116,46 @@ class Predictions:
                 about = json.loads(str(file["about"]))
                 model, baseline = (Reviewed(*each) for each in about["models"])
                 moments = tuple(Moment(*each) for each in about["moments"])
-                return cls(
+                found = cls(
                     (model, baseline), tuple(about["classes"]), file["colors"], moments, about["rate"],
-                    file["thumbnails"], file["labels"], file.get("teacher"),
+                    file["thumbnails"], file["labels"], file.get("teacher"), about.get("contents", {}),
+                    about.get("former_id"),
                 )  # fmt: skip
         except DAMAGED_ZIP as error:
             raise UserError(f"{path} is missing or damaged: repeat the command that made its folder") from error
+        if "format" in about:
+            return found
+        gray = np.stack([cv2.cvtColor(each, cv2.COLOR_RGB2GRAY) for each in found.thumbnails])
+        return replace(found, thumbnails=gray, former_id=found.id_by_paths)
+
+    @property
+    def _seconds(self) -> list[float]:
+        return [float(moment.seconds) for moment in self.moments]
+
+    @property
+    def _maps(self) -> np.ndarray:
+        return self.labels if self.teacher is None else np.concatenate([self.labels, self.teacher[None]])
+
+    def _hash(self, frames: object) -> str:
+        return hashlib.sha256(repr((self.classes, frames)).encode() + self._maps.tobytes()).hexdigest()[:12]
+
+
+def earlier_predictions(folder: Path) -> Predictions | None:
+    """Read the predictions in a folder that is about to get new ones; None if they are missing or damaged."""
+    try:
+        return Predictions.load(folder / PREDICTIONS)
+    except UserError:
+        return None
+
+
+def contents_of(moments: Sequence[Moment]) -> dict[str, str]:
+    """Return {path: `content_id`} of the videos of some moments."""
+    return {video: content_id(Path(video)) for video in dict.fromkeys(moment.video for moment in moments)}
 
 
 def fingerprint(model: Model) -> str:
     """Return a hash of a model's weights and input size, which is the same wherever the model is stored."""
     return hashlib.sha256(f"{module_hash(model.network)} {tuple(model.size)}".encode()).hexdigest()[:16]
-
-
-def thumbnail(frame: np.ndarray) -> np.ndarray:
-    """Shrink a frame (H, W, 3) to 8 by 8 pixels."""
-    return cv2.resize(frame, (8, 8), interpolation=cv2.INTER_AREA)
 
 
 def last_labels(model: Model, frames: Sequence[np.ndarray], device: str | None) -> np.ndarray:
@@ -127,7 +185,8 @@ def predict_both(
     if not found:
         raise UserError(f"{moments[0].video} ends before the frames to review, so it may be truncated: copy it again")
     about = models[0].classes, models[0].colors, tuple(found), rate
-    return Predictions((model, baseline), *about, np.stack(thumbnails), np.stack(labels, 1))
+    contents = contents_of(found)
+    return Predictions((model, baseline), *about, np.stack(thumbnails), np.stack(labels, 1), contents=contents)
 
 
 def _with_same_classes(model: Model, baseline: Model) -> tuple[Model, Model]:

@@ -19,7 +19,7 @@ from typing import Any, final
 from crossfade.errors import UserError
 from crossfade.review.estimate import MIN_ANSWERS
 from crossfade.review.pictures import Pictures
-from crossfade.review.session import Point, Review
+from crossfade.review.session import Point, Review, version
 
 HOST = "127.0.0.1"
 FILES = {
@@ -74,20 +74,25 @@ class ReviewServer(ThreadingHTTPServer):
             "point": self._describe_point(points[0]) if points else None,
             "next": self._describe_point(points[1]) if points[1:] else None,
             "answers": len(answers),
+            "version": version(answers),
             "last": answers[-1].label if answers else None,
             "needed": max(0, MIN_ANSWERS - sum(answer.label is not None for answer in answers)),
             "estimate": estimate and {**vars(estimate), "sentence": estimate.sentence(*names)},
         }
 
-    def act(self, action: str, body: dict[str, Any]) -> None:
-        """Apply "answer" or "undo"; a request from an outdated page, such as a second tab, is ignored."""
-        if body.get("answers") != len(self.review.answers()):
-            return
+    def act(self, action: str, body: dict[str, Any]) -> bool:
+        """Apply "answer" or "undo"; return False, and do nothing, if the page is outdated, as a second tab may be."""
+        answers = self.review.answers()
+        seen = version(answers)
+        if body.get("answers") != len(answers) or body.get("version", seen) != seen:
+            return False
         if action == "undo":
-            self.review.undo()
-        elif (points := self.review.open_points()) and body.get("point") == self.review.points.index(points[0]):
-            names = dict(enumerate(self.review.predictions.classes)) | {None: None}
-            self.review.answer(points[0], self.pictures[points[0].frame].index, names[body["label"]])
+            return self.review.undo(seen)
+        points = self.review.open_points()
+        if not points or body.get("point") != self.review.points.index(points[0]):
+            return False
+        names = dict(enumerate(self.review.predictions.classes)) | {None: None}
+        return self.review.answer(points[0], self.pictures[points[0].frame].index, names[body["label"]])
 
     def _describe_point(self, point: Point) -> dict[str, Any]:
         clip, (x, y) = self.pictures[point.frame], self.review.position(point)
@@ -166,9 +171,8 @@ class _Handler(BaseHTTPRequestHandler):
             with self.server.lock:
                 if self.server.closed:
                     raise UserError("the review has ended: start crossfade review again")
-                if action is not None and body is not None:
-                    self.server.act(action, body)
-                state = self.server.state()
+                is_outdated = action is not None and body is not None and not self.server.act(action, body)
+                state = self.server.state() | ({"outdated": True} if is_outdated else {})
         except UserError as error:  # a full disk, or an edit of the answers file
             self._refuse(HTTPStatus.CONFLICT, str(error))
         else:

@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Any
 
 from crossfade.data.dataset import Domain, Place
-from crossfade.errors import DownloadError
+from crossfade.errors import DownloadError, UserError
 from crossfade.inference.averaging import AveragingConfig
 from crossfade.io.files import read_json, write_json
 from crossfade.models.video_network import VideoNetwork
@@ -83,7 +83,11 @@ def load_fitted(folder: Path, context: TeacherContext) -> Teacher | None:
 
 def discard_stand_in(folder: Path, config: TeacherOptions) -> None:
     """Remove what took the place of a teacher that could not be downloaded, so that the download is tried again."""
-    if (folder / TEACHER).is_file() and fitted_version(folder) != config.variant:
+    try:
+        is_stand_in = fitted_version(folder) != config.variant
+    except (UserError, KeyError, ValueError):  # there is no teacher, or a damaged one, which `make_once` fits again
+        return
+    if is_stand_in:
         shutil.rmtree(folder)
 
 

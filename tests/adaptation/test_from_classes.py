@@ -12,7 +12,7 @@ from torch import nn
 
 import crossfade as cf
 from crossfade.adaptation.report import Report
-from crossfade.adaptation.result import baseline_folder, take_review
+from crossfade.adaptation.result import compared_folders, take_review
 from crossfade.cli.main import main
 from crossfade.errors import UserError
 from crossfade.models.weight_files import module_hash
@@ -92,7 +92,7 @@ def test_a_review_compares_with_the_teacher_and_never_takes_the_model_away(video
     assert report.review.gain < 0
     assert report.kept == "adapted"
     assert "than its teacher" in (out / "index.html").read_text()
-    assert cf.load_model(baseline_folder(out)).classes == NAMES
+    assert cf.load_model(compared_folders(out)[1]).classes == NAMES
     assert main(["review", "adapted", "--keep", "source"]) == 2
     assert "without a source model" in capsys.readouterr().err
 

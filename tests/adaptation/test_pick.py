@@ -155,7 +155,7 @@ def test_folders_of_frames_with_a_model_as_the_teacher(tmp_path, monkeypatch):
         cv2.imwrite(str(file), 255 - cv2.imread(str(file)))
     with pytest.raises(UserError, match="have changed since the adaptation"):
         write_picked(Path("adapted"), 2, Path("again"))
-    assert not list(Path("again").iterdir())
+    assert not Path("again").exists()
 
 
 @pytest.mark.parametrize(

@@ -23,15 +23,18 @@ def test_a_point_on_the_border_lies_inside_the_frame():
 
 def test_only_the_named_answers_are_marked_as_taught(tmp_path):
     write_answers(tmp_path / "answers.json", [ROAD, UNSURE])
-    mark_taught(tmp_path / "answers.json", [ROAD])
-    assert [answer.taught for answer in read_answers(tmp_path / "answers.json")] == [True, False]
+    mark_taught(tmp_path / "answers.json", {ROAD: "AAAAAA=="})
+    assert read_answers(tmp_path / "answers.json") == [
+        ROAD.model_copy(update={"taught": True, "picture": "AAAAAA=="}),
+        UNSURE,
+    ]
 
 
 @pytest.mark.parametrize(
     ("text", "said"),
     [
         ("[]", "is not an answers file"),
-        ('{"format": 2, "answers": []}', "format"),
+        ('{"format": 3, "answers": []}', "format"),
         ('{"format": 1, "answers": [{"video": "a", "frame": 0, "x": 120, "y": 0, "label": "road"}]}', r"answers\.0\.x"),
     ],
 )

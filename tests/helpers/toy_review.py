@@ -10,9 +10,10 @@ import numpy as np
 from helpers.small_adaptation import write_pan
 
 from crossfade.data.label_space import usual_colors
+from crossfade.data.thumbnails import thumbnail
 from crossfade.review.clips import Moment, read_clips
 from crossfade.review.pictures import read_pictures
-from crossfade.review.predictions import Predictions, Reviewed, thumbnail
+from crossfade.review.predictions import Predictions, Reviewed
 from crossfade.review.server import ReviewServer
 
 CLASSES = ("road", "rider", "<img src=x onerror=alert(1)>", "straße & sky")

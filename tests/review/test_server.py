@@ -49,7 +49,7 @@ def test_undo_asks_the_last_point_again_and_a_stale_tab_changes_nothing(toy):
     review, _, server = toy
     first = ask(f"{server.address}state")
     second = answer(server, first, None)
-    assert answer(server, first, 2) == second
+    assert answer(server, first, 2) == second | {"outdated": True}
     assert [each.label for each in read_answers(review.file)] == [None]
     assert ask(f"{server.address}undo", {"answers": 1}) == first
     assert ask(f"{server.address}undo", {"answers": 0}) == first
@@ -59,7 +59,7 @@ def test_answers_that_taught_or_belong_to_other_models_do_not_judge(toy, tmp_pat
     review, _, _ = toy
     answer_truly(toy, MIN_ANSWERS)
     assert Review(replace(review.predictions, labels=review.predictions.labels[::-1]), tmp_path).answers() == []
-    mark_taught(review.file, read_answers(review.file))
+    mark_taught(review.file, dict.fromkeys(read_answers(review.file), ""))
     review.undo()
     assert (review.estimate(), review.answers(), len(read_answers(review.file))) == (None, [], MIN_ANSWERS)
     assert review.open_points() == review.points[MIN_ANSWERS:]

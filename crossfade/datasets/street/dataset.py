@@ -5,7 +5,6 @@ import multiprocessing
 import os
 import zipfile
 from collections.abc import Iterator
-from concurrent.futures import ProcessPoolExecutor, as_completed
 from functools import partial
 from itertools import starmap
 from pathlib import Path
@@ -19,6 +18,7 @@ from crossfade.datasets.spec import DatasetSpec
 from crossfade.datasets.street.render import render_video
 from crossfade.errors import UserError
 from crossfade.io.files import png_bytes, write_zip
+from crossfade.io.workers import in_processes
 from crossfade.optical_flow.archive import OpticalFlowArchive, OpticalFlowWriter
 from crossfade.progress import ProgressBar
 from crossfade.versions import RENDERER
@@ -95,13 +95,7 @@ def _render_all(config: StreetConfig, folder: Path, jobs: list[Job], workers: in
     before = {name: os.environ[name] for name in THREAD_VARIABLES if name in os.environ}
     os.environ.update(dict.fromkeys(THREAD_VARIABLES, "1"))
     try:
-        context = multiprocessing.get_context("spawn")
-        with ProcessPoolExecutor(min(workers, len(jobs)), mp_context=context) as pool:
-            try:
-                for future in as_completed([pool.submit(render, *job) for job in jobs]):
-                    yield future.result()
-            finally:
-                pool.shutdown(cancel_futures=True)
+        yield from in_processes(render, jobs, workers, multiprocessing.get_context("spawn"))
     finally:
         for name in THREAD_VARIABLES:
             del os.environ[name]

@@ -17,7 +17,7 @@ from crossfade.data.input_size import InputSize, Resizing
 from crossfade.data.label_space import label_space_names, load_label_space, plain, usual_colors
 from crossfade.errors import UserError, error_context
 from crossfade.io.files import atomic_folder, read_json
-from crossfade.models.checkpoint_io import DESCRIPTION, Model
+from crossfade.models.checkpoint_io import Model, is_whole
 from crossfade.models.factory import VideoNetworkConfig
 from crossfade.models.frame import FrameModelConfig
 from crossfade.models.model_card import OWN
@@ -89,13 +89,14 @@ def own_model(
 def own_model_folder(source: str, place: Path) -> Path:
     """Convert what `load_own_model` takes to a model folder of crossfade in `place`, once, and return that folder.
 
-    A folder whose files have changed is converted again. Every assumption is logged as a warning.
+    A folder whose files have changed, or whose copy is damaged, is converted again. Every assumption is logged as a
+    warning.
     """
     files = sorted((file.name, file.stat()) for file in Path(source).glob("*.*"))
     state = repr([CONVERTER_VERSION, *((name, found.st_size, found.st_mtime_ns) for name, found in files)])
     name = re.sub(r"\W+", "-", source)[-40:].strip("-")
     folder = place / f"{name}-{hashlib.sha256(f'{source} {state}'.encode()).hexdigest()[:8]}"
-    if not (folder / DESCRIPTION).is_file():
+    if not is_whole(folder):
         model = load_own_model(source)
         for line in assumptions(model, f'"{{}}" in {SETTINGS}'):
             _log.warning("%s: %s", source, line)

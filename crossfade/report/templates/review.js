@@ -162,7 +162,8 @@ async function send(route, body) {
     const response = await fetch(route, body && { method: "POST", body: JSON.stringify(body) });
     if (!response.ok) throw new Error(await response.text());
     await show(await response.json(), route === "finish");
-    $("error").hidden = true;
+    $("error").textContent = "Nothing was changed, because the review has gone on in another tab. This page is now up to date.";
+    $("error").hidden = !state.outdated;
   } catch (error) {
     fail(error);
   }
@@ -171,7 +172,7 @@ async function send(route, body) {
 }
 
 function act(route, body) {
-  if (!busy) send(route, { answers: state.answers, ...body });
+  if (!busy) send(route, { answers: state.answers, version: state.version, ...body });
 }
 
 function answer(label) {

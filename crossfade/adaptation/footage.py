@@ -1,0 +1,92 @@
+"""Which videos the clips of an adaptation were taken from, so that both are found again after a move."""
+
+from collections.abc import Sequence
+from pathlib import Path
+from typing import NamedTuple
+
+from crossfade.adaptation.layout import WORK
+from crossfade.data.dataset import Place
+from crossfade.data.manifest import Manifest, Video
+from crossfade.data.thumbnails import Thumbnail, thumbnail
+from crossfade.datasets.footage.files import open_videos
+from crossfade.errors import UserError
+from crossfade.io.files import read_note, write_json
+from crossfade.io.steps import inputs_of
+from crossfade.review.clips import Moment
+from crossfade.review.frames import FrameFinder
+from crossfade.review.videos import likeness, possible_paths
+
+FOOTAGE, VIDEOS = "footage", "videos.json"
+"""The folder of the clips in `WORK`, and the file there with the paths that the videos had in the last adaptation."""
+
+
+class Recorded(NamedTuple):
+    """A video of an adaptation: its absolute path at that time, and its `content_id` if that was recorded."""
+
+    path: Path
+    content: str | None
+
+
+def record_paths(folder: Path, videos: Sequence[Path]) -> None:
+    """Note the paths of the videos beside their clips. They are no input of a step, so that a move repeats none."""
+    known = {"paths": [str(video) for video in videos]}
+    if read_note(folder / VIDEOS) != known:
+        write_json(folder / VIDEOS, known, checked=True)
+
+
+def recorded_videos(result: Path) -> list[Recorded]:
+    """List the videos of a result's clips in the order of their numbers; raises UserError if they are not known."""
+    folder = result / WORK / FOOTAGE
+    inputs = inputs_of(folder)
+    if "contents" not in inputs:  # it has the patterns that were typed
+        return [Recorded(path, None) for pattern in inputs["options"]["videos"] for path in _matches(pattern, result)]
+    if (known := read_note(folder / VIDEOS)) is None:
+        raise UserError(f"{folder / VIDEOS} is damaged or missing: repeat crossfade adapt, which makes it again")
+    return [Recorded(Path(path), content) for path, content in zip(known["paths"], inputs["contents"], strict=True)]
+
+
+def video_number(clip: Video) -> int:
+    """Return the position of a clip's video among all, with which the name of the clip begins."""
+    return int(clip.name.partition("-")[0])
+
+
+def moment_of(place: Place, videos: Sequence[Path]) -> Moment:
+    """Return the video and the time of a frame of a clip."""
+    clip, k = place
+    return Moment(str(videos[video_number(clip)]), clip.frames[k].time)
+
+
+def thumbnail_of(place: Place, clips: Manifest) -> Thumbnail:
+    """Shrink a frame of a clip as it is stored, whatever the size at which a model reads it."""
+    clip, k = place
+    return thumbnail(clips.image(clip.frames[k].image))
+
+
+def kept_frames(clips: Manifest, videos: Sequence[Path]) -> tuple[list[Place], FrameFinder]:
+    """List all frames of the clips that were kept of `videos`, with the means to find that of an answer among them."""
+    kept = [(clip, k) for clip in clips.videos for k in range(len(clip.frames))]
+    return kept, FrameFinder([moment_of(place, videos) for place in kept], lambda k: thumbnail_of(kept[k], clips))
+
+
+def last_kept_frames(result: Path) -> FrameFinder:
+    """Open the frames that the last adaptation kept; raises UserError if they or their videos are not known."""
+    folder, videos = result / WORK / FOOTAGE, [video.path for video in recorded_videos(result)]
+    clips, inputs = Manifest.load(folder), inputs_of(folder)
+    # A pattern may match other videos than it did, which would shift their numbers.
+    is_listed = "contents" in inputs or [*map(str, videos)] == inputs["options"]["videos"]
+    has_same_names = [video.name for video in videos] == [name for name, *_ in inputs["files"][: len(videos)]]
+    if not (is_listed or has_same_names) or max(map(video_number, clips.videos)) >= len(videos):
+        raise UserError(f"it is not known from which videos the clips in {folder} were taken")
+    return kept_frames(clips, videos)[1]
+
+
+def _matches(pattern: str, result: Path) -> list[Path]:
+    """List the former paths of the videos that a pattern matches, also if they have moved; without any, itself."""
+    for place in possible_paths(Path(pattern), result):
+        try:
+            found, _ = open_videos([str(place)])
+        except UserError:  # there is no video at this place
+            continue
+        same = likeness(pattern, str(place))
+        return [Path(*Path(pattern).parts[:-same], *video.parts[len(place.parts) - same :]) for video in found]
+    return [Path(pattern)]
