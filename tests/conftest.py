@@ -15,7 +15,11 @@ from helpers.site import built_site
 from crossfade.cli.command import collect_garbage_rarely, keep_freed_memory
 
 SLOWEST = (
-    *("test_system_calls", "test_files"),  # they fork, which takes longer the more memory a process has gathered
+    *(
+        "test_system_calls",
+        "test_results_of_commands",
+        "test_files",
+    ),  # they fork, which takes longer the more memory a process has gathered
     "test_benchmark",
     "test_smallest",
     "test_browser",

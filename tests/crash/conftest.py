@@ -1,6 +1,8 @@
 """Adds up at how many points the tests of this folder have killed, refused or damaged something."""
 
 import os
+import shutil
+import subprocess
 from collections import Counter
 
 import pytest
@@ -15,6 +17,13 @@ def safe():
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(os, "fsync", FSYNC)
         yield
+
+
+@pytest.fixture(scope="module")
+def needs_strace():
+    """Skip where there is no strace, or where it may not trace."""
+    if shutil.which("strace") is None or subprocess.run(["strace", "-o", os.devnull, "true"], check=False).returncode:
+        pytest.skip("strace is not installed, or may not trace here")
 
 
 @pytest.fixture

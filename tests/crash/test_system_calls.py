@@ -5,99 +5,20 @@ them, and killed before that call, or given an error instead of its result. This
 write, of which Python knows nothing.
 """
 
-import os
 import re
 import shutil
 import signal
-import subprocess
-import sys
-import time
-import traceback
-from collections import Counter
 from functools import cache
 from pathlib import Path
-from typing import NamedTuple
 
 import pytest
 from crash.operations import OPERATIONS, tracked
+from crash.tracing import ERRORS, NAME, REMOVE, SYNC, WRITE, Call, found, restore, run, temporaries
 
-from crossfade.cli import command
 from crossfade.datasets.street import dataset
 from crossfade.datasets.street.render import render_video
-from crossfade.errors import UserError
-from crossfade.io import files
 
-WRITE = ("write", "pwrite64", "writev", "ftruncate", "sendfile", "copy_file_range")
-SYNC = ("fsync", "fdatasync")
-NAME = ("rename", "renameat", "renameat2", "link", "linkat", "mkdir", "mkdirat")
-REMOVE = ("unlink", "unlinkat", "rmdir")
-ERRORS = {"ENOSPC": (*WRITE, *NAME), "EIO": (*WRITE, *SYNC, *NAME, *REMOVE), "EACCES": (*NAME, *REMOVE)}
-"""What a full disk, a broken disk, and a folder of another user refuse."""
-TRACEBACK = 70
-
-
-class Call(NamedTuple):
-    """A system call: its name, its number among the calls of this name in its thread, and strace's line."""
-
-    name: str
-    number: int
-    line: str
-
-
-class Result(NamedTuple):
-    """How a process ended, what it printed, and its changes of the folder."""
-
-    status: int
-    printed: str
-    calls: list[Call]
-
-
-def run(work, folder: Path, version: int, inject: str = "") -> Result:
-    """Run one side of an operation in a process of its own, under strace.
-
-    Args:
-        work: the operation.
-        folder: of its result.
-        version: of its result.
-        inject: what strace does to one call.
-    """
-    log, trace = folder.with_suffix(".log"), folder.with_suffix(".trace")
-    process = os.fork()
-    if not process:
-        status = TRACEBACK
-        try:
-            sys.stdout = sys.stderr = log.open("w", buffering=1)  # also in place of what pytest has put there
-            os.dup2(sys.stderr.fileno(), 2)
-            files._sweep.cache_clear()  # which a process that was not forked begins without
-            os.kill(os.getpid(), signal.SIGSTOP)
-            status = command.run(lambda: work(folder, version), "crossfade")
-        except BaseException:
-            traceback.print_exc()
-        finally:
-            os._exit(status)
-    os.waitpid(process, os.WUNTRACED)
-    seen = ["-e", f"trace={','.join((*WRITE, *SYNC, *NAME, *REMOVE))}"]
-    changed = ["-e", f"inject={inject}"] if inject else []
-    with subprocess.Popen(["strace", "-f", "-q", "-y", "-o", trace, *seen, *changed, "-p", str(process)]) as strace:
-        while "TracerPid:\t0" in Path(f"/proc/{process}/status").read_text() and strace.poll() is None:
-            time.sleep(0.001)
-        os.kill(process, signal.SIGCONT)
-        status = os.waitstatus_to_exitcode(os.waitpid(process, 0)[1])
-    counts: Counter[tuple[str, str]] = Counter()
-    calls = []
-    for line in trace.read_text(errors="replace").splitlines():
-        if match := re.match(r"(\d+) +(\w+)\(", line):
-            counts[match[1], match[2]] += 1
-            if str(folder) in line and str(log) not in line:
-                calls.append(Call(match[2], counts[match[1], match[2]], line))
-    return Result(status, log.read_text(errors="replace"), calls)
-
-
-@pytest.fixture(scope="module", autouse=True)
-def needs_strace():
-    """Skip where there is no strace, or where it may not trace."""
-    if shutil.which("strace") is None or subprocess.run(["strace", "-o", os.devnull, "true"], check=False).returncode:
-        pytest.skip("strace is not installed, or may not trace here")
+pytestmark = pytest.mark.usefixtures("needs_strace")
 
 
 @pytest.fixture(scope="module", autouse=True)
@@ -128,23 +49,6 @@ def operation(request, tmp_path_factory):
     assert whole.status == 0, whole.printed
     assert read(folder) == 2
     return work, read, old, folder, whole.calls
-
-
-def restore(old: Path, folder: Path) -> None:
-    shutil.rmtree(folder)
-    shutil.copytree(old, folder)
-
-
-def found(read, folder: Path) -> str:
-    """What a reader finds: the number of the version, or "refused"."""
-    try:
-        return str(read(folder))
-    except UserError:
-        return "refused"
-
-
-def temporaries(folder: Path) -> list[Path]:
-    return [*folder.rglob(".*.part*")]
 
 
 def test_a_kill_before_any_change(operation, points):

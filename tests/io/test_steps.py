@@ -1,7 +1,11 @@
 """A step is skipped when it is done, resumed when it was interrupted, and begun anew for other inputs."""
 
+import os
+
+import numpy as np
 import pytest
 
+from crossfade.io.files import write_png
 from crossfade.io.steps import inputs_of, make_once
 
 
@@ -20,3 +24,16 @@ def test_a_folder_is_made_once_for_its_inputs(tmp_path):
         make_once(folder, {"seed": seed}, make)
     assert found == [False, True, False]
     assert inputs_of(folder) == {"seed": 1}
+
+
+def test_an_interrupted_step_keeps_only_its_readable_files(tmp_path):
+    def interrupted():
+        for name in ("whole", "damaged"):
+            write_png(tmp_path / f"{name}.png", np.zeros((4, 4), np.uint8))
+        raise KeyboardInterrupt
+
+    with pytest.raises(KeyboardInterrupt):
+        make_once(tmp_path, {}, interrupted)
+    os.truncate(tmp_path / "damaged.png", 50)
+    make_once(tmp_path, {}, lambda: None)
+    assert [file.name for file in tmp_path.glob("*.png")] == ["whole.png"]
