@@ -6,6 +6,7 @@ that an interrupted adaptation resumes where it stopped.
 
 import copy
 import logging
+import shutil
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -33,7 +34,7 @@ from crossfade.errors import UserError
 from crossfade.inference.averaging import ONCE
 from crossfade.io.files import atomic_path, read_json, read_note, write_json
 from crossfade.io.readable import discard_unreadable
-from crossfade.io.steps import CHECKPOINTS, inputs_of, make_once
+from crossfade.io.steps import inputs_of, make_once
 from crossfade.methods import METHODS, build_method
 from crossfade.methods.base import Method
 from crossfade.models.checkpoint_io import WEIGHTS, Model
@@ -245,13 +246,14 @@ def fit_student(start: Model, frames: Frames, labels: PseudoLabels, config: Adap
         parameters = {key: inputs[key] for key in ("method", "training")}
         with tracked_run(PAIR, f"{config.recipe} seed-{work.seed}", work.runtime.track, tags, parameters) as run:
             trainer = Trainer(config.training, replace(work.runtime, title="student"), run.tracker)
-            trainer.fit(method, domains, work.seed, folder / CHECKPOINTS)
+            trainer.fit(method, domains, work.seed, folder / "checkpoints")
         weights = {name: value.cpu().contiguous().clone() for name, value in method.deployed().state_dict().items()}
         with atomic_path(folder / WEIGHTS) as temporary:
             temporary.write_bytes(save(weights))
         write_json(folder / "run.json", {"mlflow_run": run.name})
 
-    make_once(folder, inputs, fit, student_seems_whole)
+    make_once(folder, inputs, fit, student_seems_whole, scratch=["checkpoints"])
+    shutil.rmtree(folder / "checkpoints", ignore_errors=True)  # which are gone if it was done before
     student = copy.deepcopy(start.network).cpu()
     student.load_state_dict(load_file(folder / WEIGHTS))
     return student.eval()

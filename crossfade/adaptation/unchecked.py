@@ -25,7 +25,7 @@ def data_set_seems_whole(folder: Path) -> bool:
 
 def teacher_seems_whole(folder: Path) -> bool:
     """Check a fitted teacher, which may be a model folder with a checksum of its own."""
-    is_model = any((folder / name).exists() for name in (WEIGHTS, DESCRIPTION, CARD))
+    is_model = any((folder / name).exists() for name in (DESCRIPTION, CARD))
     return (folder / TEACHER).is_file() and not unreadable_files(folder) and (not is_model or is_whole(folder))
 
 

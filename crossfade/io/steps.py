@@ -2,7 +2,7 @@
 
 import logging
 import shutil
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -13,8 +13,6 @@ from crossfade.versions import up_to_date
 
 NOTE, FORMAT = "inputs.json", 2
 """The file that says what a folder was made from, and its version. In version 1 it has no checksums."""
-CHECKPOINTS = "checkpoints"
-"""The subfolder from which a step resumes; it is removed when the step is done."""
 
 _log = logging.getLogger(__name__)
 
@@ -24,12 +22,13 @@ def make_once(
     inputs: Mapping[str, Any],
     make: Callable[[], object],
     seems_whole: Callable[[Path], bool] = Path.is_dir,
+    scratch: Sequence[str] = (),
 ) -> None:
     """Call `make` to fill a folder, unless the folder already holds the undamaged result for the same inputs.
 
     `inputs` are JSON values that determine the result. The readable files of an interrupted call with the same inputs
     are kept, so that `make` can resume; files from other inputs, and a damaged result, are deleted first. `seems_whole`
-    judges a folder whose note has no checksums.
+    judges a folder whose note has no checksums. `scratch` names subfolders that are no part of the result.
     """
     known = read_note(folder / NOTE) or {}
     is_same, is_done = up_to_date(known.get("inputs"), inputs), known.get("done", False)
@@ -45,9 +44,8 @@ def make_once(
     if not is_done:
         discard_unreadable(folder)
         make()
-        files = checksums(folder, without=(NOTE, CHECKPOINTS))
+        files = checksums(folder, without=(NOTE, *scratch))
         write_json(folder / NOTE, {"format": FORMAT, "inputs": inputs, "done": True, "files": files}, checked=True)
-    shutil.rmtree(folder / CHECKPOINTS, ignore_errors=True)  # most steps have none
 
 
 def find_damage(folder: Path, seems_whole: Callable[[Path], bool] = Path.is_dir) -> Path | None:

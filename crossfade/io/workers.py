@@ -6,6 +6,7 @@ import threading
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ProcessPoolExecutor, as_completed
 from multiprocessing.context import BaseContext
+from multiprocessing.process import BaseProcess
 from typing import Any, TypeVar
 
 Result = TypeVar("Result")
@@ -13,14 +14,13 @@ Result = TypeVar("Result")
 
 def end_with_parent() -> None:
     """Make this worker of `multiprocessing` exit as soon as the process that asked for it has ended."""
-    parent = multiprocessing.parent_process()
-    assert parent is not None, "only a worker has a parent"
 
-    def watch() -> None:
+    def watch(parent: BaseProcess) -> None:
         parent.join()
         os._exit(1)  # at once, because a normal exit would wait for queues that nobody reads any more
 
-    threading.Thread(target=watch, name="parent", daemon=True).start()
+    if (parent := multiprocessing.parent_process()) is not None:  # the main process has none
+        threading.Thread(target=watch, args=(parent,), name="parent", daemon=True).start()
 
 
 def in_processes(

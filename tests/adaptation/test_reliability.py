@@ -1,7 +1,9 @@
 """An adaptation that is damaged, moved, or given other videos; also one that recorded no checksums and no pictures."""
 
 import json
+import os
 import shutil
+from dataclasses import replace
 from pathlib import Path
 
 import cv2
@@ -10,17 +12,20 @@ import pytest
 from helpers.quick_adaptation import adapt, answer, make_quick, pan, write_model, write_video
 
 from crossfade.adaptation import adapt as adapt_module
-from crossfade.adaptation import steps
+from crossfade.adaptation.config import AdaptConfig
 from crossfade.adaptation.pick import pick_frames, write_picked
 from crossfade.adaptation.report import Report
 from crossfade.adaptation.result import keep_model, open_review
+from crossfade.adaptation.steps import Work, select_frames
 from crossfade.cli.main import main
 from crossfade.data.answers import read_answers
+from crossfade.data.thumbnails import same_picture, thumbnail
 from crossfade.errors import UserError
 from crossfade.io.files import read_json
 from crossfade.io.results import checksums
 from crossfade.review.pictures import read_pictures
 from crossfade.review.predictions import Predictions
+from crossfade.training.config import Runtime
 
 VIDEOS = ("front/drive.mp4", "rear/drive.mp4", "frames")
 """Two videos of one name, and a folder of frames."""
@@ -189,7 +194,7 @@ def test_a_copy_of_a_video_is_the_video_under_any_name_and_in_any_order(here, mo
 def test_answers_about_a_replaced_video_stay_and_teach_again_when_it_is_back(here, age, replaced, monkeypatch, caplog):
     points, video = answered(here), here / VIDEOS[replaced]
     age(here)
-    aside, others = video.rename(here / "aside"), [point for point in points if point[0] != replaced]
+    aside, others = video.rename(here / ".aside"), [point for point in points if point[0] != replaced]
     write_video(video, pan(9))
     with pytest.raises(UserError, match="have changed since the adaptation"):
         pick_frames(here / "adapted", 24)
@@ -198,7 +203,12 @@ def test_answers_about_a_replaced_video_stay_and_teach_again_when_it_is_back(her
     assert (
         f"{left} answers are not used, and stay in answers.json: {left} because the videos show another" in caplog.text
     )
-    assert [each.taught for each in read_answers(here / "adapted/answers.json")] == [p in others for p in points]
+    unknown, answers = (
+        read_json(here / "adapted/.work/labels/labels.json")["unknown"],
+        read_answers(here / "adapted/answers.json"),
+    )
+    expected = [point in others and each.label not in unknown for point, each in zip(points, answers, strict=True)]
+    assert [each.taught for each in answers] == expected
     video.rename(here / "other")
     aside.rename(video)
     assert taught(here, monkeypatch) == points
@@ -215,17 +225,15 @@ def test_answers_of_an_earlier_review_get_their_pictures_from_the_clips(here, mo
 
 
 def test_a_video_of_the_same_name_size_and_time_is_not_the_same(here):
-    first, second = sorted(here.glob("frames/*"))[:2]
-    for file, frame in zip((first, second), pan(2), strict=False):
-        file.unlink()
-        cv2.imwrite(str(file.with_suffix(".bmp")), frame)
-    config = steps.AdaptConfig.of_recipe([str(here / "frames")])
-    work, file = steps.Work(here / "work", 0, None), first.with_suffix(".bmp")
-    before = steps._prepare_footage(config, work).videos[0].content
-    shutil.copy2(file, here / "time")
-    cv2.imwrite(str(file), pan(2)[0][..., ::-1])
-    shutil.copystat(here / "time", file)
-    assert steps._prepare_footage(config, work).videos[0].content != before
+    (folder := here / "bitmaps").mkdir()
+    config, kept = replace(AdaptConfig.of_recipe([str(folder)]), source=None), []
+    for seed in (0, 1):
+        for k, frame in enumerate(pan(seed)):
+            cv2.imwrite(f"{folder}/{k}.bmp", frame[..., ::-1])
+            os.utime(f"{folder}/{k}.bmp", (0, 0))
+        clips = select_frames(config, Work(here / "work", 0, Runtime(device="cpu"))).target.manifest
+        kept.append(thumbnail(clips.image(clips.videos[0].frames[0].image)))
+    assert [same_picture(each, thumbnail(pan(1)[0])) for each in kept] == [False, True]
 
 
 def test_pick_finds_a_teacher_that_has_moved_with_the_result(here):

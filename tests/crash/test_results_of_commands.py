@@ -4,7 +4,7 @@ import os
 import shutil
 import signal
 from contextlib import contextmanager
-from itertools import count
+from itertools import count, groupby
 from pathlib import Path
 from typing import NamedTuple
 
@@ -80,7 +80,13 @@ def trial(request, place):
     assert whole.status == 0, whole.printed
     # A kill before a call that changes nothing equals one before the next call.
     calls = [call for call in whole.calls if call.name not in SYNC and " = -1 E" not in call.line]
+    calls = [[*same][-1] for _, same in groupby(calls, subject)]
     return Trial(request.param, folder, old, calls, *zip(before, after, strict=True))
+
+
+def subject(call: Call) -> str:
+    """The same for the writes into one file, and for the removals from one folder, of which the last one is tried."""
+    return call.line.partition(",")[0] if call.name in ("write", "sendfile", "unlinkat") else f"{call}"
 
 
 def leftovers(folder: Path) -> list[Path]:
@@ -89,7 +95,7 @@ def leftovers(folder: Path) -> list[Path]:
 
 def test_a_command_is_killed(trial, points):
     work = COMMANDS[trial.name]
-    for call in points(trial.calls, 20):
+    for call in points(trial.calls):
         restore(trial.old, trial.folder)
         assert run(work, trial.folder, 2, f"{call.name}:signal=KILL:when={call.number}").status == -signal.SIGKILL, call
         is_refused = trial.check(0, 1) and trial.name.startswith("pick")  # which never writes over picked frames
@@ -99,7 +105,7 @@ def test_a_command_is_killed(trial, points):
 
 
 def test_a_command_finds_the_disk_full(trial, points):
-    for call in points([call for call in trial.calls if call.name in ERRORS["ENOSPC"]], 20):
+    for call in points([call for call in trial.calls if call.name in ERRORS["ENOSPC"]]):
         restore(trial.old, trial.folder)
         failed = run(COMMANDS[trial.name], trial.folder, 2, f"{call.name}:error=ENOSPC:when={call.number}")
         assert failed.status in (0, 2), (call, failed.printed)  # Python repeats some writes
@@ -114,26 +120,31 @@ def test_a_command_runs_twice_at_once(trial, points, monkeypatch):
     work, rename = COMMANDS[trial.name], Path.replace
     logs = [trial.folder.with_name(name) for name in ("first.log", "second.log")]
 
-    def held(number):
+    def held(numbers):
         renames = count()
 
         def holding(source, target):
-            if next(renames) == number:
+            if next(renames) in numbers:
                 os.kill(os.getpid(), signal.SIGSTOP)
             return rename(source, target)
 
         monkeypatch.setattr(Path, "replace", holding)
         work(trial.folder)
 
-    for number in points(range(sum(call.name == "rename" for call in trial.calls)), 20):
+    left = [*points(range(sum(call.name == "rename" for call in trial.calls)))]
+    while left:
         restore(trial.old, trial.folder)
-        first = start(lambda number=number: held(number), logs[0])
-        assert os.WIFSTOPPED(os.waitpid(first, os.WUNTRACED)[1]), (number, logs[0].read_text())
-        second = wait(start(lambda: work(trial.folder), logs[1]))
-        os.kill(first, signal.SIGCONT)
-        assert wait(first) == 0, (number, logs[0].read_text())
-        said = logs[1].read_text()
-        assert second == 0 or (second == 2 and (f"process {first} on " in said or "not empty" in said)), (number, said)
+        first, second = start(lambda: held(left), logs[0]), None
+        while os.WIFSTOPPED(status := os.waitpid(first, os.WUNTRACED)[1]):
+            try:
+                if second != 0:  # otherwise it has done the work, and the later points need another start
+                    number, second = left.pop(0), wait(start(lambda: work(trial.folder), logs[1]))
+                    said = logs[1].read_text()
+                    is_told = f"process {first} on " in said or "is not empty" in said
+                    assert second == 0 or (second == 2 and is_told), (number, said)
+            finally:
+                os.kill(first, signal.SIGCONT if second in (0, 2) else signal.SIGKILL)
+        assert (status, second is None) == (0, False), logs[0].read_text()
         trial.check(1)
 
 

@@ -1,16 +1,24 @@
 """The second of video around a frame."""
 
+import os
+from dataclasses import replace
+
+import cv2
 import numpy as np
 import pytest
+from helpers.quick_adaptation import pan
 from helpers.small_adaptation import write_pan
 from helpers.toy_review import toy_predictions
 
+from crossfade.data.thumbnails import same_picture, thumbnail
 from crossfade.data.video.reader import open_frames
 from crossfade.data.video.writer import VideoWriter
+from crossfade.datasets.footage.index import shrink
 from crossfade.errors import UserError
-from crossfade.io.files import write_png
+from crossfade.io.files import jpeg_bytes, write_png
 from crossfade.review.clips import Moment, read_clips, spread_moments
 from crossfade.review.pictures import CACHE, read_pictures
+from crossfade.review.videos import content_id
 
 
 @pytest.mark.parametrize("name", ["drive.mp4", "frames"])
@@ -48,3 +56,33 @@ def test_a_video_that_is_gone_or_replaced_is_noticed_unless_its_clips_are_cached
             writer.add(frame)
     with pytest.raises(UserError, match=r"drive\.mp4 has changed"):
         read_pictures(predictions, tmp_path)
+
+
+def test_a_thumbnail_survives_compression_and_tells_two_recordings_of_a_fixed_camera_apart():
+    scene = cv2.resize(pan(0)[0], (1280, 720))
+    kept = cv2.imdecode(np.frombuffer(jpeg_bytes(shrink(scene, 480)), np.uint8), cv2.IMREAD_COLOR_RGB)
+    later = scene.copy()
+    later[300:330, 600:630] ^= 128  # a thousandth of the picture
+    assert [same_picture(thumbnail(scene), thumbnail(each)) for each in (kept, later)] == [True, False]
+
+
+def test_the_id_of_a_video_needs_the_same_few_bytes_however_long_it_is(tmp_path):
+    with (video := tmp_path / "hours.mp4").open("wb") as file:
+        file.truncate(1 << 38)  # it takes no space, and minutes to read
+    before = content_id(video)
+    assert content_id(video.rename(tmp_path / "other.mkv")) == before
+    with (tmp_path / "other.mkv").open("r+b") as file:
+        file.seek(-1, os.SEEK_END)
+        file.write(b"x")
+    assert content_id(tmp_path / "other.mkv") != before
+    (tmp_path / "other.mkv").unlink()
+
+
+def test_predictions_of_another_machine_continue_a_review_and_those_of_another_model_do_not(tmp_path):
+    earlier, _ = toy_predictions(tmp_path)
+    labels = earlier.labels.copy()
+    labels[0, 0, 0, :3] ^= 1
+    noisy = replace(earlier, labels=labels)
+    assert (noisy.id != earlier.id, noisy.continuing(earlier).id) == (True, earlier.id)
+    for other in (replace(noisy, models=earlier.models[::-1]), replace(earlier, labels=earlier.labels[::-1])):
+        assert other.continuing(earlier).id == other.id != earlier.id

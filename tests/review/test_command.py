@@ -10,13 +10,15 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
+from helpers.quick_adaptation import pan, write_video
 from helpers.small_adaptation import make_small, write_pan
 from helpers.toy_review import ask
 
 import crossfade as cf
 from crossfade.adaptation.report import Report
 from crossfade.cli.main import main
-from crossfade.data.answers import read_answers
+from crossfade.data.answers import read_answers, write_answers
+from crossfade.io.lease import this_process
 from crossfade.models.weight_files import module_hash
 from crossfade.review.clips import Moment
 from crossfade.review.predictions import Predictions, fingerprint, predict_both
@@ -119,6 +121,31 @@ def test_two_models_on_other_footage_reach_mlflow(out, tmp_path, monkeypatch, ca
     assert find_review(adapted, adapted) is None
 
 
+@pytest.mark.parametrize("has_pictures", [True, False])
+def test_a_review_of_other_footage_goes_on_after_a_move(out, monkeypatch, capsys, has_pictures):
+    def words(folder, video="other.mp4"):
+        return ["adapted", f"{folder}/{video}", "--frames", "2", "--out", f"{folder}/review"]
+
+    Path("before").mkdir()
+    write_pan(Path("before/other.mp4"), 12)
+    review(monkeypatch, words("before"), siding_with=0, count=5)
+    if not has_pictures:
+        stored, file = Predictions.load(Path("before/review/predictions.npz")), Path("before/review/answers.json")
+        replace(stored, former_id=stored.id_by_paths).save(Path("before/review/predictions.npz"))
+        change = {"picture": None, "review": stored.id_by_paths}
+        write_answers(file, [each.model_copy(update=change) for each in read_answers(file)])
+    Path("before").rename("after")
+    video = Path("after/other.mp4").rename("after/renamed.mp4")
+    capsys.readouterr()
+    review(monkeypatch, words("after", video.name), siding_with=0, count=0)
+    assert "answers:       5 on 2 frames" in capsys.readouterr().out
+    write_video(video, pan(1))
+    review(monkeypatch, words("after", video.name), siding_with=0, count=0)
+    said = capsys.readouterr().out
+    assert "5 answers are not counted, and stay in answers.json: 5 because they were given on other pictures" in said
+    assert "answers:       0 on 2 frames" in said
+
+
 def test_ctrl_c_on_a_cluster_loses_no_answer(out):
     command = [sys.executable, "-m", "crossfade.cli.main", "review", "adapted"]
     with subprocess.Popen(
@@ -142,15 +169,20 @@ def test_the_browser_is_opened_without_the_token_in_its_command(out, monkeypatch
 
     def browse(uri):
         file = Path(uri.removeprefix("file://"))
-        opened.append((uri, file.read_text(), file.parent.stat().st_mode & 0o077))
+        opened.append((file, file.read_text(), file.parent.stat().st_mode & 0o077))
 
+    (home := Path("home").absolute()).mkdir()
+    (home / f"crossfade-review.{this_process()}0.killed").mkdir()
+    monkeypatch.setenv("HOME", str(home))
     monkeypatch.setenv("DISPLAY", ":0")
     for name in ("SSH_CONNECTION", "SLURM_JOB_ID"):
         monkeypatch.delenv(name, raising=False)
     monkeypatch.setattr("webbrowser.open", browse)
     review(monkeypatch, ["adapted"], siding_with=0, count=2)
-    ((uri, redirect, rights_of_others),) = opened
-    assert (uri.startswith("file://"), "url=http://127.0.0.1:" in redirect, rights_of_others) == (True, True, 0)
+    ((file, redirect, rights_of_others),) = opened
+    assert ("url=http://127.0.0.1:" in redirect, rights_of_others) == (True, 0)
+    assert (file.parent.parent, file.parent.name.startswith(".")) == (home, False)  # where a snap can read it
+    assert not [*home.glob("crossfade-*")]
 
 
 def test_outputs_of_one_name_are_one_class(place):

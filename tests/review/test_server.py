@@ -1,5 +1,6 @@
 """A review through its server: answers, undo, resuming, and what is refused."""
 
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 from urllib.error import HTTPError
 
@@ -53,6 +54,27 @@ def test_undo_asks_the_last_point_again_and_a_stale_tab_changes_nothing(toy):
     assert [each.label for each in read_answers(review.file)] == [None]
     assert ask(f"{server.address}undo", {"answers": 1}) == first
     assert ask(f"{server.address}undo", {"answers": 0}) == first
+
+
+def test_undo_in_a_stale_tab_keeps_an_answer_that_was_corrected_in_another(toy):
+    review, _, server = toy
+    stale = answer(server, ask(f"{server.address}state"), 0)
+    seen = {key: stale[key] for key in ("answers", "version")}
+    answer(server, ask(f"{server.address}undo", seen), 1)
+    assert ask(f"{server.address}undo", seen)["outdated"]
+    assert not review.undo(seen["version"])
+    assert [each.label for each in read_answers(review.file)] == [CLASSES[1]]
+
+
+def test_two_servers_on_one_folder_store_each_answer_once(toy, tmp_path):
+    review, truth, server = toy
+    with served(Review(review.predictions, tmp_path)) as (second, _), ThreadPoolExecutor(2) as pool:
+        for k in range(5):
+            state = {"answers": k, "point": {"id": k}}
+            replies = pool.map(answer, (server, second), [state] * 2, [0] * 2)
+            assert sorted("outdated" in reply for reply in replies) == [False, True]
+    assert not review.answer(review.points[0], 0, None)
+    assert [each.pixel(truth.shape[1:]) for each in read_answers(review.file)] == [p[1:] for p in review.points[:5]]
 
 
 def test_answers_that_taught_or_belong_to_other_models_do_not_judge(toy, tmp_path):
