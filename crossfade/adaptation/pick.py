@@ -157,11 +157,8 @@ class _Adaptation:
         work = result / WORK
         inputs = inputs_of(work / "teacher")
         self._rate: float = inputs_of(work / FOOTAGE)["options"]["rate"]
-        manifest, space, (height, width) = (
-            Manifest.load(work / FOOTAGE),
-            _label_space(inputs["classes"]),
-            inputs["size"],
-        )
+        manifest, space = Manifest.load(work / FOOTAGE), _label_space(inputs["classes"])
+        height, width = inputs["size"]
         self._clips = manifest.split("train")
         self.target = Domain(manifest.with_labels_of(()), None, space, (height, width), ("train",))
         self._pseudo_labeled = read_pseudo_labels(self.target, work / "labels")

@@ -130,9 +130,8 @@ def select_frames(config: AdaptConfig, work: Work) -> Frames:
         raise UserError("no pixel in the folder of --labels has one of the classes: save PNGs of its class ids")
     source = None
     if config.source is not None:
-        manifest = _prepare_data_set(
-            config.source, work.folder / "source", work, {"options": options_of(config.source)}
-        )
+        inputs = {"options": options_of(config.source)}
+        manifest = _prepare_data_set(config.source, work.folder / "source", work, inputs)
         source = Domain(manifest, None, config.label_space, config.size, ("train",))
         if not count_classes(manifest, source.splits, config.label_space).any():
             raise UserError(

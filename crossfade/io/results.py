@@ -16,6 +16,7 @@ from pathlib import Path
 from crossfade.errors import UserError
 from crossfade.io.files import read_json, sha256, sync, temporary_folder, write_json, writing
 from crossfade.io.lease import lease
+from crossfade.io.outputs import NotReplacedError
 
 JOURNAL = ".replacing-"
 """How the name of a journal begins."""
@@ -75,6 +76,11 @@ def replacing(folder: Path, names: Sequence[str] = ()) -> Iterator[Path]:
             write_json(journal / MOVES, {"going": going, "coming": coming})
             _move(_present(folder, going), folder, journal / OLD)
             _move(coming, new, folder)
+        except NotReplacedError as error:  # it names a rescued file, which goes with the journal
+            cause: BaseException = error
+            while isinstance(cause, NotReplacedError) and cause.__cause__ is not None:
+                cause = cause.__cause__
+            raise cause from None
         except UserError as error:  # name the files as the user knows them
             raise UserError(str(error).replace(str(new), str(folder))) from error
         finally:

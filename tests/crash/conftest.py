@@ -43,8 +43,9 @@ def pytest_terminal_summary(terminalreporter):
     for report in [*terminalreporter.stats.get("passed", ()), *terminalreporter.stats.get("failed", ())]:
         known = dict(report.user_properties)
         if report.when == "call" and "points" in known:
-            tried[report.nodeid.split("::")[-1].partition("[")[0]] += known["points"]
+            test = report.nodeid.split("::")[-1]
+            tried[test if "results_of_commands" in report.nodeid else test.partition("[")[0]] += known["points"]
             if "found" in known:
-                terminalreporter.write_line(f"{report.nodeid.split('::')[-1]}: {known['found']}")
+                terminalreporter.write_line(f"{test}: {known['found']}")
     for test, number in tried.items():
         terminalreporter.write_line(f"{test}: {number} points")

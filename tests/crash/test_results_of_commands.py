@@ -16,6 +16,7 @@ from crash.tracing import ERRORS, SYNC, Call, restore, run, start, temporaries, 
 from helpers.quick_adaptation import make_quick
 
 from crossfade.adaptation import compare, steps
+from crossfade.data import manifest_io
 from crossfade.io import lease
 from crossfade.review.server import ReviewServer
 
@@ -57,6 +58,7 @@ def place(tmp_path_factory):
         make_quick(patch)
         for module in (steps, compare):
             patch.setattr(module, "in_background", in_turn)
+        patch.setattr(manifest_io, "MIN_FILE_AGE_SECONDS", 0.0)  # or the clock would decide what is written
         patch.setattr(ReviewServer, "serve_forever", last_answer)
         patch.setenv("SSH_CONNECTION", "")  # no browser opens
         patch.delenv("MLFLOW_TRACKING_URI", raising=False)
@@ -90,7 +92,8 @@ def subject(call: Call) -> str:
 
 
 def leftovers(folder: Path) -> list[Path]:
-    return [*temporaries(folder), *folder.rglob(".replacing-*"), *folder.rglob("*.lease")]
+    """List what should be gone. A killed process's lease of the answers counts for nothing, and goes with the next."""
+    return [*temporaries(folder), *folder.rglob(".replacing-*"), *folder.rglob(".result.*.lease")]
 
 
 def test_a_command_is_killed(trial, points):
