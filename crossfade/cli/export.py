@@ -44,9 +44,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 def main(options: argparse.Namespace) -> int:
     """Write the graphs and print how exactly they reproduce the network."""
     from crossfade.inference.export import export
-    from crossfade.inference.replacing import replaced_model
     from crossfade.inference.runtimes import NAMES
-    from crossfade.models.checkpoint_io import halve_model
 
     form = "onnx" if (options.format, options.out.suffix) == ("torch-export", ".onnx") else options.format
     if form in ("half", "head"):
@@ -54,8 +52,7 @@ def main(options: argparse.Namespace) -> int:
             raise UserError(f"--labels, --size and --int8 are for graphs: leave them out, or leave out --format {form}")
         with TemporaryDirectory() as copies:
             (folder,) = read_model_folders(options, Path(copies), options.model)
-            with replaced_model(options.out) as staged:
-                halve_model(folder, staged, with_encoder=form == "half")
+            _write_halved(folder, options.out, with_encoder=form == "half")
         print(f"wrote {options.out}")
         return 0
     (model,) = read_models(options, options.model)
@@ -94,3 +91,18 @@ def _input_size(model: "Model", exported: "Exported", chosen: bool) -> str:
         if not chosen and (height, width) != exported.size:
             return f"{text}; to agree with `predict` on {name} video, export with --size {height} {width}"
     return text
+
+
+def _write_halved(model: Path, out: Path, with_encoder: bool) -> None:
+    """Replace the model in `out` by a copy of `model` in half precision; whatever else `out` holds stays."""
+    from crossfade.data.folders import is_hidden
+    from crossfade.io.results import locked, replacing
+    from crossfade.models.checkpoint_io import CARD, DESCRIPTION, WEIGHTS, check_model_folder, halve_model
+
+    if out.is_file():
+        check_model_folder(out)
+    with locked(out):
+        if not all(is_hidden(entry.name) for entry in out.iterdir()):
+            check_model_folder(out)
+        with replacing(out, [DESCRIPTION, CARD, WEIGHTS]) as new:
+            halve_model(model, new, with_encoder)

@@ -25,11 +25,11 @@ from crossfade.inference.formats import FORMATS, TRACED, Format
 from crossfade.inference.graphs import Graph, Graphs, Run, plan_of
 from crossfade.inference.quantize import quantize
 from crossfade.inference.quantize_tokens import quantize_by_token
-from crossfade.inference.replacing import replaced_files
 from crossfade.inference.resizing import resize_in_graph
 from crossfade.inference.runtimes import NAMES, int8_runtime, load_onnx, missing_packages, require_packages
 from crossfade.io.files import sha256, write_json
 from crossfade.io.outputs import check_file
+from crossfade.io.results import recover, replacing_files
 from crossfade.models.checkpoint_io import Model
 from crossfade.models.frame.base import best_classes
 from crossfade.models.frame.frozen_vit import FrozenViT
@@ -125,7 +125,7 @@ def export(
         check_file(start)
         files["start"] = start
     has_start = "start" in files or json.dumps(start.name) in _text_of(description)  # an earlier export's is removed
-    with replaced_files([description, start, out] if has_start else [description, out]) as staged:
+    with replacing_files([description, start, out] if has_start else [description, out]) as staged:
         temporary = {name: staged / file.name for name, file in files.items()}
         agreement, written = None, None
         if int8:
@@ -150,6 +150,7 @@ def _check_output(form: str, out: Path) -> Path:
     suffix = FORMATS[form][0]
     if out.suffix != suffix:
         raise UserError(f"a graph in the format {form} must end in {suffix}, not '{out.suffix}' ({out})")
+    recover(out.parent)
     description = out.with_suffix(".json")
     for file in (out, description):
         check_file(file)

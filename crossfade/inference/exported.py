@@ -13,6 +13,7 @@ from crossfade.errors import UserError, first_line
 from crossfade.inference.graphs import Run
 from crossfade.inference.runtimes import int8_runtime, load_onnx
 from crossfade.io.files import read_json, sha256
+from crossfade.io.results import recover
 from crossfade.models.checkpoint_io import Model
 from crossfade.models.frame.base import Edits, FrameModel, FrameOutput
 from crossfade.models.temporal.base import NoMemory
@@ -126,6 +127,7 @@ def load_exported(file: Path) -> ExportedModel:
         UserError: a file is missing or damaged, the two are of different exports, or the graph has a temporal module or
             was exported with `--labels`.
     """
+    recover(file.parent)
     described = file.with_suffix(".json")
     for needed in (file, described):
         if not needed.is_file():

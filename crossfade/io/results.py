@@ -88,6 +88,21 @@ def replacing(folder: Path, names: Sequence[str] = ()) -> Iterator[Path]:
 
 
 @contextmanager
+def replacing_files(files: Sequence[Path]) -> Iterator[Path]:
+    """Do as `replacing` for some files of one folder, which is locked only while they are exchanged."""
+    folder = files[0].parent
+    with temporary_folder(files[0]) as made:
+        try:
+            yield made
+        except UserError as error:
+            error.args = (str(error).replace(str(made), str(folder)),)
+            raise
+        with locked(folder), replacing(folder, [file.name for file in files]) as new:
+            for file in made.iterdir():
+                file.rename(new / file.name)
+
+
+@contextmanager
 def creating(folder: Path) -> Iterator[Path]:
     """Yield an empty folder that becomes `folder` in one step; raises UserError if that has been filled meanwhile."""
     with temporary_folder(folder) as new:

@@ -11,13 +11,14 @@ from helpers.small_adaptation import make_small
 
 from crossfade.cli.main import main
 from crossfade.config import copies
-from crossfade.data.video.tracks import name_of
+from crossfade.data.video.tracks import name_of, split_track, with_track
 from crossfade.datasets import input_states
 from crossfade.datasets.footage.config import FootageConfig
 from crossfade.datasets.footage.files import find_videos, listing, open_videos
 from crossfade.errors import UserError
 from crossfade.review.clips import read_clips
 from crossfade.review.predictions import Predictions
+from crossfade.review.videos import content_id, find_video
 
 WIDE = [cv2.resize(np.random.default_rng(seed).integers(0, 255, (5, 24, 3), np.uint8), (576, 72)) for seed in (0, 1)]
 PANS = {
@@ -95,3 +96,13 @@ def test_a_copy_of_a_project_finds_the_bag_of_the_original(name, tmp_path, monke
     (tmp_path / "a.bag").touch()
     monkeypatch.setattr(copies, "originals", lambda _: [tmp_path])
     assert copies.in_original(name, tmp_path / "copy") == tmp_path / name
+
+
+def test_the_cameras_of_a_moved_bag_are_found_and_told_apart(place, tmp_path):
+    former = [with_track(*split_track(place / video)) for video in VIDEOS]
+    ids = [*map(content_id, former)]
+    assert len({*ids}) == 2
+    moved = shutil.copytree(place / "drive", tmp_path / "renamed")
+    gone = [Path("/nowhere") / video.name.replace("drive", "first") for video in former]
+    found = [find_video(*video, tmp_path / "adapted", lambda _: False) for video in zip(gone, ids, strict=True)]
+    assert found == [Path(f"{moved}#front.image"), Path(f"{moved}#rear.image")]

@@ -1,7 +1,6 @@
 """`crossfade export` over an earlier export: killed before any change of the disk, refused one, and twice at once.
 
-A failure leaves the old result or the new one. Only a kill between the renames of several files leaves a mix, which
-its checksums give away.
+A failure leaves the old result or the new one.
 """
 
 import os
@@ -15,7 +14,7 @@ from pathlib import Path
 import pytest
 import torch
 from crash.operations import CONFIG, SPACE
-from crash.test_system_calls import ERRORS, NAME, found, needs_strace, restore, run  # noqa: F401 (a fixture)
+from crash.tracing import ERRORS, NAME, SYNC, restore, run
 
 from crossfade.cli import export as export_command
 from crossfade.cli.main import main
@@ -24,16 +23,21 @@ from crossfade.inference import export
 from crossfade.inference.exported import load_exported
 from crossfade.io import files
 from crossfade.io.files import read_json, sha256
+from crossfade.io.results import recover
 from crossfade.models.checkpoint_io import load_model, save_model
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
+from crossfade.pipeline.named_models import load_named_model
+
+pytestmark = pytest.mark.usefixtures("needs_strace")
 
 SIZES = {1: (32, 48), 2: (48, 64), 3: (64, 80)}
 """The input size by which each version of a result is known."""
-OUTPUTS = {"onnx": "a.onnx", "two graphs": "a.pt2", "half": "a", "half beside other files": "a"}
+OUTPUTS = {"onnx": "a.onnx", "two graphs": "a.pt2", "half": "a"}
 
 
 def read_graphs(folder: Path) -> int:
     """Check the graphs against their description, as crossfade does for ONNX and any program can for the others."""
+    recover(folder)
     description = read_json(folder / "a.json")
     if description["format"] == "onnx":
         load_exported(folder / "a.onnx")
@@ -45,7 +49,7 @@ def read_graphs(folder: Path) -> int:
 
 
 def read_folder(folder: Path) -> int:
-    return [*SIZES.values()].index(load_model(folder / "a").size) + 1
+    return [*SIZES.values()].index(load_named_model(folder / "a").size) + 1
 
 
 def unconverted(network, size, form, paths, labels=False):
@@ -67,7 +71,7 @@ def operation(request, tmp_path_factory):
         models[str(place / f"{version}")] = load_model(place / f"{version}")
 
     def work(folder: Path, version: int) -> int:
-        form = ["--format", "half"] if kind.startswith("half") else []
+        form = ["--format", "half"] if kind == "half" else []
         return main(["export", str(place / f"{version}"), *form, "--out", str(folder / OUTPUTS[kind])])
 
     old, folder = place / "old", place / "folder"
@@ -76,12 +80,12 @@ def operation(request, tmp_path_factory):
         patch.setattr(export_command, "read_models", lambda _, name: [models[name]])
         patch.setattr(export_command, "read_model_folders", lambda *given: [Path(given[-1])])
         assert work(old, 1) == 0
-        if kind == "half beside other files":
+        if kind == "half":
             (old / "a/notes.txt").write_text("mine")
         shutil.copytree(old, folder)
         whole = run(work, folder, 2)
         assert whole.status == 0, whole.printed
-        yield work, read_folder if kind.startswith("half") else read_graphs, old, folder, whole.calls
+        yield work, read_folder if kind == "half" else read_graphs, old, folder, whole.calls
 
 
 def names(folder: Path) -> set[Path]:
@@ -90,16 +94,13 @@ def names(folder: Path) -> set[Path]:
 
 def test_export_is_killed_before_any_change(operation, points, record_property):
     work, read, old, folder, calls = operation
-    renames = [
-        k for k, call in enumerate(calls) if re.search(rf'rename.*"{folder}/a(/?\w[^/"]*|[-.][^/"]*)?"', call.line)
-    ]
     results = Counter()
-    for k, call in points([*enumerate(calls)]):
+    for call in points([call for call in calls if call.name not in SYNC]):  # a kill there equals one at the next call
         restore(old, folder)
         assert run(work, folder, 2, f"{call.name}:signal=KILL:when={call.number}").status == -signal.SIGKILL, call
-        expected = "1" if k <= renames[0] else "2" if k > renames[-1] else "refused"
-        assert found(read, folder) == expected, call
-        results[expected] += 1
+        version = read(folder)
+        assert version in (1, 2), call
+        results[str(version)] += 1
         files._sweep.cache_clear()
         assert (work(folder, 2), read(folder), names(folder)) == (0, 2, names(old)), call
     record_property("found", dict(results))
@@ -112,9 +113,9 @@ def test_export_on_a_full_disk(operation, points, record_property):
         restore(old, folder)
         failed = run(work, folder, 2, f"{call.name}:error=ENOSPC:when={call.number}")
         assert failed.status in (0, 2), (call, failed.printed)
-        assert failed.status == 0 or re.search(r"no space left .* writing \S*/folder/a", failed.printed), failed.printed
+        assert failed.status == 0 or re.search(r"no space left .* writing \S*/folder", failed.printed), failed.printed
         assert read(folder) == (1 if failed.status else 2), call
-        assert not [*folder.rglob(".*.part*")], call
+        assert not [*folder.rglob(".*.part*"), *folder.rglob(".replacing-*")], call
         results["1" if failed.status else "2"] += 1
     record_property("found", dict(results))
 

@@ -10,10 +10,12 @@ from helpers.toy_network import ToyFrame
 from helpers.toy_video import SPACE
 
 import crossfade as cf
+from crossfade.cli.main import main
 from crossfade.errors import UserError
 from crossfade.inference.export import export
-from crossfade.inference.replacing import replaced_files, replaced_model
-from crossfade.models.checkpoint_io import CARD, DESCRIPTION, WEIGHTS, Model
+from crossfade.io.results import replacing_files
+from crossfade.models.checkpoint_io import CARD, DESCRIPTION, WEIGHTS, Model, save_model
+from crossfade.models.factory import VideoNetworkConfig, build_video_network
 from crossfade.models.temporal.base import NoMemory
 from crossfade.models.video_network import VideoNetwork
 
@@ -82,7 +84,7 @@ def test_a_start_graph_is_removed_only_if_it_belongs_to_the_earlier_export(graph
 
 
 @pytest.mark.parametrize(
-    ("renames", "expected"), [(1, ["old", None, "old"]), (2, ["old", None, "old"]), (3, ["new"] * 3)]
+    ("renames", "expected"), [(2, ["old", None, "old"]), (5, ["old", None, "old"]), (6, ["new"] * 3)]
 )
 def test_ctrl_c_between_the_renames_leaves_one_result(renames, expected, tmp_path, monkeypatch):
     files, done, replace = [tmp_path / name for name in "abc"], [], Path.replace
@@ -95,7 +97,7 @@ def test_ctrl_c_between_the_renames_leaves_one_result(renames, expected, tmp_pat
             raise KeyboardInterrupt
 
     monkeypatch.setattr(Path, "replace", interrupted)
-    with pytest.raises(KeyboardInterrupt), replaced_files(files) as staged:
+    with pytest.raises(KeyboardInterrupt), replacing_files(files) as staged:
         [(staged / file.name).write_text("new") for file in files]
     assert [file.read_text() if file.exists() else None for file in files] == expected
 
@@ -106,8 +108,10 @@ def test_a_model_replaces_that_in_the_current_folder_or_behind_a_link(out, tmp_p
     (tmp_path / "other").mkdir()
     (tmp_path / "link").symlink_to("model")
     monkeypatch.chdir(tmp_path / ("model" if out == "." else "other"))
-    for text in ("old", "new"):
-        with replaced_model(Path(out)) as staged:
-            [(staged / name).write_text(text) for name in (CARD, DESCRIPTION, WEIGHTS)]
-    assert [file.read_text() for file in Path(out).iterdir()] == ["new"] * 3
+    config = VideoNetworkConfig(frame={"kind": "deeplab", "encoder": "test_efficientnet", "pretrained": False})
+    for size in ((32, 48), (48, 64)):
+        save_model(tmp_path / f"{size[0]}", build_video_network(config, 4), config, SPACE, size)
+        assert main(["export", str(tmp_path / f"{size[0]}"), "--format", "half", "--out", out]) == 0
+    assert {file.name for file in Path(out).iterdir()} == {CARD, DESCRIPTION, WEIGHTS}
+    assert cf.load_model(tmp_path / "model").size == (48, 64)
     assert (tmp_path / "link").is_symlink()
