@@ -7,7 +7,7 @@ import copy
 import logging
 from collections.abc import Generator, Iterable, Iterator, Sequence
 from contextlib import ExitStack, closing
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Generic, TypeVar, final, overload
 
@@ -24,6 +24,7 @@ from crossfade.errors import UserError
 from crossfade.evaluation import evaluator
 from crossfade.evaluation.result import Evaluation
 from crossfade.inference.averaging import AveragingConfig
+from crossfade.inference.key_frames import KeyFrameTeacher
 from crossfade.inference.predict import check_not_input, open_video, overlay_writer
 from crossfade.inference.stream import segment, segment_live
 from crossfade.io.files import expanded
@@ -38,6 +39,7 @@ from crossfade.models.video_network import VideoNetwork
 from crossfade.pipeline.domain_pair import DomainPair
 from crossfade.pipeline.evaluate import score_model
 from crossfade.pipeline.named_models import load_named_model
+from crossfade.pipeline.result_teacher import key_frame_teacher
 from crossfade.pipeline.workspace import Workspace
 from crossfade.teachers import TEACHERS
 from crossfade.teachers.config import TeacherOptions
@@ -182,6 +184,7 @@ def predict(
     scales: Sequence[float] = (1.0,),
     steady: bool | None = None,
     runtime: str | None = "torch",
+    key_frames: int | None = None,
 ) -> PredictedFrame: ...
 
 
@@ -199,6 +202,7 @@ def predict(
     out: str | Path | None = None,
     drop_frames: bool | None = None,
     reconnect: float = DEFAULT_RECONNECT_SECONDS,
+    key_frames: int | None = None,
 ) -> Generator[PredictedFrame, None, None]: ...
 
 
@@ -215,6 +219,7 @@ def predict(
     out: str | Path | None = None,
     drop_frames: bool | None = None,
     reconnect: float = DEFAULT_RECONNECT_SECONDS,
+    key_frames: int | None = None,
 ) -> Generator[PredictedFrame, None, None] | PredictedFrame:
     """Segment a video frame by frame, or one image; memory does not grow with the length of the video.
 
@@ -235,13 +240,17 @@ def predict(
         drop_frames: whether live video skips the frames that arrive while you or the network are busy; None: yes,
             unless it is a recording.
         reconnect: seconds during which a broken stream is opened again.
+        key_frames: for a result of `adapt`, also run its teacher on every so many frames and after cuts, and carry its
+            probabilities along optical flow. Unless the video is live, results wait for the next key frame, for up to
+            32 frames. The teacher is loaded at each call.
 
     Returns:
         For a video, a generator of one result for each frame, in order, at the size of the frame; for one image, its
         result.
 
     Raises:
-        UserError: the video cannot be read, a frame has the wrong shape or type, or the device does not exist.
+        UserError: the video cannot be read, a frame has the wrong shape or type, the device does not exist, or
+            there is no teacher for key frames.
 
     Example:
         >>> frames = [np.zeros((48, 64, 3), np.uint8)] * 2
@@ -257,7 +266,8 @@ def predict(
     model, averaging = model.with_steady(steady), validated(AveragingConfig, {"flip": flip, "scales": scales})
     is_image = isinstance(video, Image.Image) or (isinstance(video, np.ndarray) and video.ndim == 3)
     how = (device, optical_flow, averaging, runtime)
-    results = _predict_frames(model, [video] if is_image else video, how, out, drop_frames, reconnect)
+    teacher = None if key_frames is None else key_frame_teacher(model, key_frames, device)
+    results = _predict_frames(model, [video] if is_image else video, how, out, drop_frames, reconnect, teacher)
     return list(results).pop() if is_image else results
 
 
@@ -268,6 +278,7 @@ def _predict_frames(
     out: str | Path | None,
     drop_frames: bool | None,
     reconnect: float,
+    teacher: KeyFrameTeacher | None,
 ) -> Generator[PredictedFrame, None, None]:
     source = parse_input(video) if isinstance(video, str | int | Path) else None
     target = None if out is None else parse_output(out)
@@ -283,9 +294,9 @@ def _predict_frames(
         if target is not None:
             write = stack.enter_context(overlay_writer(target, frames, [model], reconnect=reconnect))
         if isinstance(frames, LiveVideo):
-            predictions = (found for (found,) in segment_live([model], frames, *how, confidence=True))
+            predictions = (found for (found,) in segment_live([model], frames, *how, confidence=True, teacher=teacher))
         else:
-            predictions = segment(model, frames, *how, confidence=True)
+            predictions = segment(model, frames, *how, confidence=True, teacher=teacher)
         for k, found in enumerate(stack.enter_context(closing(predictions))):
             if write is not None:
                 write([found])
@@ -456,7 +467,7 @@ def adapt(  # type: ignore[misc]  # the overloads do not repeat the options
     )  # fmt: skip
     frame = report.loaded.network.frame
     is_module = isinstance(model, nn.Module) and isinstance(frame, OwnModel)
-    return AdaptedModel(frame.module if is_module else report.loaded, report)
+    return AdaptedModel(frame.module if is_module else replace(report.loaded, folder=expanded(out).resolve()), report)
 
 
 @final

@@ -5,7 +5,7 @@ import sys
 from contextlib import redirect_stdout
 from typing import TYPE_CHECKING
 
-from crossfade.cli.options import a_path, add_device, add_model_options, add_steady, one_of, read_models
+from crossfade.cli.options import a_path, add_device, add_model_options, add_steady, at_least, one_of, read_models
 from crossfade.data.video.addresses import PIPE, parse_input, parse_output, shown
 
 if TYPE_CHECKING:
@@ -42,6 +42,9 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         help="dis, farneback or none; default: dis if used",
     )
     add_steady(parser)
+    parser.add_argument(
+        "--key-frames", type=at_least(1), metavar="N", help="also run an adapted model's teacher, on every N-th frame"
+    )
     parser.add_argument(
         "--flip", action="store_true", help="test-time augmentation with flipped frames, which takes twice the time"
     )
@@ -94,6 +97,7 @@ def _request(options: argparse.Namespace) -> "Request":
     from crossfade.data.video.live import DEFAULT_RECONNECT_SECONDS
     from crossfade.inference.averaging import AveragingConfig
     from crossfade.inference.predict import Request
+    from crossfade.pipeline.result_teacher import key_frame_teacher
     from crossfade.validation import validated
 
     model, beside = read_models(options, options.model, options.beside)
@@ -111,6 +115,7 @@ def _request(options: argparse.Namespace) -> "Request":
         beside=None if beside is None else beside.with_steady(options.steady),
         drop_frames=options.drop_frames,
         reconnect=DEFAULT_RECONNECT_SECONDS if options.reconnect is None else options.reconnect,
+        teacher=None if options.key_frames is None else key_frame_teacher(model, options.key_frames, options.device),
     )
 
 
@@ -119,10 +124,11 @@ def _print_summary(request: "Request", summary: "Summary") -> None:
     from crossfade.inference.runtimes import NAMES
 
     runtime = "" if summary.runtime == "torch" else f" with {NAMES[summary.runtime]}"
+    network = "network" if request.teacher is None else "student"
     print(
         f"{summary.frames} frames in {summary.seconds:.1f} s: {summary.frames / summary.seconds:.1f} frames/s with "
-        f"decoding and writing, {summary.frames / summary.network_seconds:.1f} the network alone, on {summary.device}"
-        f"{runtime}"
+        f"decoding and writing, {summary.frames / summary.network_seconds:.1f} the {network} alone, on "
+        f"{summary.device}{runtime}"
     )
     if summary.dropped is not None and summary.delay is not None:
         print(

@@ -8,7 +8,7 @@ from collections import Counter, deque
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import ExitStack, closing, contextmanager
 from dataclasses import dataclass, field
-from itertools import count
+from itertools import count, zip_longest
 from pathlib import Path
 
 import numpy as np
@@ -26,6 +26,7 @@ from crossfade.device import device_name
 from crossfade.errors import UserError
 from crossfade.inference.averaging import ONCE, AveragingConfig
 from crossfade.inference.exported import ExportedModel
+from crossfade.inference.key_frames import KeyFrameTeacher
 from crossfade.inference.stream import Prediction, is_steady, prefetched, segment, segment_live
 from crossfade.io.files import write_png, writing
 from crossfade.io.outputs import check_folder, new_folder
@@ -61,6 +62,7 @@ class Request:
             lower right half.
         runtime: the runtime that runs the network; see `runner_for`.
         drop_frames, reconnect: as in `LiveVideo`.
+        teacher: segments key frames for the first model; see `segment` and `segment_live`.
 
     Raises:
         UserError: an output is the video itself or lies inside the other one.
@@ -79,6 +81,7 @@ class Request:
     runtime: str | None = None
     drop_frames: bool | None = None
     reconnect: float = DEFAULT_RECONNECT_SECONDS
+    teacher: KeyFrameTeacher | None = field(default=None, repr=False)
 
     def __post_init__(self) -> None:
         if isinstance(self.out, str):
@@ -128,7 +131,7 @@ def predict_video(request: Request, progress: bool = True) -> Summary:
     models = [model for model in (request.model, request.beside) if model is not None]
     how = (request.device, request.optical_flow, request.averaging, request.runtime)
     done, dropped, network_seconds, delays = 0, 0, 0.0, deque[float](maxlen=MAX_KEPT_DELAYS)
-    runtimes = Counter[str]()
+    runtimes, key_frames = Counter[str](), 0
     with ExitStack() as stack:
         frames = stack.enter_context(open_video(request.video, request.drop_frames, request.reconnect))
         write = stack.enter_context(
@@ -137,11 +140,15 @@ def predict_video(request: Request, progress: bool = True) -> Summary:
         folder = None if request.labels is None else stack.enter_context(_label_folder(request.labels, frames))
         found: Iterable[tuple[Prediction, ...]]
         if isinstance(frames, LiveVideo):
-            found = stack.enter_context(closing(prefetched(segment_live(models, frames, *how), ahead=1)))
+            live = segment_live(models, frames, *how, teacher=request.teacher)
+            found = stack.enter_context(closing(prefetched(live, ahead=1)))
             stack.enter_context(_stop_on_signals(frames))
             start, total = time.perf_counter(), None
         else:
-            segmented = [stack.enter_context(closing(segment(model, frames, *how))) for model in models]
+            segmented = [
+                stack.enter_context(closing(segment(model, frames, *how, teacher=teacher)))
+                for model, teacher in zip_longest(models, [request.teacher])
+            ]
             found = stack.enter_context(closing(prefetched(zip(*segmented, strict=True), ahead=2)))
             total = frames.count
         bar = stack.enter_context(ProgressBar("predict", total, shown=progress))
@@ -155,6 +162,7 @@ def predict_video(request: Request, progress: bool = True) -> Summary:
                 name = frames.name(done if position is None else position.index)
                 write_png(folder / f"{name}.png", first.labels)
             done += 1
+            key_frames += first.is_key
             runtimes[first.runtime] += 1
             network_seconds += first.seconds
             speed = f"{done / (time.perf_counter() - start):.1f} frames/s"
@@ -166,6 +174,12 @@ def predict_video(request: Request, progress: bool = True) -> Summary:
     runtime = runtimes.most_common(1)[0][0]
     if len(runtimes) > 1:
         notes.append(f"PyTorch segmented {runtimes['torch']} of the frames, whose shape the graph does not take")
+    if request.teacher is not None:
+        way = "forward" if isinstance(frames, LiveVideo) else "both ways"
+        notes.append(
+            f"the teacher segmented {key_frames} of the {done} frames, in {request.teacher.precision}; these key "
+            f"frames were carried {way} along optical flow"
+        )
     if not isinstance(frames, LiveVideo):
         return Summary(done, seconds, network_seconds, device, notes, runtime)
     assert position is not None

@@ -4,9 +4,10 @@ import sys
 import time
 from collections import deque
 from collections.abc import Callable, Generator, Iterable, Iterator, Sequence
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import Executor, ThreadPoolExecutor
+from contextlib import closing
 from dataclasses import dataclass, replace
-from itertools import chain, islice
+from itertools import chain, islice, zip_longest
 from typing import TypeVar, final
 
 import numpy as np
@@ -23,7 +24,9 @@ from crossfade.inference.averaging import ONCE, AnyStream, AveragedStream, Avera
 from crossfade.inference.export import runner_for
 from crossfade.inference.exported import OnnxFrameModel
 from crossfade.inference.graphs import Graphs
-from crossfade.inference.steady import SteadyStream, are_neighbors
+from crossfade.inference.key_frames import Forward, Frame, KeyFrameTeacher, both_ways
+from crossfade.inference.motion import MotionTracker
+from crossfade.inference.steady import Smoother, SteadyStream, are_neighbors, as_logits
 from crossfade.models.checkpoint_io import Model
 from crossfade.models.frame.base import best_classes, upsample
 from crossfade.models.video_network import VideoNetwork
@@ -53,6 +56,7 @@ class Prediction:
         seconds: time spent in the network, including transfers to and from the device and resizing.
         runtime: the runtime that ran the network: "torch", "onnx" or "openvino".
         position: the place of the frame in live video; None for other video.
+        is_key: whether it is a key frame, on which a teacher has run or is running.
     """
 
     frame: np.ndarray
@@ -61,6 +65,7 @@ class Prediction:
     seconds: float
     runtime: str = "torch"
     position: Position | None = None
+    is_key: bool = False
 
 
 def segment(
@@ -71,6 +76,7 @@ def segment(
     averaging: AveragingConfig = ONCE,
     runtime: str | None = "torch",
     confidence: bool = False,
+    teacher: KeyFrameTeacher | None = None,
 ) -> Generator[Prediction, None, None]:
     """Segment every frame of a video with a model, whose network is moved to the device.
 
@@ -81,6 +87,7 @@ def segment(
         averaging: the test-time augmentation.
         runtime: as in `runner_for`.
         confidence: also compute the probability of every label.
+        teacher: segments key frames, which are carried both ways; a result then waits for the next key frame.
 
     Raises:
         UserError: there is no such device, or the runtime cannot run this network; raised before the first frame.
@@ -92,8 +99,11 @@ def segment(
         first = [*islice(rest, 1)]
         shape, frames = (first[0].shape[0], first[0].shape[1]) if first else model.size, chain(first, rest)
     runner, between, chosen = _set_up(model, shape, count, device, optical_flow, averaging, runtime)
-    segmenter = _Segmenter(runner, chosen, confidence, averaging, steady, shape and fitted_size(shape, model.size))
-    return _segment_ahead(segmenter, prepared(frames, model.size, between), FRAMES_AHEAD)
+    size, inputs = shape and fitted_size(shape, model.size), prepared(frames, model.size, between)
+    segmenter = _Segmenter(runner, chosen, confidence, averaging, steady and teacher is None, size)
+    if teacher is not None:
+        return _KeyFrameSegmenter(segmenter, teacher, steady).both_ways(inputs)
+    return _segment_ahead(segmenter, inputs, FRAMES_AHEAD)
 
 
 def segment_live(
@@ -104,25 +114,31 @@ def segment_live(
     averaging: AveragingConfig = ONCE,
     runtime: str | None = "torch",
     confidence: bool = False,
+    teacher: KeyFrameTeacher | None = None,
 ) -> Generator[tuple[Prediction, ...], None, None]:
     """Repeatedly segment the newest frame of live video with each model; other arguments as in `segment`.
 
-    No frame is read ahead, because that would add latency.
+    No frame is read ahead, because that would add latency. The `teacher` belongs to the first model. It runs in a
+    thread that no frame waits for, and its key frames are carried forward only.
     """
-    steps = []
-    for model in models:
+    steps: list[tuple[_Preparer, _Segmenter | _KeyFrameSegmenter]] = []
+    background = ThreadPoolExecutor(1, "teacher")  # its thread starts with the first key frame
+    for model, its_teacher in zip_longest(models, [teacher]):
         runner, between, chosen = _set_up(model, video.size, sys.maxsize, device, optical_flow, averaging, runtime)
-        segmenter = _Segmenter(runner, chosen, confidence, averaging, model.steady, fitted_size(video.size, model.size))
-        steps.append((_Preparer(model.size, between), segmenter))
+        size = fitted_size(video.size, model.size)
+        student = _Segmenter(runner, chosen, confidence, averaging, model.steady and its_teacher is None, size)
+        taught = None if its_teacher is None else _KeyFrameSegmenter(student, its_teacher, model.steady, background)
+        steps.append((_Preparer(model.size, between), taught or student))
 
     def predictions() -> Generator[tuple[Prediction, ...], None, None]:
         previous = 0.0
-        for image, position in video:
-            if not are_neighbors(position.seconds - previous):
-                for _, segmenter in steps:
-                    segmenter.skip_blending()
-            previous = position.seconds
-            yield tuple(replace(segmenter(*prepare(image)), position=position) for prepare, segmenter in steps)
+        with background:
+            for image, position in video:
+                if not are_neighbors(position.seconds - previous):
+                    for _, segmenter in steps:
+                        segmenter.skip_blending()
+                previous = position.seconds
+                yield tuple(replace(segmenter(*prepare(image)), position=position) for prepare, segmenter in steps)
 
     return predictions()
 
@@ -219,7 +235,7 @@ class _Segmenter:
         graph_size: tuple[int, int] | None = None,
     ) -> None:
         self._network, self._averaging, self._steady, self._graph_size = network, averaging, steady, graph_size
-        self._device, self._confidence, self._align_corners = device, confidence, network.align_corners
+        self._device, self._confidence, self.align_corners = device, confidence, network.align_corners
         self._size: tuple[int, int] | None = None
         self._start(network)
 
@@ -246,13 +262,67 @@ class _Segmenter:
             self._state.forget()
 
     def __call__(self, image: np.ndarray, tensor: Tensor, optical_flow: OpticalFlow | None) -> Prediction:
+        return self.prediction(image, *self.logits(tensor, optical_flow))
+
+    def logits(self, tensor: Tensor, optical_flow: OpticalFlow | None) -> tuple[Tensor, float, str]:
+        """Run the network on the next frame; return its logits, the seconds that it took, and the runtime."""
         self._follow_size((tensor.shape[-2], tensor.shape[-1]))
         start = time.perf_counter()
         logits = frame_logits(self._state, tensor, optical_flow, self._device)
-        full = (image.shape[0], image.shape[1])
-        labels = labels_at(logits, full, self._align_corners)[0].to("cpu", torch.uint8).numpy()
-        confidence = confidence_at(logits, full, self._align_corners)[0].cpu().numpy() if self._confidence else None
-        return Prediction(image, labels, confidence, time.perf_counter() - start, self._runtime)
+        return logits, time.perf_counter() - start, self._runtime
+
+    def prediction(self, image: np.ndarray, logits: Tensor, seconds: float, runtime: str) -> Prediction:
+        """Turn the logits of a frame into labels of its size, and add the time for that to the `seconds`."""
+        start, full = time.perf_counter(), (image.shape[0], image.shape[1])
+        labels = labels_at(logits, full, self.align_corners)[0].to("cpu", torch.uint8).numpy()
+        confidence = confidence_at(logits, full, self.align_corners)[0].cpu().numpy() if self._confidence else None
+        return Prediction(image, labels, confidence, seconds + time.perf_counter() - start, runtime)
+
+
+@final
+class _KeyFrameSegmenter:
+    """Segments the prepared frames of one video with a student and, on key frames, its teacher.
+
+    Temporal smoothing comes last, so that it also softens the change from one key frame to the next.
+    """
+
+    def __init__(
+        self, student: _Segmenter, teacher: KeyFrameTeacher, steady: bool, background: Executor | None = None
+    ) -> None:
+        self._student, self._teacher, self._forward = student, teacher, Forward(teacher, background)
+        self._tracker, self._smoother = MotionTracker(), Smoother() if steady else None
+        self._runs = deque[tuple[float, str]]()  # the student's seconds and runtime for the frames without a result
+
+    def skip_blending(self) -> None:
+        """See `_Segmenter`; whether a key frame still fits is told by the images alone."""
+        if self._smoother is not None:
+            self._smoother.forget()
+
+    def __call__(self, image: np.ndarray, tensor: Tensor, optical_flow: OpticalFlow | None) -> Prediction:
+        """Segment the next frame at once, with the key frames before it."""
+        return self._prediction(self._forward(self._frame(image, tensor, optical_flow)))
+
+    def both_ways(
+        self, inputs: Iterable[tuple[np.ndarray, Tensor, OpticalFlow | None]]
+    ) -> Generator[Prediction, None, None]:
+        """Segment all frames, each with the key frames before and after it."""
+        with closing(prefetched(inputs, FRAMES_AHEAD)) as ahead:
+            frames = (replace(self._frame(*each), from_previous=self._tracker.from_previous()) for each in ahead)
+            yield from map(self._prediction, both_ways(frames, self._teacher))
+
+    def _frame(self, image: np.ndarray, tensor: Tensor, optical_flow: OpticalFlow | None) -> Frame:
+        logits, seconds, runtime = self._student.logits(tensor, optical_flow)
+        self._runs.append((seconds, runtime))
+        self._tracker.add(tensor.to(logits.device), logits)
+        probabilities = upsample(logits.float(), self._tracker.grid, self._student.align_corners).softmax(1)
+        return Frame(image, probabilities, self._tracker.to_previous())
+
+    def _prediction(self, frame: Frame) -> Prediction:
+        probabilities = frame.votes / frame.votes.sum(1, keepdim=True)
+        if self._smoother is not None:
+            probabilities = self._smoother(probabilities, frame.to_previous)
+        found = self._student.prediction(frame.image, as_logits(probabilities), *self._runs.popleft())
+        return replace(found, is_key=frame.is_key)
 
 
 @torch.inference_mode()

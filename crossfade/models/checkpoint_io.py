@@ -3,7 +3,7 @@
 import hashlib
 import math
 from collections.abc import Mapping
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Annotated, Any, Self
 
@@ -43,6 +43,7 @@ class Model:
         classes: the K class names; a label is an index into them.
         colors: (K, 3) uint8 RGB, one color for each class.
         description: the content of model.json, with the keys of the current version.
+        folder: the folder that `crossfade.load_model` has read it from; None if there is none.
     """
 
     network: VideoNetwork
@@ -51,6 +52,7 @@ class Model:
     classes: tuple[str, ...]
     colors: np.ndarray
     description: dict[str, Any]
+    folder: Path | None = field(default=None, kw_only=True, compare=False, repr=False)
 
     def __repr__(self) -> str:
         """Summarize the network, its classes and its input size in three lines."""

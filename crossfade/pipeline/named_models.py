@@ -75,9 +75,11 @@ def load_named_model(name: str | Path, workspace: Workspace | None = None, **giv
     if (place.root / PARAMS).is_file():  # its networks may be those of an extension
         import_extensions(parse(read_text(place.root / PARAMS)), place.root)
     if (source := own_source(name, place)) is not None:
-        return load_own_model(source, **given)
+        return replace(
+            load_own_model(source, **given), folder=None if is_repository(source) else Path(source).resolve()
+        )
     folder, size = _find(name, place), given.pop("size", None)
-    model = _tiny() if folder is None else load_model(folder)
+    model = _tiny() if folder is None else replace(load_model(folder), folder=folder.resolve())
     if given:
         raise UserError(
             f"'{name}' is not a model of transformers or segmentation_models_pytorch and has its own "
