@@ -118,7 +118,7 @@ class AdaptConfig:
         return self.method.steps if isinstance(self.method, FrozenHeadConfig) else self.training.steps
 
     def on_device(self, device: torch.device) -> Self:
-        """Raise the budget on a GPU: a larger teacher at a higher resolution, more frames and more steps."""
+        """Raise the budget on a GPU: a higher resolution for the teacher, more frames and more steps."""
         if device.type != "cuda":
             return self
         assert isinstance(self.source, StreetConfig)

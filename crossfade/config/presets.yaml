@@ -51,7 +51,7 @@ recipes:               # params.yaml adds the `network`
     method: {name: frozen_head, teacher: {kind: pseudo_labels, name: dinov2}}
 
 gpu:                   # what `crossfade adapt` raises on a GPU; no stage of the pipeline reads it
-  teacher: {encoder: dinov2-large, frames: 300, source_frames: 400, size: [640, 848]}
+  teacher: {frames: 300, source_frames: 400, size: [640, 848]}
   head: {source_steps: 2000, target_steps: 400}
   training: {steps: 3000, batch: 8}
   frozen_head: {steps: 3000, frames: 600, source_frames: 400}

@@ -194,11 +194,11 @@ def test_more_minutes_bring_more_steps_and_more_labeled_frames():
     assert (longer.training.steps, longer.teacher.frames) == (4 * config.training.steps, 2 * config.teacher.frames)
 
 
-def test_a_gpu_gets_a_larger_teacher_and_more_of_everything():
+def test_a_gpu_gets_the_same_teacher_and_more_of_everything():
     config = AdaptConfig.of_recipe(["drive.mp4"])
     assert config.on_device(torch.device("cpu")) == config
     large = config.on_device(torch.device("cuda:1")).for_model(cf.load_model("street-lite0"))
-    assert (large.teacher.encoder, large.teacher.smaller.encoder) == ("dinov2-large", "dinov2-base")
+    assert (large.teacher.encoder, large.teacher.smaller.encoder) == ("dinov2-base", "dinov2-small")
     assert large.footage.clips * large.footage.clip_frames > large.teacher.frames >= 200
     assert large.source.splits["train"].videos == large.teacher.source_frames
     assert large.training.steps >= 2000
