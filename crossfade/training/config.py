@@ -24,8 +24,8 @@ class TrainingConfig(Section):
             objects. It needs ground-truth labels or offline pseudo-labels.
         precision: "fp32" or "bf16" (automatic mixed precision).
         deterministic: whether torch uses only deterministic algorithms. On a GPU this is slower, and it is refused
-            before the first step for the methods `etc` and `davss`, the network `psp` and a trainable plain vision
-            transformer.
+            before the first step for the methods `etc` and `davss`, STCL's `temporal_weight`, the network `psp` and a
+            trainable plain vision transformer.
         optimizer: see OptimizerConfig.
     """
 

@@ -45,13 +45,13 @@ def quick_adaptations():
 
 @pytest.fixture(scope="module")
 def made(tmp_path_factory):
-    """The folder in which all adaptations of this file were made, and a copy of it."""
+    """The folder in which all adaptations of this file were made, and a copy, hidden so that no video is found in it."""
     place = tmp_path_factory.mktemp("made") / "here"
     for seed, video in enumerate(VIDEOS):
         write_video(place / video, pan(seed))
     write_model(place / "start")
     adapt(place, *VIDEOS)
-    return place, Path(shutil.copytree(place, place.with_name("copy")))
+    return place, Path(shutil.copytree(place, place.with_name(".copy")))
 
 
 @pytest.fixture

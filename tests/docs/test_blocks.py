@@ -76,7 +76,7 @@ def project(tmp_path_factory) -> Path:
     for name in ("drive.mp4", "hard.mp4", "drives/1.mp4"):
         with VideoWriter(folder / name, 8.0) as writer:
             for _ in range(3):
-                writer.add(np.full((*SIZE, 3), 90, np.uint8))
+                writer.add(np.indices(SIZE, np.uint8)[[0, 1, 0]].transpose(1, 2, 0).copy())
     for k in range(3):
         write_png(folder / f"photos/{k}.png", np.random.default_rng(k).integers(0, 255, (*SIZE, 3), np.uint8))
     with pytest.MonkeyPatch.context() as patch:

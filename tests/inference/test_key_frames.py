@@ -17,7 +17,7 @@ from helpers.toy_video import COLORS, SPACE, reader
 import crossfade as cf
 from benchmarks import key_frame_teacher as benchmark
 from crossfade.adaptation.adapt import WORK
-from crossfade.adaptation.write import MODELS, TEACHER_MODEL
+from crossfade.adaptation.layout import MODELS
 from crossfade.cli.main import main
 from crossfade.data.label_space import LabelSpace
 from crossfade.data.video.live import LiveVideo
@@ -200,7 +200,7 @@ VIT = {"kind": "frozen_vit", "encoder": "test_vit"}
 def result(tmp_path_factory):
     """The models of a result: the student sees class 1, and the teacher class 2."""
     folder = tmp_path_factory.mktemp("result")
-    for place, label in ((folder, 1), (folder / MODELS / "adapted", 1), (folder / MODELS / TEACHER_MODEL, 2)):
+    for place, label in ((folder, 1), (folder / MODELS / "adapted", 1), (folder / MODELS / "teacher", 2)):
         save(place, VIT, label)
     return folder
 
@@ -218,10 +218,10 @@ def test_the_command_writes_labels_and_counts_the_key_frames(result, tmp_path, c
 
 
 def test_the_teacher_is_found_from_every_model_of_a_result_and_where_a_release_left_it(result, tmp_path):
-    assert (Path(MODELS, TEACHER_MODEL), Path(WORK, "teacher")) == TEACHER_FOLDERS
+    assert (Path(MODELS, "teacher"), Path(WORK, "teacher")) == TEACHER_FOLDERS
     released = shutil.copytree(result, tmp_path / "released")
     (released / WORK).mkdir()
-    (released / MODELS / TEACHER_MODEL).rename(released / WORK / "teacher")
+    (released / MODELS / "teacher").rename(released / WORK / "teacher")
     image = panning(1)[0][0]
     for folder in (result, result / MODELS / "adapted", released):
         model = cf.load_model(folder, size=(32, 48)).with_steady(True)
@@ -235,7 +235,7 @@ def test_the_fastest_precision_agrees_with_the_teachers_own_network(result):
     image = cv2.resize(panning(1)[0][0], (64, 48))
     with torch.no_grad():
         frame = torch.from_numpy(image).permute(2, 0, 1)[None] / 255
-        wanted = load_model(result / MODELS / TEACHER_MODEL).network.stream().step(frame, None)
+        wanted = load_model(result / MODELS / "teacher").network.stream().step(frame, None)
         assert torch.allclose(key_frame_teacher(cf.load_model(result), 1, "cpu").logits(image), wanted, atol=0.02)
 
 
@@ -249,7 +249,7 @@ def test_outputs_with_the_same_name_are_one_class_to_the_teacher(result):
 
 def test_mistakes_are_explained_before_the_first_frame(result, tmp_path):
     model = cf.load_model(result)
-    save(tmp_path / MODELS / TEACHER_MODEL, VIT, 0, LabelSpace("own", ("a", "b"), COLORS[:2], {}))
+    save(tmp_path / MODELS / "teacher", VIT, 0, LabelSpace("own", ("a", "b"), COLORS[:2], {}))
     for given, interval, message in [
         (model, 0, "key_frames is 0"),
         (model, 2.5, "key_frames is 2.5"),

@@ -65,6 +65,21 @@ PARTS = {
     "only_source_to_target": ALL - {"source_fused"},
 }
 
+REDUCED = {"self_training", "self_training_aux", "self_training_dice", "target_fused"}
+ON_CAMVID = {
+    "camvid_steps": dict.fromkeys(("steps_300", "steps_1200", "steps_4800"), REDUCED),
+    "camvid_temporal": {"steady": TERMS["source_only"]},
+    "camvid_stcl": {
+        "no_mixing": {"source", "source_aux", "target", "target_aux", "target_dice"},
+        "class_mix": {"source", "source_aux", "mixed", "mixed_aux", "mixed_dice"},
+        "reduced_stcl": REDUCED,
+        "etc": REDUCED | {"target_temporal"},
+        "etc_strong": REDUCED | {"target_temporal"},
+        "whole_stcl": REDUCED | {"source", "source_aux", "source_fused", "alignment_mmd"},
+    },
+}
+"""The terms of the last step of the recipes that are compared on real video."""
+
 
 @pytest.fixture(scope="module")
 def trained():
@@ -90,6 +105,8 @@ def test_every_recipe_has_the_losses_that_it_had(experiment, trained):
         assert losses == pytest.approx(expected, rel=TOLERANCE), recipe
         if experiment == "street_stcl_parts":
             assert terms == PARTS.get(recipe, ALL), recipe
+        elif recipe in ON_CAMVID.get(experiment, ()):
+            assert terms == ON_CAMVID[experiment][recipe], recipe
         elif experiment != "street_field" and known.keys() != STREET.keys():
             config = params.recipe(recipe).method
             beside = {"source", "source_aux"} if config.name == "self_training" and config.source_weight > 0 else set()

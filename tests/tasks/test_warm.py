@@ -21,7 +21,7 @@ from tasks.warm import warm_python
 pytestmark = pytest.mark.skipif(torch.accelerator.is_available(), reason="beside a GPU, all modules start cold")
 
 PROGRAM = """
-import json, os, signal, sys, time
+import json, os, select, signal, sys, time
 
 seen = {"warm": "torch" in sys.modules, "words": sys.argv[1:], "folder": os.getcwd(), "process": os.getpid()}
 if seen["warm"]:
@@ -30,6 +30,8 @@ if seen["warm"]:
 signal.signal(signal.SIGHUP, signal.SIG_DFL)
 signal.signal(signal.SIGTERM, lambda *_: sys.exit("saved"))
 print(json.dumps(seen | {"device": os.environ.get("CROSSFADE_DEVICE")}), flush=True)
+while not select.select([sys.stdin], [], [], 0.05)[0]:  # a signal just before a blocking read would not end it
+    pass
 exec(sys.stdin.read())
 """
 

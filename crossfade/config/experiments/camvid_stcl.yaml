@@ -4,7 +4,7 @@
 seeds: [0, 1, 2]
 
 pairs:
-  clip: {source: town_clips, target: camvid, label_space: camvid11, size: [384, 512]}
+  camvid_stcl: {source: town_clips, target: camvid, label_space: camvid11, size: [384, 512]}
 
 data_sets:
   town_clips:

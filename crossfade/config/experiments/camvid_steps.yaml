@@ -4,7 +4,7 @@
 seeds: [0, 1, 2]
 
 pairs:
-  steps: {source: towns, target: camvid, label_space: camvid11, size: [480, 640]}
+  camvid_steps: {source: towns, target: camvid, label_space: camvid11, size: [480, 640]}
 
 data_sets:
   towns:               # one frame of every town

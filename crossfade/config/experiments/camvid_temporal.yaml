@@ -6,7 +6,7 @@
 seeds: [0, 1, 2]
 
 pairs:
-  temporal: {source: town_clips, target: camvid, label_space: camvid11, size: [384, 512]}
+  camvid_temporal: {source: town_clips, target: camvid, label_space: camvid11, size: [384, 512]}
 
 data_sets:
   town_clips:          # other towns than those that the head was trained on
