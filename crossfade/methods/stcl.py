@@ -111,7 +111,7 @@ class STCLConfig(PseudoLabelMethodConfig, MICPartsConfig):
     clips_every: PositiveInt = 1
     alternate: bool = False
     dice_weight: NonNegativeFloat = 0.0
-    temporal_weight: NonNegativeFloat = Field(default=0.0, repr=False)
+    temporal_weight: NonNegativeFloat = 0.0
 
     @model_validator(mode="after")
     def _check_temporal_weight(self) -> Self:

@@ -45,7 +45,7 @@ def quick_adaptations():
 
 @pytest.fixture(scope="module")
 def made(tmp_path_factory):
-    """The folder in which all adaptations of this file were made, and a copy, hidden so that no video is found in it."""
+    """The folder in which all adaptations of this file were made, and a copy, hidden so that none looks into it."""
     place = tmp_path_factory.mktemp("made") / "here"
     for seed, video in enumerate(VIDEOS):
         write_video(place / video, pan(seed))
