@@ -12,6 +12,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
+from crossfade.adaptation.arguments import record_arguments
 from crossfade.adaptation.compare import compare, encoding_ahead
 from crossfade.adaptation.config import RECIPE, AdaptConfig
 from crossfade.adaptation.forecast import Forecast
@@ -152,6 +153,9 @@ def adapt_footage(
         answers = answers_with_pictures(out)
         check_labels(config, start.model, out / SHEET)
         work.folder.mkdir(exist_ok=True)
+        given = {"minutes": minutes, "seed": seed, "force": force, "model": model, "classes": classes, "steps": steps}
+        given |= {"teacher": teacher, "source": source, "labels": labels, "table": table, "student": student}
+        record_arguments(out, given | {"model_options": model_options})
         if start.model is not None:
             write_first_look(paths[:4], start.model, out / "first_look.png", runtime.device)
         forecast = Forecast.of(config, first, [*opened.values()], math.inf if steps else minutes, work)

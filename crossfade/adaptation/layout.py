@@ -5,6 +5,8 @@ from typing import Literal
 
 WORK = ".work"
 """The folder of the intermediate results."""
+UNCORRECTED = "uncorrected_teacher"
+"""The folder in `WORK` with the teacher as it was before it learned from answers."""
 MODELS = "models"
 """The folder that holds the models, each in a folder of its own."""
 PAGE, VIDEO = "index.html", "before_after.mp4"

@@ -14,6 +14,7 @@ from crossfade.data.thumbnails import to_text
 from crossfade.errors import UserError
 from crossfade.review.frames import add_pictures
 from crossfade.review.predictions import earlier_predictions
+from crossfade.teachers.answers import point_of
 from crossfade.teachers.base import LabeledPoint
 from crossfade.teachers.config import TeacherOptions
 from crossfade.teachers.model import ModelOptions
@@ -55,7 +56,7 @@ def labeled_points(
         if answer.label not in classes:
             unused["the model lacks their class"] += 1
         elif (k := frames.find(answer)) is not None:
-            points[answer] = LabeledPoint(kept[k], answer.x, answer.y, classes.index(answer.label))
+            points[answer] = point_of(answer, kept[k], classes)
         elif not frames.at_time_of(answer):
             unused["no frame was kept at their `seconds`"] += 1
         elif answer.picture is None:

@@ -9,6 +9,7 @@ import logging
 import shutil
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
+from functools import partial
 from pathlib import Path
 from typing import Any, final
 
@@ -16,6 +17,7 @@ from safetensors.torch import load_file, save
 
 from crossfade.adaptation.config import PAIR, AdaptConfig
 from crossfade.adaptation.footage import FOOTAGE, record_paths
+from crossfade.adaptation.layout import UNCORRECTED
 from crossfade.adaptation.unchecked import (
     data_set_seems_whole,
     labels_seem_whole,
@@ -34,19 +36,28 @@ from crossfade.errors import UserError
 from crossfade.inference.averaging import ONCE
 from crossfade.io.files import atomic_path, read_json, read_note, write_json
 from crossfade.io.readable import discard_unreadable
-from crossfade.io.steps import inputs_of, make_once
+from crossfade.io.steps import NOTE, inputs_of, make_once
 from crossfade.methods import METHODS, build_method
 from crossfade.methods.base import Method
 from crossfade.models.checkpoint_io import WEIGHTS, Model
 from crossfade.models.video_network import VideoNetwork
 from crossfade.models.weight_files import module_hash
 from crossfade.review.videos import content_id
-from crossfade.teachers.base import LabeledPoint, TeacherContext
+from crossfade.teachers.base import LabeledPoint, TeacherContext, TeacherData
+from crossfade.teachers.foundation import FoundationOptions, FoundationTeacher
 from crossfade.teachers.label import read_pseudo_labels
 from crossfade.teachers.model import ModelTeacher
 from crossfade.teachers.phrases import class_phrases
 from crossfade.teachers.select import varied_frames
-from crossfade.teachers.teach import LABELS, discard_stand_in, fit_teacher, fitted_version, label_target, teacher_code
+from crossfade.teachers.teach import (
+    LABELS,
+    discard_stand_in,
+    fit_teacher,
+    fitted_options,
+    fitted_version,
+    label_target,
+    teacher_code,
+)
 from crossfade.threads import in_background
 from crossfade.tracking.base import NoTracker
 from crossfade.tracking.mlflow import tracked_run
@@ -156,28 +167,44 @@ def teach(
     A teacher that reads the class names also gets the source model, `model`.
     The optical flow that the later steps need is estimated meanwhile, so the teacher gets the domains without it.
     """
-    folder, teacher = work.folder / "teacher", config.teacher
+    folder, uncorrected = work.folder / "teacher", work.folder / UNCORRECTED
+    teacher, context = config.teacher, work.context(config)
     inputs = _inputs(frames, config, work) | {"teacher": options_of(teacher), "version": teacher_code(teacher, Path())}
     source_model = None
     if getattr(teacher, "names", None):
         inputs |= {"phrases": class_phrases(config.label_space), "start": _identity(model)}
         if model is not None:
-            source_model = ModelTeacher(model.network.to(work.context(config).device), ONCE, model.size)
-    if points:
-        inputs["points"] = [[point.place[0].name, point.place[1], point.x, point.y, point.label] for point in points]
+            source_model = ModelTeacher(model.network.to(context.device), ONCE, model.size)
+    data = TeacherData(
+        frames.source, replace(frames.target, optical_flow=None), frames.chosen, None, points, source_model
+    )
 
-    def fit() -> None:
+    def fit(place: Path, known: Sequence[LabeledPoint]) -> None:
         work.announce("teach")
         tags, parameters = {"stage": "teach", "seed": work.seed}, {"teacher": inputs["teacher"]}
         with tracked_run(PAIR, f"teach {teacher.title} seed-{work.seed}", work.runtime.track, tags, parameters) as run:
-            target, few = replace(frames.target, optical_flow=None), frames.labeled_target
-            domains = frames.source, target, few and replace(few, optical_flow=None)
-            context, log = work.context(config), run.tracker.metrics
-            fit_teacher(teacher, *domains, context, folder, work.seed, log, points, frames.chosen, source_model)
+            few = frames.labeled_target
+            domains = data.source, data.target, few and replace(few, optical_flow=None)
+            log = run.tracker.metrics
+            fit_teacher(teacher, *domains, context, place, work.seed, log, known, frames.chosen, source_model)
 
-    discard_stand_in(folder, teacher)
+    def correct() -> None:
+        make_once(uncorrected, inputs, partial(fit, uncorrected, ()))
+        shutil.copytree(uncorrected, folder, ignore=shutil.ignore_patterns(NOTE), dirs_exist_ok=True)
+        if isinstance(options := fitted_options(folder), FoundationOptions):  # unless none could be downloaded
+            FoundationTeacher.correct(options, data, context, folder, work.seed, lambda values, step: None)
+
+    for place in (folder, uncorrected):
+        discard_stand_in(place, teacher)
+    # Answers correct a fitted foundation teacher, which is kept, so that new answers need no new fit.
+    corrects = bool(points) and isinstance(teacher, FoundationOptions)
+    if corrects and up_to_date((read_note(folder / NOTE) or {}).get("inputs"), inputs):
+        shutil.rmtree(uncorrected, ignore_errors=True)
+        folder.rename(uncorrected)
+    answers = [[each.place[0].name, each.place[1], each.x, each.y, each.label, *each.stroke] for each in points]
     with in_background(lambda check: _estimate_optical_flow(frames, config, work, check)):
-        make_once(folder, inputs, fit, teacher_seems_whole)
+        make = correct if corrects else partial(fit, folder, points)
+        make_once(folder, inputs | ({"answers": answers} if points else {}), make, teacher_seems_whole)
     return folder
 
 

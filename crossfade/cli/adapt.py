@@ -2,6 +2,7 @@
 
 import argparse
 from shlex import quote
+from typing import TYPE_CHECKING
 
 from crossfade.cli.options import (
     a_path,
@@ -16,6 +17,9 @@ from crossfade.cli.options import (
 )
 from crossfade.config.students import STUDENTS
 from crossfade.io.cores import spin_on_idle_cores
+
+if TYPE_CHECKING:
+    from crossfade.adaptation.adapt import Adapted
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
@@ -55,7 +59,6 @@ def main(options: argparse.Namespace) -> int:
     """Adapt, write the model folder and a page about it, and print which model it holds, why, and what changed."""
     spin_on_idle_cores()
     from crossfade.adaptation.adapt import adapt_footage
-    from crossfade.adaptation.report import Report
 
     result = adapt_footage(
         options.videos,
@@ -74,6 +77,14 @@ def main(options: argparse.Namespace) -> int:
         table=options.table,
         student=options.student,
     )
+    print_result(result)
+    return 0
+
+
+def print_result(result: "Adapted") -> None:
+    """Print how the adapted model compares, which model the folder holds, and what to do next."""
+    from crossfade.adaptation.report import Report
+
     findings = Report.read(result.model).findings
     for line in columns([("percent", *findings.header), *findings.rows()]):
         print(f"  {line}")
@@ -81,5 +92,5 @@ def main(options: argparse.Namespace) -> int:
     print(f"model:         {result.model}")
     print(f"report:        {result.page}")
     print(f"check it:      crossfade review {quote(str(result.model))}")
+    print(f"correct it:    crossfade review {quote(str(result.model))} --teach")
     print(f"use it:        crossfade predict VIDEO --model {quote(str(result.model))} --out overlay.mp4")
-    return 0

@@ -1,4 +1,4 @@
-"""`crossfade review`: find out which of two models is better, by naming the classes of a few points in a browser."""
+"""`crossfade review`: name the classes of a few points in a browser, to judge a model or to teach it."""
 
 import argparse
 import os
@@ -15,6 +15,7 @@ from crossfade.io.files import expanded
 if TYPE_CHECKING:
     from crossfade.review.predictions import Predictions
     from crossfade.review.session import Review
+    from crossfade.review.web import PageServer
 
 DEFAULT_FRAMES, MAX_FRAMES = 24, 200
 FRAME_RATE = 12.0
@@ -35,6 +36,9 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "--keep", type=one_of("adapted", "source"), help="keep the adapted or the source model, without a review"
     )
+    parser.add_argument(
+        "--teach", action="store_true", help="correct the teacher by clicks, then train the model again"
+    )
     parser.add_argument("--port", type=at_least(0), default=0, help="default: any free port")
     add_model_options(parser)
     add_device(parser)
@@ -44,10 +48,14 @@ def main(options: argparse.Namespace) -> int:
     """Serve the review page until the user finishes or presses Ctrl-C, then report which model the answers favor."""
     from crossfade.adaptation.result import is_result, keep_model, open_review, take_review
     from crossfade.data.answers import describe_left_out
+    from crossfade.review.pictures import read_pictures
+    from crossfade.review.server import ReviewServer
     from crossfade.review.session import Review
 
     folder, is_own = expanded(options.model), not options.videos and options.beside is None
     _check(options, is_result(folder), is_own)
+    if options.teach:
+        return _teach(folder, options)
     if options.keep is not None:
         print(keep_model(folder, options.keep).summary)
         return 0
@@ -61,7 +69,8 @@ def main(options: argparse.Namespace) -> int:
     if not review.points:
         print("The two models predict the same on all reviewed frames, so there is nothing to ask.")
         return 0
-    _serve(review, options.port)
+    review.answers()  # a mistake in the file is reported here, and not in the browser
+    _serve(ReviewServer(review, read_pictures(review.predictions, review.file.parent), options.port))
     _conclude(review)
     if is_own:
         print(f"kept:          the {take_review(folder, review).kept} model, in {folder}")
@@ -75,6 +84,11 @@ def _check(options: argparse.Namespace, is_result: bool, is_own: bool) -> None:
     `is_result` says that MODEL is an output folder of `crossfade adapt`. `is_own` says that neither videos nor
     `--beside` were given, so that the two models of that adaptation are compared.
     """
+    if options.teach and not (is_result and is_own and options.keep is None):
+        raise UserError(
+            "--teach corrects a finished result of crossfade adapt on the footage that it was adapted to: give its "
+            "folder alone, as in crossfade review adapted --teach"
+        )
     if not is_result and not (options.videos and options.beside):
         raise UserError(
             f"{options.model} is not a finished result of this version's crossfade adapt: run that command, or name "
@@ -125,14 +139,40 @@ def _predict(options: argparse.Namespace, result: Path | None, out: Path) -> "Pr
     return predictions
 
 
-def _serve(review: "Review", port: int) -> None:
-    from crossfade.review.browser import opened_in_browser
-    from crossfade.review.pictures import read_pictures
-    from crossfade.review.server import HOST, ReviewServer
+def _teach(folder: Path, options: argparse.Namespace) -> int:
+    """Serve a lesson for the teacher of a result, and adapt again if the user finishes it."""
+    from crossfade.adaptation.arguments import recorded_arguments
+    from crossfade.adaptation.teaching import adapt_again, open_lesson, present_videos
+    from crossfade.cli.adapt import print_result
+    from crossfade.io.cores import available_cores
+    from crossfade.review.lesson_server import LessonServer
+    from crossfade.training.config import Runtime
 
-    review.answers()  # a mistake in the file is reported here, and not in the browser
-    pictures = read_pictures(review.predictions, review.file.parent)
-    with ReviewServer(review, pictures, port) as server, ExitStack() as stack, suppress(KeyboardInterrupt):
+    # All that the new training needs is checked before the first click.
+    lesson, videos, arguments = open_lesson(folder, options.device), present_videos(folder), recorded_arguments(folder)
+    repeat = "repeat the command or the call of crossfade.adapt that made this folder"
+    if arguments is None:
+        print(f"The arguments of this adaptation are not recorded. To train on your answers afterwards, {repeat}.")
+    before, server = lesson.answers(), LessonServer(lesson, options.port)
+    _serve(server)
+    answers = lesson.answers()
+    print(f"answers:       {len(answers)}, in {lesson.file}")
+    if {*before} <= {*answers} and all(answer.taught or answer.label is None for answer in answers):
+        print("There is nothing new to learn, so the model stays as it is.")
+    elif arguments is None:
+        print(f"To train on them, {repeat}.")
+    elif not server.finished:
+        print("To train on them, run this command again and press Finish.")
+    else:
+        print_result(adapt_again(folder, videos, arguments, Runtime(device=options.device), available_cores()))
+    return 0
+
+
+def _serve(server: "PageServer") -> None:
+    from crossfade.review.browser import opened_in_browser
+    from crossfade.review.web import HOST
+
+    with server, ExitStack() as stack, suppress(KeyboardInterrupt):
         print(f"open:          {server.address}")
         if "SSH_CONNECTION" in os.environ or "SLURM_JOB_ID" in os.environ:
             tunnel = f"ssh -N -L {server.server_port}:{HOST}:{server.server_port} {platform.node()}"

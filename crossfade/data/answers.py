@@ -4,7 +4,7 @@ import json
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from pathlib import Path
-from typing import Literal
+from typing import Annotated, Literal
 
 from pydantic import Field, field_validator
 
@@ -16,8 +16,12 @@ from crossfade.validation import Section, validated
 
 ANSWERS = "answers.json"
 """The name of the file in the folder of an adaptation or a review."""
-FORMAT = 2
-"""The version of the file; in version 1, no answer has a `picture`."""
+FORMAT = 3
+"""The version of the file; in version 2, no answer has a `stroke`, and in version 1, none has a `picture`."""
+MAX_CORNERS = 200
+"""The largest number of corners of a stroke."""
+
+Fraction = Annotated[float, Field(ge=0, le=1)]
 
 
 class Answer(Section):
@@ -25,25 +29,27 @@ class Answer(Section):
 
     Attributes:
         video: the absolute path that the video file or the folder of frames had when the answer was given.
-        frame: the index of the frame in it, counted from 0.
+        frame: the index of the frame in it, counted from 0, if it is known.
         seconds: the time of that frame, if it is known.
         x, y: the point, as fractions of the frame's width and height from its top left corner.
         label: the name of the class; None: the person could not tell.
         review: the id of the comparison that the point was drawn for. An answer counts only in that comparison; one
-            without an id, which was written by hand, is used only for training.
+            without an id, which was given to teach or written by hand, is used only for training.
         taught: whether a model was trained on the answer, which excludes it from comparisons.
         picture: the thumbnail of the frame (see `to_text`), by which the answer finds it under any path.
+        stroke: the further corners (x, y) of a line that begins at the point, and all of which has the class.
     """
 
     video: str
-    frame: int = Field(ge=0)
+    frame: int | None = Field(default=None, ge=0)
     seconds: float | None = None
-    x: float = Field(ge=0, le=1)
-    y: float = Field(ge=0, le=1)
+    x: Fraction
+    y: Fraction
     label: str | None
     review: str | None = None
     taught: bool = False
     picture: str | None = None
+    stroke: tuple[tuple[Fraction, Fraction], ...] = Field(default=(), max_length=MAX_CORNERS, repr=False)
 
     @field_validator("picture")
     @classmethod
@@ -61,7 +67,7 @@ class Answer(Section):
 
 
 class _File(Section):
-    format: Literal[1, 2]
+    format: Literal[1, 2, 3]
     answers: list[Answer]
 
 
@@ -82,7 +88,8 @@ def read_answers(path: Path) -> list[Answer]:
 
 def write_answers(path: Path, answers: Sequence[Answer]) -> None:
     """Write the answers atomically, one on each line."""
-    entries = (answer.model_dump(exclude=None if answer.picture else {"picture"}) for answer in answers)
+    optional = ("picture", "stroke")
+    entries = (answer.model_dump(exclude={key for key in optional if not getattr(answer, key)}) for answer in answers)
     lines = ",\n".join(f"  {json.dumps(entry)}" for entry in entries)
     with atomic_path(path) as temporary:
         temporary.write_text(f'{{"format": {FORMAT}, "answers": [\n{lines}\n]}}\n', encoding="utf-8")

@@ -7,7 +7,7 @@ called for each chosen frame.
 
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from types import MappingProxyType
 from typing import Any, ClassVar, Self
@@ -46,12 +46,14 @@ class LabeledPoint:
         place: the frame, which may be one that is held out of the student's training.
         x, y: the point, as fractions of the frame's width and height.
         label: the id of its class.
+        stroke: the further corners (x, y) of a line that begins at the point and has its class.
     """
 
     place: Place
     x: float
     y: float
     label: int
+    stroke: tuple[tuple[float, float], ...] = field(default=(), repr=False)
 
 
 @dataclass(frozen=True)

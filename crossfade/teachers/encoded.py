@@ -1,6 +1,6 @@
 """The network of a foundation teacher: a frozen encoder with cached features, and a head for the user's classes."""
 
-from collections.abc import Callable, Collection, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from functools import partial
 from typing import final
 
@@ -109,11 +109,24 @@ class EncodedNetwork:
 
     def forget(self, classes: Collection[int]) -> None:
         """Make some classes unknown, although the head has outputs for them."""
+        self._merge_anew(dict.fromkeys(classes, ()))
+
+    def add_outputs(self, classes: Sequence[int]) -> None:
+        """Give each of some unknown classes an untrained output of its own."""
+        if classes:
+            inner = frozen_vit(self.network)
+            outputs = {k: (inner.num_classes + n,) for n, k in enumerate(classes)}
+            inner.add_classes(len(classes))
+            self._merge_anew(outputs)
+            self.network.to(self.device)
+
+    def _merge_anew(self, outputs: Mapping[int, tuple[int, ...]]) -> None:
+        """Change which outputs of the head some classes consist of."""
         inner = frozen_vit(self.network)
         merged = self.config.merging.merged if self.config.merging else [(k,) for k in range(inner.num_classes)]
-        if classes:
-            kept = tuple(() if k in classes else ids for k, ids in enumerate(merged))
-            merging = ClassMerging(classes=inner.num_classes, merged=kept)
+        if outputs:
+            changed = tuple(outputs.get(k, ids) for k, ids in enumerate(merged))
+            merging = ClassMerging(classes=inner.num_classes, merged=changed)
             self.network.frame = MergedClasses(inner, merging).eval()
             self.config = self.config.model_copy(update={"merging": merging})
 

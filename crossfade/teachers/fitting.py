@@ -97,7 +97,6 @@ class Fitting:
         sources = [data.source.manifest.data_set] if data.source is not None else []
         sources += [f"{config.towns} {extra.title}"] if extra and config.towns else []
         labels = "without labels" if data.labeled_target is None else "with the labels of a few frames"
-        labels += f", with {len(data.points)} labeled points" if data.points else ""
         return {
             **({"source": f"{' and '.join(sources)}, with labels"} if sources else {}),
             **({"class_names": f"read by {config.names}"} if self.named else {}),
@@ -158,22 +157,15 @@ class Fitting:
             entries += network.entries(domain, places, scorer if k == 0 and self._taught else None)
         network.features.check_room("teacher", entries)
 
-    def _points(self) -> list[Patches]:
-        return [
-            Patches.of_point(self.network.embed(self.data.target, point.place), point.x, point.y, point.label)
-            for point in self.data.points
-            if point.label not in self.network.frame.unknown
-        ]
-
     def _self_train(self, labeled: dict[str, Patches]) -> None:
         """Train the head on the labeled patches, unless it knows every class already, and adapt it to the target."""
         frame, config, parts = self.network.frame, self.config.head, self.sources.parts
-        points, target = self._points(), self.network.patches(self.data.target, self.data.frames, "target")
+        target = self.network.patches(self.data.target, self.data.frames, "target")
         if self._is_new or any(not parts[k] for k in self.sources.shown):
             supervise(frame, [*labeled.values()], config, self._is_new, self.log)
         source = [patches for name, patches in labeled.items() if name != "labeled frames"]
         few = [patches for name, patches in labeled.items() if name == "labeled frames"]
-        self_train(frame, {"source": source, "labeled_target": few, "points": points}, target, config, self.log)
+        self_train(frame, {"source": source, "labeled_target": few}, target, config, self.log)
 
     def _learn_by_names(self, labeled: Sequence[Labeled], patches: list[Patches], scorer: PhraseScorer | None) -> Trust:
         """Label the target by a first head and the names, and train the final head on that and the labeled patches."""
@@ -187,10 +179,8 @@ class Fitting:
         if self._is_new:  # a head of an extra source goes on, because it knows far more frames than these
             for name, part in head.items():
                 part.load_state_dict(untrained[name].state_dict())
-        points = [Patches.joined(known)] if (known := self._points()) and config.point_weight else []
-        shares = [1.0, *[LABELED_SHARE] * len(patches), *[config.point_weight] * len(points)]
-        every = [target, *patches, *points]
-        supervise(network.frame, every, config, self._is_new, self.log, shares, "target", self._bf16)
+        shares = [1.0, *[LABELED_SHARE] * len(patches)]
+        supervise(network.frame, [target, *patches], config, self._is_new, self.log, shares, "target", self._bf16)
         return trust
 
     def _test_names(

@@ -5,6 +5,10 @@ than a network that was trained end to end. How well it generalizes depends most
 things make up for a narrow one: an extra source, such as rendered towns for streets, and the names of the classes.
 """
 
+import hashlib
+import json
+from collections import Counter
+from dataclasses import replace
 from pathlib import Path
 from typing import Literal, Self, final
 
@@ -12,15 +16,17 @@ import torch
 from pydantic import NonNegativeInt, PositiveInt
 from torch import Tensor
 
+from crossfade.data.answers import ANSWERS, read_answers
 from crossfade.data.dataset import Domain, Place, fitted_size
-from crossfade.errors import DownloadError
+from crossfade.errors import DownloadError, UserError
 from crossfade.io.files import expanded
-from crossfade.models.checkpoint_io import load_model, save_head
+from crossfade.models.checkpoint_io import load_model, read_description, save_head
 from crossfade.models.frame.base import upsample
 from crossfade.models.weight_files import weights_hash
+from crossfade.teachers.answers import learn_answers, read_points
 from crossfade.teachers.base import Log, Teacher, TeacherContext, TeacherData
 from crossfade.teachers.config import TeacherOptions
-from crossfade.teachers.encoded import ENCODERS, EncodedNetwork
+from crossfade.teachers.encoded import ENCODERS, EncodedNetwork, frozen_vit
 from crossfade.teachers.fitting import Fitting
 from crossfade.teachers.head import HeadConfig
 from crossfade.teachers.image_text import MODELS, WEIGHTS, NamesDownloadError
@@ -44,6 +50,8 @@ class FoundationOptions(TeacherOptions):
         head: How the head is trained.
         precision: "fastest": the encoder computes in int8 and bfloat16 on CPUs that have instructions for them, so its
             features depend on the CPU; "fp32": it computes in float32 everywhere.
+        answers: An answers.json of `crossfade review --teach`, relative to the project. The answers about frames of the
+            target's training split correct the teacher.
     """
 
     kind: Literal["foundation"] = "foundation"
@@ -57,6 +65,7 @@ class FoundationOptions(TeacherOptions):
     street_head: bool = True
     head: HeadConfig = HeadConfig()
     precision: Literal["fastest", "fp32"] = "fastest"
+    answers: str | None = None
 
     @property
     def title(self) -> str:
@@ -107,10 +116,35 @@ class FoundationTeacher(Teacher):
         Raises:
             UserError: there is nothing that it could learn the classes from.
         """
+        if config.answers is not None:
+            points = read_points(_answers_file(config, context.root), data.target)
+            data = replace(data, points=[*data.points, *points])
         fitting = Fitting(config, data, context, seed, log)
         notes = {"learned_from": fitting.train(), "trained_on": fitting.trained_on}
         trained, size = fitting.network, fitted_size(data.target.size, config.size)
         save_head(folder, trained.network, trained.config, context.label_space, size, **notes)
+        if data.points:
+            cls.correct(config, data, context, folder, seed, log)
+
+    @classmethod
+    def correct(
+        cls, config: FoundationOptions, data: TeacherData, context: TeacherContext, folder: Path, seed: int, log: Log
+    ) -> None:
+        """Replace the teacher in a folder by one that has learned from `data.points`."""
+        network, described = cls.load(config, context, folder).network, read_description(folder)
+        frozen_vit(network.network).normalize.requires_grad_(False)  # as in `build_network`
+        points = learn_answers(network, data, config.head, seed, log)
+        learned_from, trained_on = dict(described.get("learned_from", {})), dict(described["trained_on"])
+        for k, count in Counter(point.label for point in points).items():
+            name, answers = context.label_space.classes[k], f"{count} answer{'s' * (count > 1)}"
+            before = learned_from.get(name, "nothing")
+            learned_from[name] = answers if before.startswith("nothing") else f"{before}, and {answers}"
+        trained_on["target"] += f", with {len(points)} labeled points"
+        size, notes = (
+            fitted_size(data.target.size, config.size),
+            {"learned_from": learned_from, "trained_on": trained_on},
+        )
+        save_head(folder, network.network, network.config, context.label_space, size, **notes)
 
     @classmethod
     def load(cls, config: FoundationOptions, context: TeacherContext, folder: Path) -> Self:
@@ -122,10 +156,13 @@ class FoundationTeacher(Teacher):
 
     @classmethod
     def version(cls, config: FoundationOptions, root: Path) -> str:
-        """Fingerprint an image-text model in a folder, and the rule by which an extra source is used."""
+        """Fingerprint an image-text model in a folder, the answers, and the rule by which an extra source is used."""
         own = config.names is not None and config.names not in MODELS
         parts = [weights_hash(root / expanded(str(config.names)) / WEIGHTS)] if own else []
         parts += [name_of("extra source", EXTRA_SOURCE)] if config.uses_extra_source else []
+        if config.answers is not None:  # whether another teacher has learned from them changes nothing
+            answers = [each.model_dump(exclude={"taught"}) for each in read_answers(_answers_file(config, root))]
+            parts.append(hashlib.sha256(json.dumps(answers).encode()).hexdigest())
         return " ".join(parts) or "none"
 
     @torch.no_grad()
@@ -136,3 +173,10 @@ class FoundationTeacher(Teacher):
     def embed(self, domain: Domain, place: Place) -> Tensor:
         """See Teacher."""
         return self.network.embed(domain, place)
+
+
+def _answers_file(config: FoundationOptions, root: Path) -> Path:
+    file = root / expanded(str(config.answers))
+    if not file.is_file():
+        raise UserError(f"the teacher's `answers` are missing: copy the {ANSWERS} of crossfade review to {file}")
+    return file

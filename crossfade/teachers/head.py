@@ -48,7 +48,8 @@ class HeadConfig(Section):
         target_lr: The same in self-training.
         class_balance: Power of the inverse class frequency by which patches are drawn; 0: all equally often.
         source_weight: Weight of the labeled source in self-training. Without it, the head confirms its own mistakes.
-        point_weight: Weight of single labeled points of the target in self-training.
+        point_weight: How much an answer of `crossfade review` counts against the head's own prediction; 0: the
+            answers are not used.
         alignment: Weight of STCL's alignment, the MMD between the class centroids of both domains.
     """
 
@@ -80,15 +81,6 @@ class Patches:
             quarters = grid.view(rows, 2, columns, 2).transpose(1, 2).reshape(-1, 2, 2)
         every = Patches(features.flatten(1).T, quarters)
         return every.at(torch.multinomial(every.weights(0.5), min(most, len(quarters))))
-
-    @staticmethod
-    def of_point(features: Tensor, x: float, y: float, label: int) -> "Patches":
-        """Take the patch at fractions of a frame's width and height; only the quarter under the point is labeled."""
-        rows, columns = (2 * length for length in features.shape[1:])
-        row, column = min(int(y * rows), rows - 1), min(int(x * columns), columns - 1)
-        quarters = torch.full((1, 2, 2), IGNORE)
-        quarters[0, row % 2, column % 2] = label
-        return Patches(features[None, :, row // 2, column // 2].clone(), quarters)
 
     @staticmethod
     def joined(parts: Sequence["Patches"]) -> "Patches":
@@ -144,10 +136,10 @@ def self_train(
 ) -> None:
     """Train the head on its own confident pseudo-labels of the target, together with the true labels that are known.
 
-    `known` has the patches of the "source", of the "labeled_target" and of single "points"; each gives a loss term.
+    `known` has the patches of the "source" and of the "labeled_target"; each gives a loss term.
     """
     optimizer, steps = _optimizer(model), config.target_steps
-    factors = {"source": config.source_weight, "labeled_target": 1.0, "points": config.point_weight, "target": 1.0}
+    factors = {"source": config.source_weight, "labeled_target": 1.0, "target": 1.0}
     labeled = {name: Patches.joined(parts) for name, parts in known.items() if parts and factors[name] > 0}
     weights = {name: patches.weights(config.class_balance) for name, patches in labeled.items()}
     for step in range(steps):

@@ -38,7 +38,7 @@ def test_only_the_named_answers_are_marked_as_taught(tmp_path):
             '{"format": 2, "answers": [{"video": "a", "frame": 0, "x": 0, "y": 0, "label": null, "picture": "AAA="}]}',
             "damaged",
         ),
-        ('{"format": 3, "answers": []}', "format"),
+        ('{"format": 4, "answers": []}', "format"),
         ('{"format": 1, "answers": [{"video": "a", "frame": 0, "x": 120, "y": 0, "label": "road"}]}', r"answers\.0\.x"),
     ],
 )

@@ -10,9 +10,12 @@ from helpers.toy_towns import SELF_TRAINING, TOWNS
 
 from crossfade.config.experiments import experiment_text
 from crossfade.config.schema import check_params, read_params
+from crossfade.data.answers import Answer, write_answers
+from crossfade.data.thumbnails import thumbnail, to_text
 from crossfade.errors import DownloadError, UserError
 from crossfade.io.files import read_json
 from crossfade.models.checkpoint_io import load_model
+from crossfade.pipeline.domain_pair import indexed_pair
 from crossfade.pipeline.offline import runnable_recipe
 from crossfade.pipeline.teach import teach
 from crossfade.pipeline.train import adapt, train_recipe
@@ -65,6 +68,17 @@ def test_recipes_share_a_teacher_and_follow_its_changes(workspace):
     assert read_run(again)["pretrained"]["teacher"] != first
     assert "with the labels of a few frames" in (teacher / "README.md").read_text()
     assert "whose teacher has read the labels of 1 frames" in (again / "README.md").read_text()
+
+
+def test_the_stage_teach_learns_from_a_file_of_answers_and_follows_its_changes(workspace):
+    params, folder = params_with(answers="answers.json"), workspace.teacher("town", "vit", 0)
+    target = indexed_pair(workspace, params, "town").target
+    picture = to_text(thumbnail(target.manifest.image(target.videos[0].frames[1].image)))
+    for count in (1, 2):
+        answers = [Answer(video="drive.mp4", x=0.5, y=k / 2, label="sky", picture=picture) for k in range(count)]
+        write_answers(workspace.root / "answers.json", answers)
+        teach(workspace, params, "town", "vit", 0, CPU)
+        assert f"{count} answer" in load_model(folder).description["learned_from"]["sky"]
 
 
 def test_without_pseudo_labels_a_recipe_fails_unless_the_graph_is_that_of_an_earlier_release(workspace):

@@ -1,19 +1,14 @@
 """The page of a review, driven in Chromium."""
 
-import shutil
-
 import pytest
+from helpers.browser import open_browser, press, settle, visit
 from helpers.toy_review import CLASSES, served, toy_predictions
 
 from crossfade.data.answers import read_answers
 from crossfade.review.estimate import MIN_ANSWERS
 from crossfade.review.session import Review
 
-playwright = pytest.importorskip("playwright.sync_api")
 axe = pytest.importorskip("axe_core_python.sync_playwright")
-
-CHROMIUM = next(filter(None, map(shutil.which, ("chromium", "chromium-browser", "google-chrome"))), None)
-pytestmark = pytest.mark.skipif(CHROMIUM is None, reason="no browser: install the package chromium")
 
 ZOOM = "document.getElementById('zoom').toDataURL()"
 KEYS = "rims"
@@ -22,30 +17,8 @@ KEYS = "rims"
 
 @pytest.fixture(scope="module")
 def browser():
-    with playwright.sync_playwright() as driver:
-        started = driver.chromium.launch(executable_path=CHROMIUM, args=["--disable-gpu"])
+    with open_browser() as started:
         yield started
-        started.close()
-
-
-def visit(browser, server, **options):
-    """Open the page; also return the list of its errors and of its requests to anywhere else."""
-    page, problems = browser.new_page(**options), []
-    page.on("console", lambda message: problems.append(message.text) if message.type == "error" else None)
-    page.on("pageerror", lambda error: problems.append(str(error)))
-    page.on("request", lambda request: None if request.url.startswith(server.address) else problems.append(request.url))
-    page.goto(server.address)
-    settle(page)
-    return page, problems
-
-
-def settle(page):
-    page.wait_for_selector("body[aria-busy=false]")
-
-
-def press(page, key):
-    page.keyboard.press(key)
-    settle(page)
 
 
 def labels(review):

@@ -7,6 +7,7 @@ const $ = (id) => document.getElementById(id);
 const pictures = new Map();
 const keys = new Map();
 let state = null;
+let mode = null; // `judging`, or `teaching` of teach.js
 let busy = true; // An answer counts only while its point is on the screen.
 let zoom = 2;
 let playing = 0;
@@ -45,7 +46,7 @@ function ring(canvas, x, y, radius) {
 
 // The ring marks the point in its own frame only, because the scene moves in the others.
 function draw(image, marked) {
-  const [frame, near, { x, y }] = [$("frame"), $("zoom"), state.point];
+  const [frame, near, [x, y]] = [$("frame"), $("zoom"), mode.focus()];
   const [width, height] = [image.naturalWidth, image.naturalHeight];
   frame.parentElement.style.setProperty("--aspect", width / height);
   frame.height = 900;
@@ -55,7 +56,10 @@ function draw(image, marked) {
   const pen = near.getContext("2d");
   pen.clearRect(0, 0, near.width, near.height);
   pen.imageSmoothingQuality = "high";
-  pen.drawImage(image, near.width / 2 - x * width * scale, near.height / 2 - y * height * scale, width * scale, height * scale);
+  const area = [near.width / 2 - x * width * scale, near.height / 2 - y * height * scale, width * scale, height * scale];
+  pen.drawImage(image, ...area);
+  mode.paint?.(frame, [0, 0, frame.width, frame.height]);
+  mode.paint?.(near, area);
   if (marked) {
     ring(frame, x * frame.width, y * frame.height, 11);
     ring(near, near.width / 2, near.height / 2, 16);
@@ -102,7 +106,7 @@ function addClasses() {
       keys.set(assigned[k], button);
     }
     button.appendChild(document.createElement("span")).textContent = name;
-    button.addEventListener("click", () => answer(k));
+    button.addEventListener("click", () => mode.answer(k));
   });
   $("search").hidden = assigned.every(Boolean);
 }
@@ -130,19 +134,23 @@ function showResult() {
 async function show(next, finished) {
   const image = next.point && !finished ? await still(next.point) : null;
   const first = !state;
+  mode = next.lesson ? teaching : judging;
+  await mode.prepare?.(next);
   state = next;
-  if (first) addClasses();
+  if (first) {
+    addClasses();
+    mode.start();
+  }
   $("asking").hidden = $("unsure").hidden = !image;
   $("actions").hidden = finished;
   $("place").textContent = image ? state.point.place : "";
-  $("question").textContent = image ? "What is at the center of the ring?"
-    : finished ? "The review is finished. You can close this tab." : "No points are left.";
+  $("question").textContent = image ? mode.question() : finished ? mode.finished : "No points are left.";
   $("undo").disabled = !state.answers;
   $("undone").textContent = state.answers ? `Undo “${state.last ?? "can't tell"}”` : "Undo";
   $("search").value = "";
   filterClasses();
-  showResult();
   if (image) draw(image, true);
+  await mode.report();
   if (image && state.next) still(state.next).catch(fail);
 }
 
@@ -171,13 +179,30 @@ async function send(route, body) {
   document.body.setAttribute("aria-busy", false);
 }
 
-function act(route, body) {
-  if (!busy) send(route, { answers: state.answers, version: state.version, ...body });
+async function act(route, body) {
+  if (!busy) await send(route, { answers: state.answers, version: state.version, ...mode.request?.(), ...body });
 }
 
-function answer(label) {
-  if (state?.point) act("answer", { point: state.point.id, label });
+function bind(id, shortcuts, action) {
+  $(id).addEventListener("click", action);
+  for (const key of shortcuts) keys.set(key, $(id));
 }
+
+const judging = {
+  finished: "The review is finished. You can close this tab.",
+  focus: () => [state.point.x, state.point.y],
+  question: () => "What is at the center of the ring?",
+  report: showResult,
+
+  start() {
+    bind("play", [" "], () => play().catch(fail));
+    for (const id of ["frame", "zoom"]) $(id).addEventListener("click", () => $("play").click());
+  },
+
+  answer(label) {
+    if (state.point) act("answer", { point: state.point.id, label });
+  },
+};
 
 function searchKey(event) {
   if (event.key === "Enter") {
@@ -187,18 +212,11 @@ function searchKey(event) {
   if (event.key === "Enter" || event.key === "Escape") $("search").blur();
 }
 
-for (const [id, shortcuts, action] of [
-  ["play", [" "], () => play().catch(fail)],
-  ["closer", ["+", "="], () => magnify(1)],
-  ["farther", ["-"], () => magnify(-1)],
-  ["unsure", ["0", "?"], () => answer(null)],
-  ["undo", ["backspace"], () => act("undo")],
-  ["finish", ["escape"], () => act("finish")],
-]) {
-  $(id).addEventListener("click", action);
-  for (const key of shortcuts) keys.set(key, $(id));
-}
-for (const id of ["frame", "zoom"]) $(id).addEventListener("click", () => $("play").click());
+bind("closer", ["+", "="], () => magnify(1));
+bind("farther", ["-"], () => magnify(-1));
+bind("unsure", ["0", "?"], () => mode?.answer(null));
+bind("undo", ["backspace"], () => act("undo"));
+bind("finish", ["escape"], () => act("finish"));
 $("search").addEventListener("input", filterClasses);
 
 // After a click with the mouse, Space must play the video and not press that button again.
@@ -206,7 +224,7 @@ document.addEventListener("click", (event) => { if (event.detail) event.target.c
 document.addEventListener("keydown", (event) => {
   if (event.ctrlKey || event.metaKey || event.altKey) return;
   if (event.target === $("search")) return searchKey(event);
-  if (event.key === " " && event.target.closest("button")) return;
+  if ([" ", "Enter"].includes(event.key) && event.target.closest("button")) return;
   const target = event.key === "/" && !$("search").hidden ? $("search") : keys.get(event.key.toLowerCase());
   if (!target) return;
   event.preventDefault();
@@ -214,4 +232,4 @@ document.addEventListener("keydown", (event) => {
   else if (!event.repeat) target.click();
 });
 
-send("state");
+document.addEventListener("DOMContentLoaded", () => send("state"));

@@ -1,0 +1,77 @@
+"""Open the teacher of a result for a lesson (`crossfade review --teach`), and adapt again with what it has learned."""
+
+from collections.abc import Sequence
+from contextlib import chdir
+from pathlib import Path
+
+import numpy as np
+
+from crossfade.adaptation.adapt import Adapted, adapt_footage
+from crossfade.adaptation.arguments import Arguments
+from crossfade.adaptation.footage import FOOTAGE, kept_frames, moment_of, recorded_videos
+from crossfade.adaptation.layout import UNCORRECTED, WORK
+from crossfade.adaptation.report import Report
+from crossfade.adaptation.unchecked import data_set_seems_whole, teacher_seems_whole
+from crossfade.data.answers import ANSWERS
+from crossfade.data.dataset import Domain
+from crossfade.data.label_space import LabelSpace
+from crossfade.data.manifest import Manifest
+from crossfade.device import choose_device
+from crossfade.errors import UserError
+from crossfade.io.results import locked
+from crossfade.io.steps import find_damage, inputs_of
+from crossfade.models.checkpoint_io import read_description
+from crossfade.review.lesson import Lesson
+from crossfade.review.videos import find_video
+from crossfade.teachers.base import TeacherContext
+from crossfade.teachers.correction import Corrector
+from crossfade.teachers.foundation import FoundationOptions, FoundationTeacher
+from crossfade.teachers.select import varied_frames
+from crossfade.teachers.teach import fitted_options
+from crossfade.training.config import Runtime
+
+
+def open_lesson(out: Path, device: str | None = None) -> Lesson:
+    """Load the teacher of a result as it was before any answer, with the frames that it labels.
+
+    Raises:
+        UserError: the intermediate results are missing or damaged, or the teacher cannot learn from answers.
+    """
+    work = out / WORK
+    with locked(out):
+        _check(work / FOOTAGE, data_set_seems_whole(work / FOOTAGE))
+        _check(work / "teacher", find_damage(work / "teacher", teacher_seems_whole) is None)
+        folder, options = work / "teacher", fitted_options(work / "teacher")
+        if not isinstance(options, FoundationOptions) or not options.head.point_weight:
+            raise UserError(f"the teacher of {out} cannot learn from answers: adapt with the default, a DINOv2 teacher")
+        if "answers" in inputs_of(folder):
+            _check(folder := work / UNCORRECTED, find_damage(folder) is None)
+        described, clips = read_description(folder), Manifest.load(work / FOOTAGE).with_labels_of(())
+        space = LabelSpace(described["label_space"], tuple(described["classes"]), np.uint8(described["colors"]), {})
+        target = Domain(clips, None, space, tuple(inputs_of(folder)["size"]), ("train",))
+        context = TeacherContext(space, Path(), work / "cache", choose_device(device))
+        network = FoundationTeacher.load(options, context, folder).network
+        corrector = Corrector(network, target, varied_frames(target, options.frames), options.head.point_weight)
+        videos = [video.path for video in recorded_videos(out)]
+        # As in `learn_answers`, a class that only the source model knows stays with it.
+        fixed = network.frame.unknown if Report.read(out).findings.has_source_model else ()
+        moments = [moment_of(place, videos) for place in corrector.places]
+        return Lesson(corrector, moments, *kept_frames(clips, videos), out / ANSWERS, fixed)
+
+
+def present_videos(out: Path) -> list[Path]:
+    """Find the videos of a result, also after a move; raises UserError if one is gone."""
+    return [find_video(video.path, video.content, out, lambda _: True).absolute() for video in recorded_videos(out)]
+
+
+def adapt_again(out: Path, videos: Sequence[Path], arguments: Arguments, runtime: Runtime, workers: int = 1) -> Adapted:
+    """Repeat the adaptation of a result. Only the steps that depend on its answers have work to do."""
+    values, out = arguments.values, out if arguments.directory == Path.cwd() else out.absolute()
+    values = values | {"labels": values["labels"] and Path(values["labels"])}
+    with chdir(arguments.directory):
+        return adapt_footage([*map(str, videos)], out, runtime=runtime, workers=workers, **values)
+
+
+def _check(folder: Path, is_whole: bool) -> None:
+    if not is_whole:
+        raise UserError(f"{folder} is damaged or missing: repeat crossfade adapt, which makes it again")
