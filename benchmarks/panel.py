@@ -2,11 +2,10 @@
 
 Adapts with every recipe of params.yaml to every pair, in one process and without DVC and MLflow, and appends a row for
 each to a table, so that an interrupted call continues where it stopped, and rows of earlier start models stay. A row
-holds the mIoU before and after, the class that lost most, and the label-free scores (`crossfade.adaptation.verdict`).
-Two more rows of each pair do harm on purpose: a training on the labels of other frames, and the model that was adapted
-to another pair. Prints, for each recipe, its mean gain, its worst target and its worst class. With --reference, a third
-model labels the frames as in `crossfade promote`. Meant for ``crossfade use panel``; further pairs with a labeled
-target can be added.
+holds the mIoU before and after, the class that lost most, and with --reference the change of the agreement with a
+teacher, by which `crossfade promote` decides. Two more rows of each pair do harm on purpose: a training on the labels
+of other frames, and the model that was adapted to another pair. Prints, for each recipe, its mean gain, its worst
+target and its worst class. Meant for ``crossfade use panel``; further pairs with a labeled target can be added.
 """
 
 import argparse
@@ -15,16 +14,16 @@ import os
 import sys
 from collections import defaultdict
 from collections.abc import Callable, Mapping, Sequence
-from functools import cache, partial
+from functools import partial
 from pathlib import Path
 
-from crossfade.adaptation.verdict import ComparisonFrames, comparison_frames, evidence, view
+from crossfade.adaptation.promote import judge_on_pair
 from crossfade.config.schema import Params, read_params
 from crossfade.data.dataset import ClipDataset
 from crossfade.data.images import read_label
 from crossfade.errors import UserError
 from crossfade.inference.stream import labels_at
-from crossfade.io.files import write_png
+from crossfade.io.files import atomic_path, write_png
 from crossfade.methods.components.ema_teacher import OfflineConfig, TeacherConfig
 from crossfade.metrics.confusion import ConfusionMatrix
 from crossfade.models.checkpoint_io import load_model, read_description
@@ -47,14 +46,10 @@ Row = dict[str, str]
 def measure(
     workspace: Workspace, params: Params, seed: int, table: Path, workers: int, reference: bool = False
 ) -> None:
-    """Append the rows that the table lacks; with `reference`, a third model labels the frames."""
+    """Append the rows that the table lacks; with `reference`, the models are also compared with a teacher."""
     known = {tuple(row[key] for key in KEY) for row in read(table)}
     recipes = [name for name in params.recipe_names if name != "source_only"]
     runtime = Runtime(device="cpu", figure_every=0)
-
-    @cache
-    def frames_of(pair_name: str) -> ComparisonFrames:
-        return comparison_frames(DomainPair.open(workspace, pair_name, params), reference=reference)
 
     def add(pair_name: str, recipe: str, network: str, adapted: Callable[[], Path]) -> None:
         key = (weights_of(params.networks[network].start, workspace), pair_name, recipe, str(seed))
@@ -62,12 +57,10 @@ def measure(
             return
         folder = adapted()
         pair = DomainPair.open(workspace, pair_name, params)
-        before = load_model(workspace.pretrained(pair_name, network, seed)).network
-        after = load_model(folder).network
-        row = dict(zip(KEY, key, strict=True)) | _accuracy(pair, before, after)
-        frames = frames_of(pair_name)
-        numbers = evidence(view(before, frames), view(after, frames))
-        append(table, row | {name: f"{value:.4f}" for name, value in numbers.items()})
+        before, after = load_model(workspace.pretrained(pair_name, network, seed)), load_model(folder)
+        row = dict(zip(KEY, key, strict=True)) | _accuracy(pair, before.network, after.network)
+        agreement = f"{judge_on_pair(pair, params, seed, before, after).gain:.2f}" if reference else ""
+        append(table, row | {"agreement": agreement})
 
     for pair_name in params.pairs:
         for recipe in recipes:
@@ -138,13 +131,12 @@ def read(table: Path) -> list[Row]:
 
 
 def append(table: Path, row: Mapping[str, str]) -> None:
-    """Append a row, after the header in a new table."""
-    new = not table.is_file()
-    with table.open("a", newline="", encoding="utf-8") as file:
-        writer = csv.DictWriter(file, list(row), lineterminator="\n")
-        if new:
-            writer.writeheader()
-        writer.writerow(row)
+    """Append a row to a table, which gets the columns that it lacks."""
+    rows = [*read(table), row]
+    with atomic_path(table) as temporary, temporary.open("w", newline="", encoding="utf-8") as file:
+        writer = csv.DictWriter(file, list({**rows[0], **row}), lineterminator="\n")
+        writer.writeheader()
+        writer.writerows(rows)
 
 
 def gain(row: Row) -> float:
@@ -172,7 +164,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
     """Measure what the table lacks, and print the summary."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--out", type=Path, default=TABLE, help="the table; default: panel.csv")
-    parser.add_argument("--reference", action="store_true", help="label the frames with a third model, too")
+    parser.add_argument("--reference", action="store_true", help="compare the models with a teacher, too")
     parser.add_argument("--seed", type=int, default=0, help="seed of the trainings; default: 0")
     parser.add_argument("--workers", type=int, default=os.cpu_count() or 1, help="processes that render")
     options = parser.parse_args(arguments)

@@ -1,24 +1,25 @@
-"""How often `crossfade review` finds the better of two models, with true labels in place of a person.
+"""How often the interval of `crossfade review` holds the true gain, with true labels in place of a person.
 
-    python -m benchmarks.review --camvid PATH --carla PATH --work FOLDER [--students FOLDER]
+    python -m benchmarks.review --domains PATH --camvid PATH --carla PATH --car-parts PATH --work FOLDER
 
-One answer in ten is wrong, and an unlabeled pixel is answered with "can't tell". The estimator was designed with
-`--half first`; the default scores it on the second halves of the drives. `--students` is the `--work` of
-`benchmarks.adapt`, whose students then join the models.
+`--work` is that of `benchmarks.domains`, whose teachers and students of seeds 1 and 2 are among the models. The pairs
+are from sets on which no setting of the estimator was chosen; `--tune` takes the others. An unlabeled pixel is answered
+with "can't tell".
 """
 
 import argparse
 import sys
-from collections.abc import Callable, Sequence
-from dataclasses import dataclass
-from functools import partial
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, replace
+from itertools import pairwise
 from pathlib import Path
 
 import numpy as np
 from scipy.stats import t as student_t
 
-from benchmarks.drives import CLASSES, add_arguments, find_drives, print_table
-from benchmarks.model_pairs import Pair, model_pairs
+from benchmarks.domain_sets import add_arguments, find_sets
+from benchmarks.drives import CLASSES, print_table
+from benchmarks.model_pairs import Pair, tuned_pairs, unseen_pairs
 from crossfade.cli.command import run
 from crossfade.data.clip import IGNORE
 from crossfade.data.images import read_label
@@ -26,12 +27,13 @@ from crossfade.data.video.reader import open_frames
 from crossfade.review.estimate import MIN_ANSWERS, GainEstimator
 from crossfade.review.pictures import read_pictures
 from crossfade.review.predictions import PREDICTIONS, Predictions
-from crossfade.review.session import Review
+from crossfade.review.session import MAX_POINTS, Review
 from crossfade.review.strata import Strata
 
-K = len(CLASSES.classes)
-ANSWERS, SHOWN = 200, (40, 100, 200)
-"""The length of a simulated review, and the numbers of answers that the table has a row for."""
+SHOWN = (40, 100, MAX_POINTS)
+"""The numbers of answers that the tables have columns for."""
+GAINS = (0, 2, 5, 10, 20, 100)
+"""The bounds of the groups of pairs, by the size of the true gain in points."""
 WRONG = 0.1
 Person = Callable[[Pair, np.ndarray, np.random.Generator], np.ndarray]
 """Returns the answers (trials, n) about points (trials, n, 3) of a pair."""
@@ -39,8 +41,9 @@ Person = Callable[[Pair, np.ndarray, np.random.Generator], np.ndarray]
 
 @dataclass(frozen=True)
 class Paths:
-    """The estimates and margins (trials, n) after each answer of simulated reviews of one pair."""
+    """The true gain of a pair, and the estimates and margins (trials, n) after each answer of simulated reviews."""
 
+    true: float
     gains: np.ndarray
     margins: np.ndarray
 
@@ -48,36 +51,37 @@ class Paths:
 def main(words: Sequence[str] | None = None) -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     add_arguments(parser)
-    parser.add_argument("--students", type=Path, help="the --work of benchmarks.adapt")
-    parser.add_argument("--half", choices=("first", "second"), default="second")
+    parser.add_argument("--tune", action="store_true", help="take the pairs that settings are chosen on")
     parser.add_argument("--trials", type=int, default=100, help="simulated reviews of each pair")
     options = parser.parse_args(words)
-    pairs = list(model_pairs(find_drives(options), options.half, options.students, options.work))
-    truth = np.array([pair.gain() for pair in pairs])
-    print(
-        f"{len(pairs)} pairs: {(truth <= -2).sum()} lose 2 points or more, {(abs(truth) < 1).sum()} differ by less "
-        f"than 1, {(abs(truth) >= 2).sum()} by 2 or more, {(abs(truth) >= 5).sum()} by 5 or more"
-    )
-    halves = np.array([pair.gain(slice(0, None, 2)) - pair.gain(slice(1, None, 2)) for pair in pairs])
-    print(f"the choice of frames moves the true gain by {np.sqrt((halves**2).mean()) / 2:.1f} (standard error)\n")
-    estimators = {"with a teacher": partial(stratified, True), "without": partial(stratified, False), "plain": plain}
-    people = {"a random class": careless, "a class nearby": misled}
-    found = {
-        name: [
-            simulate(pair, [*people.values()], options.trials, np.random.default_rng(k)) for k, pair in enumerate(pairs)
-        ]
-        for name, simulate in estimators.items()
-    }
-    for k, mistake in enumerate(people):
-        print(f"a wrong answer names {mistake}:\n")
-        print_tables({name: [each[k] for each in paths] for name, paths in found.items()}, truth)
+    find_pairs, work = tuned_pairs if options.tune else unseen_pairs, options.work.absolute()
+    people = {"one in ten is a random class": careless, "one in ten is a class nearby": misled, "none": flawless}
+    found: dict[bool, list[list[Paths]]] = {True: [], False: []}
+    plainly, halves, rng = [], [], np.random.default_rng(0)
+    for pair in find_pairs(find_sets(options), work / "adapted", work / "review"):
+        for each in [pair] if pair.teacher is None else [pair, replace(pair, teacher=None)]:
+            found[each.teacher is not None].append(stratified(each, [*people.values()], options.trials, rng))
+        plainly += plain(pair, [careless], options.trials, rng)
+        halves.append(pair.gain(slice(0, None, 2)) - pair.gain(slice(1, None, 2)))
+    print(f"{len(plainly)} pairs; the {len(found[True])} with a teacher are also reviewed without it")
+    print(f"the choice of frames moves the true gain by {np.sqrt(np.mean(np.square(halves))) / 2:.1f} points (RMS)\n")
+    for k, mistakes in enumerate(people):
+        print(f"wrong answers: {mistakes}\n")
+        print_rows("true gain", by_gain([each[k] for each in found[True] + found[False]]))
+    ways = {"with a teacher": found[True], "without": found[False]}
+    print_rows("estimator", {name: [each[0] for each in way] for name, way in ways.items()} | {"t-interval": plainly})
     return 0
+
+
+def flawless(pair: Pair, points: np.ndarray, rng: np.random.Generator) -> np.ndarray:
+    """Answer with the true class."""
+    return np.asarray(pair.truth[*np.moveaxis(points, -1, 0)])
 
 
 def careless(pair: Pair, points: np.ndarray, rng: np.random.Generator) -> np.ndarray:
     """Answer with the true class, or in one of ten cases with any other class."""
-    true = pair.truth[*np.moveaxis(points, -1, 0)]
-    other = np.where(true == IGNORE, rng.integers(K, size=true.shape), (true + rng.integers(1, K, true.shape)) % K)
+    true, count = flawless(pair, points, rng), pair.classes
+    other = (true + rng.integers(np.where(true == IGNORE, 0, 1), count)) % count
     return np.where(rng.random(true.shape) < WRONG, other, true)
 
 
@@ -94,65 +98,65 @@ def misled(pair: Pair, points: np.ndarray, rng: np.random.Generator) -> np.ndarr
     return answers
 
 
-def stratified(
-    with_teacher: bool, pair: Pair, people: Sequence[Person], trials: int, rng: np.random.Generator
-) -> list[Paths]:
+def stratified(pair: Pair, people: Sequence[Person], trials: int, rng: np.random.Generator) -> list[Paths]:
     """Simulate reviews with the estimator of `crossfade review`."""
-    strata = Strata.of(pair.model, pair.baseline, pair.teacher if with_teacher else None, K)
+    strata = Strata.of(pair.model, pair.baseline, pair.teacher, pair.classes)
     estimator = GainEstimator(strata)
-    plan = estimator.plan(ANSWERS)
+    plan = estimator.plan(MAX_POINTS)
     points = np.stack([strata.draw(plan, rng) for _ in range(trials)])
     gains, margins = estimator.follow(plan, np.stack([person(pair, points, rng) for person in people]))
-    return [Paths(each, np.broadcast_to(margins, each.shape)) for each in gains]
+    true = pair.gain()
+    return [Paths(true, *both) for both in zip(gains, margins, strict=True)]
 
 
 def plain(pair: Pair, people: Sequence[Person], trials: int, rng: np.random.Generator) -> list[Paths]:
     """Simulate reviews with the obvious estimator: importance sampling of the first-order change, and a t-interval."""
     model, baseline = pair.model.ravel(), pair.baseline.ravel()
-    both = np.bincount(model[model == baseline], minlength=K)
-    union = np.bincount(model, minlength=K) + np.bincount(baseline, minlength=K) - both
+    both = np.bincount(model[model == baseline], minlength=pair.classes)
+    union = np.bincount(model, minlength=pair.classes) + np.bincount(baseline, minlength=pair.classes) - both
     agreement, differing = both / union.clip(1), np.flatnonzero(model != baseline)
     weights = 1 / union[model[differing]] + 1 / union[baseline[differing]]
-    drawn = rng.choice(len(differing), (trials, ANSWERS), p=weights / weights.sum())
-    pixels, count, found = differing[drawn], np.arange(1, ANSWERS + 1), []
+    drawn = rng.choice(len(differing), (trials, MAX_POINTS), p=weights / weights.sum())
+    pixels, count, found = differing[drawn], np.arange(1, MAX_POINTS + 1), []
     for person in people:
         answers = person(pair, np.stack(np.unravel_index(pixels, pair.truth.shape), -1), rng)
         won, lost = (np.where(answers == c, 1, -agreement[c]) / union[c] for c in (model[pixels], baseline[pixels]))
         values = 100 * (answers != IGNORE) * (won - lost) * weights.sum() / weights[drawn] / (union > 0).sum()
         means = values.cumsum(1) / count
         variances = ((values**2).cumsum(1) / count - means**2).clip(0) / (count - 1).clip(1)
-        found.append(Paths(means, student_t.ppf(0.95, (count - 1).clip(1)) * np.sqrt(variances)))
+        found.append(Paths(pair.gain(), means, student_t.ppf(0.95, (count - 1).clip(1)) * np.sqrt(variances)))
     return found
 
 
-def print_tables(found: dict[str, list[Paths]], truth: np.ndarray) -> None:
-    """Print the results after fixed numbers of answers, and for a person who stops at the first significant result."""
-    fixed, stopping, true = [], [], truth[:, None]
-    for name, paths in found.items():
+def by_gain(paths: Sequence[Paths]) -> dict[str, list[Paths]]:
+    """Group reviews by the size of the true gain."""
+    groups = {f"{a} to {b}": [each for each in paths if a <= abs(each.true) < b] for a, b in pairwise(GAINS)}
+    return {name: group for name, group in groups.items() if group}
+
+
+def print_rows(title: str, groups: Mapping[str, Sequence[Paths]]) -> None:
+    """Print a row for each group. An interval holds "always" if it does so after every answer at which it is shown."""
+    rows, shown = [], np.array(SHOWN) - 1
+    for name, paths in groups.items():
         gains, margins = (np.stack([getattr(each, key) for each in paths]) for key in ("gains", "margins"))
-        holds, right = abs(gains - true[..., None]) <= margins, gains * true[..., None] > 0
-        for n in SHOWN:
-            signs = [_percent(right[abs(truth) >= least, :, n - 1]) for least in (5, 2)]
-            error, margin = np.sqrt(((gains[..., n - 1] - true) ** 2).mean()), margins[..., n - 1].mean()
-            fixed.append([name, str(n), *signs, f"{error:.1f}", f"± {margin:.1f}", _percent(holds[..., n - 1])])
-        sure = (abs(gains) > margins) & (np.arange(1, ANSWERS + 1) >= MIN_ANSWERS)
-        last = np.where(sure.any(-1), sure.argmax(-1), ANSWERS - 1)[..., None]
-        held, was_sure, was_right = (np.take_along_axis(each, last, -1) for each in (holds, sure, right))
-        shares = held, holds[..., MIN_ANSWERS - 1 :].all(-1), was_sure & ~was_right
-        stopping.append([name, *map(_percent, shares), f"{np.median(last[abs(truth) >= 5]) + 1:.0f}"])
-    signs = ["right sign, gain ≥ 5", "gain ≥ 2"]
-    print_table(["estimator", "answers", *signs, "RMS error", "90 % interval", "coverage"], fixed)
-    header = [
-        "coverage at stopping",
-        "time-uniform coverage",
-        "significant, wrong sign",
-        "answers until significant, gain ≥ 5",
-    ]
-    print_table(["estimator", *header], stopping)
+        true = np.array([each.true for each in paths])[:, None, None]
+        always = (abs(gains - true) <= margins)[..., MIN_ANSWERS - 1 :].all(-1)
+        lead = gains * np.sign(true) / margins.clip(1e-9)  # above 1, a review says "better"; above 1/2, "probably"
+        rows.append([
+            name, str(len(paths)), _percent(always), _percent(always.mean(1).min()),
+            " / ".join(f"{each:.1f}" for each in margins[..., shown].mean((0, 1))),
+            " / ".join(f"{each:.1f}" for each in np.sqrt(((gains - true)[..., shown] ** 2).mean((0, 1)))),
+            " / ".join(f"{100 * each:.0f}" for each in (lead[..., shown] > 0.5).mean((0, 1))),
+            " / ".join(f"{100 * each:.0f}" for each in (lead[..., shown] < -0.5).mean((0, 1))),
+            _percent((lead[..., MIN_ANSWERS - 1 :] < -1).any(-1)),
+        ])  # fmt: skip
+    after = " / ".join(map(str, SHOWN))
+    header = ["holds always", "worst pair", f"margin after {after}", "RMS error", "% that name the better model"]
+    print_table([title, "pairs", *header, "the worse one", "ever sure of the worse one"], rows)
 
 
 def _percent(cases: np.ndarray) -> str:
-    return f"{100 * cases.mean():.1f} %"
+    return f"{100 * cases.mean():.0f} %"
 
 
 def answer_with_labels(out: Path, labels: Path, count: int, seed: int = 0) -> None:
@@ -171,7 +175,7 @@ def answer_with_labels(out: Path, labels: Path, count: int, seed: int = 0) -> No
         truth = CLASSES.map(read_label(labels, name), CLASSES.name, name)
         true = truth[int(y * truth.shape[0]), int(x * truth.shape[1])]
         if rng.random() < WRONG:
-            true = rng.choice([k for k in range(K) if k != true])
+            true = rng.choice([k for k in range(len(CLASSES.classes)) if k != true])
         candidates = [*(int(each[point]) for each in maps if each[point] != IGNORE), *range(len(merged))]
         label = next((predictions.classes[k] for k in candidates if merged[k] == true != IGNORE), None)
         review.answer(point, index, label)

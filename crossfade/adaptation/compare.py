@@ -12,8 +12,9 @@ import torch
 
 from crossfade.adaptation.config import AdaptConfig
 from crossfade.adaptation.footage import moment_of, thumbnail_of
-from crossfade.adaptation.report import Findings, Scores, Shrunk
+from crossfade.adaptation.report import Findings, Scores, Shrunk, verdict_by_agreement
 from crossfade.adaptation.steps import Frames, Work
+from crossfade.adaptation.verdict import Verdict
 from crossfade.data.clip import IGNORE
 from crossfade.data.dataset import Domain, Place
 from crossfade.data.manifest import Video
@@ -38,9 +39,9 @@ LIGHTS = (((0.5, 0.55, 0.7), 1.6, 0.0), ((1.0, 0.95, 0.85), 0.6, 0.15))
 """Dusk and glare, each as the gains of red, green and blue, a gamma, and an offset. Frames get them in turns."""
 
 
-def _compared_frames(frames: Frames, taught: Sequence[Place] = ()) -> list[Place]:
+def _compared_frames(held_out: Domain, taught: Sequence[Place] = ()) -> list[Place]:
     """Choose the held-out frames that the two models are compared on."""
-    used, clips = {clip.name for clip, _ in taught}, frames.held_out.videos
+    used, clips = {clip.name for clip, _ in taught}, held_out.videos
     return _spread([clip for clip in clips if clip.name not in used] or clips, MAX_HELD_OUT_FRAMES)
 
 
@@ -53,7 +54,7 @@ def encoding_ahead(
         return nullcontext()
 
     def encode(check: Callable[[], None]) -> None:
-        for place in _compared_frames(frames, taught):
+        for place in _compared_frames(frames.held_out, taught):
             check()
             teacher.embed(frames.held_out, place)
 
@@ -75,8 +76,8 @@ def compare(
     Clips with a frame among `taught`, on which the teacher has learned from answers, are used only if no other is left.
     """
     models, device = [after] if before is None else [before, after], work.runtime.device
-    classes, domain, places = after.classes, frames.held_out, _compared_frames(frames, taught)
-    clips = [_frames_until(domain, place, models[0]) for place in places]
+    classes, domain, places = after.classes, frames.held_out, _compared_frames(frames.held_out, taught)
+    clips = [_frames_until(domain, place, models) for place in places]
     labels, reference, agreement, other_light = _segment(models, clips, device), None, None, None
     if (teacher := load_fitted(fitted, work.context(config))) is not None:
         reference = _reference(teacher, domain, places, labels[0])
@@ -115,15 +116,24 @@ def compare(
     )
 
 
+def judge(before: Model, after: Model, teacher: Teacher, held_out: Domain, device: str | None = None) -> Verdict:
+    """Give the verdict that the findings of `compare` would give, for two models with the classes of any domain."""
+    models, places = [before, after], _compared_frames(held_out)
+    labels = _segment(models, [_frames_until(held_out, place, models) for place in places], device)
+    reference = _reference(teacher, held_out, places, labels[0])
+    agreement = _mean_iou(labels, reference, len(after.classes))
+    return verdict_by_agreement(agreement, _shrunk_classes(labels, reference, after.classes))
+
+
 def _spread(clips: Sequence[Video], count: int, labeled: bool = False) -> list[Place]:
     places = [(clip, k) for clip in clips for k, frame in enumerate(clip.frames) if frame.label or not labeled]
     return spread_evenly(places, count)
 
 
-def _frames_until(domain: Domain, place: Place, model: Model) -> list[np.ndarray]:
-    """Read a frame, after as many earlier ones as the model looks back."""
-    clip, now = place
-    return [domain.image(clip, k) for k in range(max(0, now - model.network.past), now + 1)]
+def _frames_until(domain: Domain, place: Place, models: Sequence[Model]) -> list[np.ndarray]:
+    """Read a frame, after as many earlier ones as any of the models looks back."""
+    (clip, now), past = place, max(model.network.past for model in models)
+    return [domain.image(clip, k) for k in range(max(0, now - past), now + 1)]
 
 
 def _segment(models: Sequence[Model], clips: Sequence[Sequence[np.ndarray]], device: str | None) -> np.ndarray:
@@ -132,7 +142,7 @@ def _segment(models: Sequence[Model], clips: Sequence[Sequence[np.ndarray]], dev
     def segment_all(model: Model) -> list[np.ndarray]:
         return [last_labels(model, clip, device) for clip in clips]
 
-    parallel = choose_device(device).type == "cpu" and can_run_in_threads(models[0].network)
+    parallel = choose_device(device).type == "cpu" and all(can_run_in_threads(each.network) for each in models)
     return np.array([*parallel_map(segment_all, models, parallel)])
 
 
@@ -157,7 +167,7 @@ def _score_on_source(models: Sequence[Model], frames: Frames, config: AdaptConfi
     if source is None:
         return None
     places = _spread(source.videos, MAX_SOURCE_FRAMES, labeled=True)
-    labels = _segment(models, [_frames_until(source, place, models[0]) for place in places], work.runtime.device)
+    labels = _segment(models, [_frames_until(source, place, models) for place in places], work.runtime.device)
     return _mean_iou(labels, np.stack([source.label_of(*place) for place in places]), len(models[0].classes))
 
 

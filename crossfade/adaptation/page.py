@@ -51,6 +51,7 @@ class BeforeAfter:
         flicker: the share of the pixels whose class changes from one frame to the next along the optical flow, before
             and after; None if few pixels can be followed.
         has_before: whether there is a source model; otherwise `flicker` has one value.
+        smoothed: whether all models ran with temporal smoothing.
     """
 
     video: Path
@@ -59,6 +60,7 @@ class BeforeAfter:
     colors: Mapping[str, tuple[int, int, int]]
     flicker: tuple[float, ...] | None = None
     has_before: bool = True
+    smoothed: bool = False
 
 
 def write_first_look(videos: Sequence[Path], model: Model, out: Path, device: str | None) -> None:
@@ -70,12 +72,15 @@ def write_first_look(videos: Sequence[Path], model: Model, out: Path, device: st
 
 
 def write_before_after(video: Path, before: Model | None, after: Model, out: Path, device: str | None) -> BeforeAfter:
-    """Write the beginning of a video beside its segmentation before the adaptation, if there is any, and after it."""
+    """Write the beginning of a video beside its segmentation before the adaptation, if there is any, and after it.
+
+    Both models get temporal smoothing, whatever their own settings are, because it alone halves the flicker.
+    """
     models = {"result": after} if before is None else {"before": before, "after": after}
     counts = np.zeros((2, len(after.classes)), np.int64)
     rate = _shown_rate(open_frames(video, partly=True))
     count = VIDEO_FRAMES if find_frozen_vit(after.network) is None else max(1, VIDEO_FRAMES // 2)  # it is slow
-    streams = [_predictions(video, model, device, count) for model in models.values()]
+    streams = [_predictions(video, model.with_steady(True), device, count) for model in models.values()]
     if before is not None and can_run_in_threads(before.network):
         streams = [prefetched(stream, 1) for stream in streams]
     differing: dict[int, tuple[float, PictureRow]] = {}
@@ -101,6 +106,7 @@ def write_before_after(video: Path, before: Model | None, after: Model, out: Pat
         dict(zip(after.classes, map(tuple, after.colors.tolist()), strict=True)),
         flicker.shares(),
         before is not None,
+        smoothed=True,
     )
 
 

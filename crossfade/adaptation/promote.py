@@ -1,33 +1,41 @@
 """Promotion of registered models: the alias `champion` names the version in use, and moves only to a better one."""
 
 import shlex
+from dataclasses import replace
 
-from crossfade.adaptation.verdict import Verdict, comparison_frames, decide, evidence, view
+from crossfade.adaptation.compare import judge
+from crossfade.adaptation.verdict import Verdict
 from crossfade.config.schema import Params
+from crossfade.device import choose_device
 from crossfade.errors import UserError
-from crossfade.models.checkpoint_io import load_model
-from crossfade.pipeline.domain_pair import indexed_pair
+from crossfade.models.checkpoint_io import Model, load_model
+from crossfade.pipeline.domain_pair import DomainPair, indexed_pair
 from crossfade.pipeline.workspace import Workspace
 from crossfade.review.estimate import Estimate
 from crossfade.review.predictions import fingerprint
+from crossfade.teachers.base import TeacherContext
+from crossfade.teachers.model import ModelOptions, ModelTeacher
+from crossfade.teachers.teach import TEACHER, load_fitted
 from crossfade.tracking.provenance import read_run
 from crossfade.tracking.registry import aliases, download_model, set_alias
 from crossfade.tracking.reviews import find_review
 
 CANDIDATE, CHAMPION = "candidate", "champion"
+DEFAULT_TEACHER = "street-dinov2"
+"""The model that takes the teacher's place in a project that has fitted none."""
 
 
 def promote(workspace: Workspace, params: Params, name: str) -> str:
     """Compare the newest registered model of a pair with the champion, and promote it if it is better.
 
     The first version is compared with the model that its training started from. If MLflow has a `crossfade review` of
-    the two models, its answers decide, and otherwise a label-free score does.
+    the two models, its answers decide, and otherwise the agreement with a teacher does, as in `crossfade adapt`.
 
     Returns:
         What was decided, and why.
 
     Raises:
-        UserError: no model is registered, or the pair has no source or is not indexed.
+        UserError: no model is registered, or the pair is not indexed.
     """
     pair, known = indexed_pair(workspace, params, name), aliases(name)
     if CANDIDATE not in known:
@@ -45,11 +53,32 @@ def promote(workspace: Workspace, params: Params, name: str) -> str:
         verdict = Verdict.of_review(Estimate(review["gain"], review["margin"], round(review["answers"])))
         checked = f"The gain is {verdict.points} points of mIoU."
     else:
-        frames = comparison_frames(pair, start=champion.network)
-        verdict = decide(evidence(view(champion.network, frames), view(candidate.network, frames)))
+        verdict = judge_on_pair(pair, params, run["seed"], champion, candidate)
         command = shlex.join(["crossfade", "review", f"models:/{name}@{CANDIDATE}", "VIDEO", "--beside", rival])
         checked = f"The gain in mIoU is not checked. To check it: {command}"
     if verdict.deploy:
         set_alias(name, CHAMPION, known[CANDIDATE])
     outcome = "is the champion now" if verdict.deploy else "is not promoted"
     return f"{name} version {known[CANDIDATE]} {outcome}: {verdict.words} ({'; '.join(verdict.reasons)}). {checked}"
+
+
+def judge_on_pair(pair: DomainPair, params: Params, seed: int, before: Model, after: Model) -> Verdict:
+    """Compare two models by their agreement with a teacher on the pair's evaluation split, whose labels are not read.
+
+    The teacher is the first of params.yaml that is fitted, whichever the models have learned from, so that all versions
+    of a model are measured against the same one.
+    """
+    place = pair.workspace
+    context = TeacherContext(pair.label_space, place.root, place.predictions, choose_device(None))
+    for name in params.teachers:
+        folder = place.teacher(pair.name, name, seed)
+        if (folder / TEACHER).is_file() and (teacher := load_fitted(folder, context)) is not None:
+            break
+    else:
+        name = DEFAULT_TEACHER
+        try:
+            teacher = ModelTeacher.load(ModelOptions(folder=name), context, place.root)
+        except UserError as error:  # it cannot be downloaded, or knows none of the classes
+            return Verdict.without_labels(0.0, (f"no teacher is fitted, and {name} cannot stand in: {error}",))
+    verdict = judge(before, after, teacher, pair.evaluation)
+    return replace(verdict, reasons=(*verdict.reasons, f"the teacher is {name}"))

@@ -35,6 +35,19 @@ class Shrunk(Section):
     teacher: float | None
 
 
+def verdict_by_agreement(agreement: Scores | None, shrunk: Sequence[Shrunk]) -> Verdict:
+    """Decide without labels: a model is better than the one before it if it agrees more with the teacher."""
+    if agreement is None:
+        return Verdict.without_labels(0.0, ("there is no teacher to compare the two models with",))
+    before, after = agreement
+    if before is None:
+        return Verdict.without_labels(0.0, (f"agreement with the teacher on held-out frames is {after:.1%}",))
+    reasons = [f"agreement with the teacher on held-out frames goes from {before:.1%} to {after:.1%}"]
+    if shrunk:
+        reasons.append(f"these classes have lost most of their area: {', '.join(c.name for c in shrunk)}")
+    return Verdict.without_labels(100 * (after - before), tuple(reasons))
+
+
 class Findings(Section):
     """What can be measured without labels. A measure is None where what it needs is missing.
 
@@ -47,6 +60,7 @@ class Findings(Section):
         other_light: the same for the frames in simulated dusk and glare.
         source: the mean IoU on labeled frames of the source.
         flicker: see `BeforeAfter`.
+        smoothed: whether all models had temporal smoothing for `flicker`, which otherwise is not shown.
         shrunk: the classes that have lost most of their area in the held-out frames.
     """
 
@@ -58,20 +72,13 @@ class Findings(Section):
     other_light: Scores | None
     source: Scores | None
     flicker: Scores | None = None
+    smoothed: bool = False
     shrunk: list[Shrunk]
 
     @property
     def verdict(self) -> Verdict:
         """The verdict by the agreement with the teacher."""
-        if self.agreement is None:
-            return Verdict.without_labels(0.0, ("there is no teacher to compare the two models with",))
-        before, after = self.agreement
-        if before is None:
-            return Verdict.without_labels(0.0, (f"agreement with the teacher on held-out frames is {after:.1%}",))
-        reasons = [f"agreement with the teacher on held-out frames goes from {before:.1%} to {after:.1%}"]
-        if self.shrunk:
-            reasons.append(f"these classes have lost most of their area: {', '.join(c.name for c in self.shrunk)}")
-        return Verdict.without_labels(100 * (after - before), tuple(reasons))
+        return verdict_by_agreement(self.agreement, self.shrunk)
 
     @property
     def header(self) -> tuple[str, ...]:
@@ -80,11 +87,12 @@ class Findings(Section):
 
     def rows(self) -> list[tuple[str, ...]]:
         """List each measure that is known with its values in percent."""
+        flicker = self.flicker if self.smoothed else None
         measures = {
             "agreement with the teacher": self.agreement,
             "agreement in dusk and glare": self.other_light,
             "mIoU on the source": self.source,
-            "flicker": self.flicker,
+            "flicker, both smoothed" if self.has_source_model else "flicker, smoothed": flicker,
         }
         for each in self.shrunk:
             teacher = "" if each.teacher is None else f" (teacher: {100 * each.teacher:.1f})"
@@ -158,7 +166,7 @@ class Report(Section):
                 else ""
             ),
         ]
-        if findings.flicker:
+        if findings.flicker and findings.smoothed:
             notes.append(
                 "Flicker is the share of the pixels that change their class between two frames of the video below."
             )

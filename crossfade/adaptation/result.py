@@ -76,9 +76,10 @@ def write_result(
     predictions = continued(predictions, out)
     predictions.save(new / PREDICTIONS)
     estimate, force = Review(predictions, out).estimate(learned), force or not findings.has_source_model
+    flicker = {"flicker": shown.flicker and Scores.of(shown.flicker), "smoothed": shown.smoothed}
     report = Report(
         format=2,
-        findings=findings.model_copy(update={"flicker": shown.flicker and Scores.of(shown.flicker)}),
+        findings=findings.model_copy(update=flicker),
         taught=taught,
         predictions=predictions.id,
         review=estimate,
@@ -104,7 +105,8 @@ def take_review(out: Path, review: Review) -> Report:
             raise UserError(f"the models in {out} have changed during the review: start crossfade review again")
         if estimate == report.review:  # without new answers, a choice by --keep stands
             return report
-        kept = _choice(estimate, report.kept) if report.findings.has_source_model else report.kept
+        is_open = report.findings.has_source_model and not _repeats(estimate, report.review)
+        kept = _choice(estimate, report.kept) if is_open else report.kept
         return _update(out, report.model_copy(update={"review": estimate, "kept": kept}))
 
 
@@ -125,6 +127,13 @@ def _choice(estimate: Estimate | None, otherwise: Choice) -> Choice:
     if estimate is None or not estimate.is_clear:
         return otherwise
     return "adapted" if estimate.gain > 0 else "source"
+
+
+def _repeats(estimate: Estimate | None, stored: Estimate | None) -> bool:
+    """Tell whether an estimate favors the same model from as many answers as one that any version has stored."""
+    if estimate is None or stored is None or estimate.answers != stored.answers:
+        return False
+    return stored.is_clear and (estimate.gain > 0) == (stored.gain > 0)
 
 
 def _predictions(out: Path, report: Report) -> Predictions:
@@ -163,7 +172,7 @@ def _section(out: Path, report: Report) -> Markup:
     else:
         check = (
             f"This rests on {report.review.answers} answers about {report.findings.frames} held-out frames, and the "
-            f"margin is that of a 90 % interval. `{command}` asks for more."
+            f"margin is that of an approximate 90 % interval. `{command}` asks for more."
         )
     switch = f"`{command} --keep {other}` switches to the {other} model."
     advice = [f"{check} {switch}"]

@@ -154,6 +154,7 @@ def _conclude(review: "Review") -> None:
         print(f"An estimate needs {MIN_ANSWERS} answers with a class: the same command continues this review.")
     else:
         print(estimate.sentence(model.name, baseline.name))
+        print("The margin is that of an approximate 90 % interval, for the reviewed frames only.")
     print(f"answers:       {len(review.answers())} on {frames} frames, in {review.file}")
     if estimate is not None:
         title, fingerprints = f"{model.name} beside {baseline.name}", (model.fingerprint, baseline.fingerprint)

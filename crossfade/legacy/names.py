@@ -28,8 +28,6 @@ def _is_not(name: str, *kinds: type) -> Callable[[Mapping[str, Any]], bool]:
 
 _RENAMED_CONSTANTS = {
     "adaptation.verdict:CLEAR": "MIN_GAIN",
-    "adaptation.verdict:COMPARED": "MAX_COMPARED_FRAMES",
-    "adaptation.verdict:WATCHED": "MIN_CLASS_SHARE",
     "config.copies:IN_ROOT": "PATH_KEYS_WITH_ROOT",
     "config.copies:OTHERS": "PATH_KEYS_WITHOUT_ROOT",
     "config.experiments:FORMER": "EARLIER_HASHES",
@@ -151,6 +149,16 @@ NAMES = {
             "ALIKE", "Estimator", "FILE", "REASONS", "REFERENCE", "WEIGHTY", "WITH_REFERENCE", "counted", "estimator",
         )
     },
+    **{
+        f"adaptation.verdict:{name}": Kept(f"legacy.kept.evidence:{name}", "call adaptation.compare.judge")
+        for name in (
+            "BATCH", "BATCH_PIXELS", "ComparisonFrames", "MAX_COMPARED_FRAMES", "MIN_CLASS_SHARE", "REFERENCE_HEIGHT",
+            "REFERENCE_MODEL", "SCORES", "View", "comparison_frames", "evidence", "view",
+        )
+    },
+    "adaptation.verdict:COMPARED": Kept("legacy.kept.evidence:MAX_COMPARED_FRAMES"),
+    "adaptation.verdict:WATCHED": Kept("legacy.kept.evidence:MIN_CLASS_SHARE"),
+    "adaptation.verdict:decide": Kept("legacy.kept.estimator:decide", "call adaptation.compare.judge"),
     "config.checks:check_references": Kept("legacy.kept.checks:check_references", "check_params checks references too"),
     "config.schema:RENAMED": Kept("legacy.kept.constants:RENAMED"),
     "data.video.reader:Clock": Kept("data.video.source:Clock"),
@@ -250,10 +258,10 @@ NAMES = {
 """Deprecated module-level names, each with the location of its implementation."""
 
 MEMBERS = {
-    "adaptation.verdict:ComparisonFrames.of": Kept(
+    "legacy.kept.evidence:ComparisonFrames.of": Kept(
         "legacy.kept.comparison_frames:of", "call comparison_frames", "classmethod"
     ),
-    "adaptation.verdict:ComparisonFrames.to": Kept(
+    "legacy.kept.evidence:ComparisonFrames.to": Kept(
         "legacy.kept.comparison_frames:to", "give the device to comparison_frames"
     ),
     "methods.components.adversarial:Discriminators.networks": Kept(
@@ -279,10 +287,9 @@ CALLS = {
     "adaptation.page:adaptation_page": Kept(
         "legacy.kept.report:adaptation_page", "give the parts of the page one by one"
     ),
-    "adaptation.verdict:ComparisonFrames.seen_by": Kept(
+    "legacy.kept.evidence:ComparisonFrames.seen_by": Kept(
         "legacy.kept.comparison_frames:seen_by", "give height by name", when=_is("start", Integral)
     ),
-    "adaptation.verdict:decide": Kept("legacy.kept.estimator:decide", "leave out the estimator"),
     "data.label_space:class_ids": Kept(
         "legacy.kept.data:class_ids", "give a mapping from plain names to class ids", when=_is_not("names", Mapping)
     ),

@@ -56,7 +56,7 @@ def score(
 ) -> str:
     """Evaluate a recipe's model on the pair's evaluation split, and return a summary line.
 
-    The sample frames and the video also show the source model of the same seed, as "source_only".
+    The sample frames and the video also show the source model of the same network and seed.
     """
     folder = workspace.model(pair_name, recipe, seed)
     metrics_file, pictures = workspace.metrics(pair_name, recipe, seed), workspace.evaluation(pair_name, recipe, seed)
@@ -76,8 +76,10 @@ def score(
             f"crossfade evaluate {folder} --pair {pair_name}"
         )
     reference = load_model(workspace.pretrained(pair_name, run["network"], seed), pair.label_space)
+    # The recipe `source_only` is its own source model, but not that of a recipe with another network.
+    options = Options(recipe=recipe) if recipe == Options.reference else Options(recipe, reference="source model")
     chosen = choose_device(device)
-    result = _evaluate_network(model, model.network, pair.evaluation, chosen, reference.network, Options(recipe=recipe))
+    result = _evaluate_network(model, model.network, pair.evaluation, chosen, reference.network, options)
     gap, features = measure_gaps(pair, reference, model, chosen) if pair.source else ({}, {})
     facts = {"network": run["network"], "domain_gap": gap, "code": {"trained": run.get("code"), "scored": TRAINED_BY}}
     result = replace(result, metrics=result.metrics | facts, features=features)

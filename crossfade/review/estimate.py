@@ -5,9 +5,16 @@ Pixels are grouped into strata by what the models predict. Samples from a prior 
 is the linear regression of the gain on the answers that were given, as in a Kalman filter. Its variance does not depend
 on what the answers are, so the most informative order of the strata is known beforehand.
 
-People stop when they like the result, and an ordinary interval then misses the truth too often. The margin is therefore
-that of a confidence sequence, which is meant to hold after all answers at once: the normal mixture boundary of Robbins,
-"Statistical methods related to the law of the iterated logarithm", 1970, with the prior as the mixture.
+People stop when they like the result, and an ordinary interval then misses the truth too often. The interval is
+therefore a confidence sequence, which is meant to hold after all answers at once: it has the gains at which the
+posterior density is at least α times the prior density. For normal densities, this is the mixture boundary of Robbins,
+"Statistical methods related to the law of the iterated logarithm", 1970. Its center is what the answers alone say, so
+the prior does not pull a large gain toward its own mean, and it widens where the answers contradict the prior.
+
+That boundary holds for every gain, but only on average over what else the prior leaves open: which rare classes occur
+at all, whether the models are right where they agree, and how often the person errs. Answers hardly settle these, so
+the margin has two more terms, which do not shrink. They were chosen with `benchmarks.review --tune`, and the coverage
+is a measured one.
 """
 
 import math
@@ -24,6 +31,10 @@ from crossfade.review.strata import Strata
 
 ERROR_RATE = 0.1
 """The probability α with which the confidence sequence may miss the true gain at any time in a review."""
+SYSTEMATIC_ERROR, RELATIVE_ERROR = 0.7, 0.25
+"""The margin that no answers remove, as multiples of the prior's standard deviation and of the estimated gain."""
+MAX_MARGIN = 99.0
+"""The margin of answers that say next to nothing, in points; 100 marks a verdict without answers."""
 MIN_ANSWERS = 20
 """The number of answers below which the prior dominates the estimate, which then is neither shown nor used."""
 PRIOR_DRAWS, DRAWS_PER_BATCH = 3000, 500
@@ -40,7 +51,7 @@ class Estimate:
 
     Attributes:
         gain: in points of mIoU.
-        margin: half the width of the 90 % confidence interval, which is valid whenever the person stops.
+        margin: half the width of an approximate 90 % interval, which allows for stopping at any time.
         answers: the number of answers that it is based on.
     """
 
@@ -122,7 +133,7 @@ class GainEstimator:
             answers: (…, n) the class ids that were answered; 255 for "can't tell".
 
         Returns:
-            The gains (…, n) and their margins (n,) in points of mIoU.
+            The gains (…, n) and their margins (…, n) in points of mIoU.
         """
         asked, count = np.searchsorted(self.asked, strata), len(strata)
         rows = (asked[:, None] * _OUTCOMES + np.arange(_OUTCOMES)).ravel()
@@ -134,12 +145,24 @@ class GainEstimator:
         residuals = np.eye(OTHER + 1, _OUTCOMES)[outcomes].reshape(-1, len(rows)) - self._mean[rows]
         weights = solve_triangular(root, self._with_gain[rows], lower=True)
         moves = solve_triangular(root, residuals.T, lower=True).T * weights
-        gains = self._gain + moves.cumsum(1)[:, _OUTCOMES - 1 :: _OUTCOMES].reshape(answers.shape)
-        prior = max(self._variance, 1e-12)
-        variances = (prior - (weights**2).cumsum()[_OUTCOMES - 1 :: _OUTCOMES]).clip(1e-12)
-        return gains, np.sqrt(variances * (np.log(prior / variances) - 2 * math.log(ERROR_RATE)))
+        shifts = moves.cumsum(1)[:, _OUTCOMES - 1 :: _OUTCOMES].reshape(answers.shape)
+        return _interval(self._gain, self._variance, shifts, (weights**2).cumsum()[_OUTCOMES - 1 :: _OUTCOMES])
 
     def _covariance_blocks(self) -> np.ndarray:
         """Return the covariance (S, 4, 4) of the probabilities of four possible answers, within each of S strata."""
         count = len(self.asked)
         return np.asarray(self._covariance.reshape(count, _OUTCOMES, count, _OUTCOMES)[range(count), :, range(count)])
+
+
+def _interval(mean: float, variance: float, shifts: np.ndarray, explained: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
+    """Return the centers and margins (…, n) of the confidence sequence, for a prior with this mean and variance.
+
+    The posterior's mean lies `shifts` (…, n) above the prior's, and its variance lies `explained` (n,) below.
+    """
+    variance = max(variance, 1e-12)
+    learned = (explained / variance).clip(1e-9, 1 - 1e-9)
+    gains = (mean + shifts / learned).clip(-100, 100)
+    boundary = shifts**2 / (learned * variance) - np.log(1 - learned) - 2 * math.log(ERROR_RATE)
+    sampling = variance * (1 - learned) / learned * boundary
+    margins = np.sqrt(sampling + SYSTEMATIC_ERROR**2 * variance + (RELATIVE_ERROR * gains) ** 2)
+    return gains, margins.clip(max=MAX_MARGIN)

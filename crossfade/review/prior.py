@@ -3,7 +3,7 @@
 A pixel's true class is one of five outcomes: the model's class, the baseline's, the teacher's, none (the person cannot
 tell, and the mIoU ignores the pixel), or another class. The logits of the outcomes have a mean that favors neither
 model, and random effects that strata share: an answer about one stratum thereby also tells about similar ones.
-The constants were chosen on the first halves of the drives of `benchmarks.review`, which scores the second halves.
+The constants were chosen on the drives of `benchmarks.review --tune`.
 """
 
 from dataclasses import dataclass

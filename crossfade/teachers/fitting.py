@@ -273,10 +273,10 @@ class Fitting:
         sources, found = self.sources, {}
         for k, name in enumerate(self.context.label_space.classes):
             parts = ["the source model"] if self._asks_model else []
-            parts += ["your labels"] if k in sources.shown else []
+            parts += ["rendered towns" if k in sources.rendered else "your labels"] if k in sources.shown else []
             parts += [sources.extra.title] if sources.extra and sources.parts[k] else []
             passed = trust is not None and bool(trust.helping[k] or trust.alone[k])
-            text = " and ".join([*parts, *(["its name"] if passed else [])]) or "nothing"
+            text = " and ".join([*dict.fromkeys(parts), *(["its name"] if passed else [])]) or "nothing"
             if k in self.named and not passed:
                 text += " (its name matches another class better)"
             elif self.config.names and not self.phrases[k]:

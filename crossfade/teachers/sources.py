@@ -33,6 +33,7 @@ class Sources:
     Attributes:
         source, given: the frames that are read of the source, and of the labeled target.
         shown: the ids of the classes that occur in their labels.
+        rendered: those of them that occur only in a source that crossfade has rendered.
         extra: the extra source that joins them, if any.
         parts: the classes that it has.
     """
@@ -40,6 +41,7 @@ class Sources:
     source: Sequence[Place]
     given: Sequence[Place]
     shown: frozenset[int]
+    rendered: frozenset[int]
     extra: ExtraSource | None
     parts: Parts
 
@@ -50,8 +52,10 @@ class Sources:
         parts = [()] * len(space.classes) if extra is None else extra.parts(space)
         source = _labeled_frames(data.source, count, parts)
         given = _labeled_frames(data.labeled_target, MAX_PATCHES, parts)
-        shown = _classes_in(data.source, source) | _classes_in(data.labeled_target, given)
-        return cls(source, given, frozenset(shown), extra, parts)
+        in_source, in_given = _classes_in(data.source, source), _classes_in(data.labeled_target, given)
+        is_rendered = any(video.truth is not None for video, _ in source)  # only these have exact optical flow
+        rendered = frozenset(in_source - in_given if is_rendered else ())
+        return cls(source, given, frozenset(in_source | in_given), rendered, extra, parts)
 
 
 def find_extra_source(name: str) -> ExtraSource:

@@ -19,6 +19,7 @@ from helpers.small_adaptation import make_small, small_experiment, write_pan
 import crossfade as cf
 from crossfade.adaptation import adapt, steps
 from crossfade.adaptation.config import AdaptConfig
+from crossfade.adaptation.page import write_before_after
 from crossfade.adaptation.report import Findings
 from crossfade.adaptation.start import Start
 from crossfade.adaptation.verdict import Verdict
@@ -105,6 +106,21 @@ def test_adapt_writes_a_model_and_resumes(out, capsys):
     assert "drive.mp4, without labels" in card
     assert "rendered towns, with labels" in card
     assert "rendered by crossfade" in card
+
+
+def test_smoothing_alone_is_no_difference_between_two_models(out):
+    model = load_model(out)
+    shown = write_before_after(Path("drive.mp4"), model.with_steady(False), model, Path("both.mp4"), "cpu")
+    assert shown.flicker[0] == shown.flicker[1] > 0
+    assert not shown.differences
+    page = (out / "index.html").read_text()
+    assert "flicker, both smoothed" in page
+    assert "Both models run with temporal smoothing." in page
+
+
+def test_the_rendered_source_is_not_called_the_users_labels(out):
+    origins = load_model(out / "models/teacher").description["learned_from"]
+    assert origins["road"] == "rendered towns"
 
 
 def test_the_command_gives_the_weights_of_the_experiment(out, place):

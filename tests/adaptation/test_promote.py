@@ -1,11 +1,19 @@
 """The alias `champion` moves only to a better model."""
 
 from types import SimpleNamespace
+from unittest.mock import Mock
 
 import pytest
 
-from crossfade.pipeline import promote as promotion
+from crossfade.adaptation import promote as promotion
+from crossfade.adaptation.verdict import Verdict
+from crossfade.errors import DownloadError
+from crossfade.io.files import write_json
 from crossfade.pipeline.workspace import Workspace
+
+
+def by_numbers(before, after):
+    return Verdict.without_labels(after.network - before.network, ("a reason",))
 
 
 @pytest.fixture
@@ -21,9 +29,7 @@ def registry(monkeypatch, tmp_path):
     monkeypatch.setattr(promotion, "read_run", lambda _: {"network": "lite0", "seed": 0})
     monkeypatch.setattr(Workspace, "pretrained", lambda *_: "start")
     monkeypatch.setattr(promotion, "load_model", lambda folder, _: SimpleNamespace(network=networks[folder]))
-    monkeypatch.setattr(promotion, "comparison_frames", lambda _, start: None)
-    monkeypatch.setattr(promotion, "view", lambda network, _: network)
-    monkeypatch.setattr(promotion, "evidence", lambda old, new: {"reference": new - old})
+    monkeypatch.setattr(promotion, "judge_on_pair", lambda *given: by_numbers(*given[-2:]))
     monkeypatch.setattr(promotion, "fingerprint", lambda model: str(model.network))
     monkeypatch.setattr(promotion, "find_review", lambda *_: None)
     return known, networks
@@ -54,3 +60,18 @@ def test_the_answers_of_a_review_overrule_the_label_free_score(registry, monkeyp
     said = promotion.promote(Workspace(), None, "street")
     assert "is not promoted: worse (40 answers of crossfade review). The gain is -5.0 ± 3.0 points" in said
     assert "champion" not in known
+
+
+def test_a_pair_is_judged_by_its_first_fitted_teacher_or_else_by_a_bundled_model(tmp_path, monkeypatch):
+    place, params = Workspace(tmp_path), SimpleNamespace(teachers=["unused", "fitted", "later"])
+    pair = SimpleNamespace(workspace=place, name="street", label_space=None, evaluation=None)
+    monkeypatch.setattr(promotion, "judge", lambda *given: Verdict.without_labels(1.0, (given[2],)))
+    monkeypatch.setattr(promotion, "load_fitted", lambda folder, _: folder.name)
+    monkeypatch.setattr(promotion.ModelTeacher, "load", Mock(side_effect=[DownloadError("offline"), "bundled"]))
+    verdict = promotion.judge_on_pair(pair, params, 0, None, None)
+    assert not verdict.deploy
+    assert verdict.reasons == ("no teacher is fitted, and street-dinov2 cannot stand in: offline",)
+    assert promotion.judge_on_pair(pair, params, 0, None, None).reasons == ("bundled", "the teacher is street-dinov2")
+    for name in ("fitted", "later"):
+        write_json(place.teacher("street", name, 0) / "teacher.json", {})
+    assert promotion.judge_on_pair(pair, params, 0, None, None).reasons == ("fitted.teacher", "the teacher is fitted")

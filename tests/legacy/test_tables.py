@@ -21,7 +21,8 @@ from crossfade.legacy.modules import present_module
 from crossfade.legacy.names import CALLS, MEMBERS, NAMES, RESULTS
 
 for key in (*NAMES, *MEMBERS, *CALLS, *RESULTS):
-    __import__("crossfade." + present_module(key.partition(":")[0]))
+    if not key.startswith("legacy.kept."):  # a class that only earlier programs use
+        __import__("crossfade." + present_module(key.partition(":")[0]))
 
 import crossfade as cf
 

@@ -17,8 +17,8 @@ from crossfade.review.session import Review
 
 @pytest.fixture(scope="module")
 def pair():
-    truth, *predictions = scene((0.2, 0.6, 0.1), classes=review.K)
-    return Pair("toy", *predictions, truth)
+    truth, *predictions = scene((0.2, 0.6, 0.1), classes=11)
+    return Pair("toy", *predictions, truth, 11)
 
 
 @pytest.mark.parametrize("person", [review.careless, review.misled])
@@ -30,10 +30,17 @@ def test_one_answer_in_ten_is_wrong(pair, person):
 
 def test_both_estimators_find_a_large_gain(pair, capsys):
     given = pair, [review.careless], 5, np.random.default_rng(0)
-    found = {"stratified": review.stratified(True, *given), "plain": review.plain(*given)}
-    review.print_tables(found, np.array([pair.gain()]))
+    found = {"stratified": review.stratified(*given), "plain": review.plain(*given)}
+    review.print_rows("estimator", found)
     printed = capsys.readouterr().out
-    assert all(f"| {name} | 100 | 100.0 % | 100.0 % |" in printed for name in found)
+    assert printed.count("| 100 / 100 / 100 | 0 / 0 / 0 | 0 % |") == 2
+
+
+def test_an_interval_that_misses_once_does_not_hold_always(capsys):
+    gains, margins = np.full((4, 300), -7.0), np.ones((4, 300))
+    gains[0, 250] = gains[1, 5] = -9.0  # no estimate is shown after six answers
+    review.print_rows("true gain", review.by_gain([review.Paths(-7.0, gains, margins)]))
+    assert "| 5 to 10 | 1 | 75 % | 75 % | 1.0 / 1.0 / 1.0 |" in capsys.readouterr().out
 
 
 def test_labels_answer_the_review_of_a_folder_of_frames(tmp_path, monkeypatch):

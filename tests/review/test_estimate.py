@@ -18,15 +18,15 @@ def miou(labels, truth):
     return 100 * matrix.miou()
 
 
-def simulate(truth, model, baseline, teacher=None, trials=40, count=100):
-    """The estimates (trials, count) and margins of a person who gets one answer in ten wrong."""
+def simulate(truth, model, baseline, teacher=None, trials=40, count=100, mistakes=0.1):
+    """The estimates (trials, count) and margins of a person who gets some answers wrong."""
     rng, strata = np.random.default_rng(1), Strata.of(model, baseline, teacher, 4)
     estimator = GainEstimator(strata)
     plan = estimator.plan(count)
     points = tuple(np.moveaxis(np.stack([strata.draw(plan, rng) for _ in range(trials)]), -1, 0))
     assert (model[points] != baseline[points]).all()
     wrong = (truth[points] + rng.integers(1, 4, (trials, count))) % 4
-    return estimator.follow(plan, np.where(rng.random(wrong.shape) < 0.1, wrong, truth[points]))
+    return estimator.follow(plan, np.where(rng.random(wrong.shape) < mistakes, wrong, truth[points]))
 
 
 @pytest.mark.parametrize("errors", [(0.25, 0.5), (0.5, 0.25), (0.4, 0.4)])
@@ -34,21 +34,32 @@ def test_the_interval_narrows_and_holds_the_true_gain_at_all_times(errors):
     truth, model, baseline = scene(errors)
     gains, margins = simulate(truth, model, baseline)
     true = miou(model, truth) - miou(baseline, truth)
-    assert (np.diff(margins[MIN_ANSWERS:]) < 0).all()
-    assert (abs(gains - true) <= margins)[:, MIN_ANSWERS - 1 :].all(1).mean() >= 0.85
+    assert (np.diff(margins.mean(0)[MIN_ANSWERS - 1 :: 40]) < 0).all()
+    assert (abs(gains - true) <= margins)[:, MIN_ANSWERS - 1 :].all(1).mean() >= 0.9
     assert errors[0] == errors[1] or (gains[:, -1] * true > 0).all()
+
+
+@pytest.mark.parametrize("mistakes", [0.0, 0.1])
+def test_a_large_gain_is_not_understated_and_lies_in_the_interval(mistakes):
+    truth, model, baseline = scene((0.05, 0.8))
+    gains, margins = simulate(truth, model, baseline, count=300, mistakes=mistakes)
+    true = miou(model, truth) - miou(baseline, truth)
+    assert true > 30
+    assert gains[:, MIN_ANSWERS - 1].mean() == pytest.approx(true, rel=0.2)
+    assert (abs(gains - true) <= margins)[:, MIN_ANSWERS - 1 :].all(1).mean() >= 0.9
 
 
 def test_answers_overrule_a_teacher_that_shares_the_mistakes_of_the_worse_model():
     truth, model, baseline = scene((0.6, 0.25))
     gains, _ = simulate(truth, model, baseline, teacher=model)
-    assert gains[:, 0].mean() > 0
     assert (gains[:, -1] < 0).all()
 
 
 def test_a_good_teacher_narrows_the_interval():
     truth, model, baseline, teacher = scene((0.3, 0.5, 0.1))
-    assert simulate(truth, model, baseline, teacher, 1)[1][39] < simulate(truth, model, baseline, None, 1)[1][39]
+    assert (
+        simulate(truth, model, baseline, teacher)[1][:, 39].mean() < simulate(truth, model, baseline)[1][:, 39].mean()
+    )
 
 
 def test_answers_without_a_class_favor_neither_model():

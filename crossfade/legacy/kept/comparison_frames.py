@@ -2,10 +2,10 @@
 
 import torch
 
-from crossfade.adaptation.verdict import MAX_COMPARED_FRAMES, ComparisonFrames
 from crossfade.data.dataset import ClipDataset, Domain
 from crossfade.data.spacing import spread_evenly
 from crossfade.data.transforms.target_style import match_histograms
+from crossfade.legacy.kept.evidence import MAX_COMPARED_FRAMES, ComparisonFrames
 from crossfade.models.video_network import VideoNetwork
 
 

@@ -9,9 +9,9 @@ from collections.abc import Mapping
 from functools import cache
 from pathlib import Path
 
-from crossfade.adaptation import verdict
 from crossfade.adaptation.verdict import MIN_GAIN, Answer, Verdict
 from crossfade.io.files import read_json
+from crossfade.legacy.kept.evidence import decide as decide_by_agreement
 from crossfade.validation import Section, validated
 
 FILE = Path(__file__).with_name("verdict.json")
@@ -71,10 +71,10 @@ def estimator(with_reference: bool = False) -> Estimator:
 def decide(evidence: Mapping[str, float], known: Estimator | None = None) -> Verdict:
     """Decide from the label-free scores in `evidence` whether an adapted model should replace its source model.
 
-    `known` is the linear estimator of the mIoU gain; with None, `crossfade.adaptation.verdict.decide` decides.
+    `known` is the linear estimator of the mIoU gain; with None, the agreement with a larger model decides.
     """
     if known is None:
-        return verdict.decide(evidence)
+        return decide_by_agreement(evidence)
     contributions = {name: points for name, points in known.contributions(evidence).items() if not math.isnan(points)}
     gain = sum(contributions.values(), 0.0)
     answer: Answer = "better" if gain > known.clear else "worse" if gain < -MIN_GAIN else "no clear difference"

@@ -10,7 +10,6 @@ from torch import nn
 
 from crossfade.adaptation.config import EXPERIMENT, PAIR, TEACHER_PIXELS, frozen_stride
 from crossfade.adaptation.config import MAX_CROP_PIXELS as LARGEST_CROP
-from crossfade.adaptation.verdict import MAX_COMPARED_FRAMES, REFERENCE_MODEL
 from crossfade.config.experiments import experiment_text
 from crossfade.config.load import parse
 from crossfade.config.schema import Params, check_params
@@ -22,6 +21,7 @@ from crossfade.datasets.footage.config import FootageConfig
 from crossfade.datasets.footage.files import listing, open_videos
 from crossfade.datasets.street.dataset import LABELS
 from crossfade.errors import UserError
+from crossfade.legacy.kept.evidence import MAX_COMPARED_FRAMES, REFERENCE_MODEL
 from crossfade.models.checkpoint_io import Model, load_model
 from crossfade.models.frame.own import OwnModel
 from crossfade.models.shipped import FALLBACK_TEACHERS, model_path
