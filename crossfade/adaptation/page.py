@@ -74,7 +74,7 @@ def write_first_look(videos: Sequence[Path], model: Model, out: Path, device: st
 def write_before_after(video: Path, before: Model | None, after: Model, out: Path, device: str | None) -> BeforeAfter:
     """Write the beginning of a video beside its segmentation before the adaptation, if there is any, and after it.
 
-    Both models get temporal smoothing, whatever their own settings are, because it alone halves the flicker.
+    Both models get temporal smoothing, whatever their own settings are, because it alone can halve the flicker.
     """
     models = {"result": after} if before is None else {"before": before, "after": after}
     counts = np.zeros((2, len(after.classes)), np.int64)

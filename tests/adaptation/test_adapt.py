@@ -18,14 +18,16 @@ from helpers.small_adaptation import make_small, small_experiment, write_pan
 
 import crossfade as cf
 from crossfade.adaptation import adapt, steps
+from crossfade.adaptation.compare import judge
 from crossfade.adaptation.config import AdaptConfig
 from crossfade.adaptation.page import write_before_after
-from crossfade.adaptation.report import Findings
+from crossfade.adaptation.report import Findings, Report
 from crossfade.adaptation.start import Start
 from crossfade.adaptation.verdict import Verdict
 from crossfade.cli.main import main
 from crossfade.config.schema import check_params
 from crossfade.data.answers import ANSWERS, Answer, read_answers, write_answers
+from crossfade.data.dataset import Domain
 from crossfade.data.label_space import load_label_space
 from crossfade.data.manifest import Manifest
 from crossfade.data.video.reader import open_frames
@@ -39,6 +41,7 @@ from crossfade.pipeline.train import train_recipe
 from crossfade.pipeline.workspace import Workspace
 from crossfade.review.predictions import PREDICTIONS, Predictions
 from crossfade.teachers.foundation import FoundationTeacher
+from crossfade.teachers.teach import load_fitted
 from crossfade.training.config import Runtime
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -121,6 +124,16 @@ def test_smoothing_alone_is_no_difference_between_two_models(out):
 def test_the_rendered_source_is_not_called_the_users_labels(out):
     origins = load_model(out / "models/teacher").description["learned_from"]
     assert origins["road"] == "rendered towns"
+
+
+def test_promote_compares_two_models_as_adapt_does(out):
+    config = AdaptConfig.of_recipe([ADAPT[1]])
+    context = steps.Work(out / ".work", 0, Runtime(device="cpu")).context(config)
+    before, after = (load_model(out / "models" / which) for which in ("source", "adapted"))
+    held_out = Domain(Manifest.load(out / ".work/footage"), None, config.label_space, after.size, ("val",))
+    verdict = judge(before, after, load_fitted(out / ".work/teacher", context), held_out)
+    assert verdict == Report.read(out).verdict
+    assert verdict.reasons[0].startswith("agreement with the teacher on held-out frames goes from")
 
 
 def test_the_command_gives_the_weights_of_the_experiment(out, place):

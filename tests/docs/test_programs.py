@@ -14,7 +14,6 @@ import yaml
 from helpers.manual import PAGES, PARAMS, PROJECT, SIZE
 from safetensors.numpy import load_file
 
-from crossfade.adaptation import verdict
 from crossfade.cli.main import main
 from crossfade.config.schema import check_params, read_params
 from crossfade.data.video.reader import open_frames
@@ -103,7 +102,6 @@ def test_the_python_of_a_page_runs(page, project, monkeypatch, capsys):
     source = re.sub(r'"street/\w+/seed-0"', '"tiny-random"', source)
     source = source.replace('"drive.mp4"', "FRAMES").replace("steps=300", "steps=1, batch=2")
     source = source.replace("pair.classes)", "pair.classes, batch_norm={'batches': 1})")
-    monkeypatch.setattr(verdict, "REFERENCE_HEIGHT", 112)  # quicker
     exec(compile(source, str(page), "exec"), {"FRAMES": list(frames)})
     printed = capsys.readouterr().out.strip().split("\n")
     assert re.match(EXPECTED[page.stem], printed[-1])

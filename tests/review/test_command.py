@@ -96,6 +96,11 @@ def test_the_answers_choose_the_model_and_the_user_can_choose_again(out, monkeyp
     review(monkeypatch, ["adapted"], siding_with=1, count=0)
     assert holds(out) == "adapted"
 
+    report = Report.read(out)  # as a version with another estimator has written it
+    report.model_copy(update={"review": replace(report.review, gain=-9.0, margin=1.0)}).write(out)
+    review(monkeypatch, ["adapted"], siding_with=1, count=0)
+    assert (holds(out), Report.read(out).review) == ("adapted", report.review)
+
 
 def test_answers_that_have_taught_do_not_judge_the_next_model(out, place, monkeypatch):
     review(monkeypatch, ["adapted"], siding_with=0)

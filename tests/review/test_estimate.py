@@ -57,9 +57,8 @@ def test_answers_overrule_a_teacher_that_shares_the_mistakes_of_the_worse_model(
 
 def test_a_good_teacher_narrows_the_interval():
     truth, model, baseline, teacher = scene((0.3, 0.5, 0.1))
-    assert (
-        simulate(truth, model, baseline, teacher)[1][:, 39].mean() < simulate(truth, model, baseline)[1][:, 39].mean()
-    )
+    helped, alone = (simulate(truth, model, baseline, each)[1][:, 39].mean() for each in (teacher, None))
+    assert helped < alone
 
 
 def test_answers_without_a_class_favor_neither_model():
