@@ -11,7 +11,7 @@ SHIPPED := crossfade/models/shipped
 REPORT := artifacts/reports/street
 
 .DEFAULT_GOAL := help
-.PHONY: help install demo camvid test weights crash cluster golden lint docs model bench ui clean repository
+.PHONY: help install demo camvid quick test weights crash cluster golden lint docs model bench ui clean repository
 
 help:   ## list the targets
 	@sed -n 's/^\([a-z]*\):[^#]*##/\1/p' Makefile | awk '{ name = $$1; $$1 = ""; printf "make %-8s%s\n", name, $$0 }'
@@ -27,9 +27,13 @@ demo: repository $(READY)   ## run the whole graph on the built-in domain pair, 
 camvid: repository $(READY)   ## run the same graph on real video: make camvid CAMVID=path/to/SegNet/CamVid
 	crossfade use street_camvid camvid="$$CAMVID" && crossfade run compare@street_camvid && python -m stages.show
 
+quick: PYTEST_OPTIONS = --quick
+quick: test   ## the same as make test, without the tests that train, or start a browser or a server
+
 test: $(READY)   ## check style and types, run the tests
 	ruff check . && ruff format --check .
-	mypy & OMP_NUM_THREADS=1 pytest -n 2 --dist loadfile --no-loadscope-reorder; tests=$$?; wait $$! && exit $$tests
+	mypy & OMP_NUM_THREADS=1 pytest -n 2 --dist loadfile --no-loadscope-reorder $(PYTEST_OPTIONS); \
+	  tests=$$?; wait $$! && exit $$tests
 
 weights: $(READY)   ## download DINOv2-small and SigLIP 2 (1.6 GB), without which the tests of the gain in mIoU are skipped
 	python -c "import pathlib, crossfade; from crossfade.teachers.image_text import model_folder; \

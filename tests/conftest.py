@@ -11,6 +11,7 @@ from tempfile import TemporaryDirectory
 
 import pytest
 from helpers.site import built_site
+from helpers.slow_files import slow_files
 
 from crossfade.cli.command import collect_garbage_rarely, keep_freed_memory
 
@@ -48,13 +49,23 @@ os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
 os.environ["PATH"] = f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"  # as in an activated environment
 
 
+def pytest_addoption(parser: pytest.Parser) -> None:
+    parser.addoption("--quick", action="store_true", help="leave out the files of helpers/slow_files.py")
+
+
+def pytest_configure(config: pytest.Config) -> None:
+    slow = slow_files()
+    if config.option.quick:  # they are not even imported
+        config.option.ignore = [*(config.option.ignore or ()), *map(str, slow)]
+
+
 def pytest_xdist_setupnodes(config: pytest.Config, specs: list) -> None:
     """Create the workers' common folder, and build the documentation site while they start."""
     stack = ExitStack()
     config.add_cleanup(stack.close)
     common = stack.enter_context(TemporaryDirectory())
     config.stash[SHARED] = {"common": common}
-    if config.args_source is config.ArgsSource.TESTPATHS and not config.option.keyword:
+    if config.args_source is config.ArgsSource.TESTPATHS and not (config.option.keyword or config.option.quick):
         stack.enter_context(ThreadPoolExecutor()).submit(built_site, Path(common))  # `site` repeats a failure
 
 

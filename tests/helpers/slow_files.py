@@ -1,0 +1,49 @@
+"""The test files that `make quick` leaves out, by folder. A new file is quick until it is listed here.
+
+They train, render towns, export or load large networks, or start a browser, a server or other programs.
+"""
+
+from pathlib import Path
+
+TESTS = Path(__file__).parents[1]
+SLOW = {
+    ".": "api benchmarks constraints examples from_weights optical_flow_score smallest",
+    "adaptation": "*",
+    "cli": "cli command evaluate init run train",
+    "cluster": "*",
+    "config": "own_data source_classes",
+    "crash": "*",
+    "data": "dataset estimate_optical_flow video_connections",
+    "datasets": "awkward_footage footage labels_by_picture layouts_through_the_graph street_*",
+    "docs": "blocks browser programs site",
+    "evaluation": "keyframes label_mapping labeled_frames",
+    "flows": "*",
+    "gpu": "readers second_device",
+    "inference": "deploy export* key_frames live steady transformer",
+    "io": "files lease",
+    "legacy": "tables",
+    "methods": "baselines batch_norm_statistics davss_training etc frozen_head methods published_recipes stcl temporal_only",
+    "metrics": "domain_gap",
+    "models": "davss_module encoder_* frame_models hrda own_* plain_vit shipped_model",
+    "pipeline": "*",
+    "pretrained": "*",
+    "promise": "stored",
+    "report": "details model_selection report",
+    "review": "benchmark browser command server teach",
+    "stages": "names preview",
+    "tasks": "graph repro stage threads warm",
+    "teachers": "cache_size correction foundation",
+    "tracking": "*",
+    "training": "diagnosis trainer",
+}
+
+
+def slow_files():
+    """List the files; raises a ValueError for a name that matches none, so that the table stays true."""
+    found = []
+    for folder, names in SLOW.items():
+        for name in names.split():
+            if not (files := [*(TESTS / folder).glob(f"test_{name}.py")]):
+                raise ValueError(f"tests/{folder}/test_{name}.py does not exist: remove it from {__file__}")
+            found += files
+    return found
