@@ -13,11 +13,12 @@ import io
 import os
 import shutil
 import sys
+import time
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
-from statistics import mean
+from statistics import mean, median
 from typing import Any, Self
 
 import numpy as np
@@ -40,6 +41,7 @@ from crossfade.data.clip import IGNORE
 from crossfade.data.dataset import Domain, Place
 from crossfade.data.images import read_label
 from crossfade.review.lesson import Lesson
+from crossfade.review.lesson_server import LessonServer
 from crossfade.teachers.base import Teacher, TeacherContext
 from crossfade.teachers.encoded import EncodedNetwork
 from crossfade.teachers.features import VARIABLE
@@ -103,12 +105,15 @@ def main(words: Sequence[str] | None = None) -> int:
     add_arguments(parser)
     parser.add_argument("--cases", nargs="+", choices=[*domains.CASES, STREET], default=CASES)
     parser.add_argument("--persons", nargs="*", choices=PERSONS, help="compare these ways to answer, or all")
+    parser.add_argument("--response", action="store_true", help="time the page's server after a run with 200 answers")
     options = parser.parse_args(words)
     os.environ.setdefault(VARIABLE, str(options.work.absolute() / "features"))
     # What the page of a result shows would take longer than the training, and changes no weight.
     page.VIDEO_FRAMES = compare.MAX_HELD_OUT_FRAMES = compare.MAX_SOURCE_FRAMES = 1
     cases = [Case.named(name, options) for name in options.cases]
-    if options.persons is None:
+    if options.response:
+        print_response(cases)
+    elif options.persons is None:
         print_lessons(cases)
     else:
         print_persons([case for case in cases if case.name != STREET], options.persons or [*PERSONS])
@@ -132,6 +137,23 @@ def print_persons(cases: Sequence[Case], persons: Sequence[str]) -> None:
             gains = [each[title] for each in runs]
             rows.append([name, title, *(f"{gain:+.1f}" for gain in (*gains, mean(gains)))])
     drives.print_table(["answers", "after", *(case.name for case in cases), "mean"], rows, 2)
+
+
+def print_response(cases: Sequence[Case]) -> None:
+    """The CPU time from an answer to the new overlays of all frames; each answer is undone again."""
+    rows = []
+    for case in cases:
+        lesson, times = case.new_lesson("questions")[1], []
+        with LessonServer(lesson) as server:
+            for _ in range(9):
+                request = {"frame": 0, "version": server.state()["version"], "corners": [(0.5, 0.5)], "label": 0}
+                start = time.process_time()
+                server.act("answer", request)
+                after = server.state()
+                times.append(1000 * (time.process_time() - start))
+                server.act("undo", request | {"version": after["version"]})
+        rows.append([case.name, str(len(lesson.answers())), f"{median(times):.0f}", f"{max(times):.0f}"])
+    drives.print_table(["set", "answers", "median, ms", "slowest, ms"], rows)
 
 
 def _taught(case: Case, count: int) -> dict[str, Any]:

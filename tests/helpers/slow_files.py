@@ -22,7 +22,7 @@ SLOW = {
     "inference": "deploy export* key_frames live steady transformer",
     "io": "files lease",
     "legacy": "tables",
-    "methods": "baselines batch_norm_statistics davss_training etc frozen_head methods published_recipes stcl temporal_only",
+    "methods": "baselines batch_norm_* davss_training etc frozen_head methods published_recipes stcl temporal_only",
     "metrics": "domain_gap",
     "models": "davss_module encoder_* frame_models hrda own_* plain_vit shipped_model",
     "pipeline": "*",

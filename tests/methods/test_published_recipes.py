@@ -72,7 +72,7 @@ ON_CAMVID = {
     "camvid_stcl": {
         "no_mixing": {"source", "source_aux", "target", "target_aux", "target_dice"},
         "class_mix": {"source", "source_aux", "mixed", "mixed_aux", "mixed_dice"},
-        "reduced_stcl": REDUCED,
+        **dict.fromkeys(("reduced_stcl", "without_alignment", "source_patches_only"), REDUCED),
         "etc": REDUCED | {"target_temporal"},
         "etc_strong": REDUCED | {"target_temporal"},
         "whole_stcl": REDUCED | {"source", "source_aux", "source_fused", "alignment_mmd"},

@@ -67,6 +67,10 @@ recipes:
     network: street
     method: {<<: *self_training, classes: half}
   reduced_stcl: {preset: dinov2_stcl, network: street, steady: false, training: {steps: 1200}}
+  without_alignment:   # two of the paper's ablations, on the reduced STCL
+    {preset: dinov2_stcl, network: street, steady: false, method: {alignment: {kind: "off"}}, training: {steps: 1200}}
+  source_patches_only:
+    {preset: dinov2_stcl, network: street, steady: false, method: {mixing: {directions: [S->S, S->T]}}, training: {steps: 1200}}
   etc:                 # the reduced STCL with ETC's temporal loss on the target, at its published weight
     {preset: dinov2_stcl, network: street, steady: false, method: {temporal_weight: 0.1}, training: {steps: 1200}}
   etc_strong:

@@ -25,6 +25,17 @@ function line(pen, corners, [left, top, width, height], color, size) {
   }
 }
 
+// The frame turns gray below the overlay, because its own colors would shift those of the classes.
+function cover(pen, image, source, area) {
+  pen.save();
+  pen.globalCompositeOperation = "saturation";
+  pen.fillRect(...area);
+  pen.globalCompositeOperation = "source-over";
+  pen.globalAlpha = OPACITY;
+  pen.drawImage(image, ...source, ...area);
+  pen.restore();
+}
+
 function addFrames() {
   state.lesson.pictures.forEach((_, k) => {
     const button = $("frames").appendChild(document.createElement("button"));
@@ -47,8 +58,7 @@ async function drawFrames(overlays) {
     [canvas.width, canvas.height] = [160, Math.round(160 * image.naturalHeight / image.naturalWidth)];
     const pen = canvas.getContext("2d");
     pen.drawImage(image, 0, 0, canvas.width, canvas.height);
-    pen.globalAlpha = OPACITY;
-    pen.drawImage(overlays, 0, k * rows, overlays.naturalWidth, rows, 0, 0, canvas.width, canvas.height);
+    cover(pen, overlays, [0, k * rows, overlays.naturalWidth, rows], [0, 0, canvas.width, canvas.height]);
     $("frames").children[k].setAttribute("aria-current", k === state.lesson.frame);
   });
 }
@@ -91,6 +101,7 @@ const teaching = {
   start() {
     document.body.className = "teaching";
     document.title = "Teach · crossfade";
+    zoom = 1;
     addFrames();
     const shift = (step) => look((state.lesson.frame + step + state.lesson.pictures.length) % state.lesson.pictures.length);
     bind("onward", ["enter"], () => look(state.lesson.next));
@@ -113,9 +124,7 @@ const teaching = {
     const pen = canvas.getContext("2d");
     const size = 7 * canvas.width / (canvas.clientWidth || canvas.width);
     if (canvas === $("frame") && $("overlaid").getAttribute("aria-pressed") === "true") {
-      pen.globalAlpha = OPACITY;
-      pen.drawImage(overlay, ...area);
-      pen.globalAlpha = 1;
+      cover(pen, overlay, [0, 0, overlay.naturalWidth, overlay.naturalHeight], area);
       for (const [label, corners] of state.lesson.marks) line(pen, corners, area, `rgb(${state.colors[label].join()})`, size);
     }
     if (own.length > 1) line(pen, own, area, "#ffe600", size / 2);
