@@ -68,23 +68,20 @@ nav:
   - Data and models:
       - Data:
           - Your own data: own-data.md
-          - A few labels: few-labels.md
-          - Pick frames and label them: labeling.md
-          - Published data sets: data-sets.md
+          - Learn from a few labels: few-labels.md
+          - Data sets: data-sets.md
       - Models:
           - Load a model: use-a-model.md
-          - Did adaptation help?: verdict.md
+          - Did it help?: verdict.md
           - Predict and deploy: deploy.md
           - Speed: speed.md
   - Methods:
       - The recipe: recipe.md
       - All methods: methods/index.md
       - STCL: methods/stcl.md
-      - Self-training: methods/self-training.md
-      - Teachers: teachers.md
-      - Source-free adaptation: source-free.md
+      - Self-training and teachers: methods/self-training.md
       - Video networks: methods/video-networks.md
-      - Write your own: extend.md
+      - Extend: extend.md
   - Experiments:
       - Bundled experiments: experiments.md
       - params.yaml: params.md
@@ -93,10 +90,7 @@ nav:
       - What did not help: tried.md
   - Machines:
       - GPUs: gpu.md
-      - Clusters and Slurm: clusters.md
-      - Ray: ray.md
-      - Kubernetes: kubernetes.md
-      - Servers: servers.md
+      - Clusters and servers: clusters.md
       - Failures and resuming: reliability.md
   - Reference:
       - Concepts and files: reference/concepts.md

@@ -15,7 +15,7 @@ ROUNDED = 1.05
 
 
 def find_label_images(domain: Domain, folder: Path) -> dict[str, Path]:
-    """Match label images to frames by name: {image reference: label file}; see docs/teachers.md for the names."""
+    """Match label images to frames by name, as docs/methods/self-training.md says: {image reference: label file}."""
     files = {
         path.relative_to(folder).with_suffix("").as_posix(): path
         for path in sorted(folder.rglob("*.png"))
