@@ -30,6 +30,7 @@ optical_flow:
 
 networks:
   street: {start: street-lite0}
+  dinov2_small: {start: street-dinov2}
 
 teachers:
   dinov2: {preset: dinov2, towns: 0, propagate: 0}
@@ -56,5 +57,10 @@ recipes:
     method: {teacher: {name: every_frame}}
     training: {steps: 1200}
   steps_4800: {<<: *longer, training: {steps: 4800}}
+  dinov2_head:         # the other student, a head on a frozen DINOv2-small
+    preset: dinov2_head
+    network: dinov2_small
+    steady: false
+    method: {lr: 3.0e-4, keep_statistics: true}   # as in `crossfade adapt --student dinov2-small`
 
 continued: []
