@@ -31,7 +31,6 @@ from crossfade.adaptation import compare, page
 from crossfade.adaptation.adapt import WORK
 from crossfade.cli.command import run
 from crossfade.config.students import FROZEN, STUDENTS
-from crossfade.data.class_list import typed_classes
 from crossfade.data.clip import IGNORE
 from crossfade.data.dataset import Domain
 from crossfade.data.images import image_size, read_label
@@ -39,6 +38,7 @@ from crossfade.data.label_space import OWN, LabelSpace
 from crossfade.data.manifest import Frame, Manifest, Video
 from crossfade.data.spacing import spread_evenly
 from crossfade.io.files import read_json
+from crossfade.labels.classes.class_list import typed_classes
 from crossfade.metrics.confusion import ConfusionMatrix
 from crossfade.models.frame.base import best_classes, upsample
 from crossfade.teachers.base import Teacher, TeacherContext

@@ -18,7 +18,7 @@ from crossfade.cli.command import collect_garbage_rarely
 from tasks.warm import warm_python
 
 DVC = ("dvc.repo.index", "dvc.scm", "dulwich.repo", "networkx")
-STAGE = ("crossfade.pipeline.finished", *DVC)
+STAGE = ("crossfade.pipeline.unrecorded_results", *DVC)
 PROCESSES = {
     "DVC, once per stage": (15, ("tasks.repro", "dvc.cli.parser", "dvc.repo.reproduce", *DVC)),
     "stage without a network": (6, ("stages.index", *STAGE)),

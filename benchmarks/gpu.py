@@ -29,7 +29,6 @@ from crossfade.data.dataset import Domain
 from crossfade.data.label_space import load_label_space
 from crossfade.data.manifest import Frame, Manifest, Video
 from crossfade.data.sampler import collate
-from crossfade.datasets.street.render import render_video
 from crossfade.device import choose_device, device_name
 from crossfade.methods import build_method
 from crossfade.methods.base import Method
@@ -39,6 +38,7 @@ from crossfade.optical_flow.archive import OpticalFlowWriter
 from crossfade.optical_flow.config import OpticalFlowConfig
 from crossfade.optical_flow.estimators import build_estimator
 from crossfade.optical_flow.field import OpticalFlow
+from crossfade.renderer.render import render_video
 from crossfade.tracking.base import NoTracker
 from crossfade.training.config import Runtime, TrainingConfig
 from crossfade.training.domains import Domains, dataset_for

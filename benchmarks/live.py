@@ -33,7 +33,6 @@ from crossfade import visualization
 from crossfade.cli.command import keep_freed_memory
 from crossfade.data.dataset import fitted_size
 from crossfade.data.video.writer import VideoWriter
-from crossfade.datasets.street.render import render_video
 from crossfade.inference.export import export, with_onnx_runtime
 from crossfade.inference.exported import load_exported
 from crossfade.inference.predict import Request, predict_video
@@ -42,6 +41,7 @@ from crossfade.inference.stream import frame_logits, optical_flow_for, prefetche
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
 from crossfade.models.frame.base import upsample
 from crossfade.pipeline.named_models import load_named_model
+from crossfade.renderer.render import render_video
 
 SIZE, SHOWN = (288, 384), (720, 1280)
 FRAMES, RATE = 12, 30

@@ -3,8 +3,8 @@
 import time
 from typing import Any
 
-from crossfade.datasets.street.looks import LOOKS
-from crossfade.datasets.street.render import render_video
+from crossfade.renderer.looks import LOOKS
+from crossfade.renderer.render import render_video
 
 LENGTHS = {"plain": (1, 12), "camera": (1, 12), "varied": (12, 2)}
 """Number of videos, and of frames in each. The look "varied" is meant for many short videos."""

@@ -32,9 +32,9 @@ from crossfade.methods import METHODS, build_method
 from crossfade.metrics import METRICS
 from crossfade.models import FRAME_MODELS, TEMPORAL_MODULES
 from crossfade.models.checkpoint_io import Model
-from crossfade.models.frame.own import OwnModel
-from crossfade.models.own import own_model
-from crossfade.models.understood import assumptions, understood
+from crossfade.models.frame.third_party import OwnModel
+from crossfade.models.settings_summary import assumptions, understood
+from crossfade.models.third_party import own_model
 from crossfade.models.video_network import VideoNetwork
 from crossfade.pipeline.domain_pair import DomainPair
 from crossfade.pipeline.evaluate import score_model

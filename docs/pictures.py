@@ -138,7 +138,7 @@ def save_grid(rows: Sequence[Mapping[str, np.ndarray]], name: str, between: str 
 def draw_mixing() -> None:
     """Draw how STCL builds its two mixed domains, on one rendered frame of each of four clips."""
     from crossfade.data.label_space import load_label_space
-    from crossfade.datasets.street.render import render_video
+    from crossfade.renderer.render import render_video
     from crossfade.visualization import colorize
 
     space = load_label_space("cityscapes19")

@@ -8,7 +8,7 @@ import cv2
 import numpy as np
 
 from crossfade.data.video.writer import VideoWriter
-from crossfade.datasets.street.render import render_video
+from crossfade.renderer.render import render_video
 
 SIZE, RATE = (384, 512), 12.0
 STREAKS = 350

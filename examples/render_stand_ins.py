@@ -15,8 +15,8 @@ import numpy as np
 
 from crossfade.data.clip import IGNORE
 from crossfade.data.label_space import load_label_space
-from crossfade.datasets.street.render import render_video
 from crossfade.io.files import write_png
+from crossfade.renderer.render import render_video
 
 SIZE = (384, 512)
 CLASSES = {

@@ -119,7 +119,7 @@ def load(options: argparse.Namespace) -> "Params":
             has changed in a way that DVC could not know when it started this stage.
     """
     from crossfade.config.schema import read_params
-    from crossfade.pipeline.finished import remove_recorded
+    from crossfade.pipeline.unrecorded_results import remove_recorded
     from crossfade.pipeline.versions import update_versions
     from crossfade.pipeline.workspace import Workspace
 

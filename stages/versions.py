@@ -1,6 +1,6 @@
 """Hash what results depend on besides params.yaml → artifacts/versions.json; complete paths.yaml."""
 
-from crossfade.pipeline.checked import check
+from crossfade.pipeline.config_check import check
 from crossfade.pipeline.workspace import Workspace
 from stages import run
 

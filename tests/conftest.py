@@ -30,7 +30,7 @@ SLOWEST = (
     "test_methods",
     "test_adapt",
     "test_dry_run",
-    "test_own_models",
+    "test_third_party_models",
     "test_street_varied",
     "test_trainer",
 )
@@ -107,7 +107,7 @@ def tidy() -> Iterator[None]:
 @pytest.fixture(scope="module", autouse=True)
 def towns_once(request) -> Iterator[None]:
     """Build the town of a video once, which takes longer than drawing it; but anew in the tests of the renderer."""
-    from crossfade.datasets.street import render
+    from crossfade.renderer import render
 
     make_scene = render.make_scene
 

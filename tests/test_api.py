@@ -1,6 +1,7 @@
 """The public API: what it exports, that it loads on first use, and that its examples run."""
 
 import doctest
+import inspect
 import runpy
 import subprocess
 import sys
@@ -45,14 +46,9 @@ assert cf.Workspace(".") and cf.DomainPair and cf.evaluate
 sys.path.append(sys.argv[1])  # the project
 import stages.adapt, stages.evaluate
 """
-EXAMPLES = {
-    "load_model": api.load_model,
-    "predict": api.predict,
-    "DomainPair.open": api.DomainPair.open,
-    "build_method": api.build_method,
-    "Trainer": api.Trainer,
-    "evaluate": api.evaluate,
-}
+FUNCTIONS = {name: getattr(api, name) for name in api.__all__ if inspect.isfunction(getattr(api, name))}
+EXAMPLES = {**FUNCTIONS, "DomainPair.open": api.DomainPair.open, "Trainer": api.Trainer}
+del EXAMPLES["adapt"]  # it needs a video and a teacher, and runs in tests/adaptation/test_third_party_models.py
 
 
 def test_import_loads_nothing_heavy():

@@ -9,7 +9,7 @@ ROOT = Path(__file__).resolve().parents[1]
 
 _BOTTOM = {"errors", "legacy", "io", "device", "threads", "progress", "validation", "registry", "versions"}
 _DATA = {*_BOTTOM, "optical_flow", "data", "visualization"}
-_PARTS = {*_DATA, "datasets", "models", "losses", "metrics"}
+_PARTS = {*_DATA, "labels", "datasets", "models", "losses", "metrics"}
 _METHODS = {*_PARTS, "inference", "teachers", "methods", "pretrained"}
 _CONFIG_FILES = {
     "config.copies",
@@ -22,7 +22,7 @@ _CONFIG_FILES = {
     "config.students",
 }
 _USES = {*_METHODS, "config.published", "training", "evaluation", "tracking", "report"}
-_PIPELINE = {*_USES, *_CONFIG_FILES, "config.schema", "config.project", "config.own_data", "pipeline"}
+_PIPELINE = {*_USES, *_CONFIG_FILES, "config.schema", "config.project", "config.init_experiment", "pipeline"}
 
 ALLOWED = {
     "errors": set(),
@@ -35,16 +35,19 @@ ALLOWED = {
     "validation": {"errors"},
     "registry": set(),
     "optical_flow": _BOTTOM,
-    "data": {*_BOTTOM, "optical_flow"},
+    "renderer": {"errors"},
+    "labels.pictures": {"errors"},
+    "data": {*_BOTTOM, "optical_flow", "labels.pictures"},
     "visualization": {"errors", "data"},
-    "datasets": _DATA,
+    "labels": {*_DATA, "labels.pictures"},
+    "datasets": {*_DATA, "labels.pictures", "labels", "renderer"},
     "losses": _DATA,
     "metrics": _DATA,
     "models": _DATA,
     "inference": _PARTS,
     "teachers": {*_PARTS, "inference"},
     "methods": {*_DATA, "losses", "models", "teachers"},
-    "pretrained": {*_DATA, "models"},
+    "pretrained": {*_DATA, "labels", "models"},
     "config.copies": set(),
     "config.students": set(),
     "config.load": {"errors", "legacy", "io"},
@@ -59,7 +62,7 @@ ALLOWED = {
     "report": {*_METHODS, "config.published", "evaluation"},
     "config.schema": {*_METHODS, *_CONFIG_FILES, "training", "evaluation"},
     "config.project": {"errors", "io", "config.experiments"},
-    "config.own_data": {*_DATA, "datasets", "teachers", *_CONFIG_FILES, "config.schema"},
+    "config.init_experiment": {*_DATA, "labels", "datasets", "teachers", *_CONFIG_FILES, "config.schema"},
     "config": set(),
     "pipeline": {*_USES, *_CONFIG_FILES, "config.schema"},
     "review": _USES,
@@ -67,11 +70,12 @@ ALLOWED = {
     "api": {*_PIPELINE, "adaptation"},
     "": {"api", "legacy"},
     "cli": {*_PIPELINE, "review", "adaptation", "api", ""},
-    "legacy.kept": {*_PIPELINE, "adaptation", "api"},
+    "legacy.kept": {*_PIPELINE, "renderer", "adaptation", "api"},
 }
 """From the bottom to the top: each package or module of crossfade, and what it may import besides itself. Modules of
-`config` count each for itself, because only its schema knows other packages. "" is crossfade/__init__.py. Nothing
-imports `legacy.kept`: it is loaded when an earlier program asks for it."""
+`config` count each for itself, because only its schema knows other packages. `labels.pictures` lies below `data`,
+whose readers of frames use it. "" is crossfade/__init__.py. Nothing imports `legacy.kept`: it is loaded when an earlier
+program asks for it."""
 
 OUTSIDE = {
     "prefect": ("flows", "tasks"),
@@ -104,7 +108,7 @@ def listed(module):
     parts = module.split(".")[1:]
     if not parts or not any((ROOT / "crossfade").glob(f"{parts[0]}*")):
         return ""  # a name that crossfade/__init__.py defines
-    if parts[0] in ("config", "legacy") and ".".join(parts[:2]) in ALLOWED:
+    if parts[0] in ("config", "labels", "legacy") and ".".join(parts[:2]) in ALLOWED:
         return ".".join(parts[:2])
     return parts[0] if parts[0] in ALLOWED else None
 

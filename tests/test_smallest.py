@@ -63,7 +63,7 @@ SMALLEST = PARAMS | {
 
 EDITS = [
     ("paths.yaml", "plain: {}", "plain: {}   # rendered"),
-    ("crossfade/datasets/street/town.py", "\nimport", "\n# a comment\nimport"),
+    ("crossfade/renderer/town.py", "\nimport", "\n# a comment\nimport"),
     ("crossfade/methods/stcl.py", "\nimport", "\n# a comment\nimport"),
     ("crossfade/data/label_spaces/camvid11.json", '"classes":', '"classes"  :'),
     ("crossfade/errors.py", "class UserError", "class AnotherError(Exception):\n    pass\n\n\nclass UserError"),

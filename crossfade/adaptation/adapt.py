@@ -16,9 +16,9 @@ from crossfade.adaptation.arguments import record_arguments
 from crossfade.adaptation.compare import compare, encoding_ahead
 from crossfade.adaptation.config import RECIPE, AdaptConfig
 from crossfade.adaptation.forecast import Forecast
+from crossfade.adaptation.label_check import check_labels
 from crossfade.adaptation.layout import PAGE, VIDEO
 from crossfade.adaptation.layout import WORK as WORK
-from crossfade.adaptation.own_labels import check_labels
 from crossfade.adaptation.page import describe_teacher, show_teacher, write_before_after, write_first_look
 from crossfade.adaptation.points import answers_with_pictures, labeled_points, learned
 from crossfade.adaptation.result import is_result, replacing_result, write_result
@@ -33,11 +33,11 @@ from crossfade.data.folders import is_hidden
 from crossfade.data.video.addresses import is_address
 from crossfade.datasets.footage.files import open_videos
 from crossfade.datasets.footage.index import SELECTION
-from crossfade.datasets.labeled.overview import SHEET
 from crossfade.device import choose_device
 from crossfade.errors import UserError
 from crossfade.io.files import expanded, read_json
 from crossfade.io.results import locked
+from crossfade.labels.overview import SHEET
 from crossfade.legacy.verdicts import WithEarlierRecipes
 from crossfade.models.checkpoint_io import Model
 from crossfade.teachers.config import TeacherOptions

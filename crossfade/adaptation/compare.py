@@ -23,7 +23,7 @@ from crossfade.datasets.street.towns import TOWNS, rendered_towns
 from crossfade.device import choose_device
 from crossfade.metrics.confusion import ConfusionMatrix
 from crossfade.models.checkpoint_io import Model
-from crossfade.models.frame.own import can_run_in_threads
+from crossfade.models.frame.third_party import can_run_in_threads
 from crossfade.review.predictions import Predictions, Reviewed, contents_of, fingerprint, last_labels
 from crossfade.teachers.base import Teacher, TeacherContext
 from crossfade.teachers.teach import fitted_version, load_fitted

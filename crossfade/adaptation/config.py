@@ -17,7 +17,6 @@ from crossfade.config.experiments import experiment_text
 from crossfade.config.presets import preset, read_presets
 from crossfade.config.schema import check_params
 from crossfade.config.students import FROZEN, STUDENTS
-from crossfade.data.class_list import find_classes
 from crossfade.data.dataset import fitted_size
 from crossfade.data.folders import existing_folder
 from crossfade.data.label_space import OWN, LabelSpace
@@ -27,12 +26,13 @@ from crossfade.datasets.street.dataset import StreetConfig
 from crossfade.datasets.street.towns import TOWNS, street_classes
 from crossfade.errors import UserError, error_context
 from crossfade.io.files import expanded
+from crossfade.labels.classes.class_list import find_classes
 from crossfade.methods.frozen_head import FrozenHeadConfig
 from crossfade.methods.stcl import STCLConfig
 from crossfade.models.checkpoint_io import Model
 from crossfade.models.frame.base import FrameModel
 from crossfade.models.frame.frozen_vit import FrozenViT
-from crossfade.models.frame.own import OwnModel
+from crossfade.models.frame.third_party import OwnModel
 from crossfade.models.temporal.schedule import KeyFrames
 from crossfade.optical_flow.config import OpticalFlowConfig
 from crossfade.pipeline.named_models import model_folder

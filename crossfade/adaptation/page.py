@@ -21,7 +21,7 @@ from crossfade.inference.predict import FOLDER_RATE
 from crossfade.inference.stream import Prediction, prefetched, segment
 from crossfade.io.files import atomic_path, write_png
 from crossfade.models.checkpoint_io import Model
-from crossfade.models.frame.own import can_run_in_threads
+from crossfade.models.frame.third_party import can_run_in_threads
 from crossfade.report.page import PictureRow, environment
 from crossfade.report.tables import Cell, Column, Row, Table
 from crossfade.teachers.encoded import find_frozen_vit

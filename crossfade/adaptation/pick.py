@@ -20,15 +20,13 @@ from numpy.typing import NDArray
 from crossfade.adaptation.coverage import FramePatches, most_covering
 from crossfade.adaptation.footage import FOOTAGE, recorded_videos, thumbnail_of, video_number
 from crossfade.adaptation.layout import WORK
-from crossfade.adaptation.unchecked import data_set_seems_whole, labels_seem_whole, teacher_seems_whole
-from crossfade.data.annotations.tasks import IMAGES, write_tasks
+from crossfade.adaptation.without_checksums import data_set_seems_whole, labels_seem_whole, teacher_seems_whole
 from crossfade.data.dataset import Domain, Place, frame_to_tensor
 from crossfade.data.folders import is_hidden
 from crossfade.data.label_space import IGNORE, OWN, LabelSpace, label_space_names, load_label_space, usual_colors
 from crossfade.data.manifest import Manifest
 from crossfade.data.manifest_io import read_about
 from crossfade.data.spacing import spread_evenly
-from crossfade.data.synonyms import with_synonyms
 from crossfade.data.thumbnails import same_picture, thumbnail
 from crossfade.data.video.reader import FolderFrames, FrameSource, open_frames
 from crossfade.data.video.tracks import name_of
@@ -36,6 +34,8 @@ from crossfade.device import choose_device
 from crossfade.errors import UserError
 from crossfade.io.results import creating, locked, recover, replacing
 from crossfade.io.steps import find_damage, inputs_of
+from crossfade.labels.classes.synonyms import with_synonyms
+from crossfade.labels.exports.tasks import IMAGES, write_tasks
 from crossfade.models.checkpoint_io import is_whole
 from crossfade.models.shipped import shipped_models
 from crossfade.pipeline.named_models import load_named_model

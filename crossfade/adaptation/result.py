@@ -11,7 +11,7 @@ from crossfade.adaptation.layout import PAGE, Choice, model_folder
 from crossfade.adaptation.page import BeforeAfter, adaptation_page, replace_result, result_section, write_page
 from crossfade.adaptation.report import REPORT, Findings, Report, Scores
 from crossfade.adaptation.steps import PseudoLabels
-from crossfade.adaptation.unchecked import model_seems_whole
+from crossfade.adaptation.without_checksums import model_seems_whole
 from crossfade.adaptation.write import MODEL_FILES, put_in_use
 from crossfade.data.answers import Answer
 from crossfade.errors import UserError

@@ -9,20 +9,20 @@ from typing import Any, Self
 import torch
 
 from crossfade.config.students import FROZEN, LITE, STUDENTS
-from crossfade.data.class_list import ClassList, find_classes, read_classes, typed_classes
 from crossfade.data.label_space import OWN, LabelSpace, label_space_names, load_label_space
-from crossfade.data.synonyms import with_synonyms
-from crossfade.datasets.labeled.table import read_table
 from crossfade.datasets.street.dataset import LABELS
 from crossfade.datasets.street.towns import street_classes, street_synonyms, with_street_table
 from crossfade.errors import UserError, unknown_name
 from crossfade.io.files import expanded
+from crossfade.labels.classes.class_list import ClassList, find_classes, read_classes, typed_classes
+from crossfade.labels.classes.id_table import read_table
+from crossfade.labels.classes.synonyms import with_synonyms
 from crossfade.models.checkpoint_io import Model, read_description
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
-from crossfade.models.own import with_distinct_classes
+from crossfade.models.settings_summary import understood
 from crossfade.models.shipped import model_path
 from crossfade.models.starting_weights import class_merging, with_classes
-from crossfade.models.understood import understood
+from crossfade.models.third_party import with_distinct_classes
 from crossfade.pipeline.named_models import load_named_model
 from crossfade.teachers.encoded import find_frozen_vit
 

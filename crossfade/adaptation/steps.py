@@ -18,7 +18,7 @@ from safetensors.torch import load_file, save
 from crossfade.adaptation.config import PAIR, AdaptConfig
 from crossfade.adaptation.footage import FOOTAGE, record_paths
 from crossfade.adaptation.layout import UNCORRECTED
-from crossfade.adaptation.unchecked import (
+from crossfade.adaptation.without_checksums import (
     data_set_seems_whole,
     labels_seem_whole,
     student_seems_whole,

@@ -11,7 +11,7 @@ from crossfade.adaptation.arguments import Arguments
 from crossfade.adaptation.footage import FOOTAGE, kept_frames, moment_of, recorded_videos
 from crossfade.adaptation.layout import UNCORRECTED, WORK
 from crossfade.adaptation.report import Report
-from crossfade.adaptation.unchecked import data_set_seems_whole, teacher_seems_whole
+from crossfade.adaptation.without_checksums import data_set_seems_whole, teacher_seems_whole
 from crossfade.data.answers import ANSWERS
 from crossfade.data.dataset import Domain
 from crossfade.data.label_space import LabelSpace

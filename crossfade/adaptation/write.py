@@ -13,8 +13,8 @@ from crossfade.datasets.folder.config import OwnFolderConfig
 from crossfade.device import choose_device
 from crossfade.methods.stcl import STCLConfig
 from crossfade.models.checkpoint_io import CARD, DESCRIPTION, WEIGHTS, Model, load_model, save_model
-from crossfade.models.frame.own import OwnModel
-from crossfade.models.own import CONFIG, NOTES, PREPROCESSING_FILES, SETTINGS, save_own_model, trained_own_model
+from crossfade.models.frame.third_party import OwnModel
+from crossfade.models.third_party import CONFIG, NOTES, PREPROCESSING_FILES, SETTINGS, save_own_model, trained_own_model
 from crossfade.tracking.provenance import read_run, write_run
 from crossfade.versions import options_of
 

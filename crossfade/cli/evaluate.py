@@ -89,8 +89,8 @@ def _evaluate_on_frames(options: argparse.Namespace, names: Sequence[str]) -> "t
 
 def _write_sheet(labeled: "LabeledFrames", folder: Path) -> None:
     """Write an image of sample frames with their labels; an unwritable folder only causes a notice."""
-    from crossfade.datasets.labeled.overview import SHEET
     from crossfade.io.files import write_png
+    from crossfade.labels.overview import SHEET
 
     try:
         write_png(folder / SHEET, labeled.sheet())

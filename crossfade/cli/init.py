@@ -9,7 +9,7 @@ from crossfade.cli.options import a_path
 from crossfade.errors import UserError
 
 if TYPE_CHECKING:
-    from crossfade.config.own_data import Experiment
+    from crossfade.config.init_experiment import Experiment
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
@@ -51,8 +51,8 @@ def main(options: argparse.Namespace) -> int:
         f"{options.folder}: {len(files)} files, params.yaml is {'for your data' if text else f'the experiment {name}'}"
     )
     if own is not None:
-        from crossfade.datasets.labeled.overview import SHEET
         from crossfade.io.files import write_png
+        from crossfade.labels.overview import SHEET
 
         write_png(options.folder / SHEET, own.sheet)
         print(f"check the labels:     {options.folder / SHEET}")
@@ -66,8 +66,8 @@ def main(options: argparse.Namespace) -> int:
 
 def _plan(options: argparse.Namespace) -> "Experiment":
     """Plan the experiment for the user's own data, check the labels, and print what was found."""
-    from crossfade.config.own_data import Side, plan_experiment
-    from crossfade.evaluation.own_domains import check_domains
+    from crossfade.config.init_experiment import Side, plan_experiment
+    from crossfade.evaluation.label_check import check_domains
     from crossfade.pipeline.named_models import load_named_model
 
     labels: Path | Literal[False] | None = False if str(options.target_labels) == "none" else options.target_labels

@@ -19,8 +19,8 @@ def main(options: argparse.Namespace) -> int:
     from rich.table import Table
 
     from crossfade.config.load import FILE
-    from crossfade.data.class_list import CLASS_LIST_SUFFIXES, ClassList, find_label_space
     from crossfade.data.label_space import IGNORE, OWN, label_space_names
+    from crossfade.labels.classes.class_list import CLASS_LIST_SUFFIXES, ClassList, find_label_space
 
     console = Console()
     if options.name is None:

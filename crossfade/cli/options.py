@@ -106,7 +106,7 @@ def read_models(options: argparse.Namespace, *names: str | None) -> "list[Model]
     The options of `add_model_options` apply to the first model, and to the other models only for settings that could
     not be detected.
     """
-    from crossfade.models.understood import origins_of, understood
+    from crossfade.models.settings_summary import origins_of, understood
     from crossfade.pipeline.named_models import load_named_model, own_source
     from crossfade.pipeline.workspace import Workspace
 
@@ -133,7 +133,7 @@ def read_model_folders(options: argparse.Namespace, copies: Path, *names: str) -
 
     Models of other libraries are converted into folders below `copies`.
     """
-    from crossfade.models.own import write_start
+    from crossfade.models.third_party import write_start
     from crossfade.pipeline.named_models import model_folder
 
     folders = []

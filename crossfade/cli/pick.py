@@ -17,7 +17,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 def main(options: argparse.Namespace) -> int:
     """Write the frames with the teacher's masks, list them, and say how to open them in each tool."""
     from crossfade.adaptation.pick import write_picked
-    from crossfade.data.annotations.tasks import CVAT, IMAGES, LABEL_STUDIO
+    from crossfade.labels.exports.tasks import CVAT, IMAGES, LABEL_STUDIO
 
     out = options.out
     frames = write_picked(options.result, options.frames, out, options.device)

@@ -29,11 +29,11 @@ from crossfade.config.paths import NO_SOURCE as NO_SOURCE
 from crossfade.config.paths import Paths, read_paths, with_path
 from crossfade.config.presets import merged, with_presets
 from crossfade.config.published import read_published
-from crossfade.data.class_list import ClassList, find_label_space
 from crossfade.data.label_space import LabelSpace, label_space_names, load_label_space
 from crossfade.datasets import DATASETS, check_places, data_set_spec
 from crossfade.errors import UserError, error_context, unknown_key, unknown_name
 from crossfade.evaluation.config import EvaluationConfig
+from crossfade.labels.classes.class_list import ClassList, find_label_space
 from crossfade.legacy.renamed import present_params
 from crossfade.methods import METHODS, MethodConfig, reads_too_much, trains_no_key_frames
 from crossfade.methods.frozen_head import FrozenHeadConfig

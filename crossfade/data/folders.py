@@ -6,10 +6,10 @@ import re
 from collections.abc import Callable, Collection, Iterable, Sequence
 from pathlib import Path, PurePosixPath
 
-from crossfade.data.picture_names import is_label_ending
 from crossfade.errors import UserError
 from crossfade.io.files import expanded
 from crossfade.io.text import read_text
+from crossfade.labels.pictures.names import is_label_ending
 
 SYSTEM_NAMES = {
     "@eaDir", "@tmp", "@Recycle", "#recycle", "#snapshot", "$RECYCLE.BIN", "System Volume Information", "__MACOSX",

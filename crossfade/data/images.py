@@ -21,11 +21,11 @@ from PIL import Image
 
 from crossfade.data.folders import files_with_suffix
 from crossfade.data.orientation import UPRIGHT, is_sideways, orientation_of
-from crossfade.data.picture_arrays import HDF5_SIGNATURE, HDF5_SUFFIXES, read_hdf5_frame
 from crossfade.data.spacing import spread_evenly
 from crossfade.data.value_range import MAX_CLIPPED_SHARE, ValueRange, value_range
 from crossfade.errors import UserError
 from crossfade.io.files import DAMAGED_ZIP, png_bytes
+from crossfade.labels.pictures.array_formats import HDF5_SIGNATURE, HDF5_SUFFIXES, read_hdf5_frame
 
 LabelForm = Literal["ids", "palette", "red"]
 """How a label image stores class ids; see `read_label`."""

@@ -6,7 +6,7 @@ call a label mapping a "table". An id that it does not list is an error.
 
 A mapping can also be the user's own, given as the JSON text of {"<id>": class name, or a color such as "#804080"}. Its
 classes are matched by name, regardless of case and punctuation, and also by their names in the label spaces that this
-one has mappings from. User-defined label spaces are built in crossfade/data/class_list.py.
+one has mappings from. User-defined label spaces are built in crossfade/labels/classes/class_list.py.
 """
 
 import colorsys

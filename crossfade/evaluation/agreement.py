@@ -12,9 +12,9 @@ import torch
 
 from crossfade.data.dataset import fitted_size, frame_to_tensor
 from crossfade.data.label_space import IGNORE, OWN, LabelSpace, plain
-from crossfade.datasets.labeled.overview import Example
-from crossfade.datasets.labeled.reader import LabelReader
 from crossfade.inference.stream import labels_at
+from crossfade.labels.masks.reader import LabelReader
+from crossfade.labels.overview import Example
 from crossfade.models.checkpoint_io import Model
 
 MIN_FREQUENT_SHARE, MIN_EXAMINED_SHARE = 0.05, 0.002

@@ -16,12 +16,12 @@ from crossfade.data.label_space import (
     plain,
     published_table,
 )
-from crossfade.data.synonyms import with_synonyms
-from crossfade.datasets.labeled.overview import Example
-from crossfade.datasets.labeled.reader import LabelReader
-from crossfade.datasets.labeled.table import read_table
 from crossfade.errors import UserError
 from crossfade.evaluation.agreement import agreement, looks
+from crossfade.labels.classes.id_table import read_table
+from crossfade.labels.classes.synonyms import with_synonyms
+from crossfade.labels.masks.reader import LabelReader
+from crossfade.labels.overview import Example
 from crossfade.models.checkpoint_io import Model
 from crossfade.models.starting_weights import class_merging
 

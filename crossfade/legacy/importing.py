@@ -20,7 +20,7 @@ _LISTED = "crossfade: earlier names of modules"
 def accept_earlier_programs(package_path: list[str]) -> None:
     """Install the import hooks that keep old module names and deprecated attributes working."""
     sys.meta_path.insert(0, _Changed())
-    sys.meta_path.append(_Earlier())
+    sys.meta_path.insert(0, _Earlier())  # Python's own finder would load the files of a moved package a second time
     sys.path_hooks.append(_Earlier)
     package_path.append(_LISTED)
 

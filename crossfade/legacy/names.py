@@ -9,6 +9,7 @@ from numbers import Integral, Real
 from typing import Any
 
 from crossfade.legacy.entries import Kept
+from crossfade.legacy.modules import MODULES, present_module
 
 
 def _given(name: str, test: Callable[[Any], bool]) -> Callable[[Mapping[str, Any]], bool]:
@@ -31,15 +32,13 @@ _RENAMED_CONSTANTS = {
     "config.copies:IN_ROOT": "PATH_KEYS_WITH_ROOT",
     "config.copies:OTHERS": "PATH_KEYS_WITHOUT_ROOT",
     "config.experiments:FORMER": "EARLIER_HASHES",
+    "config.init_experiment:FRAMES": "TARGET_IMAGES_RANGE",
+    "config.init_experiment:LARGE": "LARGE_IMAGE_PIXELS",
+    "config.init_experiment:SAMPLE": "SAMPLED_LABELS",
     "config.load:MOST_VALUES": "MAX_VALUES",
-    "config.own_data:FRAMES": "TARGET_IMAGES_RANGE",
-    "config.own_data:LARGE": "LARGE_IMAGE_PIXELS",
-    "config.own_data:SAMPLE": "SAMPLED_LABELS",
     "data.acquire.archive:SMALL": "MIN_RATIO_CHECK_BYTES",
     "data.acquire.download:AT_ONCE": "MAX_PARALLEL_DOWNLOADS",
     "data.acquire.extract:RESERVE": "MIN_FREE_BYTES",
-    "data.class_list:LISTS": "CLASS_LIST_SUFFIXES",
-    "data.class_list:USUAL": "CLASS_LIST_NAMES",
     "data.dataset:DISTORTED": "MAX_STRETCH",
     "data.dataset:RESIZING": "RESIZE_VERSION",
     "data.estimate_optical_flow:FILL": "ARCHIVE_FILLERS",
@@ -52,8 +51,6 @@ _RENAMED_CONSTANTS = {
     "data.published_optical_flow:CHECKED": "DIRECTION_CHECK_PAIRS",
     "data.published_optical_flow:SAME_SHAPE": "ASPECT_RATIO_TOLERANCE",
     "data.published_optical_flow:TENTHS": "INT16X10_PATTERNS",
-    "data.synonyms:PARTS": "COARSE_CLASSES",
-    "data.synonyms:REST": "CATCH_ALL_NAMES",
     "data.transforms.crop:GRID": "ANCHOR_STRIDE",
     "data.transforms.crop:SPECK": "MIN_CLASS_SHARE",
     "data.video.reader:PROBED": "PROBED_FRAMES",
@@ -71,31 +68,25 @@ _RENAMED_CONSTANTS = {
     "datasets.footage.labels:LONGEST": "MAX_CLIP_FACTOR",
     "datasets.footage.survey:SMALLEST_CUT": "MIN_CUT_CHANGE",
     "datasets.footage.survey:SMALL_THINGS": "LOCAL_CHANGE_DIVISOR",
-    "datasets.labeled.overview:SHOWN": "PREVIEW_FRAMES",
-    "datasets.labeled.reader:COMPARED": "SAMPLED_LABELS",
-    "datasets.labeled.reader:DARK": "GRAY_ID_LIMIT",
-    "datasets.labeled.turning:CLEAR": "MIN_ALIGNMENT_RATIO",
-    "datasets.labeled.turning:SIDE": "COMPARISON_SIDE",
-    "datasets.street.appearance:WIDE": "TWO_LANE_WIDTH",
-    "datasets.street.buildings:BACK": "SIGN_BACK_COLOR",
-    "datasets.street.geometry:HALVES": "QUAD_TRIANGLES",
-    "datasets.street.geometry:MODELS": "MESH_VARIANTS",
-    "datasets.street.geometry:REACH": "CONTACT_SHADOW_REACH",
-    "datasets.street.ground:PIECE": "SEGMENT_LENGTH",
-    "datasets.street.looks:RURAL": "RURAL_SHARE",
-    "datasets.street.render:SMOOTH": "MIN_ANTIALIAS_CONTRAST",
-    "datasets.street.town:BEYOND": "COUNTRY_ROAD_EXTENSION",
-    "datasets.street.vehicles:MODELS": "BODY_VARIANTS",
     "evaluation.difference:ENOUGH_VIDEOS": "MIN_JACKKNIFE_VIDEOS",
     "evaluation.keyframes:SHEETS": "SHOWN_FRAMES",
+    "evaluation.label_check:TRIED": "SAMPLED_FRAMES",
     "evaluation.label_mapping:LEAST_ALIKE": "MIN_PIXEL_ACCURACY",
     "evaluation.labeled_frames:MEMORY": "MAX_CONTEXT_FRAMES",
     "evaluation.labeled_frames:TRIED": "MAPPING_CHECK_FRAMES",
-    "evaluation.own_domains:TRIED": "SAMPLED_FRAMES",
     "evaluation.throughput:DECODED": "TIMED_FRAMES",
     "evaluation.throughput:PAIRS": "TIMED_PAIRS",
     "evaluation.throughput:PATIENCE": "MAX_FLOW_SECONDS",
     "inference.predict:DRIFT": "MAX_DRIFT_SECONDS",
+    "labels.classes.class_list:LISTS": "CLASS_LIST_SUFFIXES",
+    "labels.classes.class_list:USUAL": "CLASS_LIST_NAMES",
+    "labels.classes.synonyms:PARTS": "COARSE_CLASSES",
+    "labels.classes.synonyms:REST": "CATCH_ALL_NAMES",
+    "labels.masks.exif_rotation:CLEAR": "MIN_ALIGNMENT_RATIO",
+    "labels.masks.exif_rotation:SIDE": "COMPARISON_SIDE",
+    "labels.masks.reader:COMPARED": "SAMPLED_LABELS",
+    "labels.masks.reader:DARK": "GRAY_ID_LIMIT",
+    "labels.overview:SHOWN": "PREVIEW_FRAMES",
     "losses.temporal_consistency:DEVIATION": "IMAGENET_STD",
     "methods.components.adversarial:SMALLEST": "MIN_INPUT_SIDE",
     "methods.components.category_alignment:MEMORY": "CENTROID_DECAY",
@@ -108,8 +99,8 @@ _RENAMED_CONSTANTS = {
     "metrics.temporal_consistency:ROUNDING": "TRUNCATION_EPSILON",
     "metrics.video_consistency:DENSE": "MAX_GAP_SECONDS",
     "models.frame.merged_classes:NEVER": "UNKNOWN_CLASS_LOGIT",
-    "models.own.probe:TRIED": "PROBE_SIZES",
     "models.shipped:SMALLER": "FALLBACK_TEACHERS",
+    "models.third_party.probe:TRIED": "PROBE_SIZES",
     "optical_flow.archive:ENLARGED": "MAX_UPSCALING",
     "optical_flow.archive:HALVED_FROM": "MIN_PIXELS_TO_HALVE",
     "optical_flow.archive:LARGEST": "MAX_FLOW_PIXELS",
@@ -118,6 +109,16 @@ _RENAMED_CONSTANTS = {
     "pipeline.doctor:CLIPS": "SHEET_CLIPS",
     "pipeline.doctor:SHOWN": "MAX_SHOWN_FINDINGS",
     "pipeline.evaluate:FRAMES": "DOMAIN_GAP_FRAMES",
+    "renderer.appearance:WIDE": "TWO_LANE_WIDTH",
+    "renderer.buildings:BACK": "SIGN_BACK_COLOR",
+    "renderer.geometry:HALVES": "QUAD_TRIANGLES",
+    "renderer.geometry:MODELS": "MESH_VARIANTS",
+    "renderer.geometry:REACH": "CONTACT_SHADOW_REACH",
+    "renderer.ground:PIECE": "SEGMENT_LENGTH",
+    "renderer.looks:RURAL": "RURAL_SHARE",
+    "renderer.render:SMOOTH": "MIN_ANTIALIAS_CONTRAST",
+    "renderer.town:BEYOND": "COUNTRY_ROAD_EXTENSION",
+    "renderer.vehicles:MODELS": "BODY_VARIANTS",
     "report.details:COMPARED": "COMPARED_METRICS",
     "report.details:FEWEST": "MIN_CORRELATION_RUNS",
     "report.figures:PLACES": "LABEL_POSITIONS",
@@ -140,8 +141,16 @@ _RENAMED_CONSTANTS = {
 }
 """Constants that have a new name in the same module."""
 
+_MODULES_OF_MOVED_PACKAGES = {
+    f"{package}:{name}": Kept(present_module(f"{package}.{name}"))
+    for package, _, name in (module.rpartition(".") for module in MODULES)
+    if package in MODULES and present_module(f"{package}.{name}") != f"{present_module(package)}.{name}"
+}
+"""For `from package import module`, which looks for the module under the package's present name."""
+
 NAMES = {
     **{key: Kept(f"{key.partition(':')[0]}:{name}") for key, name in _RENAMED_CONSTANTS.items()},
+    **_MODULES_OF_MOVED_PACKAGES,
     "adaptation.adapt:footage_params": Kept("legacy.kept.footage_params:footage_params", "see AdaptConfig"),
     **{
         f"adaptation.verdict:{name}": Kept(f"legacy.kept.estimator:{name}", "crossfade review measures the gain")
@@ -167,8 +176,8 @@ NAMES = {
     "data.video.reader:name_for_opencv": Kept(
         "legacy.kept.data:name_for_opencv", "open_frames opens a file of any name"
     ),
-    "datasets.folder.labels:COMPARED": Kept("datasets.labeled.reader:SAMPLED_LABELS"),
-    "datasets.folder.labels:DARK": Kept("datasets.labeled.reader:GRAY_ID_LIMIT"),
+    "datasets.folder.labels:COMPARED": Kept("labels.masks.reader:SAMPLED_LABELS"),
+    "datasets.folder.labels:DARK": Kept("labels.masks.reader:GRAY_ID_LIMIT"),
     "evaluation.keyframes:IntervalPoint": Kept("legacy.kept.keyframes:IntervalPoint", "see benchmarks/key_frames.py"),
     "evaluation.keyframes:accuracy_by_interval": Kept(
         "legacy.kept.keyframes:accuracy_by_interval", "see benchmarks/key_frames.py"
@@ -222,7 +231,7 @@ NAMES = {
     "metrics.pseudo_label_quality:Refinement": Kept(
         "legacy.kept.refinement:Refinement", "the result of refinement is a mapping of counts"
     ),
-    "models.own:TRIED": Kept("models.own.probe:PROBE_SIZES"),
+    "models.own:TRIED": Kept("models.third_party.probe:PROBE_SIZES"),
     "pipeline.doctor:write_sheet": Kept("legacy.kept.checks:write_sheet", "give Report.sheet() to write_png"),
     "pipeline.dry_run:build_recipe": Kept("legacy.kept.checks:build_recipe", "dry_run builds every recipe"),
     "pipeline.optical_flow.published_names:names_both_frames": Kept("legacy.kept.data:names_both_frames"),

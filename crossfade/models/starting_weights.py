@@ -12,7 +12,7 @@ from crossfade.models import TEMPORAL_MODULES
 from crossfade.models.checkpoint_io import Model
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
 from crossfade.models.frame.merged_classes import ClassMerging, MergedClasses
-from crossfade.models.frame.own import OwnModel
+from crossfade.models.frame.third_party import OwnModel
 from crossfade.models.video_network import VideoNetwork
 
 

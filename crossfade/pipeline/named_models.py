@@ -17,9 +17,9 @@ from crossfade.io.results import recover
 from crossfade.models.checkpoint_io import DESCRIPTION, Model, load_model, read_description
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
 from crossfade.models.frame import FrameModelConfig
-from crossfade.models.own import is_own, is_repository, load_own_model, own_model_folder
-from crossfade.models.own.found import GIVEN, as_input_size
 from crossfade.models.shipped import shipped_models
+from crossfade.models.third_party import is_own, is_repository, load_own_model, own_model_folder
+from crossfade.models.third_party.facts import GIVEN, as_input_size
 from crossfade.pipeline.workspace import Workspace
 from crossfade.tracking.registry import MODEL_URI_PREFIX, download_model
 

@@ -14,12 +14,12 @@ from crossfade.methods import build_method
 from crossfade.methods.base import Method
 from crossfade.models.checkpoint_io import save_model
 from crossfade.pipeline.domain_pair import DomainPair, indexed_pair
-from crossfade.pipeline.finished import entered_into_graph, keep_until_recorded
 from crossfade.pipeline.offline import offline_teacher, teacher_without_stages
 from crossfade.pipeline.prepare import prepare_pair
 from crossfade.pipeline.run import LeftOutError, Run
 from crossfade.pipeline.teach import label, teach
 from crossfade.pipeline.teachers import LoadedTeacher
+from crossfade.pipeline.unrecorded_results import entered_into_graph, keep_until_recorded
 from crossfade.pipeline.workspace import LEFT_OUT, Workspace
 from crossfade.tracking.base import NoTracker, Tracker
 from crossfade.tracking.mlflow import open_tracker

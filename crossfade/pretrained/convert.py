@@ -6,11 +6,11 @@ from pathlib import Path
 
 import torch
 
-from crossfade.data.class_list import find_label_space
 from crossfade.data.clip import IGNORE
 from crossfade.data.label_space import LabelSpace, label_space_names, plain
 from crossfade.errors import UserError, unknown_name
 from crossfade.io.files import sha256
+from crossfade.labels.classes.class_list import find_label_space
 from crossfade.models.checkpoint_io import check_model_folder, save_model
 from crossfade.models.factory import VideoNetworkConfig, WithoutInitialization, build_video_network
 from crossfade.models.starting_weights import reordered_weights

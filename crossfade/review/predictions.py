@@ -18,8 +18,8 @@ from crossfade.errors import UserError
 from crossfade.inference.stream import segment
 from crossfade.io.files import DAMAGED_ZIP, atomic_path
 from crossfade.models.checkpoint_io import Model
-from crossfade.models.own import with_distinct_classes
 from crossfade.models.starting_weights import with_classes
+from crossfade.models.third_party import with_distinct_classes
 from crossfade.models.weight_files import module_hash
 from crossfade.progress import ProgressBar
 from crossfade.review.clips import Moment, read_clips

@@ -19,7 +19,7 @@ from crossfade.data.dataset import Domain, Place, frame_to_tensor
 from crossfade.data.spacing import spread_evenly
 from crossfade.inference.averaging import AveragingConfig
 from crossfade.models.frame.base import best_classes
-from crossfade.models.frame.own import can_run_in_threads
+from crossfade.models.frame.third_party import can_run_in_threads
 from crossfade.models.video_network import VideoNetwork
 from crossfade.teachers.base import Teacher
 from crossfade.teachers.config import RefinementConfig

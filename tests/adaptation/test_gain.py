@@ -15,8 +15,8 @@ from huggingface_hub import try_to_load_from_cache
 import crossfade as cf
 from crossfade.adaptation import compare, page
 from crossfade.data.label_space import load_label_space
-from crossfade.datasets.street.render import render_video
 from crossfade.metrics.confusion import ConfusionMatrix
+from crossfade.renderer.render import render_video
 from crossfade.teachers.foundation import FoundationOptions
 
 SIZE, STREET = (192, 256), load_label_space("cityscapes19")

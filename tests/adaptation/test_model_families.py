@@ -2,7 +2,7 @@
 
 That holds before `adapt`, and for its result when both load it again. The library decides on the input size, but both
 resize with crossfade's filter, because random networks amplify every rounding. How little the filters differ is tested
-in tests/models/test_own_preprocessing.py.
+in tests/models/test_third_party_preprocessing.py.
 """
 
 import json

@@ -10,7 +10,6 @@ import pytest
 from crossfade.adaptation import adapt
 from crossfade.adaptation.pick import pick_frames, write_picked
 from crossfade.cli.main import main
-from crossfade.data.annotations import read_annotations
 from crossfade.data.dataset import Domain
 from crossfade.data.images import read_image
 from crossfade.data.label_space import load_label_space
@@ -18,6 +17,7 @@ from crossfade.data.manifest import Manifest
 from crossfade.data.video.reader import open_frames
 from crossfade.data.video.writer import VideoWriter
 from crossfade.errors import UserError
+from crossfade.labels.exports import read_annotations
 from crossfade.models.frame.frozen_vit import FrozenViT
 from tests.helpers.exports import cvat_export, label_studio_export
 from tests.helpers.small_adaptation import make_small

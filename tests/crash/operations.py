@@ -28,7 +28,7 @@ from crossfade.models.checkpoint_io import load_model, save_model
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
 from crossfade.models.frame import FrameModelConfig
 from crossfade.optical_flow.archive import OpticalFlowArchive, OpticalFlowWriter
-from crossfade.pipeline.finished import keep_until_recorded
+from crossfade.pipeline.unrecorded_results import keep_until_recorded
 from crossfade.pipeline.workspace import Workspace
 from crossfade.tracking.spool import Spool
 from crossfade.training.checkpoint import Checkpoints

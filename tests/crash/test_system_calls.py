@@ -16,7 +16,7 @@ from crash.operations import OPERATIONS, tracked
 from crash.tracing import ERRORS, NAME, REMOVE, SYNC, WRITE, Call, found, restore, run, temporaries
 
 from crossfade.datasets.street import dataset
-from crossfade.datasets.street.render import render_video
+from crossfade.renderer.render import render_video
 
 pytestmark = pytest.mark.usefixtures("needs_strace")
 

@@ -32,7 +32,7 @@ NEEDS = {
     "crossfade predict drive.mp4 --model unet": "a model of smp: tests/adaptation/test_model_families.py",
     "crossfade promote": "registered models: tests/adaptation/test_promote.py",
     "pytest": "the clone, in which these tests run anyway",
-    "crossfade init mine": "labeled images: tests/config/test_own_data.py",
+    "crossfade init mine": "labeled images: tests/config/test_init_experiment.py",
     "crossfade import-weights": "a published checkpoint: tests/pretrained/test_import_weights.py",
     "cp": "a clone of crossfade next to the project",
     "dvc dag": "a terminal",

@@ -9,13 +9,13 @@ import torch
 
 import crossfade as cf
 from crossfade.adaptation.config import AdaptConfig
-from crossfade.adaptation.own_labels import check_labels
+from crossfade.adaptation.label_check import check_labels
 from crossfade.cli.main import main
-from crossfade.data.class_list import read_classes
 from crossfade.data.label_space import load_label_space
 from crossfade.errors import UserError
 from crossfade.evaluation.labeled_frames import find_labeled_frames
 from crossfade.io.files import write_png
+from crossfade.labels.classes.class_list import read_classes
 from crossfade.pipeline.evaluate import score_labeled
 
 CITY = load_label_space("cityscapes19")

@@ -21,7 +21,6 @@ from crossfade.config.schema import Pair
 from crossfade.data.estimate_optical_flow import estimate_data_set
 from crossfade.data.label_space import load_label_space
 from crossfade.data.manifest import Frame, Manifest, Video
-from crossfade.datasets.street.render import render_video
 from crossfade.io.files import read_json
 from crossfade.methods import build_method
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
@@ -29,6 +28,7 @@ from crossfade.optical_flow.archive import OpticalFlowArchive
 from crossfade.optical_flow.config import OpticalFlowConfig
 from crossfade.pipeline.index import index_pair
 from crossfade.pipeline.workspace import SOURCE, TARGET, Workspace
+from crossfade.renderer.render import render_video
 from crossfade.teachers.base import TeacherContext
 from crossfade.teachers.encoded import frozen_vit
 from crossfade.teachers.features import FeatureCache

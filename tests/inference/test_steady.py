@@ -17,8 +17,8 @@ from crossfade.errors import UserError
 from crossfade.inference.steady import SteadyStream
 from crossfade.io.files import write_png
 from crossfade.models.checkpoint_io import Model, annotate_model, read_description, save_model
-from crossfade.models.own import SETTINGS, save_own_model
 from crossfade.models.shipped import shipped_models
+from crossfade.models.third_party import SETTINGS, save_own_model
 from crossfade.pipeline.named_models import model_folder
 
 SIZE, SPEED = (96, 128), 4

@@ -11,7 +11,7 @@ from crossfade.models.factory import VideoNetworkConfig, WithoutInitialization, 
 from crossfade.models.frame import FRAME_MODELS, FrameModelConfig, build_frame_model, deeplab_v2
 from crossfade.models.frame.deeplab_v2 import DeepLabV2, DeepLabV2Config
 from crossfade.models.frame.encoder_weights import PACKAGED, packaged_weights
-from crossfade.models.frame.own import LOADED
+from crossfade.models.frame.third_party import LOADED
 from crossfade.models.temporal import TemporalModuleConfig, build_temporal_module
 from crossfade.models.temporal.score_fusion import ScoreFusion, ScoreFusionConfig
 

@@ -5,11 +5,11 @@ import pytest
 
 import crossfade as cf
 from crossfade.data.label_space import load_label_space
-from crossfade.datasets.street.render import render_video
 from crossfade.errors import DownloadError
 from crossfade.io.files import sha256
 from crossfade.models.checkpoint_io import WEIGHTS, read_description
 from crossfade.models.shipped import shipped_models
+from crossfade.renderer.render import render_video
 
 SHA256 = {
     "street-lite0": "bf8870903d17dc4be914ed0d85175ecc1873707490b41da2e07d827109f9ee9c",

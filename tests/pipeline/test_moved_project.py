@@ -6,8 +6,8 @@ from pathlib import Path
 import numpy as np
 import pytest
 import yaml
-from datasets.test_labeled import CLASSES, PHOTO, save
 from helpers.toy_towns import TOWNS
+from labels.test_reader import CLASSES, PHOTO, save
 
 from crossfade.cli.init import _portable
 from crossfade.config.schema import read_params

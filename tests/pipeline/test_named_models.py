@@ -11,7 +11,7 @@ from crossfade.data.label_space import load_label_space
 from crossfade.errors import UserError
 from crossfade.models.checkpoint_io import load_model, save_model
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
-from crossfade.models.own import load_own_model, trained_own_model
+from crossfade.models.third_party import load_own_model, trained_own_model
 from crossfade.pipeline.named_models import load_named_model, model_folder, named_models
 from crossfade.pipeline.train import train_recipe
 from crossfade.pipeline.workspace import Workspace

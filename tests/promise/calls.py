@@ -155,11 +155,10 @@ def data(folder):
 def renderer(folder):
     from types import SimpleNamespace
 
-    from crossfade.datasets.street.surface import Surface
-
     from crossfade.datasets.street.geometry import ball
     from crossfade.datasets.street.ground import strip
     from crossfade.datasets.street.sensor import smear
+    from crossfade.datasets.street.surface import Surface
 
     random, tints = np.random.default_rng(0), []
     image, flow = random.random((8, 8, 3), np.float32), random.normal(0, 3, (2, 8, 8)).astype(np.float32)

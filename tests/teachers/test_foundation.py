@@ -11,12 +11,12 @@ import torch
 from helpers.small_adaptation import TEACHER
 from helpers.toy_video import SPACE, scene, video_on_disk
 
-from crossfade.data.class_list import ClassList
 from crossfade.data.extra_source import ExtraSource
 from crossfade.data.label_space import OWN, load_label_space
 from crossfade.datasets.extra_sources import EXTRA_SOURCES
 from crossfade.datasets.street import towns
 from crossfade.errors import UserError
+from crossfade.labels.classes.class_list import ClassList
 from crossfade.models.checkpoint_io import load_model, save_model
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
 from crossfade.models.frame import FrameModelConfig
@@ -139,7 +139,7 @@ def test_an_extra_source_of_ones_own_joins_if_the_target_looks_like_it(
 
 
 def test_teachers_do_not_import_the_renderer():
-    code = "import sys, crossfade.teachers.teach; sys.exit(any('datasets.street' in name for name in sys.modules))"
+    code = "import sys, crossfade.teachers.teach; sys.exit('crossfade.renderer' in sys.modules)"
     assert subprocess.run([sys.executable, "-c", code], check=False).returncode == 0
 
 

@@ -11,10 +11,10 @@ from helpers.small_adaptation import TEACHER
 from helpers.tiny_siglip import ColorScorer, tiny_siglip
 from helpers.toy_video import SPACE, reader, scene, video_on_disk
 
-from crossfade.data.class_list import typed_classes
 from crossfade.data.label_space import OWN
 from crossfade.errors import DownloadError, UserError
 from crossfade.inference.averaging import ONCE
+from crossfade.labels.classes.class_list import typed_classes
 from crossfade.models.frame.frozen_vit import FrozenViT, FrozenViTConfig
 from crossfade.pipeline.versions import label_space_version
 from crossfade.teachers import fitting, image_text

@@ -7,7 +7,7 @@ from helpers import toy_training
 
 from crossfade.errors import UserError
 from crossfade.pipeline import train as pipeline
-from crossfade.pipeline.finished import remove_recorded
+from crossfade.pipeline.unrecorded_results import remove_recorded
 from crossfade.pipeline.workspace import Workspace
 from crossfade.training import mirror
 from crossfade.training.config import Runtime, TrainingConfig

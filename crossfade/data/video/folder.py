@@ -13,9 +13,9 @@ from pathlib import Path
 from typing import NamedTuple
 
 from crossfade.data.folders import files_with_suffix, is_hidden
-from crossfade.data.picture_content import content_of, masks_among
-from crossfade.data.picture_passes import names_photos, pair_passes
 from crossfade.errors import UserError
+from crossfade.labels.pictures.content import content_of, masks_among
+from crossfade.labels.pictures.pass_names import names_photos, pair_passes
 
 IMAGE_SUFFIXES = {".png", ".jpg", ".jpeg", ".bmp", ".tif", ".tiff", ".webp"}
 

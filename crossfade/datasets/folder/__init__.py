@@ -1,1 +1,1 @@
-"""Any folder of images or videos, with or without label images, as a data set."""
+"""Any folder of images or videos, with or without label images, as a data set; `crossfade.labels` reads these."""

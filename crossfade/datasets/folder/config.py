@@ -7,11 +7,11 @@ from typing import Annotated, Literal
 from pydantic import Field, PositiveFloat, PositiveInt
 
 from crossfade.data.acquire import FolderConfig
-from crossfade.data.class_list import CLASS_LIST_SUFFIXES
 from crossfade.data.label_space import OWN
-from crossfade.datasets.labeled.drawn_on import inputs_beside
 from crossfade.datasets.spec import input_paths as usual_paths
 from crossfade.io.files import expanded
+from crossfade.labels.assignment.annotated_pictures import inputs_beside
+from crossfade.labels.classes.class_list import CLASS_LIST_SUFFIXES
 
 Share = Annotated[float, Field(gt=0, le=1)]
 

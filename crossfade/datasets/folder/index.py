@@ -8,22 +8,22 @@ from pathlib import Path
 from crossfade.data.folders import existing_folder, real_path
 from crossfade.data.images import image_size, read_image
 from crossfade.data.manifest import Frame, Manifest, Reading, Video
-from crossfade.data.picture_arrays import ARRAY_SUFFIXES, HDF5_SUFFIXES
 from crossfade.data.video.folder import in_order
 from crossfade.data.video.reader import VIDEO_SUFFIXES
 from crossfade.datasets.folder.config import OwnFolderConfig, input_paths
 from crossfade.datasets.folder.labels import check_classes, id_table, read_labels
-from crossfade.datasets.folder.pictures import Picture, describe, list_pictures, match
-from crossfade.datasets.folder.sorting import Sorted, label_pictures, sort_pictures
 from crossfade.datasets.folder.splits import CLIP_FRAMES, SHARES, Files, find_videos
 from crossfade.datasets.footage import index as footage
 from crossfade.datasets.footage.config import FootageConfig, FootageLabels
-from crossfade.datasets.labeled.assigning import match_at
-from crossfade.datasets.labeled.frames import Frames, Place
-from crossfade.datasets.labeled.matching import Label, Matches, counted, label_count, left_out, places, range_notes
 from crossfade.datasets.spec import DatasetSpec
 from crossfade.errors import UserError
 from crossfade.io.files import expanded
+from crossfade.labels.assignment.frames import Frames, Place
+from crossfade.labels.assignment.match import match_at
+from crossfade.labels.files.kinds import Sorted, label_pictures, sort_pictures
+from crossfade.labels.files.paths import Picture, describe, list_pictures, match
+from crossfade.labels.matches import Label, Matches, counted, label_count, left_out, places, range_notes
+from crossfade.labels.pictures.array_formats import ARRAY_SUFFIXES, HDF5_SUFFIXES
 
 
 def prepare(config: OwnFolderConfig, folder: Path, workers: int = 1) -> Manifest:

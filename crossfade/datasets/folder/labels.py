@@ -9,10 +9,10 @@ from crossfade.data.images import image_size
 from crossfade.data.label_space import LabelSpace
 from crossfade.data.manifest import UNLABELED
 from crossfade.datasets.folder.config import OwnFolderConfig
-from crossfade.datasets.labeled.matching import Label
-from crossfade.datasets.labeled.reader import LabelReader
-from crossfade.datasets.labeled.table import IdTable, read_table
 from crossfade.io.files import png_bytes, write_zip
+from crossfade.labels.classes.id_table import IdTable, read_table
+from crossfade.labels.masks.reader import LabelReader
+from crossfade.labels.matches import Label
 
 __all__ = ["CONVERTED", "Labels", "check_classes", "id_table", "read_labels", "table_of"]
 

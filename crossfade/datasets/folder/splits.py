@@ -15,10 +15,10 @@ from crossfade.data.images import read_image
 from crossfade.data.spacing import spread_evenly
 from crossfade.data.video.folder import IMAGE_SUFFIXES
 from crossfade.datasets.folder.config import OwnFolderConfig
-from crossfade.datasets.folder.pictures import Picture, describe, sort_out
 from crossfade.datasets.footage.survey import THUMBNAIL
-from crossfade.datasets.labeled.matching import Label
 from crossfade.errors import UserError
+from crossfade.labels.files.paths import Picture, describe, sort_out
+from crossfade.labels.matches import Label
 
 SHARES: Mapping[str, float] = {"train": 0.8, "val": 0.2}
 """The default split fractions, for a folder that defines no splits."""

@@ -1,1 +1,1 @@
-"""The user's own footage as a data set."""
+"""The user's own footage as a data set; `crossfade.labels` reads its labels."""

@@ -7,8 +7,8 @@ from typing import Literal, Self
 from pydantic import BaseModel, ConfigDict, Field, model_validator
 
 from crossfade.data.video.tracks import file_of
-from crossfade.datasets.labeled.drawn_on import inputs_beside
 from crossfade.io.files import expanded
+from crossfade.labels.assignment.annotated_pictures import inputs_beside
 
 
 class FootageLabels(BaseModel):
@@ -18,7 +18,7 @@ class FootageLabels(BaseModel):
         folder: contains the label images, as large as the frames; or the export of a labeling tool (docs/own-data.md).
         table: what the ids mean: a built-in label mapping (`crossfade labels NAME` lists them:
             "cityscapes_ids", "camvid11", …), "own" for the ids of the pair's `label_spaces` entry, or a file that lists
-            classes, in any of the forms of crossfade/data/class_list.py.
+            classes, in any of the forms of crossfade/labels/classes/class_list.py.
         for_oracle: the fraction of the labeled clips, taken from the start, that go to the split "train" instead of
             "val". Only the oracle, the baseline that trains on target labels, reads their labels.
     """

@@ -34,11 +34,11 @@ from crossfade.datasets.footage.labels import (
     read_table,
 )
 from crossfade.datasets.footage.survey import Stretch, Survey, find_stretches, shot_starts, survey_video
-from crossfade.datasets.labeled.matching import Matches, counted
-from crossfade.datasets.labeled.reader import LabelReader
 from crossfade.datasets.spec import DatasetSpec
 from crossfade.errors import UserError
 from crossfade.io.files import jpeg_bytes, png_bytes, write_json, write_zip
+from crossfade.labels.masks.reader import LabelReader
+from crossfade.labels.matches import Matches, counted
 from crossfade.progress import ProgressBar
 
 SELECTION = "selection.json"

@@ -15,12 +15,12 @@ from pydantic import BaseModel, ConfigDict, Field, PositiveInt
 
 from crossfade.data.manifest import Frame, Manifest, Video
 from crossfade.datasets.spec import DatasetSpec
-from crossfade.datasets.street.render import render_video
 from crossfade.errors import UserError
 from crossfade.io.files import png_bytes, write_zip
 from crossfade.io.workers import in_processes
 from crossfade.optical_flow.archive import OpticalFlowArchive, OpticalFlowWriter
 from crossfade.progress import ProgressBar
+from crossfade.renderer.render import render_video
 from crossfade.versions import RENDERER
 
 LABELS = "cityscapes19"

@@ -7,8 +7,8 @@ from crossfade.data.clip import IGNORE
 from crossfade.data.dataset import Domain
 from crossfade.data.extra_source import ExtraSource
 from crossfade.data.label_space import CATCH_ALL_NAMES, OWN, LabelSpace, load_label_space, plain
-from crossfade.data.synonyms import with_synonyms
 from crossfade.datasets.street.dataset import LABELS, SplitConfig, StreetConfig, prepare
+from crossfade.labels.classes.synonyms import with_synonyms
 
 SIZE = (384, 512)
 """Height and width at which the towns are rendered."""

@@ -33,4 +33,7 @@ def renderer_version(section: Mapping[str, Any]) -> str:
     if location_keys(data_set_fields(section)):
         return ""
     folder = Path(inspect.getfile(DATASETS[section["kind"]].prepare)).parent
-    return "".join(f"{f.relative_to(folder).as_posix()} {sha256(f)}\n" for f in sorted(folder.rglob("*.py")))
+    folders = [folder, _PACKAGE / "renderer"] if folder == _PACKAGE / "datasets/street" else [folder]
+    return "".join(
+        f"{f.relative_to(each).as_posix()} {sha256(f)}\n" for each in folders for f in sorted(each.rglob("*.py"))
+    )

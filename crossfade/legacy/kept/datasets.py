@@ -3,7 +3,7 @@
 import numpy as np
 
 from crossfade.datasets.footage.survey import Survey
-from crossfade.datasets.street.texture import Floats, Surface, hashed
+from crossfade.renderer.texture import Floats, Surface, hashed
 
 
 def survey(self: Survey, indices: np.ndarray, times: np.ndarray, change: np.ndarray) -> None:

@@ -16,14 +16,14 @@ from crossfade.config.schema import Params, check_params
 from crossfade.data.clip import IGNORE
 from crossfade.data.dataset import fitted_size
 from crossfade.data.label_space import OWN, label_space_names, load_label_space
-from crossfade.data.synonyms import with_synonyms
 from crossfade.datasets.footage.config import FootageConfig
 from crossfade.datasets.footage.files import listing, open_videos
 from crossfade.datasets.street.dataset import LABELS
 from crossfade.errors import UserError
+from crossfade.labels.classes.synonyms import with_synonyms
 from crossfade.legacy.kept.evidence import MAX_COMPARED_FRAMES, REFERENCE_MODEL
 from crossfade.models.checkpoint_io import Model, load_model
-from crossfade.models.frame.own import OwnModel
+from crossfade.models.frame.third_party import OwnModel
 from crossfade.models.shipped import FALLBACK_TEACHERS, model_path
 from crossfade.models.temporal.schedule import KeyFrames
 from crossfade.models.video_network import VideoNetwork

@@ -22,7 +22,7 @@ _CLASSES = {
     "fcn": "fcn.FCN",
     "hrda": "hrda.HRDA",
     "frozen_vit": "frozen_vit.FrozenViT",
-    "own": "own.OwnModel",
+    "own": "third_party.OwnModel",
 }
 
 FRAME_MODELS = load_classes(__name__, _CLASSES, FrameModel)  # type: ignore[type-abstract]

@@ -1,6 +1,6 @@
 """SegFormer (Xie et al., NeurIPS 2021), whose head projects all feature levels to one width and fuses them.
 
-A SegFormer from the transformers library is loaded by `crossfade.models.own` instead.
+A SegFormer from the transformers library is loaded by `crossfade.models.third_party` instead.
 """
 
 from typing import final

@@ -3,7 +3,7 @@
 from pathlib import Path
 
 from crossfade.io.files import expanded
-from crossfade.models.own import is_own, own_model_folder
+from crossfade.models.third_party import is_own, own_model_folder
 
 FOLDER = Path(__file__).parent
 FALLBACK_TEACHERS = {"street-dinov2-base": "street-dinov2"}

@@ -1,0 +1,87 @@
+"""Checks the user's labels before an adaptation starts, and says how they were understood."""
+
+from collections.abc import Sequence
+from pathlib import Path
+
+from crossfade import visualization
+from crossfade.adaptation.config import AdaptConfig
+from crossfade.data.label_space import OWN
+from crossfade.datasets.folder.config import OwnFolderConfig
+from crossfade.datasets.folder.index import as_footage, find_files
+from crossfade.datasets.frames_with_labels import open_footage
+from crossfade.errors import UserError, error_context
+from crossfade.evaluation.agreement import agreement, describe_contradictions, predictions_by_id
+from crossfade.io.files import write_png
+from crossfade.labels.classes.id_table import read_table
+from crossfade.labels.masks.reader import LabelReader
+from crossfade.labels.matches import Label
+from crossfade.labels.overview import (
+    is_black_and_white,
+    mapping_lines,
+    read_examples,
+    sheet_rows,
+    white_is_ignored,
+)
+from crossfade.models.checkpoint_io import Model
+
+CHECKED_LABELS = 8
+"""Number of labels of each folder that are read."""
+
+
+def check_labels(config: AdaptConfig, model: Model | None, sheet: Path) -> None:
+    """Print which id of `--labels` and `--source` is which class, and draw some of their labels on a sheet.
+
+    Without a list of classes, the ids are assumed to be those of the source model, or the positions of the classes.
+
+    Raises:
+        UserError: labels cannot be read, or the model's predictions contradict that assumption.
+    """
+    rows, space = [], config.label_space
+    for option, (labels, notes, table) in _given(config).items():
+        with error_context(option):
+            reader = LabelReader(labels, read_table(table))
+            examples = read_examples(labels, reader, CHECKED_LABELS)
+            said = [*notes, *mapping_lines(examples, reader, space)]
+            found = model and agreement(predictions_by_id(model, examples), model, space, reader.labels, reader)
+            contradictions = found.contradictions if found else []
+            is_assumed = table == OWN and not reader.exports
+            if is_assumed and is_black_and_white(examples, reader, space):
+                raise UserError(f"{white_is_ignored(space)} in a classes.txt in their folder")
+            if is_assumed and contradictions:
+                raise UserError(
+                    f"the labels do not seem to use the model's ids ({'; '.join(contradictions)}): put a "
+                    "classes.txt with lines such as `3 sky` into their folder, or give --table"
+                )
+        if is_assumed:
+            whose = "the positions of the classes as ids" if model is None else "the model's ids or colors"
+            said.insert(0, f"assumed: the labels use {whose}; --table corrects it")
+        elif contradictions:
+            said.append(f"warning: {describe_contradictions(contradictions, reader)}")
+        print("\n".join(f"{option}: {sentence}" for sentence in said))
+        rows.append(sheet_rows(option, examples, reader, space))
+    if rows:
+        write_png(sheet, visualization.stacked(rows))
+        print(f"check the labels on {sheet}", flush=True)
+
+
+def _given(config: AdaptConfig) -> dict[str, tuple[Sequence[Label], Sequence[str], str]]:
+    """Return {option: its labels, notes on how they found their frames, their table} for the given options."""
+    given = {}
+    if (labels := config.footage.train_labels) is not None:
+        with error_context("--labels"):
+            opened = open_footage(config.footage.patterns, labels)
+        given["--labels"] = opened.labels, opened.notes[1:], labels.table
+    if isinstance(source := config.source, OwnFolderConfig):
+        with error_context("--source"):
+            files = find_files(source)
+            found: Sequence[Label] = [*files.matched.values()]
+            notes = files.notes[1:]
+            if not files.images:
+                footage = as_footage(source)
+                opened = open_footage(footage.patterns, footage.labels)
+                found, notes = opened.labels, opened.notes[1:]
+            if not found:
+                reasons = "".join(f" ({note})" for note in notes)
+                raise UserError(f"there are no labels in {source.root}{reasons}: put PNGs into labels/ there")
+        given["--source"] = found, notes, str(source.table_file or source.table)
+    return given

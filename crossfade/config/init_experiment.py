@@ -1,0 +1,330 @@
+"""Writes the experiment of `crossfade init` for the user's own data and classes.
+
+Some images and labels of both domains are read before anything is written, so that mistakes show at once.
+"""
+
+import json
+import os
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from string import Template
+from typing import Any, Literal, NamedTuple
+
+import numpy as np
+import yaml
+
+from crossfade import visualization
+from crossfade.config.paths import Paths
+from crossfade.config.schema import check_params
+from crossfade.config.students import FROZEN, LITE, STUDENTS
+from crossfade.data.clip import IGNORE
+from crossfade.data.dataset import fitted_size
+from crossfade.data.folders import existing_folder
+from crossfade.data.images import image_size, read_image
+from crossfade.data.label_space import NO_CLASS, OWN, LabelSpace, plain, published_table
+from crossfade.data.spacing import spread_evenly
+from crossfade.datasets.folder.config import OwnFolderConfig
+from crossfade.datasets.folder.index import as_footage, find_files
+from crossfade.datasets.folder.labels import id_table
+from crossfade.datasets.folder.splits import find_videos
+from crossfade.datasets.frames_with_labels import open_footage
+from crossfade.datasets.street.towns import TOWNS, street_classes, street_synonyms
+from crossfade.errors import UserError, error_context
+from crossfade.labels.classes.class_list import CLASS_LIST_SUFFIXES
+from crossfade.labels.classes.source_classes import source_classes
+from crossfade.labels.masks.reader import LabelReader
+from crossfade.labels.matches import short
+from crossfade.labels.overview import PREVIEW_FRAMES, Example, mapping_lines, read_examples, sheet_rows
+from crossfade.teachers.image_text import MODELS
+from crossfade.teachers.phrases import class_phrases
+
+
+def _yaml_block(values: Mapping[str, Any]) -> str:
+    """Write the keys of an entry of `networks` as YAML, without the indentation of the first line."""
+    lines = (yaml.safe_dump({key: value}, default_flow_style=True).strip()[1:-1] for key, value in values.items())
+    return "\n    ".join(lines)
+
+
+TEMPLATE = Path(__file__).with_name("init_experiment.yaml")
+SIZE = (384, 512)
+"""The input size (H, W) for 4:3 frames; other frames get as many pixels. Training crops have half these sides."""
+STREET_SETTINGS = {
+    "network": "{start: street-lite0}   # pretrained on synthetic street scenes, which show all of your classes",
+    "method": ", batch_norm: {statistics: source, student: fixed}",
+    "steps": 60,
+    "lr": "2.0e-4",
+    "student_lr": "4.0e-4",
+    "start_share": 0.3,
+    "frozen": f"start: {STUDENTS[FROZEN].for_streets}",
+}
+"""Settings if street-lite0 knows every class: it is fine-tuned at a low learning rate, so that it stays general."""
+IMAGENET_SETTINGS = {
+    "network": f"\n    {_yaml_block(STUDENTS[LITE].network)}",
+    "method": "",
+    "steps": 200,
+    "lr": "1.0e-3",
+    "student_lr": "1.0e-3",
+    "start_share": 0.0,
+    "frozen": _yaml_block(STUDENTS[FROZEN].network),
+}
+"""Settings for other classes: training starts from ImageNet weights, without interpolation with the source model."""
+WITH_TOWNS = {
+    "towns": "12          # rendered street scenes join the source if the target looks like them; for real: 400",
+    "islands": "\n    refine: {islands: 0.03}   # a small patch of sidewalk within the road is a mistake",
+}
+WITHOUT_TOWNS = {"towns": "0           # rendered street scenes would not fit your classes", "islands": ""}
+"""Settings of the teacher if most of the classes are those of a street, and otherwise."""
+ORACLE = """\
+  oracle:              # learns from the labels of the target's split "train": the upper bound
+    network: lite0
+    method: {name: supervised, domain: target}
+"""
+TARGET_IMAGES_RANGE = (96, 200)
+"""Minimum and maximum number of target images per split; large images get fewer, as their optical flow is slow."""
+LARGE_IMAGE_PIXELS = 480 * 640
+"""The number of pixels above which an image counts as large."""
+SAMPLED_LABELS = 24
+"""Number of labels of each domain that are read."""
+MAX_ORIENTATION_CHECKS = 2000
+"""Largest number of labeled photos of a domain whose orientation is looked up."""
+
+
+@dataclass(frozen=True)
+class Side:
+    """The location of the user's data for one domain, the source or the target.
+
+    Attributes:
+        root: the folder of its images or videos.
+        labels: its label images or an export, if they are not found below `root`; False: it has none.
+        table: their label mapping, like the key `table` of the data set, except that a file is relative to the current
+            folder; None: the ids of the class list.
+    """
+
+    root: Path
+    labels: Path | Literal[False] | None = None
+    table: str | None = None
+
+    @property
+    def section(self) -> dict[str, Any]:
+        """Return the data set's keys in params.yaml, with paths relative to `root`."""
+        root = existing_folder(self.root, "--source and --target")
+        keys: dict[str, Any] = {}
+        if self.labels is not None:
+            keys["labels"] = self.labels and os.path.relpath(self.labels.resolve(), root)
+        if self.table is not None:
+            is_file = Path(self.table).suffix.lower() in CLASS_LIST_SUFFIXES
+            keys["table"] = os.path.relpath(Path(self.table).resolve(), root) if is_file else self.table
+        return keys
+
+
+class Experiment(NamedTuple):
+    """A planned experiment.
+
+    Attributes:
+        text: its params.yaml.
+        paths: the entries of its paths.yaml.
+        sentences: the lines to print about what was found and what was assumed.
+        sheet: a picture of some frames with their labels, (H, W, 3) uint8.
+        street_space: the label space, if most of its classes are a street's, so that a street model can check the
+            labels.
+        source: sample frames of the source, and the reader of their labels.
+        assumed_target: sample frames and the label reader of the target, if its labels are assumed to use the source's
+            ids.
+    """
+
+    text: str
+    paths: Paths
+    sentences: list[str]
+    sheet: np.ndarray
+    street_space: LabelSpace | None
+    source: tuple[Sequence[Example], LabelReader]
+    assumed_target: tuple[Sequence[Example], LabelReader] | None
+
+
+class _DomainSummary(NamedTuple):
+    """A summary of one domain: the (H, W) of its frames, its splits, examples, their label reader, and notes."""
+
+    size: tuple[int, int]
+    splits: tuple[str, ...]
+    examples: Sequence[Example]
+    reader: LabelReader | None
+    notes: Sequence[str]
+
+
+def own_experiment(source: Side, target: Side, classes: Path | None) -> tuple[str, Paths, list[str]]:
+    """Call `plan_experiment`, and return only its params.yaml text, paths.yaml entries and lines to print."""
+    return plan_experiment(source, target, classes)[:3]
+
+
+def plan_experiment(source: Side, target: Side, classes: Path | None) -> Experiment:
+    """Plan the adaptation from labeled images to images or videos whose labels, if any, are only used for scores.
+
+    `classes` is the file that lists the classes; with None, they are read from the source's files.
+
+    Raises:
+        UserError: something is missing, or labels and classes do not fit.
+    """
+    sections = {"source": source.section, "target": target.section}
+    known = _inspect_domain("source", source)
+    if known.reader is None:
+        reasons = "".join(f" ({note})" for note in known.notes[1:])
+        raise UserError(
+            f"there are no labels in {source.root}{reasons}: give their folder or a labeling tool's export with "
+            "--source-labels, or put PNGs with the images' names into labels/ there"
+        )
+    places = [source.labels, source.root] if source.labels else [source.root]
+    listed, file, assumptions = source_classes(places, known.reader, known.examples, classes)
+    space = listed.label_space(OWN)
+    also = _target_synonyms(target, space, file)
+    space = space.with_names(also)
+    synonyms = street_synonyms(space) if TOWNS.fits(space.with_names(street_synonyms(space))) else {}
+    space = space.with_names(synonyms)
+    parts = zip(space.classes, street_classes(space), strict=True)
+    street = [name for name, ids in parts if ids and TOWNS.fits(space)]
+    said = _describe_domain("source", known, space)
+    found = _inspect_domain("target", target)
+    said += _describe_domain("target", found, space)
+    size = fitted_size(found.size, SIZE)
+    values = {
+        "size": [*size],
+        "crop": [side // 2 for side in size],
+        **(STREET_SETTINGS if len(street) == len(space.classes) else IMAGENET_SETTINGS),
+        **(WITH_TOWNS if street else WITHOUT_TOWNS),
+        "frames": max(
+            TARGET_IMAGES_RANGE[0],
+            min(TARGET_IMAGES_RANGE[1], TARGET_IMAGES_RANGE[1] * LARGE_IMAGE_PIXELS // (found.size[0] * found.size[1])),
+        ),
+        "scored": "" if "val" in found.splits else ", evaluate_on: test",
+        "oracle": ORACLE if found.reader else "",
+        "classes": "\n".join(f"      - {_inline_yaml(entry)}" for entry in _entries(space)),
+        "ignored": _inline_yaml(
+            [k for table in (space.tables[OWN], space.also) for k, to in table.items() if to == IGNORE]
+        ),
+    }
+    for name, section in sections.items():
+        values[name] = "".join(f", {_inline_yaml({key: value})[1:-1]}" for key, value in section.items())
+    text = Template(TEMPLATE.read_text(encoding="utf-8")).substitute(values).replace(": \n", ":\n")
+    paths: Paths = {name: {"root": str(side.root.resolve())} for name, side in (("source", source), ("target", target))}
+    check_params(text, paths)
+    said.append(f"classes, from {short(file)}: {', '.join(space.classes)}")
+    said += assumptions
+    said += [f"'{name}' counts as '{own}'" for name, own in also.items()]
+    present = space.table(known.reader.labels)[np.flatnonzero(np.sum([e.counts for e in known.examples], 0))]
+    if absent := [name for k, name in enumerate(space.classes) if k not in present]:
+        said.append(
+            f"absent from the sampled source labels: {', '.join(absent)}; if these classes should occur, correct their "
+            "ids in the class list (255 is ignored unless a class has it)"
+        )
+    said.append(_describe_teacher(space, street, synonyms))
+    assumed = None
+    if found.reader is None:
+        said.append(
+            "the target has no labels, so the table will have no mIoU: to get one, label some of its images like those "
+            "of the source, and put these PNGs into labels/ there"
+        )
+    elif target.table is None and not found.reader.is_named:
+        assumed = found.examples, found.reader
+        said.append("assumed: the target's labels use the source's ids; --target-classes corrects it")
+    rows = [
+        sheet_rows(name, each.examples, each.reader, space) for name, each in (("source", known), ("target", found))
+    ]
+    sheet = visualization.stacked(rows, gap=12)
+    return Experiment(text, paths, said, sheet, space if street else None, (known.examples, known.reader), assumed)
+
+
+def _describe_teacher(space: LabelSpace, street: Sequence[str], synonyms: Mapping[str, str]) -> str:
+    """Return a sentence on what the teacher learns from in addition to the user's source.
+
+    `street` lists the user's classes that the rendered street scenes contain, if these fit the classes.
+    """
+    if not street:
+        unread = [name for name, phrases in zip(space.classes, class_phrases(space), strict=True) if not phrases]
+        if len(unread) == len(space.classes):
+            return "the names of your classes say nothing about them, so the teacher is trained on your source alone"
+        repository, size = next(iter(MODELS.values()))
+        but = f", except {', '.join(unread)}" if unread else ""
+        return f"the teacher learns from your source and the class names{but}; it reads them with {repository} ({size})"
+    meant = ", ".join(f"{name} as {own}" for name, own in synonyms.items())
+    joined = "the teacher is also trained on them if the target looks like a street"
+    if len(street) == len(space.classes):
+        joined = f"synthetic street scenes show all classes: {joined}, and networks start from the street models"
+    else:
+        joined = f"synthetic street scenes show {', '.join(street)}: {joined}"
+    return joined + (f" (they count {meant}; see `also` in params.yaml)" if meant else "")
+
+
+def _target_synonyms(target: Side, space: LabelSpace, file: Path) -> dict[str, str]:
+    """Map the class names of the target's labels that `space` lacks to their synonyms among the user's classes.
+
+    Synonyms come from the built-in label spaces. A name without one raises a UserError that names `file`.
+    """
+    if target.table is None:
+        return {}
+    table = id_table(OwnFolderConfig(root=target.root, **target.section)).labels
+    names = json.loads(table) if table.startswith("{") else published_table(table)
+    others = [name for name in dict.fromkeys(names.values()) if name and plain(name) not in space.names]
+    also = {name: space.synonym(name) for name in others if not NO_CLASS.fullmatch(plain(name))}
+    unknown = [name for name, own in also.items() if own is None]
+    if unknown:
+        raise UserError(
+            f"the labels of the target have classes that {file} lacks ({', '.join(unknown)}): map each to one of your "
+            f"classes there, as in `{space.classes[0]} = {unknown[0]}`, or ignore it, as in `ignored = {unknown[0]}`"
+        )
+    return {name: own for name, own in also.items() if own is not None}
+
+
+def _inspect_domain(name: str, side: Side) -> _DomainSummary:
+    """Find the frames and labels of one domain, and read some of them."""
+    config = OwnFolderConfig.model_validate({"root": str(side.root), "frames": SAMPLED_LABELS, **side.section})
+    with error_context(name):
+        files = find_files(config)
+        splits: tuple[str, ...] = ("train", "val")
+        if files.images:
+            splits = tuple({split for split, _ in find_videos(config, files)})
+            labels, notes = [*files.matched.values()], files.notes
+            photos = [files.root / image.path for image in spread_evenly(files.images, PREVIEW_FRAMES)]
+            frames = [Example.of(photo.name, read_image(photo.parent, photo.name)) for photo in photos]
+            size = image_size(photos[0])
+        else:
+            footage = as_footage(config)
+            opened = open_footage(footage.patterns, footage.labels)
+            labels, notes, size = [*opened.labels], opened.notes, opened.sources[0].size
+            firsts = (
+                frame for source in spread_evenly(opened.sources, PREVIEW_FRAMES) for _, _, frame in source.picked({0})
+            )
+            frames = [Example.of("first frame of a video", frame) for frame in firsts]
+        if not labels:
+            return _DomainSummary(size, splits, frames, None, notes)
+        labels = spread_evenly(labels, MAX_ORIENTATION_CHECKS)
+        reader = LabelReader(labels, id_table(config))
+        return _DomainSummary(
+            size, splits, read_examples(labels, reader, SAMPLED_LABELS), reader, [*notes, *reader.sentences()]
+        )
+
+
+def _describe_domain(name: str, found: _DomainSummary, space: LabelSpace) -> list[str]:
+    """Describe one domain's data and label mapping; raises UserError if its labels do not fit the classes."""
+    try:
+        mapping = [] if found.reader is None else mapping_lines(found.examples, found.reader, space)
+    except UserError as error:
+        options = "; see --target-classes, or leave the labels out by --target-labels none" if name == "target" else ""
+        raise UserError(f"{name}: {error}{options}") from error
+    first, *others = *found.notes, *mapping
+    return [f"{name}: {first}", *(f"  {sentence}" for sentence in others)]
+
+
+def _entries(space: LabelSpace) -> Iterator[dict[str, Any]]:
+    """Yield each class of a label space as an entry for params.yaml: its name, ids, color, synonyms and description."""
+    for k, name in enumerate(space.classes):
+        ids = [raw for raw, to in space.tables[OWN].items() if to == k]
+        entry = {"name": name, "id": ids[0] if len(ids) == 1 else ids, "color": space.colors[k].tolist()}
+        first, *written = space.phrases.get(name, (name,))  # a teacher reads synonyms as the user wrote them
+        spelling = {plain(other): other for other in written}
+        others = [spelling.get(other, other) for other, to in space.also.items() if to == k]
+        yield entry | ({"also": others} if others else {}) | ({} if first == name else {"description": first})
+
+
+def _inline_yaml(value: Any) -> str:
+    """Write a value as YAML in one line."""
+    return yaml.safe_dump(value, default_flow_style=True, allow_unicode=True, sort_keys=False, width=1 << 20).strip()

@@ -1,0 +1,102 @@
+"""Opens frames with their labels, whether the frames are videos, folders of frames or any folder of images."""
+
+from collections import defaultdict
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+
+from crossfade.data.folders import files_with_suffix
+from crossfade.data.images import image_size
+from crossfade.data.video.reader import VIDEO_SUFFIXES, FolderFrames, FrameSource
+from crossfade.data.video.tracks import bags_in
+from crossfade.datasets.folder.config import OwnFolderConfig
+from crossfade.datasets.folder.index import as_footage, find_files
+from crossfade.datasets.folder.splits import Files
+from crossfade.datasets.footage.config import FootageLabels
+from crossfade.datasets.footage.files import open_videos
+from crossfade.datasets.footage.labels import by_video, match_footage
+from crossfade.errors import UserError
+from crossfade.io.files import expanded
+from crossfade.labels.matches import Label, counted
+
+
+@dataclass(frozen=True)
+class Opened:
+    """Frames and their labels.
+
+    Attributes:
+        sources: the videos and folders of frames.
+        by_source: {index of a frame: path of its label} for each of them.
+        labels: all of these labels.
+        notes: sentences about what was found and what was left out.
+    """
+
+    sources: Sequence[FrameSource]
+    by_source: Sequence[Mapping[int, Path]]
+    labels: Sequence[Label]
+    notes: Sequence[str]
+
+
+def open_labeled(frames: Sequence[str], labels: Path | None, table: str) -> Opened:
+    """Open frames, and match them with their labels.
+
+    Args:
+        frames: videos, folders or patterns. A single folder is read like a data set of `kind: folder`.
+        labels: a folder of label images or an export; None: the labels are below that single folder.
+        table: what their ids mean, as in `FootageLabels`.
+
+    Raises:
+        UserError: frames cannot be read, there are no labels, or they do not fit the frames.
+    """
+    root = expanded(frames[0])
+    if len(frames) == 1 and root.is_dir():
+        file = expanded(table)
+        config = OwnFolderConfig(
+            root=root, labels=labels and labels.absolute(), table=str(file.absolute()) if file.suffix else table
+        )
+        files = None if files_with_suffix(root, VIDEO_SUFFIXES) else find_files(config)
+        if files is not None and not files.images and bags_in(root) and labels is not None:
+            return open_footage(frames, FootageLabels(folder=labels, table=table))
+        if files is not None and files.labels:
+            return _open_images(files)
+        if files is not None and files.images:
+            reasons = "".join(f" ({note})" for note in files.notes[1:])
+            raise UserError(f"there are no labels in {root}{reasons}: give their folder or export file with --labels")
+        footage = as_footage(config)
+        frames, labels = footage.patterns, None if footage.labels is None else footage.labels.folder
+    if labels is None:
+        raise UserError(f"there are no labels in {frames[0]}: give their folder or export file with --labels")
+    return open_footage(frames, FootageLabels(folder=labels, table=table))
+
+
+def open_footage(patterns: Sequence[str], labels: FootageLabels | None) -> Opened:
+    """Open videos and folders of frames, and match them with their labels, if there are any."""
+    videos, notes = open_videos(patterns)
+    sources = [*videos.values()]
+    notes += [note for source in sources for note in source.notes]
+    are_folders = all(isinstance(source, FolderFrames) for source in sources)
+    count = f"{counted(len(sources), 'folder')} of frames" if are_folders else counted(len(sources), "video")
+    if labels is None:
+        return Opened(sources, [{} for _ in sources], [], [f"{count}; no labels", *notes])
+    matches = match_footage(labels, [*videos], sources)
+    notes = [f"{count}; {matches.notes[0]}", *notes, *matches.notes[1:]]
+    return Opened(sources, by_video(matches, len(sources)), [*matches.labels.values()], notes)
+
+
+def _open_images(files: Files) -> Opened:
+    """Group the images by folder and size, and open each group that has a label as a frame source."""
+    labels = {files.root / image: label for image, label in files.labels.items()}
+    folders = {photo.parent for photo in labels}
+    groups: dict[tuple[Path, tuple[int, int]], list[Path]] = defaultdict(list)
+    notes = [*files.notes]
+    for photo in (files.root / image.path for image in files.images):
+        try:
+            if photo.parent in folders:
+                groups[photo.parent, image_size(photo)].append(photo)
+        except UserError as error:
+            if photo in labels:
+                raise
+            notes.append(f"left out a frame without a label: {error}")
+    sources = [FolderFrames(folder, photos) for (folder, _), photos in groups.items() if labels.keys() & {*photos}]
+    by_source = [{k: labels[photo] for k, photo in enumerate(source.files) if photo in labels} for source in sources]
+    return Opened(sources, by_source, [files.matched[path] for own in by_source for path in own.values()], notes)

@@ -1,0 +1,1 @@
+"""The user's classes: the files that list them, and what the ids and colors of labels mean."""

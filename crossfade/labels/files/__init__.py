@@ -1,0 +1,1 @@
+"""Tells which files below a folder are frames, labels or neither; `kinds` decides with the help of the others."""
