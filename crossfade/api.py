@@ -417,7 +417,7 @@ def adapt(  # type: ignore[misc]  # the overloads do not repeat the options
         force: keep the adapted weights even if they are not clearly better.
         steps: the number of training steps, in place of `minutes`; the result then does not depend on the clock.
         teacher: "dinov2-small", "dinov2-base" or "dinov2-large", the name or folder of a model, or the options of any
-            teacher; None: DINOv2-base, and DINOv2-large on a GPU.
+            teacher; None: DINOv2-base.
         source: a folder of labeled images in the same classes, which the teacher learns from and which are mixed
             into the training, or "none"; None: synthetic street scenes, if they show all of these classes.
         labels: a folder of label images, or the export of a labeling tool, for some frames of the videos.

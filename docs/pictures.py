@@ -4,7 +4,8 @@ python docs/pictures.py                   the diagrams of the pipeline and of ST
 python docs/pictures.py project FOLDER    frames and predictions of the project in docs/simulator-to-table.md
 python docs/pictures.py report FOLDER     the report of the same project
 python docs/pictures.py adapted FOLDER    the page of the adaptation in docs/own-footage.md
-python docs/pictures.py rain FOLDER       the README's picture: that adaptation, on drive.mp4 beside its folder
+python docs/pictures.py review FOLDER     the pages of a review and of a lesson for that adaptation
+python docs/pictures.py rain FOLDER       the README's animation: both models of that adaptation in another town
 python docs/pictures.py mlflow URL        MLflow's comparison for the same project, while `mlflow ui` serves it
 python docs/pictures.py prefect URL       Prefect's page of the latest flow run, for docs/thirty-runs.md
 """
@@ -15,6 +16,7 @@ import json
 import re
 import shutil
 import sys
+import threading
 import urllib.parse
 import urllib.request
 from collections.abc import Iterator, Mapping, Sequence
@@ -223,6 +225,26 @@ def shoot_adaptation(folder: str) -> None:
         save_screenshot(page, "adapted.png")
 
 
+def shoot_review(folder: str) -> None:
+    """Take screenshots of the pages of `crossfade review`, with the answers that the folder has."""
+    from crossfade.adaptation.result import open_review
+    from crossfade.adaptation.teaching import open_lesson
+    from crossfade.review.lesson_server import LessonServer
+    from crossfade.review.pictures import read_pictures
+    from crossfade.review.server import ReviewServer
+
+    review = open_review(Path(folder))
+    judging = ReviewServer(review, read_pictures(review.predictions, Path(folder)))
+    for name, server, height in (("review", judging, 780), ("teach", LessonServer(open_lesson(Path(folder))), 960)):
+        with server, browser_page(1100, height) as page:
+            threading.Thread(target=server.serve_forever, daemon=True).start()
+            page.goto(server.address)
+            page.wait_for_selector("body[aria-busy=false]")
+            page.wait_for_timeout(500)  # the interval slides into place
+            page.screenshot(path=IMAGES / f"{name}.jpg", quality=80)
+            server.shutdown()
+
+
 def shoot_mlflow(url: str) -> None:
     """Take a screenshot of the charts that compare the runs of the experiment `own`."""
     found = _request(f"{url}/api/2.0/mlflow/experiments/get-by-name?experiment_name=own")
@@ -281,6 +303,7 @@ if __name__ == "__main__":
         "project": draw_project,
         "report": shoot_report,
         "adapted": shoot_adaptation,
+        "review": shoot_review,
         "rain": draw_rain,
         "mlflow": shoot_mlflow,
         "prefect": shoot_prefect,

@@ -122,7 +122,7 @@ def adapt_footage(
             one's own, the names of its classes.
         steps: the number of training steps, in place of `minutes`; the result then does not depend on the clock.
         teacher: "dinov2-small", "dinov2-base" or "dinov2-large", the name or folder of a model, or the options of any
-            teacher; None: DINOv2-base, and DINOv2-large on a GPU.
+            teacher; None: DINOv2-base.
         source: a folder of labeled images in the classes, or "none"; None: rendered towns, if they show all classes
             of the source model.
         model_options: arguments of `crossfade.load_model`, such as `size` and `mean`, for a model given by its name.
@@ -153,9 +153,10 @@ def adapt_footage(
         answers = answers_with_pictures(out)
         check_labels(config, start.model, out / SHEET)
         work.folder.mkdir(exist_ok=True)
-        given = {"minutes": minutes, "seed": seed, "force": force, "model": model, "classes": classes, "steps": steps}
-        given |= {"teacher": teacher, "source": source, "labels": labels, "table": table, "student": student}
-        record_arguments(out, given | {"model_options": model_options})
+        record_arguments(
+            out, minutes=minutes, seed=seed, force=force, model=model, classes=classes, steps=steps, teacher=teacher,
+            source=source, labels=labels, model_options=model_options, table=table, student=student,
+        )  # fmt: skip
         if start.model is not None:
             write_first_look(paths[:4], start.model, out / "first_look.png", runtime.device)
         forecast = Forecast.of(config, first, [*opened.values()], math.inf if steps else minutes, work)

@@ -19,7 +19,7 @@ class Arguments(NamedTuple):
     directory: Path
 
 
-def record_arguments(out: Path, values: Mapping[str, Any]) -> None:
+def record_arguments(out: Path, **values: Any) -> None:
     """Note the arguments of an adaptation. Objects, such as a loaded model, cannot be noted, and then none is."""
     file, directory = out / WORK / FILE, Path.cwd()
     try:

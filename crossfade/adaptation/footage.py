@@ -8,11 +8,11 @@ from crossfade.adaptation.layout import WORK
 from crossfade.data.dataset import Place
 from crossfade.data.manifest import Manifest, Video
 from crossfade.data.thumbnails import Thumbnail, thumbnail
+from crossfade.data.video.moments import Moment
 from crossfade.datasets.footage.files import open_videos
 from crossfade.errors import UserError
 from crossfade.io.files import read_note, write_json
 from crossfade.io.steps import inputs_of
-from crossfade.review.clips import Moment
 from crossfade.review.frames import FrameFinder
 from crossfade.review.videos import likeness, possible_paths
 

@@ -47,7 +47,9 @@ def open_lesson(out: Path, device: str | None = None) -> Lesson:
         if "answers" in inputs_of(folder):
             _check(folder := work / UNCORRECTED, find_damage(folder) is None)
         described, clips = read_description(folder), Manifest.load(work / FOOTAGE).with_labels_of(())
-        space = LabelSpace(described["label_space"], tuple(described["classes"]), np.uint8(described["colors"]), {})
+        space = LabelSpace(
+            described["label_space"], tuple(described["classes"]), np.array(described["colors"], np.uint8), {}
+        )
         target = Domain(clips, None, space, tuple(inputs_of(folder)["size"]), ("train",))
         context = TeacherContext(space, Path(), work / "cache", choose_device(device))
         network = FoundationTeacher.load(options, context, folder).network

@@ -111,8 +111,8 @@ def _predict(options: argparse.Namespace, result: Path | None, out: Path) -> "Pr
     """
     from crossfade.adaptation.result import compared_folders, is_result
     from crossfade.data.folders import is_hidden
+    from crossfade.data.video.moments import spread_moments
     from crossfade.datasets.footage.files import open_videos
-    from crossfade.review.clips import spread_moments
     from crossfade.review.pictures import present_moments
     from crossfade.review.predictions import PREDICTIONS, Predictions, predict_both
     from crossfade.review.session import continued

@@ -9,7 +9,7 @@ from typing import final
 from crossfade.data.answers import Answer, editing_answers
 from crossfade.data.folders import real_path
 from crossfade.data.thumbnails import Thumbnail, difference, from_text, to_text
-from crossfade.review.clips import Moment
+from crossfade.data.video.moments import Moment
 from crossfade.review.videos import likeness
 
 DIGITS = 4

@@ -13,8 +13,8 @@ from torch import Tensor
 from crossfade.data.answers import Answer, editing_answers, read_answers
 from crossfade.data.dataset import Place
 from crossfade.data.thumbnails import to_text
+from crossfade.data.video.moments import Moment
 from crossfade.models.frame.base import best_classes, upsample
-from crossfade.review.clips import Moment
 from crossfade.review.frames import FrameFinder
 from crossfade.review.session import version
 from crossfade.teachers.answers import point_of

@@ -8,11 +8,11 @@ from functools import partial
 from pathlib import Path
 
 from crossfade.data.thumbnails import same_picture, thumbnail
+from crossfade.data.video.moments import Moment, read_clips
 from crossfade.datasets.footage.index import shrink
 from crossfade.errors import UserError
 from crossfade.io.files import DAMAGED_ZIP, jpeg_bytes, write_zip
 from crossfade.progress import ProgressBar
-from crossfade.review.clips import Moment, read_clips
 from crossfade.review.predictions import Predictions
 from crossfade.review.videos import find_video
 

@@ -23,7 +23,8 @@ from crossfade.io.files import expanded
 from crossfade.models.checkpoint_io import load_model, read_description, save_head
 from crossfade.models.frame.base import upsample
 from crossfade.models.weight_files import weights_hash
-from crossfade.teachers.answers import learn_answers, read_points
+from crossfade.teachers.answer_file import read_points
+from crossfade.teachers.answers import learn_answers
 from crossfade.teachers.base import Log, Teacher, TeacherContext, TeacherData
 from crossfade.teachers.config import TeacherOptions
 from crossfade.teachers.encoded import ENCODERS, EncodedNetwork, frozen_vit
@@ -50,8 +51,8 @@ class FoundationOptions(TeacherOptions):
         head: How the head is trained.
         precision: "fastest": the encoder computes in int8 and bfloat16 on CPUs that have instructions for them, so its
             features depend on the CPU; "fp32": it computes in float32 everywhere.
-        answers: An answers.json of `crossfade review --teach`, relative to the project. The answers about frames of the
-            target's training split correct the teacher.
+        answers: An answers.json of `crossfade review --teach`, relative to the project. Its answers correct the
+            teacher, except those about frames that the target holds out of training.
     """
 
     kind: Literal["foundation"] = "foundation"
@@ -117,7 +118,7 @@ class FoundationTeacher(Teacher):
             UserError: there is nothing that it could learn the classes from.
         """
         if config.answers is not None:
-            points = read_points(_answers_file(config, context.root), data.target)
+            points = read_points(_answers_file(config, context.root), data.target, context.cache / "answered_frames")
             data = replace(data, points=[*data.points, *points])
         fitting = Fitting(config, data, context, seed, log)
         notes = {"learned_from": fitting.train(), "trained_on": fitting.trained_on}

@@ -11,12 +11,12 @@ from helpers.small_adaptation import make_small
 
 from crossfade.cli.main import main
 from crossfade.config import copies
+from crossfade.data.video.moments import read_clips
 from crossfade.data.video.tracks import name_of, split_track, with_track
 from crossfade.datasets import input_states
 from crossfade.datasets.footage.config import FootageConfig
 from crossfade.datasets.footage.files import find_videos, listing, open_videos
 from crossfade.errors import UserError
-from crossfade.review.clips import read_clips
 from crossfade.review.predictions import Predictions
 from crossfade.review.videos import content_id, find_video
 

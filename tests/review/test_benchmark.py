@@ -9,9 +9,9 @@ from helpers.toy_review import scene, toy_predictions
 from benchmarks import review
 from benchmarks.model_pairs import Pair
 from crossfade.data.answers import read_answers
+from crossfade.data.video.moments import Moment
 from crossfade.data.video.reader import open_frames
 from crossfade.io.files import write_png
-from crossfade.review.clips import Moment
 from crossfade.review.session import Review
 
 

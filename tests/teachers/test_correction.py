@@ -7,6 +7,7 @@ import cv2
 import numpy as np
 import pytest
 import torch
+from helpers.quick_adaptation import write_video
 from helpers.small_adaptation import TEACHER
 from helpers.toy_video import SPACE, scene, video_on_disk
 
@@ -15,7 +16,7 @@ from crossfade.data.clip import IGNORE
 from crossfade.data.thumbnails import thumbnail, to_text
 from crossfade.errors import UserError
 from crossfade.models.checkpoint_io import load_model
-from crossfade.teachers.answers import read_points
+from crossfade.teachers.answer_file import read_points
 from crossfade.teachers.base import LabeledPoint, TeacherContext, TeacherData
 from crossfade.teachers.correction import Corrector, at_patches
 from crossfade.teachers.foundation import FoundationOptions, FoundationTeacher
@@ -128,14 +129,33 @@ def test_the_answers_of_a_file_find_their_frames_by_their_pictures(fitted, tmp_p
     useless = [answer_about(target, 1, **change) for change in ({"label": "Pink"}, {"picture": other}, {"label": None})]
     write_answers(file, usable + useless)
     places = fitted[0].frames
-    assert read_points(file, target) == [
+    assert read_points(file, target, tmp_path) == [
         LabeledPoint(places[3], 0.5, 0.5, BLUE, ((0.6, 0.5),)),
         LabeledPoint(places[7], 0.5, 0.5, BLUE),
     ]
     assert "2 answers are not used" in caplog.text
     write_answers(file, useless)
-    with pytest.raises(UserError, match=r"has no answer that the teacher can use .*not in the target's training split"):
-        read_points(file, target)
+    with pytest.raises(UserError, match=r"has no answer that the teacher can use.*nor their `video` has their frame"):
+        read_points(file, target, tmp_path)
+
+
+def test_a_frame_that_the_target_lacks_is_read_from_its_video_and_a_scored_one_is_not(fitted, tmp_path, caplog):
+    whole, file = fitted[0].target, tmp_path / "answers.json"
+    (video,) = whole.videos
+    kept = replace(video, split="train", frames=video.frames[:2]), replace(video, frames=video.frames[10:])
+    target = replace(whole, manifest=replace(whole.manifest, videos=kept), splits=("train",))
+    write_video(tmp_path / "frames", [whole.image(video, k) for k in range(12)])
+    times = {1: 1, 5: 5, 6: 8, 11: 11}  # the video has another picture at the time of the third
+    write_answers(
+        file, [answer_about(whole, k, video=str(tmp_path / "frames"), seconds=t / 12) for k, t in times.items()]
+    )
+    first, second = read_points(file, target, tmp_path / "cache")
+    assert first.place == (kept[0], 1)
+    assert np.array_equal(target.image(*second.place), whole.image(video, 5))
+    assert (
+        "1 because neither the target nor their `video` has their frame; 1 because their frame is held out"
+        in caplog.text
+    )
 
 
 def test_the_version_of_a_teacher_follows_its_answers_but_not_who_has_learned_them(fitted, tmp_path):
