@@ -5,7 +5,7 @@ python docs/pictures.py project FOLDER    frames and predictions of the project 
 python docs/pictures.py report FOLDER     the report of the same project
 python docs/pictures.py adapted FOLDER    the page of the adaptation in docs/own-footage.md
 python docs/pictures.py review FOLDER     the pages of a review and of a lesson for that adaptation
-python docs/pictures.py rain FOLDER       the README's animation: both models of that adaptation in another town
+python docs/pictures.py rain FOLDER       the README's picture: that adaptation, on drive.mp4 beside its folder
 python docs/pictures.py mlflow URL        MLflow's comparison for the same project, while `mlflow ui` serves it
 python docs/pictures.py prefect URL       Prefect's page of the latest flow run, for docs/thirty-runs.md
 """
@@ -235,7 +235,7 @@ def shoot_review(folder: str) -> None:
 
     review = open_review(Path(folder))
     judging = ReviewServer(review, read_pictures(review.predictions, Path(folder)))
-    for name, server, height in (("review", judging, 780), ("teach", LessonServer(open_lesson(Path(folder))), 960)):
+    for name, server, height in (("review", judging, 860), ("teach", LessonServer(open_lesson(Path(folder))), 1000)):
         with server, browser_page(1100, height) as page:
             threading.Thread(target=server.serve_forever, daemon=True).start()
             page.goto(server.address)

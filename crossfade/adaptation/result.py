@@ -178,9 +178,9 @@ def _section(out: Path, report: Report) -> Markup:
     advice = [f"{check} {switch}"]
     if not report.findings.has_source_model:
         advice = [
-            "If a class is wrong, give it synonyms or a description, or correct a few frames: "
-            f"`crossfade pick {quote(str(out))} --out picked` chooses them. `{command}` compares the model with its "
-            "teacher by asking you for the classes of a few points, and the next `crossfade adapt` learns from them."
+            f"If the model is wrong, `{command} --teach` lets you correct it by clicks. Synonyms or a description of a "
+            f"class may help too. `{command}` compares the model with its teacher by asking you for the classes of a "
+            "few points."
         ]
     if not report.findings.unseen:
         advice.append(

@@ -10,6 +10,7 @@ from pydantic import BaseModel, Field, NonNegativeInt
 from torch import Tensor
 
 from crossfade.data.answers import MAX_CORNERS, Fraction
+from crossfade.data.clip import IGNORE
 from crossfade.data.dataset import fitted_size
 from crossfade.errors import UserError
 from crossfade.io.files import jpeg_bytes, png_bytes
@@ -46,7 +47,8 @@ class LessonServer(PageServer):
     def state(self) -> dict[str, Any]:
         """Describe the frame that was acted on last, with its question, and the predictions for all frames."""
         lesson, frame, answers = self.lesson, self._frame, self.lesson.answers()
-        correction, (video, seconds) = lesson.correction(), lesson.moments[frame]
+        points, (video, seconds) = lesson.points(), lesson.moments[frame]
+        correction = lesson.corrector.solve(points)
         questions, size = lesson.questions(correction), fitted_size(lesson.corrector.target.size, OVERLAY_SIZE)
         pictures = [f"frames/{k}.jpg" for k in range(len(questions))]
         point = {"x": questions[frame].x, "y": questions[frame].y, "pictures": [pictures[frame]], "center": 0}
@@ -63,6 +65,7 @@ class LessonServer(PageServer):
                 "next": next_question(questions, frame).frame,
                 "questions": QUESTIONS_PER_FRAME,
                 "pictures": pictures,
+                "used": sum(each.label != IGNORE for each in points),
                 "fixed": [*lesson.fixed],
                 "overlay": self._overlay(lesson.labels(correction, frame, size)),
                 "overlays": self._overlay(torch.cat([lesson.labels(correction, k) for k in range(len(pictures))])),

@@ -131,7 +131,8 @@ const teaching = {
   },
 
   async report() {
-    $("result").textContent = `${state.answers} ${state.answers === 1 ? "answer corrects" : "answers correct"} the teacher.`;
+    const { used } = state.lesson; // those of reviews too
+    $("result").textContent = `${used || "No"} ${used > 1 ? "answers correct" : "answer corrects"} the teacher.`;
     await drawFrames(await decoded(state.lesson.overlays));
   },
 
