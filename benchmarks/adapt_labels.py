@@ -1,9 +1,9 @@
-"""What a few labels add to `crossfade adapt`: 100 answers of a review, 4 picked frames, or 4 evenly spaced frames.
+"""What a few labels add to `crossfade adapt`: 4 picked frames, or 4 evenly spaced frames.
 
     python -m benchmarks.adapt_labels --camvid PATH --carla PATH --work FOLDER
 
 Each variant starts from a result of `benchmarks.adapt` in the same `--work`, and adapts again with its seed. All labels
-come from the first half of the drive; one answer in ten is wrong. Models are scored on the second half.
+come from the first half of the drive. Models are scored on the second half.
 """
 
 import argparse
@@ -18,7 +18,6 @@ from typing import Any
 import crossfade as cf
 from benchmarks.adapt import DRIVES, adapt, kept
 from benchmarks.drives import Drive, add_arguments, as_teacher, find_drives, load_teacher, print_table, scores
-from benchmarks.review import answer_with_labels
 from crossfade.adaptation.adapt import WORK
 from crossfade.adaptation.pick import pick_frames
 from crossfade.cli.command import run
@@ -26,11 +25,10 @@ from crossfade.errors import UserError
 from crossfade.io.files import read_json
 from crossfade.teachers.features import VARIABLE
 
-ANSWERS, FRAMES = 100, 4
+FRAMES = 4
 MEANINGS = "sky,building,pole,road,sidewalk,vegetation,traffic sign,fence,car,person,rider,unlabeled".split(",")  # noqa: SIM905
 """The class of the model that each of CamVid's ids stands for."""
 VARIANTS = {
-    "answers": f"{ANSWERS} answers",
     "picked": f"{FRAMES} picked frames",
     "even": f"{FRAMES} evenly spaced frames",
 }
@@ -69,16 +67,11 @@ def _adapted(variant: str, name: str, drive: Drive, seed: int, work: Path) -> di
     for folder in (out, labels):
         shutil.rmtree(folder, ignore_errors=True)
     shutil.copytree(first, out)
-    if variant == "answers":
-        answer_with_labels(out, half.linked(labels, labels=True), ANSWERS)
-        options = []
-    else:
-        middles = [(2 * k + 1) * len(half.frames) // (2 * FRAMES) for k in range(FRAMES)]
-        chosen = [index for _, index in pick_frames(first, FRAMES)] if variant == "picked" else middles
-        Drive([half.frames[index] for index in chosen]).linked(labels, labels=True)
-        (labels / "classes.txt").write_text("".join(f"{k} {name}\n" for k, name in enumerate(MEANINGS)))
-        options = ["--labels", str(labels)]
-    adapt(work / "frames" / name, out, seed, options=options)
+    middles = [(2 * k + 1) * len(half.frames) // (2 * FRAMES) for k in range(FRAMES)]
+    chosen = [index for _, index in pick_frames(first, FRAMES)] if variant == "picked" else middles
+    Drive([half.frames[index] for index in chosen]).linked(labels, labels=True)
+    (labels / "classes.txt").write_text("".join(f"{k} {name}\n" for k, name in enumerate(MEANINGS)))
+    adapt(work / "frames" / name, out, seed, options=["--labels", str(labels)])
     teacher, student = load_teacher(out / WORK / "teacher", work), as_teacher(cf.load_model(out))
     return {"teacher": scores(teacher, {name: drive}), "student": scores(student, {name: drive})}
 

@@ -1,4 +1,4 @@
-"""What each part of the recipe `dinov2_stcl` adds on consecutive real video.
+"""What keeps the student of the recipe `dinov2_stcl` from forgetting, on consecutive real video.
 
     python -m benchmarks.adapt_parts --camvid PATH --carla PATH --work FOLDER
 
@@ -15,7 +15,6 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
-from statistics import mean
 from typing import Any
 
 import crossfade as cf
@@ -26,7 +25,6 @@ from benchmarks.drives import (
     add_arguments,
     as_teacher,
     find_drives,
-    load_teacher,
     print_table,
     scores,
     steadiness,
@@ -36,28 +34,16 @@ from crossfade.adaptation.steps import Work, fit_student, label, select_frames, 
 from crossfade.cli.command import run
 from crossfade.methods.components.ema_teacher import update_ema
 from crossfade.models.checkpoint_io import Model
-from crossfade.models.starting_weights import network_with_weights
-from crossfade.models.temporal import TemporalModuleConfig
 from crossfade.teachers.features import VARIABLE
 from crossfade.training.config import Runtime
 
 STUDENTS: dict[str, dict[str, Any]] = {
     "whole": {},
     "no_source": {},
-    "no_alignment": {"method": {"alignment": {"kind": "off"}}},
-    "no_optical_flow": {"teacher": {"propagate": 0}},
-    "fusion": {},
+    "no_optical_flow": {"propagate": 0},
 }
-"""The options in which each student differs from the recipe. `no_source` is `--source none`: target frames are mixed
-with each other. `fusion` has that temporal module, so that STCL mixes clips with their optical flow and aligns classes
-over two frames."""
-TEACHERS: dict[str, dict[str, Any]] = {
-    "whole": {},
-    "not_adapted": {"head": {"target_steps": 0}},
-    "no_mixing": {"head": {"source_weight": 0.0}},
-    "with_alignment": {"head": {"alignment": 0.01}},
-}
-"""The same for the teacher, which is adapted to the first half of each drive and scored on the second."""
+"""The options of the teacher for each student. `no_source` is `--source none`: target frames are mixed with each
+other."""
 KEY_FRAMES = 5
 
 
@@ -65,7 +51,6 @@ def main(words: Sequence[str] | None = None) -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     add_arguments(parser)
     parser.add_argument("--students", nargs="*", choices=STUDENTS, default=[*STUDENTS])
-    parser.add_argument("--teachers", nargs="*", choices=TEACHERS, default=[*TEACHERS])
     options = parser.parse_args(words)
     drives, work = find_drives(options), options.work.absolute()
     os.environ.setdefault(VARIABLE, str(work / "features"))
@@ -81,13 +66,6 @@ def main(words: Sequence[str] | None = None) -> int:
         for name, each in found.items()
     ]
     print_table(["student", "rest of the clip", "TC", *DRIVES], rows)
-    teachers = {
-        name: kept(work / f"teacher-{name}.json", partial(_teacher, name, drives, work)) for name in options.teachers
-    }
-    rows = [
-        [name, *(f"{value:.1f}" for value in (*each.values(), mean(each.values())))] for name, each in teachers.items()
-    ]
-    print_table(["teacher", *DRIVES, "mean"], rows)
     return 0
 
 
@@ -97,15 +75,11 @@ def _student(name: str, drives: Mapping[str, Drive], work: Path) -> dict[str, An
         AdaptConfig.of_recipe([str(drives[CLIP].first_half.linked(work / "frames" / CLIP))]),
         cf.load_model(DEFAULT_MODEL),
     )
-    if name == "fusion":
-        fused = start.config.model_copy(update={"temporal": TemporalModuleConfig(kind="fusion")})
-        network = network_with_weights(fused, start).eval()
-        start = replace(start, network=network, description=start.description | {"model": fused.model_dump()})
-    share, changes = config.method.guards.start_share, STUDENTS[name]
+    share = config.method.guards.start_share
     config = replace(
         config.for_model(start),
-        teacher=updated(config.teacher, frames=KEY_FRAMES, **changes.get("teacher", {})),
-        method=updated(config.method, guards={"start_share": 0.0}, **changes.get("method", {})),
+        teacher=updated(config.teacher, frames=KEY_FRAMES, **STUDENTS[name]),
+        method=updated(config.method, guards={"start_share": 0.0}),
     )
     config = config.with_data(NO_SOURCE if name == "no_source" else None, labels=None)
     place = Work(work / "parts" / name, 0, Runtime(device="cpu", track=False))
@@ -121,17 +95,6 @@ def _student(name: str, drives: Mapping[str, Drive], work: Path) -> dict[str, An
 def _scored(model: Model, drives: Mapping[str, Drive]) -> dict[str, Any]:
     clip = steadiness(model, drives[CLIP].second_half, (False,))["plain"]
     return {"clip": clip, "scores": scores(as_teacher(model), {name: drives[name] for name in DRIVES})}
-
-
-def _teacher(name: str, drives: Mapping[str, Drive], work: Path) -> dict[str, float]:
-    found = {}
-    for drive in DRIVES:
-        config = AdaptConfig.of_recipe([str(drives[drive].first_half.linked(work / "frames" / drive))])
-        config = replace(config, teacher=updated(config.teacher, **TEACHERS[name]))
-        place = Work(work / "parts" / drive, 0, Runtime(device="cpu", track=False))
-        teacher = load_teacher(teach(select_frames(config, place), config, place), work)
-        found[drive] = scores(teacher, {drive: drives[drive]})[drive]["miou"]
-    return found
 
 
 if __name__ == "__main__":

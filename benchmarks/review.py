@@ -12,22 +12,17 @@ import sys
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from itertools import pairwise
-from pathlib import Path
 
 import numpy as np
 from scipy.stats import t as student_t
 
 from benchmarks.domain_sets import add_arguments, find_sets
-from benchmarks.drives import CLASSES, print_table
+from benchmarks.drives import print_table
 from benchmarks.model_pairs import Pair, tuned_pairs, unseen_pairs
 from crossfade.cli.command import run
 from crossfade.data.clip import IGNORE
-from crossfade.data.images import read_label
-from crossfade.data.video.reader import open_frames
 from crossfade.review.estimate import MIN_ANSWERS, GainEstimator
-from crossfade.review.pictures import read_pictures
-from crossfade.review.predictions import PREDICTIONS, Predictions
-from crossfade.review.session import MAX_POINTS, Review
+from crossfade.review.session import MAX_POINTS
 from crossfade.review.strata import Strata
 
 SHOWN = (40, 100, MAX_POINTS)
@@ -157,28 +152,6 @@ def print_rows(title: str, groups: Mapping[str, Sequence[Paths]]) -> None:
 
 def _percent(cases: np.ndarray) -> str:
     return f"{100 * cases.mean():.0f} %"
-
-
-def answer_with_labels(out: Path, labels: Path, count: int, seed: int = 0) -> None:
-    """Answer so many points of the review of an adaptation to a folder of frames, one in ten of them wrong.
-
-    `labels` has CamVid's label images under the names of the frames. Where a model has several classes for one of
-    CamVid's, the answer is the one that was predicted at the point, or else the first.
-    """
-    predictions, rng = Predictions.load(out / PREDICTIONS), np.random.default_rng(seed)
-    review, clips = Review(predictions, out), read_pictures(predictions, out)
-    merged = [CLASSES.names.get(name, IGNORE) for name in predictions.classes]
-    maps = [*([] if predictions.teacher is None else [predictions.teacher]), *predictions.labels]
-    for point in review.open_points()[:count]:
-        index, (x, y) = clips[point.frame].index, review.position(point)
-        name = f"{open_frames(Path(predictions.moments[point.frame].video)).name(index)}.png"
-        truth = CLASSES.map(read_label(labels, name), CLASSES.name, name)
-        true = truth[int(y * truth.shape[0]), int(x * truth.shape[1])]
-        if rng.random() < WRONG:
-            true = rng.choice([k for k in range(len(CLASSES.classes)) if k != true])
-        candidates = [*(int(each[point]) for each in maps if each[point] != IGNORE), *range(len(merged))]
-        label = next((predictions.classes[k] for k in candidates if merged[k] == true != IGNORE), None)
-        review.answer(point, index, label)
 
 
 if __name__ == "__main__":

@@ -1,6 +1,6 @@
 """Score the models of the experiments `camvid_steps`, `camvid_stcl` and `camvid_temporal` on all their held-out frames.
 
-    python -m benchmarks.systems steps PROJECT --carla PATH --figure steps.png
+    python -m benchmarks.systems steps PROJECT --shares 0.25 --figure steps.png
     python -m benchmarks.systems stcl PROJECT
     python -m benchmarks.systems temporal PROJECT --davis PATH
 
@@ -19,6 +19,7 @@ from pathlib import Path
 from statistics import mean, stdev
 
 import torch
+from matplotlib.figure import Figure
 
 from benchmarks.adapt import kept, spread
 from benchmarks.drives import print_table
@@ -36,12 +37,13 @@ from crossfade.models.frame.base import best_classes, upsample
 from crossfade.models.video_network import VideoNetwork
 from crossfade.pipeline.domain_pair import DomainPair, indexed_pair
 from crossfade.pipeline.workspace import Workspace
-from crossfade.report.figures import GRAY, new_figure
+from crossfade.report.figures import GRAY
 from crossfade.teachers.base import TeacherContext
 from crossfade.teachers.features import VARIABLE
 from crossfade.teachers.teach import load_fitted
 
 VIDEO_METRICS = {"miou": "mIoU", "temporal_consistency": "TC", "vc8": "VC8", "vec8": "VEC8"}
+SPLITS = {"val": "second half of the drive", "dusk": "another drive, at dusk"}
 CARLA_HALVES = {"tune_carla": slice(25), "carla": slice(25, None)}
 Scores = dict[str, float]
 Variant = Callable[[VideoNetwork], VideoNetwork]
@@ -158,7 +160,7 @@ def main(words: Sequence[str] | None = None) -> int:
     if options.experiment == "steps":
         print_steps(project, options.splits, options.shares or ())
         if options.figure:
-            draw_steps(project, options.splits, options.figure)
+            draw_steps(project, options.splits, options.shares or (), options.figure)
     elif options.experiment == "stcl":
         print_stcl(project)
     else:
@@ -189,24 +191,31 @@ def print_steps(project: Project, splits: Sequence[str], shares: Sequence[float]
     print_table(["model", "seeds", *splits], rows)
 
 
-def draw_steps(project: Project, splits: Sequence[str], file: Path) -> None:
-    """Draw the recipes `steps_N` between the source model and the teacher, in one color for each split."""
+def draw_steps(project: Project, splits: Sequence[str], shares: Sequence[float], file: Path) -> None:
+    """Draw the recipes `steps_N` between the source model and the teacher, with a panel for each split."""
     recipes = {project.params.training_of(name).steps: name for name in _trained(project) if name.startswith("steps_")}
-    figure, axes = new_figure(6.4, 3.6)
-    for split, color in zip(splits, ("#1f77b4", "#d95f02", GRAY), strict=False):
+    trained = vars(project.params.recipe(recipes[max(recipes)]).method)["guards"].start_share
+    figure = Figure(figsize=(3.8 * len(splits), 3.3), dpi=120, layout="constrained")
+    panels = figure.subplots(1, len(splits), sharey=True, squeeze=False)[0]
+    for split, axes in zip(splits, panels, strict=True):
         domain = project.split(split)
-        seeds = [[each["miou"] for each in project.scores(recipe, domain)] for recipe in recipes.values()]
-        errors = [stdev(each) if len(each) > 1 else 0.0 for each in seeds]
-        axes.errorbar(
-            [*recipes], [*map(mean, seeds)], errors, fmt="o-", color=color, capsize=2, label=f"student, {split}"
-        )
+        for share in (trained, *shares):
+            runs = (project.scores(recipe, domain, project.with_share(recipe, share)) for recipe in recipes.values())
+            seeds = [[each["miou"] for each in run] for run in runs]
+            errors = [stdev(each) if len(each) > 1 else 0.0 for each in seeds]
+            label = f"student, start_share {share:g}"
+            axes.errorbar([*recipes], [*map(mean, seeds)], errors, fmt="o-", capsize=2, label=label)
         teacher = project.teacher_scores([*project.params.teachers][-1], split)
-        for name, found, style in (("teacher", teacher, "--"), ("source", project.scores("source_only", domain), ":")):
-            axes.axhline(mean(each["miou"] for each in found), color=color, ls=style, lw=1, label=f"{name}, {split}")
-    axes.set(xscale="log", xlabel="training steps", ylabel="mIoU on unseen frames, %")
-    axes.set_xticks([*recipes], [f"{steps:,}" for steps in recipes])
-    axes.minorticks_off()
-    figure.legend(loc="outside right center", frameon=False)
+        for name, found in (("teacher", teacher), ("source model", project.scores("source_only", domain))):
+            axes.axhline(level := mean(each["miou"] for each in found), color=GRAY, ls="--", lw=1)
+            axes.annotate(name, (max(recipes), level), (0, 3), textcoords="offset points", ha="right")
+        axes.set(xscale="log", xlabel="training steps", title=SPLITS.get(split, split))
+        axes.set_xticks([*recipes], [f"{steps:,}" for steps in recipes])
+        axes.minorticks_off()
+        axes.margins(y=0.1)
+        axes.spines[["top", "right"]].set_visible(False)
+    panels[0].set_ylabel("mIoU on unseen frames, %")
+    figure.legend(*panels[0].get_legend_handles_labels(), loc="outside lower center", ncols=3, frameon=False)
     figure.savefig(file)
 
 

@@ -4,11 +4,20 @@ from dataclasses import replace
 from functools import partialmethod
 
 import pytest
+import torch
+import yaml
 from helpers.measured import allocating, failing
+from helpers.toy_towns import SELF_TRAINING, TOWNS
+from torch.nn.utils import parameters_to_vector
 from torchvision.models.optical_flow import RAFT
 
-from benchmarks import gpu, panel, training
+from benchmarks import gpu, panel, systems, training
 from benchmarks.measure import cost, in_turns
+from crossfade.config.schema import read_params
+from crossfade.models.checkpoint_io import load_model
+from crossfade.pipeline.train import train_recipe
+from crossfade.pipeline.workspace import Workspace
+from crossfade.training.config import Runtime
 
 
 def test_peak_memory_is_that_of_the_calls_alone():
@@ -60,3 +69,28 @@ def test_the_panel_continues_its_table_and_names_the_worst_case(tmp_path):
         row = {"pair": pair, "recipe": "r", "seed": "0", "miou_start": "50.0", "miou": miou}
         panel.append(table, row | {"worst_class": "pole", "worst_change": "-4.00"})
     assert panel.summary(panel.read(table)).splitlines()[-1] == "| r | 2 | +0.5 | -1.0 (b) | -4.0 (pole, a) |"
+
+
+def test_another_share_of_the_source_model_gives_the_weights_of_a_training_with_that_share(tmp_path, capsys):
+    def recipe(share):
+        method = SELF_TRAINING | {"guards": {"start_share": share}, "batch_norm": {"statistics": "source"}}
+        return {"network": "small", "method": method}
+
+    start = {"network": "small", "method": {"name": "supervised", "domain": "source"}, "training": {"steps": 0}}
+    recipes = {"source_only": start, "half": recipe(0.5), "quarter": recipe(0.25)}
+    (tmp_path / "params.yaml").write_text(yaml.safe_dump(TOWNS | {"recipes": recipes}))
+    params = read_params(tmp_path / "params.yaml")
+    models = {
+        name: train_recipe(Workspace(tmp_path), params, "town", name, 0, Runtime(device="cpu")) for name in recipes
+    }
+    half, quarter = (load_model(models[name]).network for name in ("half", "quarter"))
+    (move,) = systems.Project.open(tmp_path).with_share("half", 0.25).values()
+    assert not torch.allclose(
+        parameters_to_vector(half.parameters()), parameters_to_vector(quarter.parameters()), atol=1e-6
+    )
+    torch.testing.assert_close([*move(half).parameters()], [*quarter.parameters()], atol=1e-6, rtol=0)
+    systems.print_steps(systems.Project.open(tmp_path), ["val"], [0.25])
+    rows = dict(
+        line.strip("| ").split(" | ", 1) for line in capsys.readouterr().out.splitlines() if line.startswith("| ")
+    )
+    assert rows["half, share 0.25"] == rows["quarter"]

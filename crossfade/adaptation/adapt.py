@@ -168,6 +168,7 @@ def adapt_footage(
         pseudo_labels = label(fitted, start.model, frames, config, work)
         show_teacher(pseudo_labels, out)
         config = config.with_steps(steps or steps_within(minutes, first, frames, pseudo_labels, config, work))
+        config = config.for_length()
 
         answered = [point.place for point in points.values()]
         with encoding_ahead(fitted, frames, answered, work.context(config)):

@@ -60,6 +60,9 @@ TRAINED_HEAD = {"lr": 3e-4, "keep_statistics": True}
 """For a head on a frozen transformer that has been trained on many frames before."""
 OWN_MODEL_STEPS = 800
 """Steps, if there is time, for a model of another library, which has more to learn than one of crossfade's."""
+LONG_STEPS, LONG_START_SHARE = 1200, 0.25
+"""From so many steps on, the rendered towns keep a student from forgetting, and it needs less of the source model's
+weights (docs/results.md)."""
 TEACHER_PIXELS = 480 * 640, 512 * 1024
 """The smallest and the largest frames of the teacher: its patches are 16 pixels wide, and its time grows with the
 square of their number."""
@@ -281,6 +284,14 @@ class AdaptConfig:
             frames = max(self.method.frames, self.teacher.frames)
             return replace(self, method=updated(self.method, steps=steps, frames=frames))
         return replace(self, training=updated(self.training, steps=steps))
+
+    def for_length(self) -> Self:
+        """Lower the source model's share in the final weights if the training is long, and mixes in rendered towns."""
+        method = self.method
+        if not isinstance(method, STCLConfig) or not isinstance(self.source, StreetConfig) or self.steps < LONG_STEPS:
+            return self
+        guards = updated(method.guards, start_share=min(method.guards.start_share, LONG_START_SHARE))
+        return replace(self, method=updated(method, guards=guards))
 
     def check_teachable(self, has_model: bool = True) -> None:
         """Raise a UserError if there are no labels, and the names of the classes cannot take their place."""

@@ -26,7 +26,7 @@ class Verb:
 
 VERBS = {
     "adapt": Verb("adapt a model to your own videos, which need no labels", "adapt drive.mp4 --out adapted"),
-    "review": Verb("find out which of two models is better by labeling a few pixels", "review adapted"),
+    "review": Verb("judge or correct a model by labeling a few pixels", "review adapted"),
     "predict": Verb(
         "segment a video and write it with a color overlay", "predict drive.mp4 --model adapted --out overlay.mp4"
     ),

@@ -55,6 +55,7 @@ STREET_SETTINGS = {
     "steps": 60,
     "lr": "2.0e-4",
     "student_lr": "4.0e-4",
+    "student_steps": 1200,
     "start_share": 0.3,
     "frozen": f"start: {STUDENTS[FROZEN].for_streets}",
 }
@@ -65,6 +66,7 @@ IMAGENET_SETTINGS = {
     "steps": 200,
     "lr": "1.0e-3",
     "student_lr": "1.0e-3",
+    "student_steps": 3000,
     "start_share": 0.0,
     "frozen": _yaml_block(STUDENTS[FROZEN].network),
 }

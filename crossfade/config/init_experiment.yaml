@@ -55,7 +55,7 @@ recipes:
     method:
       guards: {start_share: $start_share}   # the final weights are interpolated with the source model's
     training:
-      steps: 300       # for real: 3000
+      steps: 300       # for real: $student_steps
       optimizer: {lr: $student_lr}
   dinov2_head:         # the other student learns from the same pseudo-labels
     preset: dinov2_head

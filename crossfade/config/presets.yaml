@@ -53,5 +53,5 @@ recipes:               # params.yaml adds the `network`
 gpu:                   # what `crossfade adapt` raises on a GPU; no stage of the pipeline reads it
   teacher: {frames: 300, source_frames: 400, size: [640, 848]}
   head: {source_steps: 2000, target_steps: 400}
-  training: {steps: 3000, batch: 8}
+  training: {steps: 1200, batch: 8}   # as many crops as in the longest training of docs/results.md
   frozen_head: {steps: 3000, frames: 600, source_frames: 400}

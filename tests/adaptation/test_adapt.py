@@ -223,6 +223,13 @@ def test_more_minutes_bring_more_steps_and_more_labeled_frames():
     assert (longer.training.steps, longer.teacher.frames) == (4 * config.training.steps, 2 * config.teacher.frames)
 
 
+def test_a_long_training_with_rendered_towns_keeps_less_of_the_source_model():
+    config = AdaptConfig.of_recipe(["drive.mp4"])
+    longer = config.with_steps(1200)
+    shares = [each.for_length().method.guards.start_share for each in (config, longer, replace(longer, source=None))]
+    assert shares == [0.5, 0.25, 0.5]
+
+
 def test_a_gpu_gets_the_same_teacher_and_more_of_everything():
     config = AdaptConfig.of_recipe(["drive.mp4"])
     assert config.on_device(torch.device("cpu")) == config
@@ -230,7 +237,7 @@ def test_a_gpu_gets_the_same_teacher_and_more_of_everything():
     assert (large.teacher.encoder, large.teacher.smaller.encoder) == ("dinov2-base", "dinov2-small")
     assert large.footage.clips * large.footage.clip_frames > large.teacher.frames >= 200
     assert large.source.splits["train"].videos == large.teacher.source_frames
-    assert large.training.steps >= 2000
+    assert large.training.steps >= 4 * config.training.steps
 
 
 def test_labeled_frames_reach_teacher_and_student(out, monkeypatch):

@@ -1,18 +1,11 @@
 """The simulated person and the tables of `benchmarks.review`."""
 
-from dataclasses import replace
-
 import numpy as np
 import pytest
-from helpers.toy_review import scene, toy_predictions
+from helpers.toy_review import scene
 
 from benchmarks import review
 from benchmarks.model_pairs import Pair
-from crossfade.data.answers import read_answers
-from crossfade.data.video.moments import Moment
-from crossfade.data.video.reader import open_frames
-from crossfade.io.files import write_png
-from crossfade.review.session import Review
 
 
 @pytest.fixture(scope="module")
@@ -41,18 +34,3 @@ def test_an_interval_that_misses_once_does_not_hold_always(capsys):
     gains[0, 250] = gains[1, 5] = -9.0  # no estimate is shown after six answers
     review.print_rows("true gain", review.by_gain([review.Paths(-7.0, gains, margins)]))
     assert "| 5 to 10 | 1 | 75 % | 75 % | 1.0 / 1.0 / 1.0 |" in capsys.readouterr().out
-
-
-def test_labels_answer_the_review_of_a_folder_of_frames(tmp_path, monkeypatch):
-    monkeypatch.setattr(review, "WRONG", 0.0)
-    predictions, truth = toy_predictions(tmp_path, review.CLASSES.classes)
-    for k, frame in enumerate(open_frames(tmp_path / "drive.mp4")):
-        write_png(tmp_path / f"frames/{k:02d}.png", frame)
-    for index, labels in zip((0, 18, 34), truth, strict=True):
-        write_png(tmp_path / f"labels/{index:02d}.png", labels)
-    moments = tuple(Moment(str(tmp_path / "frames"), round(index / 12, 6)) for index in (0, 18, 34))
-    predictions = replace(predictions, moments=moments)
-    predictions.save(tmp_path / "predictions.npz")
-    review.answer_with_labels(tmp_path, tmp_path / "labels", 12)
-    true = [predictions.classes[truth[point]] for point in Review(predictions, tmp_path).points[:12]]
-    assert [answer.label for answer in read_answers(tmp_path / "answers.json")] == true

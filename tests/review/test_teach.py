@@ -5,12 +5,14 @@ import threading
 from pathlib import Path
 from urllib.error import HTTPError
 
+import numpy as np
 import pytest
 from helpers.browser import open_browser, press, settle, visit
 from helpers.quick_adaptation import make_quick, pan, write_video
 from helpers.toy_review import ask
 
 import crossfade as cf
+from benchmarks import persons
 from crossfade.adaptation.result import open_review
 from crossfade.adaptation.teaching import open_lesson
 from crossfade.cli.main import main
@@ -181,6 +183,16 @@ def test_no_point_is_asked_about_twice():
         asked.append((frame, x, y))
     assert len({*asked}) == 20
     assert len({frame for frame, _, _ in asked}) > 1
+
+
+@pytest.mark.parametrize("way", persons.PERSONS)
+def test_a_simulated_person_answers_with_the_true_class_all_along_a_mark(way, monkeypatch):
+    monkeypatch.setattr(persons, "WRONG_SHARE", 0.0)
+    lesson, truth = open_lesson(Path("adapted")), np.tile(np.arange(3, dtype=np.uint8).repeat(40), (80, 1)).T
+    persons.Person(lesson, [truth] * 4, way).answer_until(6)
+    corners = [[(each.label, y) for _, y in ((each.x, each.y), *each.stroke)] for each in lesson.answers()]
+    assert [*map(len, corners)] == [2 if way == "strokes" else 1] * 6
+    assert all(label == CLASSES[int(3 * y)] for mark in corners for label, y in mark)
 
 
 @pytest.mark.parametrize(
