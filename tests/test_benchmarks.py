@@ -8,7 +8,6 @@ import torch
 import yaml
 from helpers.measured import allocating, failing
 from helpers.toy_towns import SELF_TRAINING, TOWNS
-from torch.nn.utils import parameters_to_vector
 from torchvision.models.optical_flow import RAFT
 
 from benchmarks import gpu, panel, systems, training
@@ -74,7 +73,7 @@ def test_the_panel_continues_its_table_and_names_the_worst_case(tmp_path):
 def test_another_share_of_the_source_model_gives_the_weights_of_a_training_with_that_share(tmp_path, capsys):
     def recipe(share):
         method = SELF_TRAINING | {"guards": {"start_share": share}, "batch_norm": {"statistics": "source"}}
-        return {"network": "small", "method": method}
+        return {"network": "small", "method": method, "training": {"optimizer": {"lr": 0.01, "warmup": 0}}}
 
     start = {"network": "small", "method": {"name": "supervised", "domain": "source"}, "training": {"steps": 0}}
     recipes = {"source_only": start, "half": recipe(0.5), "quarter": recipe(0.25)}
@@ -85,9 +84,7 @@ def test_another_share_of_the_source_model_gives_the_weights_of_a_training_with_
     }
     half, quarter = (load_model(models[name]).network for name in ("half", "quarter"))
     (move,) = systems.Project.open(tmp_path).with_share("half", 0.25).values()
-    assert not torch.allclose(
-        parameters_to_vector(half.parameters()), parameters_to_vector(quarter.parameters()), atol=1e-6
-    )
+    assert ([*half.parameters()][-1] - [*quarter.parameters()][-1]).abs().max() > 1e-5
     torch.testing.assert_close([*move(half).parameters()], [*quarter.parameters()], atol=1e-6, rtol=0)
     systems.print_steps(systems.Project.open(tmp_path), ["val"], [0.25])
     rows = dict(
