@@ -1,6 +1,6 @@
 """How fast `crossfade adapt` is: its teacher against float32, the command against an earlier version, and long videos.
 
-    python -m benchmarks.adapt_speed teacher --camvid PATH
+    python -m benchmarks.adapt_speed teacher --camvid PATH [--model street-dinov2]
     python -m benchmarks.adapt_speed command VIDEO … --against CHECKOUT [--times 5] [--keep FOLDER]
     python -m benchmarks.adapt_speed growth VIDEO
 
@@ -16,7 +16,6 @@ import sys
 import time
 from collections.abc import Sequence
 from pathlib import Path
-from statistics import median
 from tempfile import TemporaryDirectory
 from typing import NamedTuple
 
@@ -24,9 +23,11 @@ import torch
 
 import crossfade as cf
 from benchmarks.drives import PREDICTED, SCORED, Drive, print_table, score
+from benchmarks.measure import median_and_range
 from crossfade.cli.command import run
 from crossfade.data.spacing import spread_evenly
 from crossfade.teachers.base import TeacherContext
+from crossfade.teachers.encoded import EncodedNetwork, frozen_vit
 from crossfade.teachers.foundation import FoundationOptions, FoundationTeacher
 from crossfade.teachers.precision import Precision, ReducedEncoder
 
@@ -47,6 +48,7 @@ def main(words: Sequence[str] | None = None) -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("what", choices=("teacher", "command", "growth"))
     parser.add_argument("videos", nargs="*", type=Path)
+    parser.add_argument("--model", default="street-dinov2-base", help="teacher: a head on a frozen transformer")
     parser.add_argument("--camvid", type=Path, help="CamVid in SegNet's layout; without it, mIoU is not measured")
     parser.add_argument("--against", type=Path, help="a checkout of another version")
     parser.add_argument("--keep", type=Path, help="a folder that gets the result of this version")
@@ -54,7 +56,7 @@ def main(words: Sequence[str] | None = None) -> int:
     options = parser.parse_args(words)
     videos = [video.absolute() for video in options.videos]
     if options.what == "teacher":
-        _teacher(options.camvid, options.times)
+        _teacher(options.model, options.camvid, options.times)
     elif not videos:
         parser.error(f"{options.what} needs a video")
     elif options.what == "command":
@@ -64,12 +66,12 @@ def main(words: Sequence[str] | None = None) -> int:
     return 0
 
 
-def _teacher(camvid: Path | None, times: int) -> None:
-    """Time the encoder of street-dinov2-base in both precisions in turns, and score both on real frames."""
-    network, cpu = cf.load_model("street-dinov2-base").network, torch.device("cpu")
+def _teacher(name: str, camvid: Path | None, times: int) -> None:
+    """Time the encoder of a model in both precisions in turns, and score both on real frames."""
+    model, cpu, size = cf.load_model(name), torch.device("cpu"), FoundationOptions().size
     precisions = {"fp32": Precision(), "fastest": Precision.fastest(cpu)}
-    encoders = {name: ReducedEncoder(network.frame, precision) for name, precision in precisions.items()}
-    frame, seconds = torch.rand(1, 3, *FoundationOptions().size), {name: [] for name in encoders}
+    encoders = {name: ReducedEncoder(frozen_vit(model.network), precision) for name, precision in precisions.items()}
+    frame, seconds = torch.rand(1, 3, *size), {name: list[float]() for name in encoders}
     for _ in range(times + 1):  # the first turn warms up
         for name, encoder in encoders.items():
             began = time.perf_counter()
@@ -82,9 +84,9 @@ def _teacher(camvid: Path | None, times: int) -> None:
         if camvid is not None:
             with TemporaryDirectory() as cache:
                 context = TeacherContext(PREDICTED, Path(), Path(cache), cpu)
-                teacher = FoundationTeacher(network, FoundationOptions(precision=name), context)
+                teacher = FoundationTeacher(EncodedNetwork(model.network, model.config, size, name, context))
                 miou = f"{score(teacher, Drive(spread_evenly(sorted(camvid.glob('train/*.png')), SCORED)))['miou']:.1f}"
-        rows.append([str(precision), _spread(seconds[name][1:]), _spread(ratios), miou])
+        rows.append([str(precision), median_and_range(seconds[name][1:]), median_and_range(ratios), miou])
     print_table(["precision", "seconds per frame", "times as fast", "mIoU"], rows)
 
 
@@ -98,9 +100,9 @@ def _command(videos: Sequence[Path], against: Path | None, times: int, keep: Pat
     rows = [
         [
             name,
-            _spread([turn[k].seconds for turn in turns], 0),
-            _spread([turn[-1].seconds / turn[k].seconds for turn in turns]),
-            _spread([turn[k].cores for turn in turns]),
+            median_and_range([turn[k].seconds for turn in turns], 0),
+            median_and_range([turn[-1].seconds / turn[k].seconds for turn in turns]),
+            median_and_range([turn[k].cores for turn in turns]),
             f"{max(turn[k].peak for turn in turns):.0f}",
         ]
         for k, name in enumerate(checkouts)
@@ -149,12 +151,6 @@ def _adapt(videos: Sequence[Path], checkout: Path, options: Sequence[str] = (), 
         if keep is not None:
             shutil.copytree(Path(folder) / "adapted", keep, dirs_exist_ok=True)
         return Usage(seconds, (usage.ru_utime + usage.ru_stime) / seconds, usage.ru_maxrss / 1024)
-
-
-def _spread(values: Sequence[float], digits: int = 2) -> str:
-    """Format the median, and the range if there are several values."""
-    middle, least, most = (f"{value:.{digits}f}" for value in (median(values), min(values), max(values)))
-    return f"{middle} ({least} to {most})" if len(values) > 1 else middle
 
 
 if __name__ == "__main__":

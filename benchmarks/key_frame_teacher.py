@@ -33,10 +33,11 @@ from crossfade.adaptation.result import is_result
 from crossfade.cli.command import run
 from crossfade.data.clip import IGNORE
 from crossfade.data.dataset import fitted_size, frame_to_tensor
+from crossfade.inference.enlarging import labels_at
 from crossfade.inference.key_frames import DECAY, STUDENT_WEIGHT, Forward, Frame, KeyFrameTeacher, both_ways
 from crossfade.inference.motion import Motion, MotionTracker
 from crossfade.inference.steady import Smoother, as_logits
-from crossfade.inference.stream import estimated_optical_flow, frame_logits, labels_at
+from crossfade.inference.stream import estimated_optical_flow, frame_logits
 from crossfade.io.files import atomic_path
 from crossfade.losses.davss import distortion_loss
 from crossfade.metrics.confusion import ConfusionMatrix
@@ -75,12 +76,11 @@ class Clip:
     @cached_property
     def frames(self) -> list[Frame]:
         """The frames as `predict` hands them to the key frames."""
-        model, tracker, frames = self._model, MotionTracker(), []
+        model, tracker, frames = self._model, MotionTracker(self._model.network.align_corners), []
         for k, image in enumerate(self.images):
             _, tensor = frame_to_tensor(image, fitted_size((image.shape[0], image.shape[1]), model.size))
             logits = self._logits(f"student-{k}", partial(frame_logits, model.network.stream(), tensor, None, "cpu"))
-            tracker.add(tensor, logits)
-            probabilities = model.network.enlarged(logits, tracker.grid).softmax(1)
+            probabilities = tracker.add(tensor, logits)
             frames.append(Frame(image, probabilities, tracker.to_previous(), tracker.from_previous()))
         return frames
 

@@ -28,7 +28,7 @@ import cv2
 import numpy as np
 
 from benchmarks.drives import print_table
-from benchmarks.measure import compared, cost
+from benchmarks.measure import compared, cost, median_and_range
 from crossfade import visualization
 from crossfade.cli.command import keep_freed_memory
 from crossfade.data.dataset import fitted_size
@@ -37,11 +37,12 @@ from crossfade.inference.export import export, with_onnx_runtime
 from crossfade.inference.exported import load_exported
 from crossfade.inference.predict import Request, predict_video
 from crossfade.inference.runtimes import missing_packages
-from crossfade.inference.stream import frame_logits, optical_flow_for, prefetched, prepared, stream
+from crossfade.inference.stream import frame_logits, optical_flow_for, prepared, stream
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
 from crossfade.models.frame.base import upsample
 from crossfade.pipeline.named_models import load_named_model
 from crossfade.renderer.render import render_video
+from crossfade.threads import prefetched
 
 SIZE, SHOWN = (288, 384), (720, 1280)
 FRAMES, RATE = 12, 30
@@ -117,12 +118,9 @@ def main() -> None:
             f"int8, {fastest}, `--steady`": replace(request, model=int8.with_steady(True)),
         }
         runs = [[_run(each, clip, options.seconds) for each in requests.values()] for _ in range(options.runs)]
-    table = [[name, *map(_spread, zip(*(run[k] for run in runs), strict=True))] for k, name in enumerate(requests)]
+    columns = {name: zip(*(run[k] for run in runs), strict=True) for k, name in enumerate(requests)}
+    table = [[name, *(median_and_range(values, 0) for values in each)] for name, each in columns.items()]
     print_table(["network", "frames dropped, %", "median delay, ms", "delay of the last frame, ms"], table)
-
-
-def _spread(values: tuple[float, ...]) -> str:
-    return f"{statistics.median(values):.0f} ({min(values):.0f} to {max(values):.0f})"
 
 
 def _camera_clip(path: Path) -> Path:

@@ -22,7 +22,7 @@ from crossfade.config.schema import Params, read_params
 from crossfade.data.dataset import ClipDataset
 from crossfade.data.images import read_label
 from crossfade.errors import UserError
-from crossfade.inference.stream import labels_at
+from crossfade.inference.enlarging import labels_at
 from crossfade.io.files import atomic_path, write_png
 from crossfade.methods.components.ema_teacher import OfflineConfig, TeacherConfig
 from crossfade.metrics.confusion import ConfusionMatrix

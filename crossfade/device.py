@@ -130,6 +130,12 @@ def moved(tensor: Tensor, device: torch.device | str) -> Tensor:
     return tensor.to(device, non_blocking=torch.device(device).type == "cuda")
 
 
+def wait_for(device: torch.device) -> None:
+    """Wait until a device has done all the work that was queued on it, so that it can be timed."""
+    if device.type in ("cuda", "mps"):
+        torch.accelerator.synchronize(device)
+
+
 def may_be_any(mask: Tensor) -> bool:
     """Return `mask.any()` on the CPU, and True on a GPU, where skipping work would cost more than doing it."""
     return mask.device.type != "cpu" or bool(mask.any())

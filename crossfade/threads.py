@@ -7,9 +7,9 @@ of one frame, the cores idle for much of the time. One frame for each core keeps
 import copy
 import threading
 from collections import deque
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Generator, Iterable, Iterator
 from concurrent.futures import CancelledError, Future, ThreadPoolExecutor
-from contextlib import contextmanager
+from contextlib import closing, contextmanager
 from typing import TypeVar
 
 import torch
@@ -43,6 +43,37 @@ def parallel_map(function: Callable[[Item], Result], items: Iterable[Item], para
     finally:
         pool.shutdown(cancel_futures=True)
         torch.set_num_threads(threads)  # the workers have also changed the number that new threads start with
+
+
+def prefetched(items: Iterable[Item], ahead: int) -> Generator[Item, None, None]:
+    """Yield items that a thread produces up to `ahead` items early; an error in the thread is raised here."""
+    source, end = iter(items), object()
+    thread = ThreadPoolExecutor(1, "prefetch")
+    try:
+        waiting = deque(thread.submit(next, source, end) for _ in range(max(1, ahead)))
+        while (item := waiting.popleft().result()) is not end:
+            waiting.append(thread.submit(next, source, end))
+            yield item  # type: ignore[misc]
+    finally:
+        thread.shutdown(cancel_futures=True)
+
+
+def overlapped(
+    function: Callable[[Item], Result], items: Iterable[Item], workers: int
+) -> Generator[Result, None, None]:
+    """Yield `function` of each item in order, while `workers` threads go on with the next ones.
+
+    An item is taken only when a worker is free, so that it does not age in a queue.
+    """
+    if workers == 1:
+        yield from prefetched(map(function, items), 1)
+        return
+    with (
+        ThreadPoolExecutor(workers, "frame") as pool,
+        closing(prefetched((pool.submit(function, item) for item in items), workers - 1)) as futures,
+    ):
+        for future in futures:
+            yield future.result()
 
 
 def per_thread(value: Item) -> Callable[[], Item]:

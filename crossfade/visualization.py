@@ -25,7 +25,9 @@ def colorize(labels: np.ndarray, colors: np.ndarray) -> np.ndarray:
     table = np.zeros((256, 3), np.uint8)
     table[: len(colors)] = colors
     table[IGNORE] = 0
-    return table.take(labels, axis=0)  # several times faster than table[labels]
+    if labels.dtype == np.uint8 and labels.ndim == 2 and labels.size:
+        return cv2.applyColorMap(labels, table[:, None])  # which takes a quarter of the time
+    return table.take(labels, axis=0)
 
 
 def overlay(image: np.ndarray, labels: np.ndarray, colors: np.ndarray, alpha: float = 0.5) -> np.ndarray:

@@ -19,7 +19,7 @@ from crossfade import api
 from crossfade.data.video.reader import open_frames
 from crossfade.data.video.writer import VideoWriter
 from crossfade.errors import UserError
-from crossfade.inference.stream import confidence_at, labels_at
+from crossfade.inference.enlarging import confidence_at, labels_at
 from crossfade.training.config import Runtime
 
 WITHOUT_PIPELINE = """

@@ -36,7 +36,7 @@ STEPS = {
 }
 TRANSFORMERS = {"dinov2-small": (12, 384), "dinov2-base": (12, 768), "dinov2-large": (24, 1024)}
 """The depth and the width of each encoder; any other is taken to be as large as dinov2-base."""
-SPEEDUP = {Precision(True, True): 2.5, Precision(False, True): 2.0, Precision(True, False): 1.5, Precision(): 1.0}
+SPEEDUP = {(True, True): 2.5, (False, True): 2.0, (True, False): 1.5, (False, False): 1.0}
 """How many times as fast as in float32 the encoder is."""
 SECONDS_PER_TOWN, SECONDS_PER_REFINEMENT, SECONDS_FOR_HEAD = 0.4, 0.2, 15.0
 """The work that no probe measures, on one core of a current CPU."""
@@ -68,7 +68,7 @@ class Forecast:
         names = bool(vars(teacher).get("names")) and not TOWNS.fits(config.label_space)  # they cost as much again
         fit, passes = min(60 * minutes, training.steps * crops * PASSES_PER_CROP * forward), PASSES_PER_LABEL
         if isinstance(config.method, FrozenHeadConfig):
-            fit, passes = read * forward / SPEEDUP[Precision.fastest(device)] + SECONDS_FOR_HEAD, 0
+            fit, passes = read * forward / _speedup(Precision.fastest(device)) + SECONDS_FOR_HEAD, 0
         return cls(
             {
                 "select": 2 * frames * _decoding_seconds(videos[0]) + prepare,  # each video is read twice
@@ -121,4 +121,8 @@ def _encoder_seconds(teacher: FoundationOptions, device: torch.device) -> float:
         math.prod(teacher.size) / 256,
     )
     precision = Precision.fastest(device) if teacher.precision == "fastest" else Precision()
-    return depth * tokens * width * (12 * width + 2 * tokens) * per_multiplication / SPEEDUP[precision]
+    return depth * tokens * width * (12 * width + 2 * tokens) * per_multiplication / _speedup(precision)
+
+
+def _speedup(precision: Precision) -> float:
+    return SPEEDUP[precision.int8, precision.bf16]

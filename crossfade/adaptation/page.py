@@ -18,7 +18,7 @@ from crossfade.adaptation.steps import PseudoLabels
 from crossfade.data.video.reader import FrameSource, open_frames
 from crossfade.data.video.writer import BROWSER_CODEC, VideoWriter
 from crossfade.inference.predict import FOLDER_RATE
-from crossfade.inference.stream import Prediction, prefetched, segment
+from crossfade.inference.stream import Prediction, segment
 from crossfade.io.files import atomic_path, write_png
 from crossfade.models.checkpoint_io import Model
 from crossfade.models.frame.third_party import can_run_in_threads
@@ -26,6 +26,7 @@ from crossfade.report.page import PictureRow, environment
 from crossfade.report.tables import Cell, Column, Row, Table
 from crossfade.teachers.encoded import find_frozen_vit
 from crossfade.teachers.overview import PREVIEW, class_lines, class_table
+from crossfade.threads import prefetched
 
 _log = logging.getLogger(__name__)
 

@@ -12,7 +12,7 @@ import torch
 
 from crossfade.data.dataset import fitted_size, frame_to_tensor
 from crossfade.data.label_space import IGNORE, OWN, LabelSpace, plain
-from crossfade.inference.stream import labels_at
+from crossfade.inference.enlarging import labels_at
 from crossfade.labels.masks.reader import LabelReader
 from crossfade.labels.overview import Example
 from crossfade.models.checkpoint_io import Model

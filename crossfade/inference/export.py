@@ -200,7 +200,7 @@ def _quantize_and_compare(model: Model, file: Path, samples: Samples) -> Agreeme
 
 
 def runner_for(
-    network: VideoNetwork, size: tuple[int, int] | None, frames: int | None, runtime: str | None
+    network: VideoNetwork, size: tuple[int, int] | None, frames: int | None, runtime: str | None, at_once: int = 1
 ) -> VideoNetwork | Graphs:
     """Choose the runtime for a video, and return the network itself or its exported graphs in that runtime.
 
@@ -210,6 +210,7 @@ def runner_for(
         frames: the number of frames in the video, or None if it is unknown.
         runtime: "torch", "onnx" or "openvino". None: ONNX Runtime where that saves time, and else torch. OpenVINO is
             never chosen automatically, because its bfloat16 arithmetic changes the result.
+        at_once: how many frames a graph without a temporal module is going to segment at the same time.
 
     Raises:
         UserError: the requested runtime cannot run this network on this machine.
@@ -219,6 +220,7 @@ def runner_for(
     if isinstance(network.frame, OnnxFrameModel):
         if runtime in ("onnx", "openvino"):
             network.frame.runtime = runtime
+        network.frame.at_once = at_once
         network.frame.load()
         return network
     on_cpu = next(network.parameters()).device.type == "cpu"
@@ -229,7 +231,7 @@ def runner_for(
             raise UserError(
                 f"--runtime {runtime} needs a fixed input size: leave out --scales, or choose --runtime torch"
             )
-        return with_onnx_runtime(network, size, runtime=runtime)
+        return with_onnx_runtime(network, size, runtime=runtime, at_once=at_once)
     count = frames or 0
     if (
         runtime == "torch"
@@ -240,7 +242,7 @@ def runner_for(
     ):
         return network
     try:
-        return with_onnx_runtime(network, size, traced_only=count < MIN_FRAMES_TO_EXPORT)
+        return with_onnx_runtime(network, size, traced_only=count < MIN_FRAMES_TO_EXPORT, at_once=at_once)
     except (UserError, RuntimeError) as error:  # torch's export errors derive from RuntimeError
         if count >= MIN_FRAMES_TO_EXPORT:
             _log.warning("falling back to PyTorch, because ONNX Runtime cannot run this network: %s", first_line(error))
@@ -248,9 +250,11 @@ def runner_for(
 
 
 def with_onnx_runtime(
-    network: VideoNetwork, size: tuple[int, int], traced_only: bool = False, runtime: str = "onnx"
+    network: VideoNetwork, size: tuple[int, int], traced_only: bool = False, runtime: str = "onnx", at_once: int = 1
 ) -> Graphs:
     """Export a network for frames of (H, W), and load its graphs into `runtime`, "onnx" or "openvino".
+
+    `at_once` is as in `runner_for`.
 
     Raises:
         UserError: packages are missing, the schedule cannot be exported, or the graphs differ from the network.
@@ -260,10 +264,11 @@ def with_onnx_runtime(
     with TemporaryDirectory() as folder:
         files = {name: Path(folder, f"{name}.onnx") for name in ("step", "start")}
         graphs = _write_as_onnx(copy.deepcopy(network), size, files, traced_only=traced_only)[0]
-        if runtime == "onnx":
+        at_once = 1 if graphs.plan.places else at_once
+        if (runtime, at_once) == (graphs.runtime, graphs.at_once):
             return graphs
-        runs = {name: load_onnx(files[name], graph.inputs, runtime) for name, graph in graphs.graphs.items()}
-        return replace(graphs, runs=runs, runtime=runtime)
+        runs = {name: load_onnx(files[name], graph.inputs, runtime, at_once) for name, graph in graphs.graphs.items()}
+        return replace(graphs, runs=runs, runtime=runtime, at_once=at_once)
 
 
 Written = tuple[Graphs, int, float | None]

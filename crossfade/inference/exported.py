@@ -29,6 +29,7 @@ class OnnxFrameModel(FrameModel):
 
     Attributes:
         runtime: "onnx" or "openvino". The default is ONNX Runtime, and `int8_runtime` for an int8 graph.
+        at_once: as in `load_onnx`.
     """
 
     def __init__(self, file: Path, description: dict[str, Any]) -> None:
@@ -37,9 +38,11 @@ class OnnxFrameModel(FrameModel):
         self.num_classes = len(description["classes"])
         self.align_corners = description["enlargement"]["align_corners"]
         self.checksum = description["graphs"]["step"].get("sha256")
-        self.runtime = int8_runtime() if description.get("precision") == "int8" else "onnx"
+        self.is_int8 = description.get("precision") == "int8"
+        self.runtime = int8_runtime() if self.is_int8 else "onnx"
+        self.at_once = 1
         self.anchor = nn.Parameter(torch.zeros(0), requires_grad=False)  # callers read the device from a parameter
-        self._runs: dict[str, Run] = {}
+        self._runs: dict[tuple[str, int], Run] = {}
 
     @property
     def channels(self) -> dict[int, int]:
@@ -52,12 +55,13 @@ class OnnxFrameModel(FrameModel):
         Raises:
             UserError: the graph cannot be loaded, or is not the one that was described.
         """
-        if self.runtime not in self._runs:
-            run = load_onnx(self.file, ["frame"], self.runtime)
+        how = self.runtime, self.at_once
+        if how not in self._runs:
+            run = load_onnx(self.file, ["frame"], *how)
             self.check_file()  # which may have been replaced since its description was read
             self._check_shapes(run)
-            self._runs[self.runtime] = run
-        return self._runs[self.runtime]
+            self._runs[how] = run
+        return self._runs[how]
 
     def check_file(self) -> None:
         """Raise a UserError if the description has a checksum, and the file has another."""

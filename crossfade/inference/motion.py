@@ -3,15 +3,16 @@
 from dataclasses import dataclass
 from typing import Self, final
 
+import cv2
 import numpy as np
 import torch
 import torch.nn.functional as F
 from torch import Tensor
 
 from crossfade.inference.averaging import Size
+from crossfade.models.frame.base import upsample
 from crossfade.optical_flow.config import OpticalFlowConfig
 from crossfade.optical_flow.estimators import build_estimator
-from crossfade.optical_flow.field import OpticalFlow
 from crossfade.optical_flow.warp import inside_frame, warp
 
 COLOR_TOLERANCE = 0.1
@@ -60,25 +61,31 @@ class Motion:
 
 @final
 class MotionTracker:
-    """Follows the frames of one video.
+    """Follows the frames of one video. They are compared on the CPU, where OpenCV is faster at that than torch.
 
     Attributes:
         grid: (h, w) of the motions. It is chosen at the first frame of each size.
     """
 
-    def __init__(self) -> None:
+    def __init__(self, align_corners: bool = False) -> None:
+        """`align_corners` is that of the network whose logits are added."""
         self.grid: Size = (0, 0)
-        self._estimator = build_estimator(FLOW_CONFIG)
+        self._estimator, self._align_corners = build_estimator(FLOW_CONFIG), align_corners
         self._shape: torch.Size | None = None
-        self._frames: list[Tensor] = []  # the latest two, at the size of the optical flow
+        self._device = torch.device("cpu")
+        self._frames: list[np.ndarray] = []  # the latest two, at the size of the optical flow
 
-    def add(self, frame: Tensor, logits: Tensor) -> None:
-        """Take the next frame (1, 3, H, W) in [0, 1]; the grid is at least as fine as its logits (1, K, h, w)."""
+    def add(self, frame: Tensor, logits: Tensor) -> Tensor:
+        """Take the next frame (1, 3, H, W) in [0, 1], and return its logits (1, K, h, w) as probabilities on the grid.
+
+        The grid is at least as fine as the logits, and motions are on their device.
+        """
         if frame.shape != self._shape:
             height, width = (side // MAX_BLEND_STRIDE for side in frame.shape[-2:])
             self.grid = max(logits.shape[-2], height), max(logits.shape[-1], width)
             self._shape, self._frames = frame.shape, []
-        self._frames = [*self._frames[-1:], _resize_for_flow(frame)]
+        self._frames, self._device = [*self._frames[-1:], _resize_for_flow(frame)], logits.device
+        return upsample(logits.float(), self.grid, self._align_corners).softmax(1)
 
     def to_previous(self) -> Motion | None:
         """Estimate the motion from the latest frame to the one before; None for the first frame of a size."""
@@ -88,38 +95,50 @@ class MotionTracker:
         """Estimate the opposite motion."""
         return self._between(*self._frames) if len(self._frames) == 2 else None
 
-    def _between(self, start: Tensor, end: Tensor) -> Motion:
-        flow = torch.from_numpy(self._estimator.estimate(_to_image(start), _to_image(end)))[None].to(start.device)
-        warped, inside = warp(end, flow)
+    def _between(self, start: np.ndarray, end: np.ndarray) -> Motion:
+        across, down = self._estimator.estimate(_to_bytes(start), _to_bytes(end))
+        (height, width), cells = across.shape, self.grid[::-1]
+        x, y = across + np.arange(width, dtype=np.float32), down + np.arange(height, dtype=np.float32)[:, None]
+        warped = cv2.remap(end, x, y, cv2.INTER_LINEAR, borderMode=cv2.BORDER_REPLICATE)
         trust = (MIN_CUT_ERROR - _edge_error(start, warped)) / (MIN_CUT_ERROR - MAX_NEIGHBOR_ERROR)
-        difference = F.interpolate(_color_difference(start, warped), self.grid, mode="area")
-        flow = OpticalFlow(flow, inside).resized(self.grid).flow
-        return Motion(flow, inside_frame(flow) * (-difference.square()).exp(), min(max(trust, 0.0), 1.0))
+        difference = F.adaptive_avg_pool2d(torch.from_numpy(_color_difference(start, warped))[None, None], self.grid)
+        steps = [cv2.resize(across, cells) * (cells[0] / width), cv2.resize(down, cells) * (cells[1] / height)]
+        flow = torch.from_numpy(np.stack(steps))[None]
+        likeness = inside_frame(flow) * (-difference.square()).exp()
+        return Motion(flow.to(self._device), likeness.to(self._device), min(max(trust, 0.0), 1.0))
 
 
-def _resize_for_flow(frame: Tensor) -> Tensor:
-    """Resize a frame (1, 3, H, W) to the size at which optical flow is estimated."""
+def _resize_for_flow(frame: Tensor) -> np.ndarray:
+    """Resize a frame (1, 3, H, W) to the size at which optical flow is estimated; the result is (h, w, 3) float32."""
     factor = max(0.5, MIN_FLOW_SIDE / min(frame.shape[-2:]))
-    return F.interpolate(frame, [round(side * factor) for side in frame.shape[-2:]], mode="bilinear")
+    height, width = (round(side * factor) for side in frame.shape[-2:])
+    return cv2.resize(frame[0].detach().permute(1, 2, 0).to("cpu", torch.float32).numpy(), (width, height))
 
 
-def _to_image(frame: Tensor) -> np.ndarray:
-    """Convert a frame (1, 3, H, W) in [0, 1] to (H, W, 3) uint8."""
-    return (frame[0] * 255).round().to("cpu", torch.uint8).permute(1, 2, 0).contiguous().numpy()
+def _to_bytes(frame: np.ndarray) -> np.ndarray:
+    return cv2.convertScaleAbs(frame, alpha=255)
 
 
-def _color_difference(frame: Tensor, warped: Tensor) -> Tensor:
-    """Return the color difference (1, 1, H, W) of two frames (1, 3, H, W), in multiples of the tolerance."""
-    tolerated = frame.mean(1, keepdim=True).clamp(DARK_LEVEL, BRIGHT_LEVEL) * (COLOR_TOLERANCE / BRIGHT_LEVEL)
-    return (frame - warped).abs().mean(1, keepdim=True) / tolerated
+def _gray(frame: np.ndarray) -> np.ndarray:
+    """Return the mean (H, W) of the channels of a frame (H, W, 3)."""
+    mean: np.ndarray = frame @ np.full(3, 1 / 3, np.float32)
+    return mean
 
 
-def _edge_error(frame: Tensor, warped: Tensor) -> float:
-    """Compare the edges of two frames (1, 3, H, W): 0 if they are the same, about 0.7 if they are unrelated.
+def _color_difference(frame: np.ndarray, warped: np.ndarray) -> np.ndarray:
+    """Return the color difference (H, W) of two frames (H, W, 3), in multiples of the tolerance."""
+    tolerated = _gray(frame).clip(DARK_LEVEL, BRIGHT_LEVEL) * (COLOR_TOLERANCE / BRIGHT_LEVEL)
+    difference: np.ndarray = _gray(cv2.absdiff(frame, warped)) / tolerated
+    return difference
+
+
+def _edge_error(frame: np.ndarray, warped: np.ndarray) -> float:
+    """Compare the edges of two frames (H, W, 3): 0 if they are the same, about 0.7 if they are unrelated.
 
     Edges detect cuts better than colors do: two different dark scenes can be closer in color than consecutive frames of
     a sunny scene.
     """
-    gray = F.avg_pool2d(torch.cat([frame, warped]).mean(1), 2)  # which averages noise away
-    edges = torch.cat([gray.diff(dim=1).flatten(1), gray.diff(dim=2).flatten(1)], dim=1)
-    return float((edges[0] - edges[1]).abs().sum() / edges.abs().sum().clamp_min(1e-6))
+    height, width = (side // 2 for side in frame.shape[:2])  # halving averages noise away
+    gray = np.stack([_gray(cv2.resize(each[: 2 * height, : 2 * width], (width, height))) for each in (frame, warped)])
+    edges = np.concatenate([np.diff(gray, axis=axis).reshape(2, -1) for axis in (1, 2)], 1)
+    return float(np.abs(edges[0] - edges[1]).sum() / max(np.abs(edges).sum(), 1e-6))

@@ -2,6 +2,7 @@
 
 import signal
 import statistics
+import sys
 import threading
 import time
 from collections import Counter, deque
@@ -25,13 +26,16 @@ from crossfade.data.video.writer import BROWSER_CODEC, FAST_CODEC, LOWEST_RATE, 
 from crossfade.device import device_name
 from crossfade.errors import UserError
 from crossfade.inference.averaging import ONCE, AveragingConfig
+from crossfade.inference.export import MIN_FRAMES_TO_TRACE
 from crossfade.inference.exported import ExportedModel
 from crossfade.inference.key_frames import KeyFrameTeacher
-from crossfade.inference.stream import Prediction, is_steady, prefetched, segment, segment_live
+from crossfade.inference.speed_advice import speed_advice
+from crossfade.inference.stream import Prediction, is_steady, segment, segment_live
 from crossfade.io.files import write_png, writing
 from crossfade.io.outputs import check_folder, new_folder
 from crossfade.models.checkpoint_io import Model
 from crossfade.progress import ProgressBar
+from crossfade.threads import prefetched
 
 FOLDER_RATE = 12.0
 """Frames per second of the overlay video of a folder of images."""
@@ -140,17 +144,19 @@ def predict_video(request: Request, progress: bool = True) -> Summary:
         folder = None if request.labels is None else stack.enter_context(_label_folder(request.labels, frames))
         found: Iterable[tuple[Prediction, ...]]
         if isinstance(frames, LiveVideo):
-            live = segment_live(models, frames, *how, teacher=request.teacher)
-            found = stack.enter_context(closing(prefetched(live, ahead=1)))
+            live = segment_live(models, frames, *how, teacher=request.teacher, overlap=True)
+            found = stack.enter_context(closing(live))
             stack.enter_context(_stop_on_signals(frames))
             start, total = time.perf_counter(), None
         else:
             segmented = [
-                stack.enter_context(closing(segment(model, frames, *how, teacher=teacher)))
+                stack.enter_context(closing(segment(model, frames, *how, teacher=teacher, overlap=len(models) == 1)))
                 for model, teacher in zip_longest(models, [request.teacher])
             ]
             found = stack.enter_context(closing(prefetched(zip(*segmented, strict=True), ahead=2)))
             total = frames.count
+        if progress and (advice := _advice(request, frames)):
+            print(f"note: {advice}", file=sys.stderr)
         bar = stack.enter_context(ProgressBar("predict", total, shown=progress))
         for predictions in found:
             write(predictions)
@@ -290,6 +296,15 @@ def _stop_on_signals(video: LiveVideo) -> Iterator[None]:
         yield
     finally:
         end()  # after an error, this also wakes the thread that waits for the next frame
+
+
+def _advice(request: Request, frames: FrameSource | LiveVideo) -> str | None:
+    """Say how a long video could be segmented faster, unless the user has chosen how."""
+    is_long = isinstance(frames, LiveVideo) or (frames.count or 0) >= MIN_FRAMES_TO_TRACE
+    is_chosen = request.runtime is not None or request.averaging != ONCE
+    if not is_long or is_chosen or not next(request.model.network.parameters()).is_cpu:
+        return None
+    return speed_advice(request.model.network, request.teacher is not None)
 
 
 def _live_notes(video: LiveVideo, skipped: int) -> Iterator[str]:

@@ -5,6 +5,7 @@ Both are optional, and are imported when they are needed. `crossfade/__init__.py
 
 import importlib.util
 import platform
+import threading
 from collections.abc import Sequence
 from pathlib import Path
 
@@ -29,29 +30,31 @@ def require_packages(purpose: str, *names: str) -> None:
         raise UserError(f"{purpose} needs {' and '.join(lacking)}, not installed here: pip install {' '.join(lacking)}")
 
 
+def prefers_openvino() -> bool:
+    """Tell whether OpenVINO is the best runtime for int8 here; on Arm, it computes most of it in floating point."""
+    return platform.machine().lower() in ("x86_64", "amd64")
+
+
 def int8_runtime() -> str:
-    """Return the default runtime of int8 graphs: OpenVINO if it is installed, on x86, and else ONNX Runtime.
-
-    On Arm, OpenVINO computes most of such a graph in floating point.
-    """
-    is_x86 = platform.machine().lower() in ("x86_64", "amd64")
-    return "openvino" if is_x86 and not missing_packages("openvino") else "onnx"
+    """Return the default runtime of int8 graphs: OpenVINO if it is installed and preferred, and else ONNX Runtime."""
+    return "openvino" if prefers_openvino() and not missing_packages("openvino") else "onnx"
 
 
-def load_onnx(file: Path, inputs: Sequence[str], runtime: str = "onnx") -> Run:
+def load_onnx(file: Path, inputs: Sequence[str], runtime: str = "onnx", at_once: int = 1) -> Run:
     """Load a graph with as many threads as torch has.
 
     Args:
         file: the ONNX file.
         inputs: the names of the tensors that the returned function takes, in order. The graph may ignore some.
         runtime: "onnx", or "openvino", which computes in bfloat16 on CPUs that support it.
+        at_once: how many threads will call the function at the same time; they share the runtime's threads.
 
     Raises:
         UserError: the runtime is not installed, or cannot load the file.
     """
     require_packages(NAMES[runtime], "openvino" if runtime == "openvino" else "onnxruntime")
     try:
-        return (_load_into_openvino if runtime == "openvino" else _load_into_onnx_runtime)(file, inputs)
+        return (_load_into_openvino if runtime == "openvino" else _load_into_onnx_runtime)(file, inputs, at_once)
     except Exception as error:  # the errors of ONNX Runtime have no common base class
         raise UserError(
             f"{NAMES[runtime]} cannot load the graph {file.name} ({first_line(error)}): choose another runtime, or "
@@ -59,11 +62,11 @@ def load_onnx(file: Path, inputs: Sequence[str], runtime: str = "onnx") -> Run:
         ) from error
 
 
-def _load_into_onnx_runtime(file: Path, inputs: Sequence[str]) -> Run:
+def _load_into_onnx_runtime(file: Path, inputs: Sequence[str], at_once: int) -> Run:
     import onnxruntime
 
     options = onnxruntime.SessionOptions()
-    options.intra_op_num_threads = torch.get_num_threads()
+    options.intra_op_num_threads = max(1, torch.get_num_threads() - at_once + 1)  # every caller works too
     options.add_session_config_entry("session.intra_op.allow_spinning", "0")  # leaves the processor to other threads
     session = onnxruntime.InferenceSession(str(file), options, providers=["CPUExecutionProvider"])
     used = [entry.name for entry in session.get_inputs()]
@@ -75,16 +78,18 @@ def _load_into_onnx_runtime(file: Path, inputs: Sequence[str]) -> Run:
     return run
 
 
-def _load_into_openvino(file: Path, inputs: Sequence[str]) -> Run:
+def _load_into_openvino(file: Path, inputs: Sequence[str], at_once: int) -> Run:
     import openvino
 
-    options = {"INFERENCE_NUM_THREADS": torch.get_num_threads(), "ENABLE_CPU_PINNING": False}
+    options = {"INFERENCE_NUM_THREADS": torch.get_num_threads(), "NUM_STREAMS": at_once, "ENABLE_CPU_PINNING": False}
     compiled = openvino.Core().compile_model(str(file), "CPU", options)
-    request = compiled.create_infer_request()
+    own = threading.local()
     used = {name for entry in compiled.inputs for name in entry.get_names()}
 
     def run(*given: Tensor) -> list[Tensor]:
+        if not hasattr(own, "request"):
+            own.request = compiled.create_infer_request()
         named = {name: value.contiguous().numpy() for name, value in zip(inputs, given, strict=True) if name in used}
-        return [torch.from_numpy(value) for value in request.infer(named, share_inputs=True).to_tuple()]
+        return [torch.from_numpy(value) for value in own.request.infer(named, share_inputs=True).to_tuple()]
 
     return run

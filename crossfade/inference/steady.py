@@ -57,13 +57,20 @@ class Smoother:
         return probabilities
 
 
+def steady_logits(frame: Tensor, logits: Tensor, tracker: MotionTracker, smoother: Smoother) -> Tensor:
+    """Smooth the logits of the next frame (1, 3, H, W); they pass unchanged where nothing is blended."""
+    probabilities = tracker.add(frame, logits)
+    blended = smoother(probabilities, tracker.to_previous())
+    return logits if blended is probabilities else as_logits(blended)
+
+
 @final
 class SteadyStream:
-    """Wraps the stream of one video to reduce its flicker; logits pass unchanged where `Smoother` blends nothing."""
+    """Wraps the stream of one video to reduce its flicker."""
 
     def __init__(self, inner: AnyStream) -> None:
         self.network = inner.network
-        self._inner, self._tracker, self._smoother = inner, MotionTracker(), Smoother()
+        self._inner, self._tracker, self._smoother = inner, MotionTracker(inner.network.align_corners), Smoother()
 
     def forget(self) -> None:
         """Skip temporal smoothing for the next frame; the memory of the network's own temporal module is kept."""
@@ -75,8 +82,4 @@ class SteadyStream:
         The optical flow is for the network. The blending estimates its own, so that its result is the same in a
         prediction as in an evaluation, whose optical flow may be exact.
         """
-        logits = self._inner.step(frame, optical_flow)
-        self._tracker.add(frame, logits)
-        probabilities = self.network.enlarged(logits.float(), self._tracker.grid).softmax(1)
-        blended = self._smoother(probabilities, self._tracker.to_previous())
-        return logits if blended is probabilities else as_logits(blended)
+        return steady_logits(frame, self._inner.step(frame, optical_flow), self._tracker, self._smoother)

@@ -6,7 +6,6 @@ as the others: with one scale for the whole tensor, the others would be rounded 
 """
 
 import copy
-import logging
 from dataclasses import dataclass
 from typing import Self, final
 
@@ -16,9 +15,9 @@ from torch import Tensor, nn
 from crossfade.models.frame.frozen_vit import FrozenViT
 
 MAX_INT8 = 127
-"""The integer that the largest magnitude of a token, or of a row of weights, is mapped to."""
-
-_log = logging.getLogger(__name__)
+"""The integer that the largest magnitude of a token is mapped to."""
+ZERO_POINT = 128
+"""The unsigned integer that stands for 0."""
 
 
 @dataclass(frozen=True)
@@ -28,29 +27,50 @@ class Precision:
     Attributes:
         int8: whether the linear layers multiply 8-bit integers.
         bf16: whether everything else is computed in bfloat16.
+        weight_bits: how many of these bits the weights use. Without VNNI, a CPU adds pairs of products in 16 bits,
+            which overflow with more than 7.
     """
 
     int8: bool = False
     bf16: bool = False
+    weight_bits: int = 8
 
     @classmethod
     def fastest(cls, device: torch.device) -> Self:
         """Return the formats that a device has instructions for; emulating them is slower than float32."""
         has = torch.cpu.get_capabilities() if device.type == "cpu" else {}
-        return cls(bool(has.get("avx512_vnni")) and _multiplies_int8_exactly(), bool(has.get("avx512_bf16")))
+        bf16 = bool(has.get("avx512_bf16")) and torch.backends.cpu.get_cpu_capability() != "AVX2"  # as the user asks
+        if has.get("avx2") and torch.backends.mkldnn.is_available():  # type: ignore[no-untyped-call]
+            for bits in (8, 7):
+                if _multiplies_exactly(bits):
+                    return cls(True, bf16, bits)
+        return cls(False, bf16)
 
     def __str__(self) -> str:
-        return " and ".join(name for name in ("int8", "bf16") if getattr(self, name)) or "fp32"
+        integers = "int8" if self.weight_bits == 8 else f"int8 with weights of {self.weight_bits} bits"
+        return " and ".join([integers] * self.int8 + ["bf16"] * self.bf16) or "fp32"
 
 
-def _multiplies_int8_exactly() -> bool:
-    """Try a product of large integers, which overflows without an error if oneDNN leaves the CPU's VNNI unused."""
-    matrix = torch.full((64, 64), MAX_INT8, dtype=torch.int8, device="cpu")
-    matrix[::2] *= -1
-    is_exact = torch.equal(torch._int_mm(matrix, matrix.T), matrix.int() @ matrix.int().T)
-    if not is_exact:
-        _log.warning("the encoder does without int8, because its products are wrong here: is ONEDNN_MAX_CPU_ISA set?")
-    return is_exact
+def _multiplies_exactly(weight_bits: int) -> bool:
+    """Try a product of the largest integers, because an overflow raises no error."""
+    signs = torch.ones((64, 64), dtype=torch.int8, device="cpu")
+    signs[::2] = -1
+    tokens, weights = MAX_INT8 * signs, (2 ** (weight_bits - 1) - 1) * signs
+    return torch.equal(_IntegerProduct(weights)(tokens).int(), tokens.int() @ weights.int().T)
+
+
+class _IntegerProduct:
+    """Multiplies int8 tokens (N, C) by int8 weights (K, C) in oneDNN, and returns (N, K) float32."""
+
+    def __init__(self, weights: Tensor) -> None:
+        self._packed = torch.ops.onednn.qlinear_prepack(weights, None)
+        self._scales, self._zeros = weights.new_ones(1, dtype=torch.float32), weights.new_zeros(1, dtype=torch.int64)
+
+    def __call__(self, tokens: Tensor) -> Tensor:
+        unsigned = tokens.view(torch.uint8) ^ ZERO_POINT  # which adds it; the instructions take one unsigned factor
+        weights, output = (self._packed, self._scales, self._zeros, None), (1.0, 0, torch.float32, "none", [], "")
+        products: Tensor = torch.ops.onednn.qlinear_pointwise(unsigned, 1.0, ZERO_POINT, *weights, *output)
+        return products
 
 
 @final
@@ -78,31 +98,29 @@ def reduce_linear_layers(module: nn.Module, precision: Precision) -> None:
     for parent in list(module.modules()) if precision.int8 else ():
         for name, layer in parent.named_children():
             if type(layer) is nn.Linear:
-                setattr(parent, name, Int8Linear(layer))
+                setattr(parent, name, Int8Linear(layer, precision.weight_bits))
 
 
 @final
 class Int8Linear(nn.Module):
     """A linear layer with 8-bit weights, which quantizes each token of its input with a scale of its own."""
 
-    def __init__(self, layer: nn.Linear) -> None:
+    def __init__(self, layer: nn.Linear, weight_bits: int) -> None:
         """Quantize the weights of a layer, with one scale for each output channel."""
         super().__init__()
-        self.weight, scales = quantize_rows(layer.weight.detach())
-        self.scales = scales.flatten()
+        weights, scales = quantize_rows(layer.weight.detach(), 2 ** (weight_bits - 1) - 1)
+        self._product, self.scales = _IntegerProduct(weights), scales.flatten()
         self.bias = torch.zeros_like(self.scales) if layer.bias is None else layer.bias.detach()
 
     def forward(self, tokens: Tensor) -> Tensor:
         """Map (..., inputs) to (..., outputs); the result is in bfloat16 under autocast, as that of `nn.Linear` is."""
         integers, scales = quantize_rows(tokens.flatten(0, -2).float())
-        # torch has no public name for this product; its own quantization library, torchao, calls the same function.
-        products = torch._int_mm(integers, self.weight.T)
-        result = (products * scales).mul_(self.scales).add_(self.bias).unflatten(0, tokens.shape[:-1])
+        result = self._product(integers).mul_(scales).mul_(self.scales).add_(self.bias).unflatten(0, tokens.shape[:-1])
         return result.bfloat16() if torch.is_autocast_enabled("cpu") else result
 
 
-def quantize_rows(matrix: Tensor) -> tuple[Tensor, Tensor]:
-    """Split a matrix (N, C) into int8 values (N, C) and scales (N, 1) whose product approximates it."""
+def quantize_rows(matrix: Tensor, limit: int = MAX_INT8) -> tuple[Tensor, Tensor]:
+    """Split a matrix (N, C) into int8 values (N, C) up to ±`limit`, and scales (N, 1) whose product approximates it."""
     largest = torch.maximum(matrix.amax(1, keepdim=True), -matrix.amin(1, keepdim=True))
-    scales = largest.clamp(min=torch.finfo(matrix.dtype).eps) / MAX_INT8
+    scales = largest.clamp(min=torch.finfo(matrix.dtype).eps) / limit
     return (matrix / scales).round_().to(torch.int8), scales

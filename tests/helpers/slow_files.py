@@ -19,7 +19,7 @@ SLOW = {
     "evaluation": "keyframes label_mapping labeled_frames",
     "flows": "*",
     "gpu": "readers second_device",
-    "inference": "deploy export* key_frames live steady transformer",
+    "inference": "deploy export* key_frames live overlap steady transformer",
     "io": "files lease",
     "labels": "by_picture source_classes",
     "legacy": "tables",

@@ -8,10 +8,10 @@ from helpers.toy_network import ToyFrame
 from helpers.toy_video import SPACE
 
 from crossfade.cli.main import main
+from crossfade.inference.enlarging import labels_at
 from crossfade.inference.export import FORMATS, export, runner_for, with_onnx_runtime
 from crossfade.inference.graphs import Graphs, plan_of
 from crossfade.inference.resizing import resize_in_graph
-from crossfade.inference.stream import labels_at
 from crossfade.models.checkpoint_io import load_model, save_model
 from crossfade.models.config import Arguments
 from crossfade.models.factory import VideoNetworkConfig, build_video_network

@@ -11,12 +11,14 @@ from helpers.toy_training import ToyNetwork
 from helpers.toy_video import COLORS, reader, scene
 
 from crossfade.inference.averaging import AveragedStream, AveragingConfig, WindowedStream
-from crossfade.inference.stream import estimated_optical_flow, frame_logits, labels_at, prefetched, stream
+from crossfade.inference.enlarging import labels_at
+from crossfade.inference.stream import estimated_optical_flow, frame_logits, stream
 from crossfade.models.frame.base import upsample
 from crossfade.models.temporal.base import NoMemory
 from crossfade.models.video_network import VideoNetwork
 from crossfade.optical_flow.config import OpticalFlowConfig
 from crossfade.optical_flow.field import OpticalFlow
+from crossfade.threads import prefetched
 
 SIZE = (32, 48)
 

@@ -26,11 +26,13 @@ def test_a_huge_token_does_not_round_the_others_away():
     layer, tokens = nn.Linear(64, 32), torch.randn(2, 10, 64)
     tokens[0, 0] *= 1000
     tokens[1, 1] = 0
-    exact, reduced = layer(tokens), Int8Linear(layer)(tokens)
+    exact, reduced = layer(tokens), Int8Linear(layer, 7)(tokens)
     assert ((reduced - exact).norm(dim=2) / exact.norm(dim=2)).max() < 0.02
 
 
-@pytest.mark.parametrize("precision", [Precision(True, False), Precision(False, True), Precision(True, True)], ids=str)
+@pytest.mark.parametrize(
+    "precision", [Precision(True, False, 7), Precision(False, True), Precision(True, True, 7)], ids=str
+)
 def test_features_stay_close_and_the_model_stays_unchanged(model, precision):
     frame, weights = torch.rand(1, 3, 32, 48), module_hash(model)
     exact, reduced = ReducedEncoder(model, Precision())(frame), ReducedEncoder(model, precision)(frame)
@@ -40,24 +42,27 @@ def test_features_stay_close_and_the_model_stays_unchanged(model, precision):
 
 def test_features_of_another_precision_are_cached_apart(model, tmp_path):
     image = np.random.default_rng(0).integers(0, 255, (32, 48, 3), np.uint8)
-    for precision in (Precision(), Precision(int8=True)):
+    for precision in (Precision(), Precision(int8=True), Precision(int8=True, weight_bits=7)):
         FeatureCache(model, tmp_path, precision).of(image)
-    assert len(list(tmp_path.iterdir())) == 2
+    assert len(list(tmp_path.iterdir())) == 3
 
 
 def test_only_instructions_that_the_cpu_has_are_used(monkeypatch):
-    monkeypatch.setattr(torch.cpu, "get_capabilities", lambda: {"avx2": True, "avx512_vnni": True})
-    monkeypatch.setattr(torch, "_int_mm", lambda a, b: a.int() @ b.int())
-    assert Precision.fastest(torch.device("cpu")) == Precision(int8=True)
+    monkeypatch.setattr(torch.cpu, "get_capabilities", lambda: {"avx2": True})
+    assert Precision.fastest(torch.device("cpu")).int8
+    assert not Precision.fastest(torch.device("cpu")).bf16
     assert Precision.fastest(torch.device("cuda")) == Precision()
+    monkeypatch.setattr(torch.cpu, "get_capabilities", lambda: {"neon": True})
+    assert Precision.fastest(torch.device("cpu")) == Precision()
 
 
-def test_int8_is_not_used_where_its_products_are_wrong():
+def test_weights_have_seven_bits_where_products_of_eight_overflow():
     """Without VNNI, which this variable hides from oneDNN but not from torch, sums of two products saturate."""
     program = (
-        "import torch; from crossfade.teachers.precision import Precision; "
-        "a, b = torch.randint(-127, 128, (2, 300, 384), dtype=torch.int8); "
-        "is_exact = torch.equal(torch._int_mm(a, b.T), a.int() @ b.int().T); "
-        "assert is_exact or not Precision.fastest(torch.device('cpu')).int8"
+        "import torch; from crossfade.teachers.precision import Int8Linear, Precision; "
+        "bits = Precision.fastest(torch.device('cpu')).weight_bits; "
+        "layer, tokens = torch.nn.Linear(384, 300), torch.randn(300, 384).sign(); "
+        "print(bits, float((Int8Linear(layer, bits)(tokens) - layer(tokens)).abs().max().detach()) < 0.05)"
     )
-    subprocess.run([sys.executable, "-c", program], env=os.environ | {"ONEDNN_MAX_CPU_ISA": "AVX2"}, check=True)
+    limited = os.environ | {"ONEDNN_MAX_CPU_ISA": "AVX2"}
+    assert subprocess.check_output([sys.executable, "-c", program], env=limited, text=True).split() == ["7", "True"]

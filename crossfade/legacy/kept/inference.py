@@ -4,8 +4,9 @@ import torch
 from torch import Tensor
 
 from crossfade.inference.averaging import AnyStream
+from crossfade.inference.enlarging import labels_at
 from crossfade.inference.graphs import Plan, Tensors
-from crossfade.inference.stream import frame_logits, labels_at
+from crossfade.inference.stream import frame_logits
 from crossfade.models.temporal.base import Slot
 from crossfade.optical_flow.field import OpticalFlow
 

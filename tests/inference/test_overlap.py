@@ -1,0 +1,105 @@
+"""`predict` works on several frames at once, gives the same labels in the same order, and says what would be faster."""
+
+import threading
+import time
+
+import numpy as np
+import pytest
+import torch
+from helpers.toy_video import COLORS, SPACE, reader
+
+from crossfade.data.dataset import resize_frame
+from crossfade.data.video.sizes import shrunk
+from crossfade.data.video.writer import VideoWriter
+from crossfade.inference import speed_advice
+from crossfade.inference.export import export, runner_for
+from crossfade.inference.exported import load_exported
+from crossfade.inference.predict import Request, predict_video
+from crossfade.inference.stream import segment
+from crossfade.models.checkpoint_io import Model
+from crossfade.threads import overlapped
+
+SIZE = (32, 48)
+
+
+def toy(fusion=False):
+    return Model(reader(fusion=fusion).eval(), SIZE, SPACE.name, SPACE.classes, COLORS, {"steady": True})
+
+
+def frames(count, size=SIZE):
+    return [*np.random.default_rng(0).integers(0, 256, (count, *size, 3), np.uint8)]
+
+
+@pytest.fixture
+def two_threads():
+    before = torch.get_num_threads()
+    torch.set_num_threads(2)
+    yield
+    torch.set_num_threads(before)
+
+
+def test_results_keep_their_order_if_a_later_one_is_done_first():
+    second_is_done = threading.Event()
+
+    def work(k):
+        if k == 1:
+            second_is_done.set()
+        assert second_is_done.wait(60)
+        return k
+
+    assert [*overlapped(work, range(6), 2)] == [*range(6)]
+
+
+@pytest.mark.parametrize("workers", [1, 2, 4])
+def test_no_item_waits_for_a_worker(workers):
+    taken, threads = [], threading.active_count()
+    results = overlapped(str, (taken.append(k) or k for k in range(100)), workers)
+    assert next(results) == "0"
+    time.sleep(0.1)
+    assert len(taken) <= max(2, workers)
+    results.close()
+    assert threading.active_count() == threads
+
+
+@pytest.mark.parametrize("runtime", ["torch", "onnx", "openvino"])
+@pytest.mark.parametrize("fusion", [False, True])
+def test_labels_are_the_same_also_across_a_change_of_shape(runtime, fusion, two_threads):
+    video = [*frames(5), *frames(3, (64, 32)), *frames(4)]
+    plain, fast = ([*segment(toy(fusion), video, "cpu", runtime=runtime, overlap=on)] for on in (False, True))
+    assert [each.runtime for each in fast] == [runtime] * 5 + ["torch"] * 3 + [runtime] * 4
+    assert all(np.array_equal(a.labels, b.labels) for a, b in zip(plain, fast, strict=True))
+    if runtime != "torch":
+        assert runner_for(toy(fusion).network, SIZE, None, runtime, 2).at_once == (1 if fusion else 2)
+
+
+@pytest.mark.parametrize("shape", [(540, 960), (97, 131), (33, 49), (64, 75), (64, 96), (20, 100), (700, 50)])
+def test_shrinking_differs_from_that_of_training_by_rounding_alone(shape):
+    (image,) = frames(1, shape)
+    difference = resize_frame(shrunk(image[:, ::-1], SIZE), SIZE).astype(int) - resize_frame(image[:, ::-1], SIZE)
+    assert np.abs(difference).max() <= 1
+    assert abs(difference.mean()) < 0.2
+
+
+@pytest.mark.parametrize(
+    ("count", "options", "is_advised"), [(100, {}, True), (99, {}, False), (100, {"runtime": "torch"}, False)]
+)
+def test_a_long_video_begins_with_advice(count, options, is_advised, tmp_path, capsys):
+    with VideoWriter(tmp_path / "drive.mp4", 2) as writer:
+        for frame in frames(count):
+            writer.add(frame)
+    predict_video(Request(tmp_path / "drive.mp4", toy(), tmp_path / "out.mp4", device="cpu", **options))
+    assert capsys.readouterr().err.startswith("note: int8 is faster on a CPU: run `crossfade export") == is_advised
+
+
+def test_advice_names_what_is_not_installed_and_only_what_applies(tmp_path, monkeypatch):
+    export(toy(), "onnx", tmp_path / "float.onnx")
+    graph = load_exported(tmp_path / "float.onnx").network
+    assert speed_advice.speed_advice(toy(fusion=True).network) is None
+    monkeypatch.setattr("platform.machine", lambda: "x86_64")
+    monkeypatch.setattr(speed_advice, "missing_packages", lambda *names: [*names])
+    assert "`pip install onnx onnxscript onnxruntime openvino` and" in speed_advice.speed_advice(toy().network)
+    for advice in (speed_advice.speed_advice(toy(fusion=True).network), speed_advice.speed_advice(toy().network, True)):
+        assert advice.endswith("pip install onnx onnxscript onnxruntime")
+    assert speed_advice.speed_advice(graph) is None
+    graph.frame.is_int8 = True
+    assert speed_advice.speed_advice(graph).endswith("pip install openvino")
