@@ -36,7 +36,8 @@ EXPERIMENTS = ["street", *(name for name in experiment_names() if parse(experime
 
 def trained_recipes(params: Params) -> list[str]:
     """The recipes that have a loss and can train a toy network."""
-    return [name for name in params.recipe_names if params.recipe(name).method.name not in ("adabn", "temporal_only")]
+    others = ("adabn", "temporal_only", "frozen_head")
+    return [name for name in params.recipe_names if params.recipe(name).method.name not in others]
 
 
 def setting(params: Params, recipe: str) -> tuple:
