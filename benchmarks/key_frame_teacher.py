@@ -36,8 +36,9 @@ from crossfade.data.dataset import fitted_size, frame_to_tensor
 from crossfade.inference.enlarging import labels_at
 from crossfade.inference.key_frames import DECAY, STUDENT_WEIGHT, Forward, Frame, KeyFrameTeacher, both_ways
 from crossfade.inference.motion import Motion, MotionTracker
+from crossfade.inference.runner import frame_logits
 from crossfade.inference.steady import Smoother, as_logits
-from crossfade.inference.stream import estimated_optical_flow, frame_logits
+from crossfade.inference.stream import estimated_optical_flow
 from crossfade.io.files import atomic_path
 from crossfade.losses.davss import distortion_loss
 from crossfade.metrics.confusion import ConfusionMatrix

@@ -1,6 +1,6 @@
-"""Live video of 1280x720 pixels.
+"""Live video, by default of 1280x720 pixels.
 
-As a command, ``python -m benchmarks.live [--model MODEL] [--runs 5] [--seconds 3]`` sends H.264 at 30 frames a second
+As a command, ``python -m benchmarks.live [--model MODEL] [--size 720 1280]`` sends H.264 at 30 frames a second
 over the loopback interface, lets `predict` stream the overlay back, and prints the delay and the dropped frames.
 
 `rows` measures the time from a decoded frame to the overlay video, with optical flow where it is used.
@@ -36,8 +36,9 @@ from crossfade.data.video.writer import VideoWriter
 from crossfade.inference.export import export, with_onnx_runtime
 from crossfade.inference.exported import load_exported
 from crossfade.inference.predict import Request, predict_video
+from crossfade.inference.runner import frame_logits
 from crossfade.inference.runtimes import missing_packages
-from crossfade.inference.stream import frame_logits, optical_flow_for, prepared, stream
+from crossfade.inference.stream import optical_flow_for, prepared, stream
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
 from crossfade.models.frame.base import upsample
 from crossfade.pipeline.named_models import load_named_model
@@ -91,22 +92,24 @@ def _video(temporal: str, fast: bool) -> Callable[[], object]:
     return work
 
 
-def _frames() -> list[np.ndarray]:
+def _frames(size: tuple[int, int] = SHOWN) -> list[np.ndarray]:
     video = render_video((3, 0), "camera", FRAMES, SIZE, 12.0, (1,))
-    return [cv2.resize(rendered.image, SHOWN[::-1]) for rendered in video]
+    return [cv2.resize(rendered.image, size[::-1]) for rendered in video]
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--model", default=MODEL)
+    parser.add_argument("--size", type=int, nargs=2, default=SHOWN, metavar=("H", "W"), help="of the stream")
     parser.add_argument("--runs", type=int, default=5)
     parser.add_argument("--seconds", type=float, default=3.0, help="of each run")
     options = parser.parse_args()
     keep_freed_memory()
     with TemporaryDirectory() as temporary:
         folder, model = Path(temporary), load_named_model(options.model)
-        clip = _camera_clip(folder / "camera.mp4")
-        export(model, "onnx", folder / "float.onnx", size=fitted_size(SHOWN, model.size))
+        size = options.size[0], options.size[1]
+        clip = _camera_clip(folder / "camera.mp4", size)
+        export(model, "onnx", folder / "float.onnx", size=fitted_size(size, model.size))
         export(model, "onnx", folder / "int8.onnx", int8=[clip])
         floats, int8 = (load_exported(folder / f"{name}.onnx").with_steady(False) for name in ("float", "int8"))
         request = Request("", floats, "", device="cpu", reconnect=0)
@@ -123,12 +126,12 @@ def main() -> None:
     print_table(["network", "frames dropped, %", "median delay, ms", "delay of the last frame, ms"], table)
 
 
-def _camera_clip(path: Path) -> Path:
+def _camera_clip(path: Path, size: tuple[int, int]) -> Path:
     """Encode the frames as a network camera does: H.264 without frames that refer to later ones."""
     with av.open(path, "w") as container:
         stream = container.add_stream("libx264", RATE, {"preset": "veryfast", "tune": "zerolatency"})
-        stream.height, stream.width = SHOWN
-        for frame in (*map(av.VideoFrame.from_ndarray, _frames()), None):
+        stream.height, stream.width = size
+        for frame in (*map(av.VideoFrame.from_ndarray, _frames(size)), None):
             container.mux(stream.encode(frame))
     return path
 

@@ -33,13 +33,17 @@ from crossfade.cli.command import keep_freed_memory
 from crossfade.data.dataset import fitted_size
 from crossfade.data.video.reader import open_frames
 from crossfade.data.video.writer import VideoWriter
+from crossfade.inference.averaging import ONCE
 from crossfade.inference.enlarging import labels_at
+from crossfade.inference.export import runner_for
 from crossfade.inference.exported import load_exported
 from crossfade.inference.predict import Request, predict_video
+from crossfade.inference.runner import Inputs, Runner, frame_logits
 from crossfade.inference.runtimes import NAMES
 from crossfade.inference.steady import SteadyStream
-from crossfade.inference.stream import frame_logits, prepared
+from crossfade.inference.stream import prepared
 from crossfade.models.checkpoint_io import Model
+from crossfade.threads import most_workers, parallel_map
 
 SHOWN, RATE = (540, 960), 30
 RUNS, FRAMES = 5, 90
@@ -85,8 +89,8 @@ def print_command(model: Model, graphs: dict[str, Path], video: Path) -> None:
         for runtime in RUNTIMES:
             graph = models[f"{precision}, {NAMES[runtime]}"] = load_exported(file)
             graph.network.frame.runtime = runtime
-    frame = next(prepared(open_frames(video), model.size, None))[1]
-    runs = [[(_alone(each, frame), _whole(each, video)) for each in models.values()] for _ in range(RUNS)]
+    inputs = next(prepared(open_frames(video), model.size, None))
+    runs = [[(_alone(each, inputs), _whole(each, video)) for each in models.values()] for _ in range(RUNS)]
     rows = []
     for name, pairs in zip(models, zip(*runs, strict=True), strict=True):
         alone, whole = zip(*pairs, strict=True)
@@ -101,13 +105,12 @@ def print_command(model: Model, graphs: dict[str, Path], video: Path) -> None:
     print_table(["network", "network alone, frames/s", "predict, frames/s", "time of predict / network"], rows)
 
 
-def _alone(model: Model, frame: Tensor, count: int = FRAMES // 4) -> float:
-    step = partial(frame_logits, model.network.stream(), frame, None, "cpu")
-    step()
-    start = time.perf_counter()
-    for _ in range(count):
-        step()
-    return count / (time.perf_counter() - start)
+def _alone(model: Model, inputs: Inputs, count: int = FRAMES // 3) -> float:
+    """Run the network as `predict` does, on several frames at once, and do nothing else."""
+    network = runner_for(model.network.eval(), None, None, "torch", most_workers())
+    runner = Runner(network, "cpu", ONCE, at_once=most_workers())
+    ends = [time.perf_counter() for _ in parallel_map(runner, [inputs] * (runner.at_once + count), True)]
+    return count / (ends[-1] - ends[runner.at_once - 1])
 
 
 def _whole(model: Model, video: Path) -> float:

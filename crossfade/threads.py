@@ -21,28 +21,28 @@ MAX_WORKERS = 4
 """The largest number of items that are worked on at once, which bounds the memory."""
 
 
+def most_workers() -> int:
+    """Return the number of items that are worked on at once, if they can be."""
+    return min(torch.get_num_threads(), MAX_WORKERS)
+
+
 def parallel_map(function: Callable[[Item], Result], items: Iterable[Item], parallel: bool) -> Iterator[Result]:
     """Yield `function` of each item in order, without gradients; if `parallel`, the items share torch's threads.
 
     The function must then be thread-safe and draw no random numbers. Its first error is raised here.
     """
-    threads, function = torch.get_num_threads(), torch.no_grad()(function)
-    workers = min(threads, MAX_WORKERS) if parallel else 1
+    function, workers = torch.no_grad()(function), most_workers() if parallel else 1
     if workers == 1:
         yield from map(function, items)
         return
-    pool = ThreadPoolExecutor(workers, "frame", _use_threads, (threads // workers,))
     pending: deque[Future[Result]] = deque()
-    try:
+    with _sharing_threads(workers) as pool:
         for item in items:
             pending.append(pool.submit(function, item))
             if len(pending) > workers:
                 yield pending.popleft().result()
         while pending:
             yield pending.popleft().result()
-    finally:
-        pool.shutdown(cancel_futures=True)
-        torch.set_num_threads(threads)  # the workers have also changed the number that new threads start with
 
 
 def prefetched(items: Iterable[Item], ahead: int) -> Generator[Item, None, None]:
@@ -69,7 +69,7 @@ def overlapped(
         yield from prefetched(map(function, items), 1)
         return
     with (
-        ThreadPoolExecutor(workers, "frame") as pool,
+        _sharing_threads(workers) as pool,
         closing(prefetched((pool.submit(function, item) for item in items), workers - 1)) as futures,
     ):
         for future in futures:
@@ -110,6 +110,18 @@ def in_background(task: Callable[[Callable[[], None]], object]) -> Iterator[None
             future.result()
         finally:
             ended.set()
+
+
+@contextmanager
+def _sharing_threads(workers: int) -> Iterator[ThreadPoolExecutor]:
+    """Yield a pool whose workers divide torch's threads among them."""
+    threads = torch.get_num_threads()
+    pool = ThreadPoolExecutor(workers, "frame", _use_threads, (max(1, threads // workers),))
+    try:
+        yield pool
+    finally:
+        pool.shutdown(cancel_futures=True)
+        torch.set_num_threads(threads)  # the workers have also changed the number that new threads start with
 
 
 def _use_threads(count: int) -> None:

@@ -20,8 +20,8 @@ from crossfade.evaluation.result import Evaluation, SampleWriter
 from crossfade.evaluation.throughput import Speed, seconds_of_optical_flow, seconds_to_decode
 from crossfade.inference.averaging import AnyStream
 from crossfade.inference.enlarging import labels_at
+from crossfade.inference.runner import frame_logits
 from crossfade.inference.steady import SteadyStream, are_neighbors
-from crossfade.inference.stream import frame_logits
 from crossfade.io.files import read_json
 from crossfade.metrics import METRICS, Metric, Motion, Sample
 from crossfade.metrics.confusion import ConfusionMatrix

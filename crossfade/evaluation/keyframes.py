@@ -18,7 +18,7 @@ from crossfade.evaluation.config import scoring_of
 from crossfade.evaluation.result import PANEL_HEIGHT, Evaluation, Strip
 from crossfade.inference.averaging import AnyStream
 from crossfade.inference.enlarging import labels_at
-from crossfade.inference.stream import frame_logits
+from crossfade.inference.runner import frame_logits
 from crossfade.metrics.confusion import ConfusionMatrix
 from crossfade.models.temporal.schedule import KeyFrames, Schedule
 from crossfade.models.video_network import VideoNetwork

@@ -210,7 +210,7 @@ def runner_for(
         frames: the number of frames in the video, or None if it is unknown.
         runtime: "torch", "onnx" or "openvino". None: ONNX Runtime where that saves time, and else torch. OpenVINO is
             never chosen automatically, because its bfloat16 arithmetic changes the result.
-        at_once: how many frames a graph without a temporal module is going to segment at the same time.
+        at_once: how many threads are going to run the graph at the same time.
 
     Raises:
         UserError: the requested runtime cannot run this network on this machine.
@@ -254,7 +254,7 @@ def with_onnx_runtime(
 ) -> Graphs:
     """Export a network for frames of (H, W), and load its graphs into `runtime`, "onnx" or "openvino".
 
-    `at_once` is as in `runner_for`.
+    `at_once` is as in `load_onnx`.
 
     Raises:
         UserError: packages are missing, the schedule cannot be exported, or the graphs differ from the network.
@@ -264,11 +264,10 @@ def with_onnx_runtime(
     with TemporaryDirectory() as folder:
         files = {name: Path(folder, f"{name}.onnx") for name in ("step", "start")}
         graphs = _write_as_onnx(copy.deepcopy(network), size, files, traced_only=traced_only)[0]
-        at_once = 1 if graphs.plan.places else at_once
-        if (runtime, at_once) == (graphs.runtime, graphs.at_once):
+        if (runtime, at_once) == ("onnx", 1):
             return graphs
         runs = {name: load_onnx(files[name], graph.inputs, runtime, at_once) for name, graph in graphs.graphs.items()}
-        return replace(graphs, runs=runs, runtime=runtime, at_once=at_once)
+        return replace(graphs, runs=runs, runtime=runtime)
 
 
 Written = tuple[Graphs, int, float | None]

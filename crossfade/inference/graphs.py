@@ -185,7 +185,6 @@ class Graphs:
         runs: the same graphs, loaded into the runtime as functions; empty if the runtime is not installed.
         state: the state at the start of a video.
         runtime: a key of `crossfade.inference.runtimes.NAMES`.
-        at_once: how many frames may be segmented at the same time; 1 if there is a state.
     """
 
     network: VideoNetwork
@@ -194,7 +193,6 @@ class Graphs:
     runs: dict[str, Run]
     state: Tensors
     runtime: str = "onnx"
-    at_once: int = 1
 
     @property
     def align_corners(self) -> bool:

@@ -1,8 +1,6 @@
 """Segment a video frame by frame, in memory that does not grow with the video's length."""
 
 import sys
-import threading
-import time
 from collections import deque
 from collections.abc import Callable, Generator, Iterable, Iterator, Sequence
 from concurrent.futures import Executor, ThreadPoolExecutor
@@ -19,29 +17,29 @@ from crossfade.data.dataset import fitted_size, frame_to_tensor
 from crossfade.data.video.live import LiveVideo, Position
 from crossfade.data.video.reader import FrameSource
 from crossfade.data.video.sizes import shrunk
-from crossfade.device import choose_device, wait_for
+from crossfade.device import choose_device
 from crossfade.errors import UserError
-from crossfade.inference.averaging import ONCE, AnyStream, AveragedStream, AveragingConfig
+from crossfade.inference.averaging import ONCE, AveragingConfig
 from crossfade.inference.enlarging import confidence_at, labels_at
 from crossfade.inference.export import runner_for
 from crossfade.inference.exported import OnnxFrameModel
 from crossfade.inference.graphs import Graphs
 from crossfade.inference.key_frames import Forward, Frame, KeyFrameTeacher, both_ways
 from crossfade.inference.motion import MotionTracker
+from crossfade.inference.runner import Inputs, Output, Runner
 from crossfade.inference.steady import Smoother, are_neighbors, as_logits, steady_logits
 from crossfade.models.checkpoint_io import Model
+from crossfade.models.frame.third_party import can_run_in_threads
+from crossfade.models.temporal.base import NoMemory
 from crossfade.models.video_network import VideoNetwork
 from crossfade.optical_flow.config import OpticalFlowConfig
 from crossfade.optical_flow.estimators import build_estimator
 from crossfade.optical_flow.field import OpticalFlow
 from crossfade.optical_flow.warp import forward_backward_validity
-from crossfade.threads import MAX_WORKERS, overlapped, prefetched
+from crossfade.threads import most_workers, overlapped, prefetched
 
 FRAMES_AHEAD = 3
 """Number of prepared frames that may wait for the network."""
-
-Inputs = tuple[np.ndarray, Tensor, OpticalFlow | None]
-"""A frame that is ready for the network; see `prepared`."""
 
 OpticalFlowBetween = Callable[[np.ndarray, np.ndarray], OpticalFlow]
 """(current, previous) → optical flow from the current image to the previous one; both (h, w, 3) uint8 RGB."""
@@ -93,8 +91,8 @@ def segment(
         runtime: as in `runner_for`.
         confidence: also compute the probability of every label.
         teacher: segments key frames, which are carried both ways; a result then waits for the next key frame.
-        overlap: run the network in a thread of its own, while the frames before are smoothed and labeled. A graph
-            without a temporal module then also segments several frames at once, which keeps the cores busier.
+        overlap: run the network in a thread of its own, while the frames before are smoothed and labeled. A network
+            without a temporal module then also segments several frames at once, which keeps a CPU busier.
 
     Raises:
         UserError: there is no such device, or the runtime cannot run this network; raised before the first frame.
@@ -105,9 +103,8 @@ def segment(
         rest = iter(frames)
         first = [*islice(rest, 1)]
         shape, frames = (first[0].shape[0], first[0].shape[1]) if first else model.size, chain(first, rest)
-    runner, between, chosen = _set_up(model, shape, count, device, optical_flow, averaging, runtime, overlap)
-    network = _Network(runner, chosen, averaging, shape and fitted_size(shape, model.size))
-    labeler = _Labeler(runner.align_corners, confidence, steady, teacher)
+    network, between = _set_up(model, shape, count, device, optical_flow, averaging, runtime, overlap)
+    labeler = _Labeler(model.network.align_corners, confidence, steady, teacher)
     return _segment_ahead(network, labeler, prepared(frames, model.size, between), FRAMES_AHEAD, overlap)
 
 
@@ -129,16 +126,16 @@ def segment_live(
     """
     how = (device, optical_flow, averaging, runtime, overlap and len(models) == 1)
     preparers: list[_Preparer] = []
-    networks: list[_Network] = []
+    networks: list[Runner] = []
     labelers: list[_Labeler] = []
     background = ThreadPoolExecutor(1, "teacher")  # its thread starts with the first key frame
     for model, its_teacher in zip_longest(models, [teacher]):
-        runner, between, chosen = _set_up(model, video.size, sys.maxsize, *how)
+        network, between = _set_up(model, video.size, sys.maxsize, *how)
         preparers.append(_Preparer(model.size, between))
-        networks.append(_Network(runner, chosen, averaging, fitted_size(video.size, model.size)))
-        labelers.append(_Labeler(runner.align_corners, confidence, model.steady, its_teacher, background))
+        networks.append(network)
+        labelers.append(_Labeler(model.network.align_corners, confidence, model.steady, its_teacher, background))
 
-    def run(item: tuple[list[Inputs], Position]) -> tuple[list[_Output], Position]:
+    def run(item: tuple[list[Inputs], Position]) -> tuple[list[Output], Position]:
         return [network(inputs) for network, inputs in zip(networks, item[0], strict=True)], item[1]
 
     def predictions() -> Generator[tuple[Prediction, ...], None, None]:
@@ -165,16 +162,17 @@ def _set_up(
     averaging: AveragingConfig,
     runtime: str | None,
     overlap: bool,
-) -> tuple[VideoNetwork | Graphs, OpticalFlowBetween | None, torch.device]:
-    """Choose the runtime, the estimator of optical flow and the device for `count` frames of a `shape`, if known."""
+) -> tuple[Runner, OpticalFlowBetween | None]:
+    """Choose the device, the runtime and the estimator of optical flow for `count` frames of a `shape`, if known."""
     is_graph = isinstance(model.network.frame, OnnxFrameModel)
     chosen = choose_device(device or ("cpu" if is_graph else None))
     if is_graph and chosen.type != "cpu":
         raise UserError("crossfade runs an exported graph on the CPU: add --device cpu, or give the model itself")
     network = model.network.to(chosen).eval()
-    size = fitted_size(shape, model.size) if shape is not None and averaging.scales == (1.0,) else None
-    at_once = min(torch.get_num_threads(), MAX_WORKERS) if overlap and averaging == ONCE else 1
-    return runner_for(network, size, count, runtime, at_once), optical_flow_for(network, optical_flow, chosen), chosen
+    size, is_stateless = shape and fitted_size(shape, model.size), isinstance(network.temporal, NoMemory)
+    at_once = most_workers() if overlap and is_stateless and can_run_in_threads(network) else 1
+    computes = runner_for(network, size if averaging.scales == (1.0,) else None, count, runtime, at_once)
+    return Runner(computes, chosen, averaging, size, at_once), optical_flow_for(network, optical_flow, chosen)
 
 
 def is_steady(model: Model, frames: Iterable[np.ndarray] | LiveVideo) -> bool:
@@ -207,13 +205,11 @@ def stream(
         steady: blend the probabilities of neighboring frames along optical flow; see `SteadyStream`.
     """
     labeler = _Labeler(network.align_corners, confidence, steady)
-    yield from _segment_ahead(
-        _Network(network, device, averaging), labeler, prepared(frames, size, optical_flow), ahead
-    )
+    yield from _segment_ahead(Runner(network, device, averaging), labeler, prepared(frames, size, optical_flow), ahead)
 
 
 def _segment_ahead(
-    network: "_Network",
+    network: Runner,
     labeler: "_Labeler",
     frames: Iterable[Inputs],
     ahead: int,
@@ -242,75 +238,6 @@ class _Preparer:
         return image, tensor, self._optical_flow(small, previous)
 
 
-@dataclass(frozen=True)
-class _Output:
-    """What a network has made of a frame; `tensor` is its input, and the other names are as in `Prediction`."""
-
-    frame: np.ndarray
-    tensor: Tensor
-    logits: Tensor
-    seconds: float
-    runtime: str
-
-
-@final
-class _Network:
-    """Runs a network on the prepared frames of one video, in order; the arguments are those of `stream`.
-
-    Graphs take inputs of one size, `graph_size` or else that of the first one. PyTorch segments those of other sizes.
-
-    Attributes:
-        at_once: how many threads may call it at the same time, and then in any order.
-    """
-
-    def __init__(
-        self,
-        network: VideoNetwork | Graphs,
-        device: torch.device | str,
-        averaging: AveragingConfig,
-        graph_size: tuple[int, int] | None = None,
-    ) -> None:
-        self._network, self._device, self._averaging, self._graph_size = network, device, averaging, graph_size
-        self._size: tuple[int, int] | None = None
-        self._lock, graph = threading.Lock(), _graph_of(network)
-        self.at_once = 1 if graph is None else graph.at_once
-        self._start(network)
-
-    def _start(self, network: VideoNetwork | Graphs) -> None:
-        """Begin a stream that remembers no frame."""
-        self._state: AnyStream = (
-            network.stream() if self._averaging == ONCE else AveragedStream(network.stream, self._averaging)
-        )
-        self._runtime = "torch" if (graph := _graph_of(network)) is None else graph.runtime
-
-    def _follow_size(self, size: tuple[int, int]) -> None:
-        """Begin again if the size of the input changes, because the memory of earlier frames does not fit it."""
-        self._graph_size = self._graph_size or size
-        if size != (self._size or tuple(self._graph_size)):
-            network = self._network
-            self._start(network.network if isinstance(network, Graphs) and size != tuple(self._graph_size) else network)
-        self._size = size
-
-    def __call__(self, inputs: Inputs) -> _Output:
-        with self._lock:
-            self._follow_size((inputs[1].shape[-2], inputs[1].shape[-1]))
-            state, runtime = self._state, self._runtime
-            if runtime == "torch":  # a network may keep the state of a forward pass in its hooks
-                return self._run(state, runtime, inputs, 1)
-        return self._run(state, runtime, inputs, self.at_once)
-
-    def _run(self, state: AnyStream, runtime: str, inputs: Inputs, at_once: int) -> _Output:
-        (image, tensor, optical_flow), start = inputs, time.perf_counter()
-        logits = frame_logits(state, tensor, optical_flow, self._device)
-        wait_for(logits.device)
-        return _Output(image, tensor, logits, (time.perf_counter() - start) / at_once, runtime)
-
-
-def _graph_of(network: VideoNetwork | Graphs) -> Graphs | OnnxFrameModel | None:
-    computes = network if isinstance(network, Graphs) else network.frame
-    return computes if isinstance(computes, Graphs | OnnxFrameModel) else None
-
-
 @final
 class _Labeler:
     """Turns a network's outputs for one video into predictions, with the key frames of a teacher if there is one.
@@ -337,7 +264,7 @@ class _Labeler:
             self._smoother.forget()
 
     @torch.inference_mode()
-    def __call__(self, output: _Output) -> Prediction:
+    def __call__(self, output: Output) -> Prediction:
         """Label the next frame at once, with the key frames before it."""
         if self._forward is not None:
             return self._from_votes(self._forward(self._frame(output)))
@@ -346,14 +273,14 @@ class _Labeler:
             logits = steady_logits(output.tensor, logits, self._tracker, self._smoother)
         return self._prediction(output.frame, logits, output.seconds, output.runtime)
 
-    def each(self, outputs: Iterable[_Output]) -> Iterator[Prediction]:
+    def each(self, outputs: Iterable[Output]) -> Iterator[Prediction]:
         """Label all frames, each with the key frames before and after it."""
         if self._teacher is None:
             return map(self, outputs)
         frames = (replace(self._frame(each), from_previous=self._tracker.from_previous()) for each in outputs)
         return map(self._from_votes, both_ways(frames, self._teacher))
 
-    def _frame(self, output: _Output) -> Frame:
+    def _frame(self, output: Output) -> Frame:
         self._waiting.append((output.seconds, output.runtime))
         return Frame(output.frame, self._tracker.add(output.tensor, output.logits), self._tracker.to_previous())
 
@@ -369,14 +296,6 @@ class _Labeler:
         labels = labels_at(logits, full, self._align_corners)[0].to("cpu", torch.uint8).numpy()
         confidence = confidence_at(logits, full, self._align_corners)[0].cpu().numpy() if self._confidence else None
         return Prediction(image, labels, confidence, seconds, runtime)
-
-
-@torch.inference_mode()
-def frame_logits(
-    state: AnyStream, frame: Tensor, optical_flow: OpticalFlow | None, device: torch.device | str
-) -> Tensor:
-    """Segment the next frame (1, 3, h, w) of a stream; return logits (1, K, h', w') at the network's stride."""
-    return state.step(frame.to(device), None if optical_flow is None else optical_flow.to(device))
 
 
 def optical_flow_for(network: VideoNetwork, name: str | None, device: torch.device | str) -> OpticalFlowBetween | None:

@@ -192,6 +192,8 @@ NAMES = {
     "inference.export:initial_state": Kept("legacy.kept.inference:initial_state"),
     "inference.predict:LONG": Kept("legacy.kept.constants:LONG"),
     "inference.predict:optical_flow_for": Kept("inference.stream:optical_flow_for"),
+    "inference.stream:AnyStream": Kept("inference.averaging:AnyStream"),
+    "inference.stream:frame_logits": Kept("inference.runner:frame_logits"),
     "inference.stream:predict_frame": Kept("legacy.kept.inference:predict_frame", "call frame_logits and labels_at"),
     "methods.base:MOVED_OPTIONS": Kept("legacy.kept.constants:MOVED_OPTIONS"),
     "methods.components.class_mix:class_mix": Kept(

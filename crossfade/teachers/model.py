@@ -13,7 +13,7 @@ from torch import Tensor
 from crossfade.data.dataset import Domain, Place, fitted_size, frame_to_tensor
 from crossfade.data.label_space import LabelSpace
 from crossfade.inference.averaging import ONCE, AveragedStream, AveragingConfig
-from crossfade.inference.stream import frame_logits
+from crossfade.inference.runner import frame_logits
 from crossfade.io.files import DAMAGED_ZIP, atomic_path
 from crossfade.models.checkpoint_io import Model, load_model, read_description
 from crossfade.models.frame.base import upsample

@@ -40,7 +40,7 @@ class Precision:
         """Return the formats that a device has instructions for; emulating them is slower than float32."""
         has = torch.cpu.get_capabilities() if device.type == "cpu" else {}
         bf16 = bool(has.get("avx512_bf16")) and torch.backends.cpu.get_cpu_capability() != "AVX2"  # as the user asks
-        if has.get("avx2") and torch.backends.mkldnn.is_available():  # type: ignore[no-untyped-call]
+        if has.get("avx2") and torch.backends.mkldnn.is_available():
             for bits in (8, 7):
                 if _multiplies_exactly(bits):
                     return cls(True, bf16, bits)
@@ -68,8 +68,11 @@ class _IntegerProduct:
 
     def __call__(self, tokens: Tensor) -> Tensor:
         unsigned = tokens.view(torch.uint8) ^ ZERO_POINT  # which adds it; the instructions take one unsigned factor
-        weights, output = (self._packed, self._scales, self._zeros, None), (1.0, 0, torch.float32, "none", [], "")
-        products: Tensor = torch.ops.onednn.qlinear_pointwise(unsigned, 1.0, ZERO_POINT, *weights, *output)
+        products: Tensor = torch.ops.onednn.qlinear_pointwise(
+            *(unsigned, 1.0, ZERO_POINT),
+            *(self._packed, self._scales, self._zeros, None),  # the weights, without a bias
+            *(1.0, 0, torch.float32, "none", [], ""),  # the result, without an activation
+        )
         return products
 
 

@@ -20,7 +20,7 @@ from crossfade.evaluation.config import EvaluationConfig, EvaluationDomain
 from crossfade.evaluation.evaluator import evaluate
 from crossfade.evaluation.keyframes import accuracy_by_distance, with_distances
 from crossfade.inference.enlarging import labels_at
-from crossfade.inference.stream import frame_logits
+from crossfade.inference.runner import frame_logits
 from crossfade.models.temporal.davss import DAVSS, DAVSSModuleConfig
 from crossfade.models.video_network import VideoNetwork
 

@@ -12,7 +12,7 @@ from crossfade.data.dataset import resize_frame
 from crossfade.data.video.sizes import shrunk
 from crossfade.data.video.writer import VideoWriter
 from crossfade.inference import speed_advice
-from crossfade.inference.export import export, runner_for
+from crossfade.inference.export import export
 from crossfade.inference.exported import load_exported
 from crossfade.inference.predict import Request, predict_video
 from crossfade.inference.stream import segment
@@ -68,8 +68,7 @@ def test_labels_are_the_same_also_across_a_change_of_shape(runtime, fusion, two_
     plain, fast = ([*segment(toy(fusion), video, "cpu", runtime=runtime, overlap=on)] for on in (False, True))
     assert [each.runtime for each in fast] == [runtime] * 5 + ["torch"] * 3 + [runtime] * 4
     assert all(np.array_equal(a.labels, b.labels) for a, b in zip(plain, fast, strict=True))
-    if runtime != "torch":
-        assert runner_for(toy(fusion).network, SIZE, None, runtime, 2).at_once == (1 if fusion else 2)
+    assert torch.get_num_threads() == 2
 
 
 @pytest.mark.parametrize("shape", [(540, 960), (97, 131), (33, 49), (64, 75), (64, 96), (20, 100), (700, 50)])

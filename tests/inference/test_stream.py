@@ -12,7 +12,8 @@ from helpers.toy_video import COLORS, reader, scene
 
 from crossfade.inference.averaging import AveragedStream, AveragingConfig, WindowedStream
 from crossfade.inference.enlarging import labels_at
-from crossfade.inference.stream import estimated_optical_flow, frame_logits, stream
+from crossfade.inference.runner import frame_logits
+from crossfade.inference.stream import estimated_optical_flow, stream
 from crossfade.models.frame.base import upsample
 from crossfade.models.temporal.base import NoMemory
 from crossfade.models.video_network import VideoNetwork

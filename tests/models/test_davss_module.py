@@ -8,7 +8,7 @@ import torch
 from helpers.golden_rule import key_list, normal, synthetic, uniform, worst
 
 from crossfade.inference.enlarging import labels_at
-from crossfade.inference.stream import frame_logits
+from crossfade.inference.runner import frame_logits
 from crossfade.losses.davss import correction_loss, semantic_loss
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
 from crossfade.models.frame import FrameModelConfig

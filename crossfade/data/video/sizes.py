@@ -32,10 +32,9 @@ def shrunk(image: np.ndarray, size: Size) -> np.ndarray:
     if not all(1 < factor < MAX_FAST_FACTOR for factor in factors) or all(factor.is_integer() for factor in factors):
         return image
     scaler = VideoReformatter()  # on colors, it would go through YUV
-    planes = (VideoFrame.from_numpy_buffer(plane, format="gray") for plane in cv2.split(image))
-    return cv2.merge(
-        [scaler.reformat(p, size[1], size[0], interpolation="AREA", threads=1).to_ndarray() for p in planes]
-    )
+    planes = (VideoFrame.from_numpy_buffer(np.asarray(plane, np.uint8), format="gray") for plane in cv2.split(image))
+    smaller = [scaler.reformat(plane, size[1], size[0], interpolation="AREA", threads=1) for plane in planes]
+    return cv2.merge([plane.to_ndarray() for plane in smaller])
 
 
 def letterboxed(image: np.ndarray, size: Size) -> np.ndarray:

@@ -6,7 +6,7 @@ from torch import Tensor
 from crossfade.inference.averaging import AnyStream
 from crossfade.inference.enlarging import labels_at
 from crossfade.inference.graphs import Plan, Tensors
-from crossfade.inference.stream import frame_logits
+from crossfade.inference.runner import frame_logits
 from crossfade.models.temporal.base import Slot
 from crossfade.optical_flow.field import OpticalFlow
 
