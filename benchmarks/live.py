@@ -47,6 +47,8 @@ from crossfade.threads import prefetched
 
 SIZE, SHOWN = (288, 384), (720, 1280)
 FRAMES, RATE = 12, 30
+LEAD_IN = 1.0
+"""Seconds that are not measured, because the frames that FFmpeg has read to probe a stream arrive all at once."""
 MODEL = "street-lite0"
 """Its weights, because those of an untrained network would give every pixel a class of its own."""
 
@@ -148,14 +150,15 @@ def _run(request: Request, clip: Path, seconds: float) -> tuple[float, float, fl
         for server in (camera, viewer):
             server.settimeout(120)
         viewing = threading.Event()
-        sending = threads.submit(_send, camera, clip, viewing, seconds)
+        sending = threads.submit(_send, camera, clip, viewing, LEAD_IN + seconds)
         receiving = threads.submit(_receive, viewer, viewing)
-        summary = predict_video(replace(request, video=video, out=out), progress=False)
+        predict_video(replace(request, video=video, out=out), progress=False)
         sent, received = sending.result(), receiving.result()
     last = received[-1][0]  # the last frame is never dropped, so frames are counted back from it
-    delays = [1000 * (arrival - sent[round((stamp - last) * RATE) - 1]) for stamp, arrival in received]
-    dropped = summary.dropped or 0
-    return 100 * dropped / (dropped + summary.frames), statistics.median(delays), delays[-1]
+    count = round(seconds * RATE)
+    numbered = [(round((stamp - last) * RATE) - 1, arrival) for stamp, arrival in received]
+    delays = [1000 * (arrival - sent[k]) for k, arrival in numbered if k >= -count]
+    return 100 * (1 - len(delays) / count), statistics.median(delays), delays[-1]
 
 
 def _send(server: socket.socket, clip: Path, viewing: threading.Event, seconds: float) -> list[float]:
