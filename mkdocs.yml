@@ -61,7 +61,6 @@ validation:
 nav:
   - Home: index.md
   - Walkthroughs:
-      - First run: first-run.md
       - From a simulator to a table: simulator-to-table.md
       - From videos to a model: own-footage.md
       - Thirty runs on a cluster: thirty-runs.md
@@ -87,7 +86,6 @@ nav:
       - params.yaml: params.md
       - Compare runs: compare.md
       - Results: results.md
-      - What did not help: tried.md
   - Machines:
       - GPUs: gpu.md
       - Clusters and servers: clusters.md

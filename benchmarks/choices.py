@@ -121,7 +121,8 @@ def _draw(scores: Mapping[tuple[str, str], float], speeds: Mapping[tuple[str, st
     for model, color in zip(dict.fromkeys(model for model, _ in scores), PALETTE, strict=False):
         names = [name for name in scores if name[0] == model]
         x, y = [median(speeds[name]) for name in names], [scores[name] for name in names]
-        axes.plot(x, y, "o-", color=color, lw=1, label=model)
+        axes.plot(x, y, color=color, lw=1, alpha=0.25)
+        axes.plot(x, y, "o", color=color, label=model)
         for name, *point in zip(names, x, y, strict=True):
             axes.annotate(name[1], (point[0], point[1]), (0, 6), textcoords="offset points", ha="center", color=color)
     axes.set(xscale="log", xlabel="frames per second of predict", ylabel="mIoU on unseen frames, %")

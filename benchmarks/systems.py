@@ -43,7 +43,7 @@ from crossfade.teachers.features import VARIABLE
 from crossfade.teachers.teach import load_fitted
 
 VIDEO_METRICS = {"miou": "mIoU", "temporal_consistency": "TC", "vc8": "VC8", "vec8": "VEC8"}
-SPLITS = {"val": "second half of the drive", "dusk": "another drive, at dusk"}
+SPLITS = {"val": "second half of the drive", "dusk": "another drive, at dusk", "carla": "the simulator CARLA"}
 CARLA_HALVES = {"tune_carla": slice(25), "carla": slice(25, None)}
 Scores = dict[str, float]
 Variant = Callable[[VideoNetwork], VideoNetwork]
@@ -195,7 +195,7 @@ def draw_steps(project: Project, splits: Sequence[str], shares: Sequence[float],
     """Draw the recipes `steps_N` between the source model and the teacher, with a panel for each split."""
     recipes = {project.params.training_of(name).steps: name for name in _trained(project) if name.startswith("steps_")}
     trained = vars(project.params.recipe(recipes[max(recipes)]).method)["guards"].start_share
-    figure = Figure(figsize=(3.8 * len(splits), 3.3), dpi=120, layout="constrained")
+    figure = Figure(figsize=(3.2 * len(splits), 3.3), dpi=120, layout="constrained")
     panels = figure.subplots(1, len(splits), sharey=True, squeeze=False)[0]
     for split, axes in zip(splits, panels, strict=True):
         domain = project.split(split)

@@ -2,10 +2,10 @@
 
 python docs/pictures.py                   the diagrams of the pipeline and of STCL's mixing
 python docs/pictures.py project FOLDER    frames and predictions of the project in docs/simulator-to-table.md
+python docs/pictures.py animation FOLDER  the README's animation, with the models of the same project
 python docs/pictures.py report FOLDER     the report of the same project
 python docs/pictures.py adapted FOLDER    the page of the adaptation in docs/own-footage.md
 python docs/pictures.py review FOLDER     the pages of a review and of a lesson for that adaptation
-python docs/pictures.py rain FOLDER       the README's picture: that adaptation, on drive.mp4 beside its folder
 python docs/pictures.py mlflow URL        MLflow's comparison for the same project, while `mlflow ui` serves it
 python docs/pictures.py prefect URL       Prefect's page of the latest flow run, for docs/thirty-runs.md
 """
@@ -122,7 +122,12 @@ def _instances(stage: Mapping[str, Any]) -> list[str]:
 
 
 def save_grid(rows: Sequence[Mapping[str, np.ndarray]], name: str, between: str = "") -> None:
-    """Save rows of captioned images (H, W, 3) as one JPEG; `between` has a sign for each gap between two columns."""
+    """Save a `grid` as a JPEG."""
+    grid(rows, between).save(IMAGES / name, quality=85, optimize=True)
+
+
+def grid(rows: Sequence[Mapping[str, np.ndarray]], between: str = "") -> Image.Image:
+    """Lay out rows of captioned images (H, W, 3); `between` has a sign for each gap between two columns."""
     height, width = next(iter(rows[0].values())).shape[:2]
     gap, caption = 30 if between else 8, 34
     sheet = Image.new("RGB", (len(rows[0]) * (width + gap) - gap, len(rows) * (height + caption)), "white")
@@ -134,7 +139,7 @@ def save_grid(rows: Sequence[Mapping[str, np.ndarray]], name: str, between: str 
             draw.text((x + 2, y - 8), text, INK, ImageFont.load_default(20), "ls")
             sign = between[c : c + 1]
             draw.text((x + width + gap / 2, y + height / 2), sign, INK, ImageFont.load_default(32), "mm")
-    sheet.save(IMAGES / name, quality=85, optimize=True)
+    return sheet
 
 
 def draw_mixing() -> None:
@@ -197,18 +202,21 @@ def draw_project(folder: str) -> None:
     save_grid(rows, "before-after.jpg")
 
 
-def draw_rain(folder: str) -> None:
-    """Draw the middle frame of the rainy drive, and how both models of an adaptation segment it."""
+def draw_animation(folder: str) -> None:
+    """Animate the video beside a finished project, which no training has seen, before and after the adaptation."""
     import crossfade as cf
-    from crossfade.data.video.reader import open_frames
-    from crossfade.visualization import colorize
+    from crossfade.visualization import overlay
 
-    ((_, _, frame),) = open_frames(Path(folder).with_name("drive.mp4")).picked([60])
-    row = {"rendered frame with rain": frame}
-    for title, which in (("before adaptation", "source"), ("after adaptation, without labels", "adapted")):
-        model = cf.load_model(Path(folder, "models", which))
-        row[title] = colorize(next(iter(cf.predict(model, [frame]))).labels, model.colors)
-    save_grid([row], "rain.jpg")
+    workspace, video = cf.Workspace(Path(folder)), Path(folder).resolve().with_name("belt.mp4")
+    titles = {"source_only": "trained in the simulator", "dinov2_stcl": "adapted, without labels"}
+    columns = {}
+    for recipe, title in titles.items():
+        model = cf.load_model(workspace.model("own", recipe, 0))
+        results = [*cf.predict(model, video, steady=True)]
+        columns["footage"] = [result.frame for result in results]
+        columns[title] = [overlay(result.frame, result.labels, model.colors, 0.8) for result in results]
+    first, *rest = (grid([dict(zip(columns, row, strict=True))]) for row in zip(*columns.values(), strict=True))
+    first.save(IMAGES / "belt.webp", save_all=True, append_images=rest, duration=83, loop=0, quality=55, method=6)
 
 
 def shoot_report(folder: str) -> None:
@@ -304,7 +312,7 @@ if __name__ == "__main__":
         "report": shoot_report,
         "adapted": shoot_adaptation,
         "review": shoot_review,
-        "rain": draw_rain,
+        "animation": draw_animation,
         "mlflow": shoot_mlflow,
         "prefect": shoot_prefect,
     }

@@ -81,7 +81,10 @@ def _load_into_onnx_runtime(file: Path, inputs: Sequence[str], at_once: int) -> 
 def _load_into_openvino(file: Path, inputs: Sequence[str], at_once: int) -> Run:
     import openvino
 
-    options = {"INFERENCE_NUM_THREADS": torch.get_num_threads(), "NUM_STREAMS": at_once, "ENABLE_CPU_PINNING": False}
+    options: dict[str, object] = {"INFERENCE_NUM_THREADS": torch.get_num_threads(), "NUM_STREAMS": at_once}
+    options["ENABLE_CPU_PINNING"] = False
+    if torch.backends.cpu.get_cpu_capability() == "AVX2":  # OpenVINO would choose bfloat16 despite a limit to AVX2
+        options["INFERENCE_PRECISION_HINT"] = "f32"
     compiled = openvino.Core().compile_model(str(file), "CPU", options)
     own = threading.local()
     used = {name for entry in compiled.inputs for name in entry.get_names()}

@@ -2,10 +2,13 @@
 
 import copy
 import doctest
+import re
+import shutil
 
 import pytest
 import torch
 from helpers.library_models import save_library_model
+from helpers.manual import PROJECT
 from helpers.small_adaptation import make_small, write_pan
 from torch import nn
 
@@ -79,6 +82,15 @@ def test_the_example_adapts_a_module(place):
     names = {"before_after.mp4", "first_look.png", "index.html", "model.safetensors"}
     names |= {"models", "predictions.npz", "report.json", "teacher_preview.jpg"}
     assert {path.name for path in place.glob("adapted/[!.]*")} == names
+
+
+def test_the_python_of_the_readme_runs(place, capsys):
+    (place / "dives").mkdir()
+    for name in ("dives/first.mp4", "dive.mp4"):
+        shutil.copy(place / "drive.mp4", place / name)
+    (source,) = re.findall(r"```python\n(.*?)```", (PROJECT / "README.md").read_text(), flags=re.DOTALL)
+    exec(source, {})
+    assert capsys.readouterr().out.splitlines()[-24:] == ["(72, 96)"] * 24
 
 
 def test_what_is_no_model_is_refused(place):

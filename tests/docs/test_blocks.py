@@ -27,7 +27,7 @@ NEEDS = {
     "crossfade adapt": "minutes: tests/adaptation/test_adapt.py",
     "crossfade pick": "an adaptation: tests/adaptation/test_pick.py",
     "crossfade review": "a person at a browser: tests/review/test_command.py",
-    "crossfade evaluate street-lite0 --frames footage/val": "the rendered stand-ins of the first walkthrough",
+    "crossfade evaluate own/dinov2_stcl/seed-0 --frames": "the project of docs/simulator-to-table.md",
     "crossfade compare": "results of all recipes: tests/test_smallest.py",
     "crossfade predict drive.mp4 --model unet": "a model of smp: tests/adaptation/test_model_families.py",
     "crossfade promote": "registered models: tests/adaptation/test_promote.py",
@@ -50,7 +50,7 @@ NEEDS = {
     "pip install": "a package index",
     "prefect": "a server: tests/flows/test_deployment.py",
     "python -m benchmarks": "minutes: tests/test_benchmarks.py",
-    "python examples/render_stand_ins.py": "half a minute: tests/docs/test_programs.py",
+    "python examples/render_stand_ins.py": "seconds: tests/docs/test_programs.py",
     "python examples/render_drive.py": "half a minute: tests/docs/test_programs.py",
     "ray": "a cluster: tests/cluster/test_ray.py",
     "sbatch": "Slurm: tests/cluster/test_slurm.py",
@@ -73,7 +73,7 @@ def project(tmp_path_factory) -> Path:
     recipes = PARAMS["recipes"] | {"stcl": {"network": "tiny", "method": METHOD}}
     (folder / "params.yaml").write_text(yaml.safe_dump(PARAMS | {"recipes": recipes}, sort_keys=False))
     (folder / "drives").mkdir()
-    for name in ("drive.mp4", "hard.mp4", "drives/1.mp4"):
+    for name in ("drive.mp4", "belt.mp4", "hard.mp4", "drives/1.mp4"):
         with VideoWriter(folder / name, 8.0) as writer:
             for _ in range(3):
                 writer.add(np.indices(SIZE, np.uint8)[[0, 1, 0]].transpose(1, 2, 0).copy())

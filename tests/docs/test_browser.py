@@ -136,8 +136,8 @@ def test_a_page_of_the_site(visit, address, site, name):
 def test_pages_open_from_the_file_system(visit, site):
     visit.page.route("**/search_index.js", lambda route: route.fulfill(body=f"var __index = {empty_index(site)}"))
     visit.open((site / "index.html").as_uri())
-    visit.page.click(".md-content >> text=First run")
-    assert visit.page.inner_text("h1").startswith("First run")
+    visit.page.click(".md-content >> text=From videos to a model")
+    assert visit.page.inner_text("h1").startswith("From videos to a model")
     assert visit.foreign == []
 
 

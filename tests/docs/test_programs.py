@@ -77,7 +77,6 @@ def test_the_stand_ins_start_a_project(tmp_path, monkeypatch):
     monkeypatch.syspath_prepend(EXAMPLES)
     script = importlib.import_module("render_stand_ins")
     render = script.render_clips
-    monkeypatch.setattr(script, "SIZE", tuple(SIZE))
     monkeypatch.setattr(script, "render_clips", lambda *given, clips, **named: render(*given, clips=2, **named))
     script.main()
     assert main(["init", "mine", "--source", "sim", "--target", "footage"]) == 0
@@ -91,10 +90,12 @@ def test_the_rendered_drive_is_a_video(tmp_path, monkeypatch):
 
 
 @pytest.mark.parametrize(
-    "page", [page for page in PAGES if "```python" in page.read_text() and page != EXTEND], ids=lambda page: page.stem
+    "page",
+    [page for page in PAGES if "```python" in page.read_text() and page not in (EXTEND, PROJECT / "README.md")],
+    ids=lambda page: page.stem,
 )
 def test_the_python_of_a_page_runs(page, project, monkeypatch, capsys):
-    """With a small model, rendered frames as the video, and one step."""
+    """With a small model, rendered frames as the video, and one step. The README's runs in tests/adaptation."""
     monkeypatch.chdir(project)
     monkeypatch.setenv("CROSSFADE_DEVICE", "cpu")
     (source,) = re.findall(r"```python\n(.*?)```", page.read_text(), flags=re.DOTALL)
