@@ -1,6 +1,7 @@
 """Segment a video frame by frame, in memory that does not grow with the video's length."""
 
 import sys
+import time
 from collections import deque
 from collections.abc import Callable, Generator, Iterable, Iterator, Sequence
 from concurrent.futures import Executor, ThreadPoolExecutor
@@ -40,6 +41,9 @@ from crossfade.threads import most_workers, overlapped, prefetched
 
 FRAMES_AHEAD = 3
 """Number of prepared frames that may wait for the network."""
+STAGGER = 0.75
+"""Least time between two frames of live video, as a share of `Prediction.seconds`. Without it, the workers of a slow
+network would start together, on nearly the same picture."""
 
 OpticalFlowBetween = Callable[[np.ndarray, np.ndarray], OpticalFlow]
 """(current, previous) → optical flow from the current image to the previous one; both (h, w, 3) uint8 RGB."""
@@ -135,11 +139,22 @@ def segment_live(
         networks.append(network)
         labelers.append(_Labeler(model.network.align_corners, confidence, model.steady, its_teacher, background))
 
+    pause = 0.0
+
+    def newest() -> Iterator[tuple[list[Inputs], Position]]:
+        for image, position in video:
+            taken = time.monotonic()
+            yield [prepare(image) for prepare in preparers], position
+            time.sleep(max(0.0, taken + pause - time.monotonic()))
+
     def run(item: tuple[list[Inputs], Position]) -> tuple[list[Output], Position]:
-        return [network(inputs) for network, inputs in zip(networks, item[0], strict=True)], item[1]
+        nonlocal pause
+        outputs = [network(inputs) for network, inputs in zip(networks, item[0], strict=True)]
+        pause = STAGGER * outputs[0].seconds
+        return outputs, item[1]
 
     def predictions() -> Generator[tuple[Prediction, ...], None, None]:
-        previous, items = 0.0, (([prepare(image) for prepare in preparers], position) for image, position in video)
+        previous, items = 0.0, newest()
         found = overlapped(run, items, networks[0].at_once) if overlap else (run(item) for item in items)
         with background, closing(found) as results:
             for outputs, position in results:

@@ -9,13 +9,14 @@ import torch
 from helpers.toy_video import COLORS, SPACE, reader
 
 from crossfade.data.dataset import resize_frame
+from crossfade.data.video.live import Position
 from crossfade.data.video.sizes import shrunk
 from crossfade.data.video.writer import VideoWriter
 from crossfade.inference import speed_advice
 from crossfade.inference.export import export
 from crossfade.inference.exported import load_exported
 from crossfade.inference.predict import Request, predict_video
-from crossfade.inference.stream import segment
+from crossfade.inference.stream import STAGGER, segment, segment_live
 from crossfade.models.checkpoint_io import Model
 from crossfade.threads import overlapped
 
@@ -69,6 +70,21 @@ def test_labels_are_the_same_also_across_a_change_of_shape(runtime, fusion, two_
     assert [each.runtime for each in fast] == [runtime] * 5 + ["torch"] * 3 + [runtime] * 4
     assert all(np.array_equal(a.labels, b.labels) for a, b in zip(plain, fast, strict=True))
     assert torch.get_num_threads() == 2
+
+
+def test_the_workers_of_a_slow_network_take_live_frames_in_turn(two_threads):
+    class Camera:
+        size = SIZE
+
+        def __iter__(self):
+            for k, frame in enumerate(frames(8)):
+                yield frame, Position(k, k / 30, time.monotonic(), 0)
+
+    model = toy()
+    model.network.frame.register_forward_hook(lambda *_: time.sleep(0.1))
+    found = [each.position for (each,) in segment_live([model], Camera(), "cpu", overlap=True)]
+    assert [position.index for position in found] == [*range(8)]
+    assert np.diff([position.received for position in found[3:]]).min() >= STAGGER * 0.1 / 2
 
 
 @pytest.mark.parametrize("shape", [(540, 960), (97, 131), (33, 49), (64, 75), (64, 96), (20, 100), (700, 50)])
