@@ -22,6 +22,8 @@ BRIGHT_LEVEL, DARK_LEVEL = 0.2, 0.04
 MAX_NEIGHBOR_ERROR, MIN_CUT_ERROR = 0.4, 0.5
 """Thresholds for the share of edges that optical flow does not explain. Above the first, the whole frame is trusted
 less; above the second, it counts as a cut."""
+MIN_EDGE = 1e-5
+"""Mean difference of neighboring pixels below which it is rounding noise, and says nothing about a cut."""
 FLOW_CONFIG = OpticalFlowConfig(estimator="dis", preset="fast")
 """The optical flow along which probabilities are carried."""
 MIN_FLOW_SIDE = 96
@@ -141,4 +143,4 @@ def _edge_error(frame: np.ndarray, warped: np.ndarray) -> float:
     height, width = (side // 2 for side in frame.shape[:2])  # halving averages noise away
     gray = np.stack([_gray(cv2.resize(each[: 2 * height, : 2 * width], (width, height))) for each in (frame, warped)])
     edges = np.concatenate([np.diff(gray, axis=axis).reshape(2, -1) for axis in (1, 2)], 1)
-    return float(np.abs(edges[0] - edges[1]).sum() / max(np.abs(edges).sum(), 1e-6))
+    return float(np.abs(edges[0] - edges[1]).sum() / max(np.abs(edges).sum(), MIN_EDGE * edges.size))

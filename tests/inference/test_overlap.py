@@ -87,10 +87,10 @@ def test_the_workers_of_a_slow_network_take_live_frames_in_turn(two_threads):
     assert np.diff([position.received for position in found[3:]]).min() >= STAGGER * 0.1 / 2
 
 
-@pytest.mark.parametrize("shape", [(540, 960), (97, 131), (33, 49), (64, 75), (64, 96), (20, 100), (700, 50)])
+@pytest.mark.parametrize("shape", [(540, 960), (417, 737), (832, 1001), (832, 1472), (400, 1000), (1081, 1919)])
 def test_shrinking_differs_from_that_of_training_by_rounding_alone(shape):
-    (image,) = frames(1, shape)
-    difference = resize_frame(shrunk(image[:, ::-1], SIZE), SIZE).astype(int) - resize_frame(image[:, ::-1], SIZE)
+    image, size = frames(1, shape)[0][:, ::-1], (416, 736)
+    difference = resize_frame(shrunk(image, size), size).astype(int) - resize_frame(image, size)
     assert np.abs(difference).max() <= 1
     assert abs(difference.mean()) < 0.2
 

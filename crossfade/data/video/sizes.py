@@ -13,8 +13,8 @@ Size = tuple[int, int]
 
 MAX_IGNORED_STRETCH = 1.03
 """Aspect ratios that differ by this factor count as the same, because encoders round sizes."""
-MAX_FAST_FACTOR = 16
-"""The factor up to which `shrunk` is used, because FFmpeg's filters have a limited width."""
+MIN_FAST_PIXELS, MAX_FAST_FACTOR = 200_000, 16
+"""The limits of `shrunk`: smaller frames save no time, and FFmpeg's filters have a limited width."""
 
 
 def usual_size(sizes: Iterable[Size]) -> Size:
@@ -29,7 +29,8 @@ def shrunk(image: np.ndarray, size: Size) -> np.ndarray:
     It is five times as fast as OpenCV for factors that are no whole numbers, and differs by one level at most.
     """
     factors = [side / wanted for side, wanted in zip(image.shape[:2], size, strict=True)]
-    if not all(1 < factor < MAX_FAST_FACTOR for factor in factors) or all(factor.is_integer() for factor in factors):
+    fits = image[..., 0].size >= MIN_FAST_PIXELS and all(1 < factor < MAX_FAST_FACTOR for factor in factors)
+    if not fits or all(factor.is_integer() for factor in factors):
         return image
     scaler = VideoReformatter()  # on colors, it would go through YUV
     planes = (VideoFrame.from_numpy_buffer(np.asarray(plane, np.uint8), format="gray") for plane in cv2.split(image))
