@@ -11,15 +11,11 @@ from crossfade.data.answers import Answer, describe_left_out, read_answers
 from crossfade.data.dataset import Domain, Place
 from crossfade.data.manifest import Frame, Manifest, Video
 from crossfade.data.thumbnails import difference, from_text, same_picture, thumbnail
-from crossfade.data.video.moments import TIME_TOLERANCE, Moment, read_clips
-from crossfade.datasets.footage.config import FootageConfig
+from crossfade.data.video.moments import CLIP_RATE, TIME_TOLERANCE, Moment, read_clips
 from crossfade.errors import UserError
 from crossfade.io.files import write_png
 from crossfade.teachers.answers import point_of
 from crossfade.teachers.base import LabeledPoint
-
-RATE = FootageConfig.model_fields["rate"].default
-"""The frames per second at which `crossfade adapt` reads videos, and so those of its answers."""
 
 _log = logging.getLogger(__name__)
 
@@ -83,7 +79,7 @@ def _from_videos(answers: Sequence[Answer], split: str, folder: Path) -> Iterato
     for video in dict.fromkeys(answer.video for answer in answers):
         times = {each: each.seconds for each in answers if each.video == video and each.seconds is not None}
         try:
-            for clip in read_clips([Moment(video, seconds) for seconds in times.values()], RATE):
+            for clip in read_clips([Moment(video, seconds) for seconds in times.values()], CLIP_RATE):
                 image = clip.frames[clip.center]
                 file = folder.absolute() / f"{hashlib.sha256(image.tobytes()).hexdigest()[:16]}.png"
                 write_png(file, image)

@@ -12,6 +12,8 @@ import numpy as np
 from crossfade.data.spacing import spread_evenly
 from crossfade.data.video.reader import FolderFrames, FrameSource, open_frames
 
+CLIP_RATE = 12.0
+"""The frames per second at which `crossfade adapt` reads videos, and so those of its answers."""
 TIME_TOLERANCE = 1e-4
 """Timestamps that differ by less than this many seconds count as equal."""
 

@@ -6,6 +6,7 @@ from typing import Literal, Self
 
 from pydantic import BaseModel, ConfigDict, Field, model_validator
 
+from crossfade.data.video.moments import CLIP_RATE
 from crossfade.data.video.tracks import file_of
 from crossfade.io.files import expanded
 from crossfade.labels.assignment.annotated_pictures import inputs_beside
@@ -61,7 +62,7 @@ class FootageConfig(BaseModel):
     kind: Literal["footage"] = "footage"
     videos: str | tuple[str, ...]
     found: str = ""
-    rate: float = Field(default=12.0, gt=0, le=120)
+    rate: float = Field(default=CLIP_RATE, gt=0, le=120)
     clip_frames: int = Field(default=12, ge=3)
     clips: int = Field(default=60, ge=2)
     height: int = Field(default=480, ge=32)
