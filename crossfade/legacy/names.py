@@ -167,7 +167,7 @@ NAMES = {
     },
     "adaptation.verdict:COMPARED": Kept("legacy.kept.evidence:MAX_COMPARED_FRAMES"),
     "adaptation.verdict:WATCHED": Kept("legacy.kept.evidence:MIN_CLASS_SHARE"),
-    "adaptation.verdict:decide": Kept("legacy.kept.estimator:decide_in_either_form", "call adaptation.compare.judge"),
+    "adaptation.verdict:decide": Kept("legacy.kept.estimator:decide", "call adaptation.compare.judge"),
     "config.checks:check_references": Kept("legacy.kept.checks:check_references", "check_params checks references too"),
     "config.schema:RENAMED": Kept("legacy.kept.constants:RENAMED"),
     "data.video.reader:Clock": Kept("data.video.source:Clock"),

@@ -8,7 +8,7 @@ import math
 from collections.abc import Mapping
 from functools import cache
 from pathlib import Path
-from typing import Any
+from types import MappingProxyType
 
 from crossfade.adaptation.verdict import MIN_GAIN, Answer, Verdict
 from crossfade.io.files import read_json
@@ -69,7 +69,7 @@ def estimator(with_reference: bool = False) -> Estimator:
     return validated(Estimator, read_json(file), file.name)
 
 
-def decide(evidence: Mapping[str, float], known: Estimator | None = None) -> Verdict:
+def decide(evidence: Mapping[str, float] = MappingProxyType({}), known: Estimator | None = None) -> Verdict:
     """Decide from the label-free scores in `evidence` whether an adapted model should replace its source model.
 
     `known` is the linear estimator of the mIoU gain; with None, the agreement with a larger model decides.
@@ -88,8 +88,3 @@ def decide(evidence: Mapping[str, float], known: Estimator | None = None) -> Ver
         alike = evidence["change"] < ALIKE
         reasons = ["the two models hardly differ" if alike else "the estimated difference is too small to be sure of"]
     return Verdict(answer, gain, known.margin, tuple(reasons[:3]))
-
-
-def decide_in_either_form(*arguments: Any, **named: Any) -> Verdict:
-    """Call `decide`. This is the signature with which release 54e9d8d took calls with and without an estimator."""
-    return decide(*arguments, **named)
