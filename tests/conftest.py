@@ -122,6 +122,17 @@ def towns_once(request) -> Iterator[None]:
         yield
 
 
+@pytest.fixture
+def two_threads() -> Iterator[None]:
+    """Give torch two threads for one test."""
+    import torch
+
+    before = torch.get_num_threads()
+    torch.set_num_threads(2)
+    yield
+    torch.set_num_threads(before)
+
+
 @pytest.fixture(scope="session")
 def common(request, tmp_path_factory) -> Path:
     """A folder that all workers of a run share."""

@@ -8,14 +8,6 @@ import torch
 from crossfade.threads import in_background, parallel_map, per_thread
 
 
-@pytest.fixture
-def two_threads():
-    before = torch.get_num_threads()
-    torch.set_num_threads(2)
-    yield
-    torch.set_num_threads(before)
-
-
 def test_two_items_are_worked_on_at_once_with_one_thread_each(two_threads):
     meeting = threading.Barrier(2, timeout=60)
 

@@ -31,14 +31,6 @@ def frames(count, size=SIZE):
     return [*np.random.default_rng(0).integers(0, 256, (count, *size, 3), np.uint8)]
 
 
-@pytest.fixture
-def two_threads():
-    before = torch.get_num_threads()
-    torch.set_num_threads(2)
-    yield
-    torch.set_num_threads(before)
-
-
 def test_results_keep_their_order_if_a_later_one_is_done_first():
     second_is_done = threading.Event()
 
