@@ -30,9 +30,10 @@ camvid: repository $(READY)   ## run the same graph on real video: make camvid C
 quick: PYTEST_OPTIONS = --quick
 quick: test   ## the same as make test, without the tests that train, or start a browser or a server
 
+# A worker that crashes fails the run at once; with a replacement for it, pytest-xdist can wait forever.
 test: $(READY)   ## check style and types, run the tests
 	ruff check . && ruff format --check .
-	mypy & OMP_NUM_THREADS=1 pytest -n 2 --dist loadfile --no-loadscope-reorder $(PYTEST_OPTIONS); \
+	mypy & OMP_NUM_THREADS=1 pytest -n 2 --dist loadfile --no-loadscope-reorder --max-worker-restart 0 $(PYTEST_OPTIONS); \
 	  tests=$$?; wait $$! && exit $$tests
 
 weights: $(READY)   ## download DINOv2-small and SigLIP 2 (1.6 GB), without which the tests of the gain in mIoU are skipped

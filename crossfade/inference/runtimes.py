@@ -7,13 +7,18 @@ import importlib.util
 import platform
 import threading
 from collections.abc import Sequence
+from functools import cache
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 import torch
 from torch import Tensor
 
 from crossfade.errors import UserError, first_line
 from crossfade.inference.graphs import Run
+
+if TYPE_CHECKING:
+    import openvino
 
 NAMES = {"torch": "PyTorch", "onnx": "ONNX Runtime", "openvino": "OpenVINO"}
 """The values of `--runtime`, and what they stand for."""
@@ -78,14 +83,24 @@ def _load_into_onnx_runtime(file: Path, inputs: Sequence[str], at_once: int) -> 
     return run
 
 
-def _load_into_openvino(file: Path, inputs: Sequence[str], at_once: int) -> Run:
+@cache
+def _openvino_core() -> "openvino.Core":
+    """Return the core of OpenVINO that all graphs share, which lives as long as the process.
+
+    On Linux, a core gives its thread a new signal stack, and frees that when it ends. If cores end in another order or
+    thread than they began, the thread is left with a freed stack, and its next signal, such as Ctrl-C, crashes it.
+    """
     import openvino
 
+    return openvino.Core()
+
+
+def _load_into_openvino(file: Path, inputs: Sequence[str], at_once: int) -> Run:
     options: dict[str, object] = {"INFERENCE_NUM_THREADS": torch.get_num_threads(), "NUM_STREAMS": at_once}
     options["ENABLE_CPU_PINNING"] = False
     if torch.backends.cpu.get_cpu_capability() == "AVX2":  # OpenVINO would choose bfloat16 despite a limit to AVX2
         options["INFERENCE_PRECISION_HINT"] = "f32"
-    compiled = openvino.Core().compile_model(str(file), "CPU", options)
+    compiled = _openvino_core().compile_model(str(file), "CPU", options)
     own = threading.local()
     used = {name for entry in compiled.inputs for name in entry.get_names()}
 

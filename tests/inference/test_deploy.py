@@ -163,6 +163,19 @@ def test_graphs_that_cannot_be_used_are_refused(model, video, tmp_path):
             call()
 
 
+def test_a_signal_is_handled_after_graphs_of_openvino_were_freed(model, tmp_path):
+    """It runs in a process of its own, because a failure is a segmentation fault."""
+    needs("openvino")
+    export(model, "onnx", tmp_path / "toy.onnx")
+    program = (
+        "import pathlib, signal; from crossfade.inference.runtimes import load_onnx; "
+        "signal.signal(signal.SIGTERM, lambda *_: print('handled')); "
+        "first, second = (load_onnx(pathlib.Path('toy.onnx'), [], 'openvino') for _ in range(2)); "
+        "del first, second; signal.raise_signal(signal.SIGTERM)"
+    )
+    assert subprocess.check_output([sys.executable, "-c", program], cwd=tmp_path, text=True) == "handled\n"
+
+
 def test_the_runtimes_start_without_telemetry(tmp_path):
     """With telemetry, each of them would store an id for this machine in the home folder."""
     needs("openvino")
