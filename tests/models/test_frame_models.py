@@ -173,6 +173,7 @@ def test_output_of_deeplab_v2_has_the_published_size():
 
 
 def test_packaged_weights_fit_the_encoder():
+    pytest.importorskip(PACKAGED["tf_efficientnet_lite0"], reason="needs the extra offline")
     weights = packaged_weights("tf_efficientnet_lite0")
     assert weights is not None
     network = build_frame_model(FrameModelConfig(kind="deeplab"), 11)
@@ -182,7 +183,7 @@ def test_packaged_weights_fit_the_encoder():
 
 
 def test_without_the_package_weights_come_from_the_hub_and_need_no_connection_once_cached(tmp_path, monkeypatch):
-    weights = {name: value.contiguous() + 1 for name, value in packaged_weights("tf_efficientnet_lite0").items()}
+    weights = timm.create_model("tf_efficientnet_lite0").state_dict()
     monkeypatch.setitem(PACKAGED, "tf_efficientnet_lite0", "not_installed")
     monkeypatch.setattr("huggingface_hub.constants.HF_HUB_OFFLINE", True)
     monkeypatch.setattr("huggingface_hub.constants.HF_HUB_CACHE", str(tmp_path))
