@@ -61,8 +61,8 @@ validation:
 nav:
   - Home: index.md
   - Walkthroughs:
-      - From a simulator to a table: simulator-to-table.md
       - From videos to a model: own-footage.md
+      - From a simulator to a table: simulator-to-table.md
       - Thirty runs on a cluster: thirty-runs.md
   - Data and models:
       - Data:

@@ -60,6 +60,12 @@ def test_published_settings_have_their_recipes_and_importers():
         assert set(names(importers)) <= set(IMPORTERS)
 
 
+def test_the_headline_table_has_the_figures_of_the_results():
+    figures = set(re.findall(r"\d+\.\d", str(rows("../README.md", "## What it gains"))))
+    assert len(figures) > 5
+    assert figures <= set(re.findall(r"\d+\.\d", (DOCS / "results.md").read_text()))
+
+
 def test_every_method_has_a_row():
     assert {names(row[0])[0] for row in rows("methods/index.md", "# Methods")} == set(METHODS)
 
