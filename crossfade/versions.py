@@ -28,6 +28,9 @@ TEACHING = 1
 EXTRA_SOURCE = 2
 """The version of the rule by which a teacher uses an extra source; only teachers that allow one depend on it."""
 
+RENUMBERING = 2
+"""The version of how pseudo-labels are read; only classes whose ids are not their positions depend on it."""
+
 PRESETS = 1
 """The version of the teachers and recipes in config/presets.yaml; only projects that name a preset depend on it."""
 

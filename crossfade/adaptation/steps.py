@@ -45,7 +45,7 @@ from crossfade.models.weight_files import module_hash
 from crossfade.review.videos import content_id
 from crossfade.teachers.base import LabeledPoint, TeacherContext, TeacherData
 from crossfade.teachers.foundation import FoundationOptions, FoundationTeacher
-from crossfade.teachers.label import read_pseudo_labels
+from crossfade.teachers.label import read_pseudo_labels, reading_version
 from crossfade.teachers.model import ModelTeacher
 from crossfade.teachers.phrases import class_phrases
 from crossfade.teachers.select import varied_frames
@@ -213,6 +213,7 @@ def label(teacher: Path, start: Model | None, frames: Frames, config: AdaptConfi
     folder, context = work.folder / "labels", work.context(config)
     inputs = {"teacher": inputs_of(teacher), "fitted": fitted_version(teacher), **_identity(start)}
     inputs["frames"] = [[clip.name, k] for clip, k in frames.chosen]  # only their clips have optical flow
+    inputs |= reading_version(config.label_space)
 
     def write() -> None:
         work.announce("label")

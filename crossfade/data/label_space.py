@@ -46,6 +46,9 @@ CATCH_ALL_NAMES = re.compile("background|others?")
 OWN = "own"
 """The name of the mapping for labels that use the ids of the label space itself."""
 
+POSITIONS = "positions"
+"""The name of the mapping for labels that a model has written, whose ids are the positions of the classes."""
+
 FOLDER = Path(__file__).parent / "label_spaces"
 
 
@@ -179,6 +182,11 @@ class LabelSpace:
             )
         return np.where(unknown, np.uint8(IGNORE), found.astype(np.uint8))
 
+    @property
+    def renumbers(self) -> bool:
+        """Whether the user's ids differ from the positions of the classes, as when the id 0 is void."""
+        return OWN in self.tables and bool((self.table(OWN) != self.table(POSITIONS))[: len(self.classes)].any())
+
     def knows(self, ids: str) -> bool:
         """Return whether this label space can convert labels that use the label mapping named `ids`."""
         try:
@@ -207,6 +215,8 @@ class LabelSpace:
         )
 
     def _mapping(self, ids: str) -> dict[int, int]:
+        if ids == POSITIONS:
+            return {k: k for k in range(len(self.classes))}
         if ids.startswith("{"):
             return self.own_table(json.loads(ids), "the class list of the labels")
         if ids == OWN and ids not in self.tables and self.name in self.tables:

@@ -10,7 +10,7 @@ from crossfade.data.manifest import UNLABELED, Manifest
 from crossfade.data.manifest_io import read_about
 from crossfade.errors import UserError
 from crossfade.io.files import atomic_folder, read_json, sha256, write_json
-from crossfade.pipeline.versions import presets_version, table_version
+from crossfade.pipeline.versions import adaptation_versions, table_version
 from crossfade.pipeline.workspace import SOURCE, TARGET, Workspace
 from crossfade.versions import INDEX, up_to_date
 
@@ -112,6 +112,6 @@ def _records(workspace: Workspace, pair: Pair, domains: Sequence[Domain]) -> lis
             }
         record["label_space_hash"] = table_version(pair.space, None if ids == UNLABELED else ids)
         records.append(record | ({} if INDEX == 1 else {"version": INDEX}))
-    if presets := presets_version(workspace):  # not for the source, whose record is all that pretraining depends on
-        records[-1]["presets"] = presets
+    # Not for the source, whose record is all that pretraining depends on.
+    records[-1] |= adaptation_versions(workspace, pair.space)
     return records

@@ -27,6 +27,7 @@ from crossfade.pipeline.offline import runnable_recipe
 from crossfade.pipeline.teachers import LoadedTeacher, load_teacher
 from crossfade.pipeline.versions import label_space_version
 from crossfade.pipeline.workspace import LEFT_OUT, SOURCE
+from crossfade.teachers.label import reading_version
 from crossfade.tracking.base import Tracker
 from crossfade.tracking.provenance import read_run
 from crossfade.training.checkpoint import fingerprint
@@ -205,10 +206,11 @@ class Run:
         return known if self.train_labels is None else known | {"train_labels": self.train_labels}
 
     @property
-    def _own_classes(self) -> dict[str, str]:
+    def _own_classes(self) -> dict[str, Any]:
         """Return the hash of a user-defined label space, whose name alone does not identify its classes."""
         space = self.pair.label_space
-        return {"label_space": label_space_version(space)} if OWN in space.tables else {}
+        reading = reading_version(space) if self.method.has_pseudo_labels else {}
+        return {"label_space": label_space_version(space), **reading} if OWN in space.tables else {}
 
     def card(self, method: Method) -> dict[str, Any]:
         """Return the model card's description of the run; `method` is the training method in its final state."""

@@ -12,6 +12,7 @@ from crossfade.pipeline.domain_pair import DomainPair, indexed_pair
 from crossfade.pipeline.versions import label_space_version, teacher_version
 from crossfade.pipeline.workspace import LEFT_OUT, Workspace
 from crossfade.teachers.base import TeacherContext
+from crossfade.teachers.label import reading_version
 from crossfade.teachers.overview import PREVIEW, class_lines
 from crossfade.teachers.teach import LABELS, TEACHER, discard_stand_in, fit_teacher, fitted_version, label_target
 from crossfade.tracking.mlflow import open_tracker, tracked_run
@@ -62,6 +63,7 @@ def label(
         return folder
     start = load_model(pretrained, pair.label_space)
     inputs = {"teacher": inputs_of(fitted), "fitted": fitted_version(fitted), "start": start.description["weights"]}
+    inputs |= reading_version(pair.label_space)
     config = params.teachers[teacher]
 
     def write() -> None:

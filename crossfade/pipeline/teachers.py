@@ -8,6 +8,7 @@ from pathlib import Path
 
 from crossfade.data.dataset import Domain
 from crossfade.data.folders import existing_folder
+from crossfade.data.label_space import OWN
 from crossfade.data.manifest_io import hash_files
 from crossfade.errors import DownloadError, UserError
 from crossfade.io.files import expanded, read_json
@@ -60,9 +61,7 @@ def load_teacher(pair: DomainPair, source: TeacherSource | None, model_folder: P
     if model_folder is None:
         folder = existing_folder(pair.workspace.root / expanded(str(source.folder)), "`folder` of the teacher")
         images = find_label_images(pair.target, folder)
-        return LoadedTeacher(
-            _hash(images), target=with_label_images(pair.target, images, source.table or pair.label_space.name)
-        )
+        return LoadedTeacher(_hash(images), target=with_label_images(pair.target, images, source.table or OWN))
     if source.kind == "pseudo_labels":
         if not (model_folder / LABELS).is_file():
             raise UserError(f"{model_folder} holds no pseudo-labels: run the stages `teach` and `label` first")

@@ -6,9 +6,10 @@ initial weights and the version of the training code. Because of this file, dvc.
 and dvc.lock no path of this machine. The stage `versions` and the commands write it; every other stage checks it before
 it starts.
 
-If params.yaml names a preset, the version of the presets is put before that of each pair's label space. The stage
-`index` then runs again and records it for the target, which every stage that reads a teacher or a recipe depends on.
-A key of its own would have to be declared in dvc.yaml, which would put the stages of all other projects out of date.
+Versions that only the adaptation of some projects depends on (`adaptation_versions`) are put before that of each pair's
+label space. The stage `index` then runs again and records them for the target, which every stage that reads a teacher
+or a recipe depends on. A key of their own would have to be declared in dvc.yaml, which would put the stages of all
+other projects out of date.
 """
 
 import hashlib
@@ -35,6 +36,7 @@ from crossfade.models.shipped import model_path
 from crossfade.models.weight_files import weights_hash
 from crossfade.pipeline.workspace import Workspace
 from crossfade.teachers.config import TeacherOptions
+from crossfade.teachers.label import reading_version
 from crossfade.teachers.teach import teacher_code
 from crossfade.versions import INDEX, PRESETS, RELEASED_LABEL_SPACES, TRAINED_BY, TRAINING, name_of
 
@@ -55,12 +57,14 @@ def update_versions(workspace: Workspace) -> bool:
     write_sections(workspace.root / PARAMS.name)
     params = read_params(workspace.root / PARAMS.name)
     add_missing(params.data_sets, workspace.root / PATHS.name)
-    presets = presets_version(workspace)
+    of_pairs = {
+        p.label_space: " ".join([*adaptation_versions(workspace, p.space).values(), label_space_version(p.space)])
+        for p in params.pairs.values()
+    }
     now = {
         "data_sets": {name: data_set_version(workspace, name, config) for name, config in params.data_sets.items()},
         "label_spaces": _nest_dotted_names(
-            {name: label_space_version(load_label_space(name)) for name in label_space_names()}
-            | {p.label_space: f"{presets} {label_space_version(p.space)}".lstrip() for p in params.pairs.values()}
+            {name: label_space_version(load_label_space(name)) for name in label_space_names()} | of_pairs
         ),
         "networks": {name: _network_version(network, workspace) for name, network in params.networks.items()},
     }
@@ -105,10 +109,17 @@ def teacher_version(config: TeacherOptions, workspace: Workspace) -> str:
     return f"{TRAINED_BY} {teacher_code(config, workspace.root)}"
 
 
-def presets_version(workspace: Workspace) -> str:
-    """Return the version of the presets if the project's params.yaml names one, and otherwise an empty string."""
+def adaptation_versions(workspace: Workspace, space: LabelSpace) -> dict[str, str]:
+    """Return the versions of the presets and of the reading of pseudo-labels, if the project depends on them."""
     file = workspace.root / PARAMS.name
-    return name_of("presets", PRESETS) if file.is_file() and uses_presets(parse(read_text(file))) else ""
+    if not file.is_file():
+        return {}
+    numbers = {"presets": PRESETS} if uses_presets(parse(read_text(file))) else {}
+    if reading := reading_version(space):
+        params = read_params(file)
+        if any(params.recipe(name).method.has_pseudo_labels for name in params.recipe_names):
+            numbers |= reading
+    return {what: name_of(what, number) for what, number in numbers.items()}
 
 
 def label_space_version(space: LabelSpace) -> str:

@@ -1,7 +1,7 @@
 """Write pseudo-labels: a teacher labels some frames, and optical flow warps the labels onto their neighbors.
 
-The labels are PNGs of class ids, named by the position of their frame among all frames of the domain. An interrupted
-call finds those that it has written.
+The labels are PNGs, named by the position of their frame among all frames of the domain. They hold the positions of
+the classes, whatever ids the user's own labels have. An interrupted call finds those that it has written.
 """
 
 from collections.abc import Iterator, Sequence
@@ -13,6 +13,7 @@ from numpy.typing import NDArray
 
 from crossfade.data.clip import IGNORE
 from crossfade.data.dataset import Domain, Place, resize_labels
+from crossfade.data.label_space import POSITIONS, LabelSpace
 from crossfade.data.manifest import Video
 from crossfade.io.files import write_png
 from crossfade.models.video_network import VideoNetwork
@@ -22,6 +23,7 @@ from crossfade.teachers.base import Teacher
 from crossfade.teachers.config import RefinementConfig
 from crossfade.teachers.images import with_label_images
 from crossfade.teachers.refine import Refiner
+from crossfade.versions import RENUMBERING
 
 MIN_TRACKED_SHARE = 0.7
 """Share of a frame's pixels that optical flow has to reach. With less, frames are too far apart for it to be right."""
@@ -54,7 +56,7 @@ def write_pseudo_labels(
             for (image, (video, _)), labels in zip(missing.items(), refined, strict=True):
                 _write(files[image], labels, domain, video)
                 bar.advance()
-    return with_label_images(domain, {image: files[image] for image in wanted}, domain.label_space.name)
+    return with_label_images(domain, {image: files[image] for image in wanted}, POSITIONS)
 
 
 def propagate_labels(labeled: Domain, reach: int, folder: Path) -> int:
@@ -74,7 +76,12 @@ def propagate_labels(labeled: Domain, reach: int, folder: Path) -> int:
 def read_pseudo_labels(domain: Domain, folder: Path) -> Domain:
     """Return the domain with the pseudo-labels in a folder in place of its own labels."""
     images = {image: file for image, file in _files(domain, folder).items() if file.is_file()}
-    return with_label_images(domain, images, domain.label_space.name)
+    return with_label_images(domain, images, POSITIONS)
+
+
+def reading_version(space: LabelSpace) -> dict[str, int]:
+    """Return what belongs among the inputs of a result that reads pseudo-labels of these classes."""
+    return {"renumbering": RENUMBERING} if space.renumbers else {}
 
 
 def _warped(domain: Domain, video: Video, reach: int) -> Iterator[tuple[int, NDArray[np.uint8]]]:

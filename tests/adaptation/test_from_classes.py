@@ -97,13 +97,18 @@ def test_a_review_compares_with_the_teacher_and_never_takes_the_model_away(video
     assert "without a source model" in capsys.readouterr().err
 
 
-def test_the_classes_of_a_source_need_not_be_typed(video, capsys):
-    labels = np.repeat(np.array([[0, 1, 0, 1]], np.uint8), 48, 0).repeat(16, 1)
-    for folder, image in (("images", np.dstack([200 * labels + 20] * 3)), ("labels", labels)):
-        Path("sim", folder).mkdir(parents=True)
+def write_source(folder, ids, classes):
+    """Three striped images, whose dark and bright stripes have these two ids."""
+    stripes = np.repeat(np.array([[0, 1, 0, 1]], np.uint8), 48, 0).repeat(16, 1)
+    for part, image in (("images", np.dstack([200 * stripes + 20] * 3)), ("labels", np.array(ids, np.uint8)[stripes])):
+        Path(folder, part).mkdir(parents=True)
         for k in range(3):
-            cv2.imwrite(f"sim/{folder}/{k}.png", np.roll(image, k, 1))
-    Path("sim/classes.txt").write_text("wall\nsofa\nlamp\n")
+            cv2.imwrite(f"{folder}/{part}/{k}.png", np.roll(image, k, 1))
+    Path(folder, "classes.txt").write_text(classes)
+
+
+def test_the_classes_of_a_source_need_not_be_typed_and_their_ids_do_not_matter(video, capsys):
+    write_source("sim", (0, 1), "wall\nsofa\nlamp\n")
     assert main(["adapt", video, "--source", "sim", *OPTIONS]) == 0
     said = capsys.readouterr().out
     assert "assumed: the classes are those of sim/classes.txt" in said
@@ -111,6 +116,9 @@ def test_the_classes_of_a_source_need_not_be_typed(video, capsys):
     assert "towns" not in said
     assert cf.load_model("adapted").classes == ("wall", "sofa", "lamp")
     assert Report.read(Path("adapted")).findings.source.before is None
+    write_source("other", (1, 255), "0 void\n1 wall\n255 sofa\n2 lamp\n")
+    assert main(["adapt", video, "--source", "other", *OPTIONS, "--out", "renumbered"]) == 0
+    assert module_hash(cf.load_model("renumbered").network) == module_hash(cf.load_model("adapted").network)
 
 
 def test_a_module_can_be_replaced_by_a_new_student(video):

@@ -8,6 +8,7 @@ import pytest
 from helpers.toy_video import SPACE, reader, scene, video_on_disk
 
 from crossfade.inference.averaging import ONCE
+from crossfade.labels.classes.class_list import ClassList
 from crossfade.teachers import label
 from crossfade.teachers.config import RefinementConfig
 from crossfade.teachers.label import propagate_labels, read_pseudo_labels, write_pseudo_labels
@@ -67,3 +68,14 @@ def test_copies_of_a_frame_are_chosen_once_and_few_frames_all(target):
     for k in range(12):
         cv2.imwrite(str(target.manifest.root / f"video/{k}.png"), np.zeros((*target.size, 3), np.uint8))
     assert len(varied_frames(target, 3)) == 1
+
+
+@pytest.mark.parametrize(
+    ("name", "ids"), [("own", (1, 2, 3, 4)), ("own", (3, 2, 1, 0)), ("fruit", (0, 1, 2, 3)), ("a.txt", (0, 50, 60, 70))]
+)
+def test_pseudo_labels_keep_their_classes_whatever_ids_and_name_a_class_list_has(name, ids, target, tmp_path):
+    listed = ClassList(classes=[{"name": title, "id": k} for title, k in zip(SPACE.classes, ids, strict=True)])
+    found = propagated(replace(target, label_space=listed.label_space(name)), (3,), 1, tmp_path / "labels")
+    assert list(found) == [2, 3, 4]
+    for k, labels in found.items():
+        assert (labels == scene(k))[labels != 255].all()
