@@ -1,40 +1,66 @@
-# Ten recipes with three seeds each: the params.yaml of docs/thirty-runs.md.
+# Ten recipes with three seeds each: the params.yaml of docs/thirty-runs.md, for the data of render_stand_ins.py.
 #
-# The data are rendered, and every training takes five steps on tiny frames. That is enough to check a cluster, and far
-# too little to compare methods: `crossfade use street_field` trains these methods for 300 steps.
+# The frames are small and the trainings short, so that two CPU cores can finish all of them.
 
 seeds: [0, 1, 2]
 
 pairs:
-  town: {source: sim, target: camera, label_space: camvid11, size: [96, 128]}
+  belt: {source: source, target: target, label_space: fruit, size: [192, 256]}
 
-data_sets:
-  sim: {kind: street, look: plain, size: [96, 128], seed: 1, splits: {train: {videos: 4, frames: 3}}}
-  camera: {kind: street, look: camera, size: [96, 128], seed: 2, splits: {train: {videos: 4, frames: 3}, val: {videos: 2, frames: 3}}}
+data_sets:             # crossfade init writes their locations to paths.yaml
+  source: {kind: folder}
+  target: {kind: folder}
 
 optical_flow:
-  sim: {estimator: exact}
-  camera: {estimator: dis}
+  source: {estimator: none}
+  target: {estimator: dis, preset: fast, spans: [1]}
 
 networks:
-  lite0: {start: street-lite0}
+  lite0: {kind: deeplab, encoder: tf_efficientnet_lite0, pretrained: true, output_stride: 32, skips: [16, 8, 4], channels: 96}
+  dinov2_small: {kind: frozen_vit, encoder: vit_small_patch14_dinov2, pretraining: {name: frozen_head}}
+
+teachers:
+  dinov2: {preset: dinov2_names, towns: 0}
 
 pretraining:
   method: {name: supervised, domain: source}
-  training: {steps: 5, batch: 2}
+  training:
+    steps: 200
+    batch: 8
+    crop: [96, 128]
+    optimizer: &adamw {name: adamw, lr: 1.0e-3, head_multiplier: 4.0, frozen_stride: 4, weight_decay: 0.01, warmup: 20}
 
-adaptation: {steps: 5, batch: 2}
+adaptation:
+  steps: 150
+  batch: 4
+  crop: [96, 128]
+  optimizer: {<<: *adamw, lr: 6.0e-4}
 
 recipes:
   source_only: {network: lite0, method: {name: supervised, domain: source}, training: {steps: 0}}
-  adabn: {network: lite0, method: {name: adabn, batch_norm: &quick {batches: 2}}}
-  minent: {network: lite0, method: {name: advent, form: entropy, batch_norm: *quick}}
-  pixmatch: {network: lite0, method: {name: pixmatch, batch_norm: *quick}}
-  self_training: {network: lite0, method: {name: self_training, batch_norm: *quick}}
-  mic: {network: lite0, method: {name: mic, batch_norm: *quick}}
-  quadmix: {network: lite0, method: {name: quadmix, batch_norm: *quick}}
-  tps: {network: lite0, temporal: fusion, method: {name: tps, batch_norm: *quick}}
-  stcl: {network: lite0, temporal: fusion, method: {name: stcl, batch_norm: *quick}}
-  oracle: {network: lite0, method: {name: supervised, domain: target}}
+  source_longer: {network: lite0, method: {name: supervised, domain: source}}   # the control: more steps, and no footage
+  adabn: {network: lite0, method: {name: adabn}}
+  minent: {network: lite0, method: {name: advent, form: entropy}}
+  advent: {network: lite0, method: {name: advent}}
+  pixmatch: {network: lite0, method: {name: pixmatch}}
+  self_training: {network: lite0, method: {name: self_training, teacher: &ema {decay: 0.97}}}
+  mic:
+    network: lite0
+    method: {name: mic, teacher: *ema, threshold: 0.9, class_balance: 0.5, feature_distance: {things: [apple, orange, banana, leaf]}}
+  dinov2_stcl:         # twice the steps of the others, with half the batch
+    preset: dinov2_stcl
+    network: lite0
+    method: {guards: {start_share: 0.0}}
+    training: {optimizer: {lr: 1.0e-3}}
+  dinov2_head: {preset: dinov2_head, network: dinov2_small, method: {frames: 80, source_frames: 24}}
 
 continued: []
+
+label_spaces:
+  fruit:
+    classes:
+      - {name: conveyor, id: 0, color: [52, 58, 70]}
+      - {name: apple, id: 1, color: [229, 56, 59]}
+      - {name: orange, id: 2, color: [251, 139, 36]}
+      - {name: banana, id: 3, color: [255, 225, 77]}
+      - {name: leaf, id: 4, color: [67, 170, 91]}

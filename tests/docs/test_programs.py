@@ -66,8 +66,10 @@ def test_the_method_of_the_manual_trains(tmp_path):
     assert any((before[name] != after[name]).any() for name in before if name.endswith("weight"))
 
 
-def test_the_thirty_runs_are_a_valid_experiment():
+def test_the_thirty_runs_are_a_valid_experiment_for_the_stand_ins(monkeypatch):
+    monkeypatch.syspath_prepend(EXAMPLES)
     params = check_params((EXAMPLES / "thirty_runs.yaml").read_text())
+    assert params.pairs["belt"].space.classes == tuple(importlib.import_module("render_stand_ins").CLASSES)
     assert len(params.pairs) * len(params.recipe_names) * len(params.seeds) == 30
 
 
