@@ -209,7 +209,8 @@ class Run:
     def _own_classes(self) -> dict[str, Any]:
         """Return the hash of a user-defined label space, whose name alone does not identify its classes."""
         space = self.pair.label_space
-        reading = reading_version(space) if self.method.has_pseudo_labels else {}
+        is_taught = self.method is not None and self.method.has_pseudo_labels  # legacy/kept/run.py gives it later
+        reading = reading_version(space) if is_taught else {}
         return {"label_space": label_space_version(space), **reading} if OWN in space.tables else {}
 
     def card(self, method: Method) -> dict[str, Any]:

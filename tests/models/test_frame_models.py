@@ -298,5 +298,5 @@ def test_new_heads_start_with_the_published_spread():
         **dict.fromkeys((psp.classifier, psp.aux[-1], fcn.classifier, tmanet.classifier), 0.01),
     }
     for layer, expected in spread.items():
-        assert float(layer.weight.std()) == pytest.approx(expected, rel=0.05)
+        assert float(layer.weight.detach().std()) == pytest.approx(expected, rel=0.05)
         assert layer.bias is None or not layer.bias.any()
