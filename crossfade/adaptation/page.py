@@ -193,7 +193,7 @@ def _shares(shown: BeforeAfter) -> Table:
     large.sort(key=lambda both: -both[1][0])
     return Table(
         title="Area of each class",
-        caption="Share of the pixels of the first video, %",
+        caption="Share of the pixels of the video above, %",
         columns=[Column("class", True), *map(Column, names)],
         rows=[Row([Cell(name), *(Cell(f"{100 * share:.1f}") for share in shares)]) for name, shares in large],
     )

@@ -253,7 +253,7 @@ def steps_within(
         )  # fmt: skip
     elif steps < config.training.steps:
         _log.warning(
-            "%d of the recipe's %d steps fit into %g min; --steps sets their number",
+            "%d of the recipe's %d steps fit into %g min of training; --steps sets their number",
             steps,
             config.training.steps,
             minutes,

@@ -195,6 +195,10 @@ def _conclude(review: "Review") -> None:
     else:
         print(estimate.sentence(model.name, baseline.name))
         print("The margin is that of an approximate 90 % interval, for the reviewed frames only.")
+        if (seconds := review.predictions.short_span) is not None:
+            print(
+                f"They lie within {seconds:.1f} s of one video. To check other scenes, give the review another video."
+            )
     print(f"answers:       {len(review.answers())} on {frames} frames, in {review.file}")
     if estimate is not None:
         title, fingerprints = f"{model.name} beside {baseline.name}", (model.fingerprint, baseline.fingerprint)

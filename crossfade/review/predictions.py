@@ -32,6 +32,8 @@ FORMAT = 2
 """The version of that file. Version 1 has no `contents`, and RGB thumbnails of 8 by 8 pixels."""
 MAX_NOISE = 0.001
 """The share of the pixels in which the predictions of one model may differ between two machines."""
+SHORT_SECONDS = 3.0
+"""Frames of a video that lie within this time show nearly the same scene."""
 COMPARISON_SIZE = (480, 640)
 """The approximate height and width at which `predict_both` compares predictions."""
 
@@ -80,6 +82,13 @@ class Predictions:
     def frames(self) -> FrameFinder:
         """Finds the frame of an answer among the `moments`."""
         return FrameFinder(self.moments, self.thumbnails.__getitem__)
+
+    @property
+    def short_span(self) -> float | None:
+        """The seconds between the first and the last frame, if they are so few that these show one scene."""
+        videos, span = {moment.video for moment in self.moments}, float(np.ptp([each.seconds for each in self.moments]))
+        is_one_video = len(videos) == 1 and not Path(*videos).is_dir()  # a folder may hold unrelated photos
+        return span if is_one_video and span < SHORT_SECONDS else None
 
     @property
     def id_by_paths(self) -> str:

@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 from helpers.quick_adaptation import pan, write_video
 from helpers.small_adaptation import make_small, write_pan
-from helpers.toy_review import ask
+from helpers.toy_review import ask, toy_predictions
 
 import crossfade as cf
 from crossfade.adaptation.report import Report
@@ -77,6 +77,15 @@ def holds(out):
     return name
 
 
+def test_only_frames_from_a_moment_of_one_video_are_called_one_scene(tmp_path):
+    predictions, _ = toy_predictions(tmp_path)
+    first, *others = predictions.moments
+    assert predictions.short_span == pytest.approx(2.8, abs=0.1)
+    photos = [moment._replace(video=str(tmp_path)) for moment in predictions.moments]
+    for moments in ([first._replace(seconds=60.0), *others], [first._replace(video="other.mp4"), *others], photos):
+        assert replace(predictions, moments=tuple(moments)).short_span is None
+
+
 def test_the_answers_choose_the_model_and_the_user_can_choose_again(out, monkeypatch, capsys):
     page = (out / "index.html").read_text()
     assert "points of mIoU" not in page
@@ -84,7 +93,9 @@ def test_the_answers_choose_the_model_and_the_user_can_choose_again(out, monkeyp
     assert all(name in page for name in ("agreement with the teacher", "dusk and glare", "on the source", "flicker"))
 
     review(monkeypatch, ["adapted"], siding_with=1)
-    assert "worse than the source model: -" in capsys.readouterr().out
+    said = capsys.readouterr().out
+    assert "worse than the source model: -" in said
+    assert "s of one video. To check other scenes" in said
     assert holds(out) == "source"
     page = (out / "index.html").read_text()
     assert f"({Report.read(out).verdict.points} points of mIoU), so the folder holds the source model." in page
