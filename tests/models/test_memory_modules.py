@@ -98,7 +98,7 @@ def test_global_module_of_dtern_starts_as_published():
     for weight in (module.class_keys, module.class_values, module.query.weight, module.key.weight):
         assert float(weight.detach().std()) == pytest.approx(0.02, rel=0.05)
     for block in (module.pixel_query, module.pixel_key, module.pixel_value, module.out):
-        assert float(block[0].weight.std()) == pytest.approx((2 / 128) ** 0.5, rel=0.05)
+        assert float(block[0].weight.detach().std()) == pytest.approx((2 / 128) ** 0.5, rel=0.05)
     assert not module.query.bias.any()
     assert not module.key.bias.any()
 
