@@ -185,7 +185,8 @@ class LabelSpace:
     @property
     def renumbers(self) -> bool:
         """Whether the user's ids differ from the positions of the classes, as when the id 0 is void."""
-        return OWN in self.tables and bool((self.table(OWN) != self.table(POSITIONS))[: len(self.classes)].any())
+        written = (*range(len(self.classes)), IGNORE)
+        return OWN in self.tables and any(self.tables[OWN].get(k, IGNORE) != k for k in written)
 
     def knows(self, ids: str) -> bool:
         """Return whether this label space can convert labels that use the label mapping named `ids`."""

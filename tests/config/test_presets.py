@@ -106,13 +106,13 @@ def test_a_new_version_reaches_the_stages_that_read_presets_if_the_project_names
         assert "artifacts/pairs/town" in [dependency.def_path for dependency in stages[name].deps]
 
 
-@pytest.mark.parametrize(("first", "taught"), [(0, True), (1, False), (1, True)])
-def test_only_pseudo_labels_of_renumbered_classes_depend_on_how_they_are_read(first, taught, tmp_path, monkeypatch):
+@pytest.mark.parametrize(("ids", "taught"), [((0, 1), True), ((1, 2), False), ((1, 2), True), ((0, [1, 255]), True)])
+def test_only_pseudo_labels_of_renumbered_classes_depend_on_how_they_are_read(ids, taught, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
-    classes = [{"name": "road", "id": first}, {"name": "car", "id": first + 1}]
+    classes = [{"name": "road", "id": ids[0]}, {"name": "car", "id": ids[1]}]
     pairs = {"town": TOWNS["pairs"]["town"] | {"label_space": "mine"}}
     recipe = RECIPE if taught else {"network": "small", "method": {"name": "adabn"}}
     params = SHORT | {"pairs": pairs, "label_spaces": {"mine": {"classes": classes}}, "recipes": {"one": recipe}}
     Path("params.yaml").write_text(yaml.safe_dump(params))
     versions.update_versions(Workspace())
-    assert ("renumbering" in read_json(Workspace().versions)["label_spaces"]["mine"]) == (taught and first == 1)
+    assert ("renumbering" in read_json(Workspace().versions)["label_spaces"]["mine"]) == (taught and ids != (0, 1))
