@@ -1,0 +1,40 @@
+"""The command that builds the sets."""
+
+import argparse
+import shlex
+import sys
+from collections.abc import Sequence
+from pathlib import Path
+
+from benchmarks import build_sets
+from benchmarks.build_sets.frames import write_set
+from benchmarks.build_sets.sets import SETS
+from crossfade.cli.command import run
+from crossfade.errors import UserError
+
+
+def main(arguments: Sequence[str] | None = None) -> None:
+    """Build the chosen sets that OUT lacks; UserError if a clone is missing or incomplete."""
+    parser = argparse.ArgumentParser(description=build_sets.__doc__, formatter_class=argparse.RawTextHelpFormatter)
+    parser.add_argument("clones", type=Path, metavar="CLONES", help="holds the repositories as <owner>/<name>")
+    parser.add_argument("out", type=Path, metavar="OUT", help="gets a folder for each set; existing ones are kept")
+    parser.add_argument("--sets", nargs="+", choices=list(SETS), default=list(SETS), help="default: all")
+    options = parser.parse_args(arguments)
+    needed = [SETS[name].repository for name in options.sets if not (options.out / name).exists()]
+    if commands := [
+        shlex.join(["git", "clone", "--depth", "1", f"https://github.com/{each}", str(options.clones / each)])
+        for each in needed
+        if not (options.clones / each).is_dir()
+    ]:
+        raise UserError("\n".join([f"not all repositories are in {options.clones}: get them with", *commands]))
+    for name in options.sets:
+        folder, chosen = options.out / name, SETS[name]
+        if folder.exists():
+            print(f"kept {folder}: delete it to build it again")
+        else:
+            write_set(folder, chosen.classes, chosen.frames(options.clones / chosen.repository), chosen.jpeg_quality)
+            print(f"built {folder}")
+
+
+if __name__ == "__main__":
+    sys.exit(run(main, "error"))

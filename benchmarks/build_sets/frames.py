@@ -1,0 +1,76 @@
+"""Read, resize and write the labeled frames of a set."""
+
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+
+import numpy as np
+from PIL import Image
+
+from crossfade.data.label_space import IGNORE
+from crossfade.errors import UserError
+from crossfade.io.files import atomic_folder, jpeg_bytes, png_bytes
+
+LONGEST_SIDE = 640
+
+
+@dataclass(frozen=True)
+class LabeledFrame:
+    """An (H, W, 3) uint8 RGB image and its (H, W) uint8 class ids; `name` is a relative path without a suffix."""
+
+    name: str
+    image: np.ndarray
+    ids: np.ndarray
+
+    def shrunk(self) -> "LabeledFrame":
+        """Resize the frame so that no side exceeds `LONGEST_SIDE`."""
+        height, width = self.ids.shape
+        scale = min(1.0, LONGEST_SIDE / max(height, width))
+        shape = round(height * scale), round(width * scale)
+        return LabeledFrame(self.name, resized(self.image, shape), resized(self.ids, shape, Image.Resampling.NEAREST))
+
+
+def read_pixels(path: Path, mode: str = "RGB") -> np.ndarray:
+    """Decode an image to uint8, (H, W, 3) for "RGB" and (H, W) for "L"; UserError if it is missing or damaged."""
+    try:
+        with Image.open(path) as image:
+            return np.asarray(image.convert(mode))
+    except OSError as error:
+        raise UserError(f"{path} is missing or damaged: delete its repository and clone it again") from error
+
+
+def resized(
+    pixels: np.ndarray, shape: Sequence[int], method: Image.Resampling = Image.Resampling.BICUBIC
+) -> np.ndarray:
+    """Resize a uint8 image to the (H, W) of `shape`."""
+    return np.asarray(Image.fromarray(pixels).resize((shape[1], shape[0]), method))
+
+
+def ids_from_grays(path: Path, classes: Mapping[int, int]) -> np.ndarray:
+    """Read (H, W) uint8 class ids by {gray value: id}; other values are ignored."""
+    return _mapped(read_pixels(path, "L"), classes)
+
+
+def ids_from_colors(path: Path, colors: Sequence[int]) -> np.ndarray:
+    """Read (H, W) uint8 class ids, given each class's color as 0xRRGGBB; other colors are ignored."""
+    return _mapped(read_pixels(path) @ np.array([1 << 16, 1 << 8, 1]), {color: k for k, color in enumerate(colors)})
+
+
+def _mapped(values: np.ndarray, classes: Mapping[int, int]) -> np.ndarray:
+    ids = np.full(values.shape, IGNORE, np.uint8)
+    for value, class_id in classes.items():
+        ids[values == value] = class_id
+    return ids
+
+
+def write_set(folder: Path, classes: Sequence[str], frames: Iterable[LabeledFrame], quality: int) -> None:
+    """Write images/ with a JPEG `quality` of 0 to 100, labels/ and classes.txt, whole or not at all."""
+    with atomic_folder(folder) as new:
+        (new / "classes.txt").write_text("".join(f"{name}\n" for name in classes), encoding="utf-8")
+        for frame in frames:
+            for file, content in (
+                (new / "images" / f"{frame.name}.jpg", jpeg_bytes(frame.image, quality)),
+                (new / "labels" / f"{frame.name}.png", png_bytes(frame.ids)),
+            ):
+                file.parent.mkdir(parents=True, exist_ok=True)
+                file.write_bytes(content)

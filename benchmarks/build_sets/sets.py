@@ -1,0 +1,140 @@
+"""Where each set is published, which of its frames are taken, and what their labels mean."""
+
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+
+import numpy as np
+
+from benchmarks.build_sets.frames import LabeledFrame, ids_from_colors, ids_from_grays, read_pixels, resized
+from crossfade.errors import UserError
+
+NYU_STILLS = (
+    750, 753, 757, 761, 764, 768, 772, 775, 779, 783, 787, 790, 794, 798, 801, 805, 809, 813, 817, 821, 1205, 1206,
+    1208, 1210, 1212, 1213, 1215, 1217, 1219, 1220, 1222, 1224, 1226, 1228, 1229, 1231, 1233, 1235, 1236, 1238, 1240,
+    1242, 1243, 1245, 1247, 1249, 1251, 1252, 1254, 1256, 1261, 1262, 1264, 1266, 1268, 1350, 1351, 1353, 1355, 1357,
+    1358, 1360, 1362, 1364, 1365, 1367, 1369, 1371, 1372, 1374, 1376, 1378, 1379, 1381, 1383, 1385, 1386, 1388, 1390,
+    1392, 835, 838, 842, 845, 850, 854, 857, 861, 865, 868, 872, 876, 879, 883, 887, 890, 894, 898, 901, 906, 1280,
+    1281, 1283, 1285, 1286, 1288, 1290, 1292, 1293, 1295, 1297, 1299, 1300, 1302, 1304, 1306, 1307, 1309, 1311, 1313,
+    1314, 1316, 1318, 1320, 1321, 1324, 1328, 1330, 1331, 1333, 1335, 1337, 1338, 1341, 1343, 1404, 1405, 1409, 1411,
+    1412, 1414, 1417, 1418, 1420, 1422, 1423, 1425, 1427, 1428, 1430, 1432, 1433, 1435, 1437, 1438, 1440, 1442, 1443,
+    1445, 1447,
+)  # fmt: skip
+SUIM_STILLS = 109
+
+
+@dataclass(frozen=True)
+class PublishedSet:
+    """A set's repository on GitHub, the reader of a clone, and the names of the classes in the order of their ids."""
+
+    repository: str
+    frames: Callable[[Path], Iterator[LabeledFrame]]
+    classes: Sequence[str]
+    jpeg_quality: int = 90
+
+
+def _xiph(clone: Path) -> Iterator[LabeledFrame]:
+    """Chen and Corso, 2010, with model-named classes. The frames are enlarged to the size of their labels."""
+    root = clone / "External/libsvx.v3.0/svxbench"
+    forms = {"bus": "cif", "container": "cif", "garden": "sif", "ice": "4cif", "soccer": "cif", "stefan": "sif"}
+    usual = {1: 0, 2: 1, 3: 2, 7: 3, 10: 4, 11: 5, 22: 5, 12: 6, 14: 7, 15: 8, 19: 9, 23: 10}
+    exceptions = {"ice": {19: 11, 15: 13}, "stefan": {2: 12}}  # the rink, its cones and the tennis court
+    for clip, form in forms.items():
+        classes = usual | exceptions.get(clip, {})
+        for k in range(50):
+            name = f"{clip}/{k + 1:05d}"
+            ids = ids_from_grays(root / f"groundtruth/Chen_gt/{clip}/{clip}_{form}{k:06d}_GT_index.png", classes)
+            image = read_pixels(root / f"dataset/Chen_png/{name}.png")
+            yield LabeledFrame(name, resized(image, ids.shape), ids)
+
+
+def _tabletop(clone: Path) -> Iterator[LabeledFrame]:
+    """A student project of 2025, with model-named classes."""
+    root = clone / "neural_network/images/default_objects"
+    classes = {0: 0, 1: 1, 3: 2, 4: 3, 5: 4, 6: 5, 7: 6, 8: 7}
+    for k in range(1, 78):
+        name = f"frame_{k:03d}"
+        ids = ids_from_grays(root / f"masks_machine/{name}.png", classes)
+        yield LabeledFrame(f"desk/{name}", read_pixels(root / f"img/{name}.jpg"), ids).shrunk()
+
+
+def _cctv(clone: Path) -> Iterator[LabeledFrame]:
+    """SBI (Maddalena and Petrosino, 2015), masks by Wang et al., 2017. A clip's foreground has a model-named class."""
+    starts = {"Board": 100, "CAVIAR1": 290, "HighwayI": 200, "HighwayII": 230, "HumanBody2": 350, "IBMtest2": 25}
+    for clip, start in starts.items():
+        root, classes = clone / "SBI2015_dataset" / clip, {0: 0, 255: 2 if clip.startswith("Highway") else 1}
+        for k in range(start, start + 50):
+            ids = ids_from_grays(root / f"groundtruth/gt{k:06d}.png", classes)
+            yield LabeledFrame(f"{clip.lower()}/{k:04d}", read_pixels(root / f"input/in{k:06d}.png"), ids)
+
+
+def _underwater(clone: Path) -> Iterator[LabeledFrame]:
+    """SUIM's test set (Islam et al., 2020) without one still, which the measured copy lacks."""
+    root = clone / "test_val"
+    names = [file.stem for file in (root / "images").glob("?_?_[0-9]*_.jpg") if file.stem != "d_r_277_"]
+    if len(names) != SUIM_STILLS:
+        raise UserError(f"{root / 'images'} is not SUIM's test set: delete its repository and clone it again")
+    names.sort(key=lambda name: (name[:3], int(name.split("_")[2])))
+    for k, name in enumerate(names[::2] + names[1::2]):  # so that both halves have every kind of scene
+        bits = read_pixels(root / f"masks/whole/{name}.bmp") > 127
+        ids = bits @ np.array([4, 2, 1], np.uint8)
+        yield LabeledFrame(f"{k:03d}", read_pixels(root / f"images/{name}.jpg"), ids).shrunk()
+
+
+def _aerial(clone: Path) -> Iterator[LabeledFrame]:
+    """Dubai from above (Humans in the Loop, 2020). No tile is in both halves."""
+    colors = (0x3C1098, 0x8429F6, 0x6EC1E4, 0xFEDD3A, 0xE2A929)
+    for k, tile in enumerate((1, 3, 4, 7, 2, 5, 6, 8)):
+        root = clone / f"Semantic segmentation dataset/Tile {tile}"
+        for part in range(1, 10):
+            image = read_pixels(root / f"images/image_part_{part:03d}.jpg")
+            ids = ids_from_colors(root / f"masks/image_part_{part:03d}.png", colors)
+            yield LabeledFrame(f"{k}_tile{tile}_{part}", image, ids).shrunk()
+
+
+def _crops(clone: Path) -> Iterator[LabeledFrame]:
+    """CWFID (Haug and Ostermann, 2014)."""
+    for k in range(1, 61):
+        ids = ids_from_colors(clone / f"annotations/{k:03d}_annotation.png", (0x000000, 0x00FF00, 0xFF0000))
+        yield LabeledFrame(f"{k:03d}", read_pixels(clone / f"images/{k:03d}_image.png"), ids).shrunk()
+
+
+def _davis(clone: Path) -> Iterator[LabeledFrame]:
+    """DAVIS (Perazzi et al., 2016). A clip's main object has a model-named class; none of these is a person."""
+    for clip, class_id in {"camel": 2, "car-roundabout": 3, "cows": 2, "dog": 2, "drift-straight": 3}.items():
+        for k in range(40):
+            name = f"{clip}/{k:05d}"
+            ids = ids_from_grays(clone / f"DAVIS/Annotations/480p/{name}.png", {0: 0, 255: class_id})
+            yield LabeledFrame(name, read_pixels(clone / f"DAVIS/JPEGImages/480p/{name}.jpg"), ids)
+
+
+def _indoor_real(clone: Path) -> Iterator[LabeledFrame]:
+    """NYUv2 (Silberman et al., 2012) without its borders. Mats count as floor, desks as tables, blinds as windows."""
+    classes = {0: 0, 1: 1, 19: 1, 21: 2, 2: 3, 4: 4, 5: 5, 6: 6, 13: 6, 7: 7, 8: 8, 12: 8, 10: 9, 34: 10}
+    for k, still in enumerate(NYU_STILLS):
+        image = read_pixels(clone / f"data/nyu_images/{still}.jpg")
+        ids = ids_from_grays(clone / f"data/nyu_labels40/{still}.png", classes)
+        yield LabeledFrame(f"{k:03d}_{still}", image[8:-8, 8:-8], ids[8:-8, 8:-8])
+
+
+SETS = {
+    "xiph": PublishedSet("wasidennis/ObjectFlow", _xiph, (
+        "building", "grass", "tree", "sky", "water", "person", "vehicle", "flower", "sign", "road", "boat", "ice",
+        "tennis court", "traffic cone",
+    )),
+    "tabletop": PublishedSet("spbstu-study/video-object-segmentation", _tabletop, (
+        "background", "spiky ball", "round speaker", "keychain figurine", "card box", "toy pigeon", "Rubik's cube",
+        "remote control",
+    )),
+    "cctv": PublishedSet("lim-anggun/FgSegNet", _cctv, ("background", "person", "car")),
+    "underwater": PublishedSet("eggtartytq/suim_segnet_pytorch", _underwater, (
+        "waterbody", "human divers", "aquatic plants and sea-grass", "wrecks and ruins", "robots",
+        "reefs and invertebrates", "fish and vertebrates", "sea-floor and rocks",
+    )),
+    "aerial": PublishedSet("Kaarti22/satellite-imagery", _aerial, ("building", "land", "road", "vegetation", "water")),
+    "crops": PublishedSet("cwfid/dataset", _crops, ("soil", "crop", "weed")),
+    "davis": PublishedSet("MathLee/EOR-VOS", _davis, ("background", "person", "animal", "car"), jpeg_quality=85),
+    "indoor_real": PublishedSet("markshih91/refinenet_pytorch", _indoor_real, (
+        "wall", "floor", "ceiling", "cabinet", "chair", "sofa", "table", "door", "window", "picture", "lamp",
+    )),
+}  # fmt: skip

@@ -1,0 +1,61 @@
+"""Building the benchmark's sets from made-up clones."""
+
+import numpy as np
+import pytest
+from PIL import Image
+
+from benchmarks.build_sets.__main__ import main
+from benchmarks.build_sets.frames import LabeledFrame
+from crossfade.errors import UserError
+
+
+def save(path, pixels):
+    path.parent.mkdir(parents=True, exist_ok=True)
+    Image.fromarray(np.array(pixels, np.uint8)).save(path)
+
+
+def build(folder, *names):
+    main([str(folder), str(folder / "out"), "--sets", *names])
+    return folder / "out" / names[0]
+
+
+@pytest.fixture
+def crops(tmp_path):
+    clone = tmp_path / "cwfid/dataset"
+    for k in range(1, 61):
+        save(clone / f"images/{k:03d}_image.png", [[(200, 100, 0)] * 4])
+        save(clone / f"annotations/{k:03d}_annotation.png", [[(0, 0, 0), (0, 255, 0), (255, 0, 0), (0, 0, 255)]])
+    return clone
+
+
+def test_colors_become_ids_and_unknown_ones_are_ignored(tmp_path, crops):
+    out = build(tmp_path, "crops")
+    assert (out / "classes.txt").read_text() == "soil\ncrop\nweed\n"
+    assert len(list(out.glob("*/*"))) == 120
+    assert np.array(Image.open(out / "labels/060.png")).tolist() == [[0, 1, 2, 255]]
+    assert np.allclose(Image.open(out / "images/060.jpg"), (200, 100, 0), atol=3)
+
+
+def test_an_incomplete_clone_leaves_nothing(tmp_path, crops):
+    (crops / "images/002_image.png").unlink()
+    with pytest.raises(UserError, match=r"002_image\.png is missing"):
+        build(tmp_path, "crops")
+    assert not any((tmp_path / "out").iterdir())
+
+
+def test_a_missing_clone_is_named_before_anything_is_built(tmp_path, crops):
+    with pytest.raises(UserError, match=r"git clone --depth 1 https://github\.com/MathLee/EOR-VOS "):
+        build(tmp_path, "crops", "davis")
+    assert not (tmp_path / "out").exists()
+
+
+def test_an_existing_set_is_kept_and_needs_no_clone(tmp_path):
+    save(tmp_path / "out/crops/mine.png", [[0]])
+    assert [file.name for file in build(tmp_path, "crops").iterdir()] == ["mine.png"]
+
+
+def test_shrinking_invents_no_ids():
+    ids = np.tile(np.array([0, 7], np.uint8), (6, 480))
+    frame = LabeledFrame("wide", np.zeros((6, 960, 3), np.uint8), ids).shrunk()
+    assert frame.image.shape[:2] == frame.ids.shape == (4, 640)
+    assert set(frame.ids.flat) == {0, 7}
