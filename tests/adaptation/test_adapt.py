@@ -374,15 +374,12 @@ def test_models_that_cannot_be_adapted_are_refused():
 
 def test_footage_is_refused_before_a_town_is_rendered(out, tmp_path, capsys):
     frames = list(open_frames(Path("drive.mp4")))
-    for name, shown in (("short", frames[:4]), ("parked", frames[:1] * 24)):
-        with VideoWriter(tmp_path / f"{name}.mp4", 12.0) as writer:
-            for frame in shown:
-                writer.add(frame)
-        assert main(["adapt", f"{name}.mp4", "--out", name, "--device", "cpu"]) == 2
-        assert not Path(name, ".work/source").exists()
-    messages = capsys.readouterr().err
-    assert "short.mp4 is too short: 6 frames without a cut are needed" in messages
-    assert "nothing moves in" in messages
+    with VideoWriter(tmp_path / "short.mp4", 12.0) as writer:
+        for frame in frames[:4]:
+            writer.add(frame)
+    assert main(["adapt", "short.mp4", "--out", "short", "--device", "cpu"]) == 2
+    assert not Path("short/.work/source").exists()
+    assert "short.mp4 is too short: 6 frames without a cut are needed" in capsys.readouterr().err
 
 
 def test_adapt_refuses_unusable_inputs(out, capsys):

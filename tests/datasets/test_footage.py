@@ -59,7 +59,11 @@ def test_shots_are_cut_where_the_picture_changes(tmp_path):
 
 
 def test_part_without_motion_is_left_out(tmp_path):
-    seen, config = look(drive(tmp_path / "a.mp4", [(30, 2), (40, 0), (30, 2)]))
+    frames = [*open_frames(drive(tmp_path / "a.mp4", [(60, 2)]))]
+    with VideoWriter(tmp_path / "waiting.mp4", RATE) as writer:
+        for frame in [*frames[:30], *[frames[29]] * 40, *frames[30:]]:
+            writer.add(frame)
+    seen, config = look(tmp_path / "waiting.mp4")
     found = [k for s in find_stretches(0, seen, config) for k in range(s.first, s.first + s.count)]
     assert found
     assert not [k for k in found if 38 <= k < 62]  # the edges are as blurred as the running median is wide
@@ -78,7 +82,7 @@ def test_a_small_car_before_a_fixed_camera_is_footage(tmp_path):
                 writer.add(frame)
         seen, config = look(tmp_path / f"{name}.mp4")
         assert seen.change.max() < 1
-        assert len(find_stretches(0, seen, config)) == (8 if car else 0)
+        assert len(find_stretches(0, seen, config)) == (8 if car else 3)
 
 
 def test_a_gap_in_time_ends_a_clip():
@@ -194,20 +198,33 @@ def test_masks_beside_the_photos_are_no_footage(tmp_path):
     assert re.match(r"left out 24 other pictures of the same frames, first .*/0_mask\.png", sentence)
 
 
+def test_every_video_is_trained_on_or_named(tmp_path, capsys):
+    for name, shot in {"a": (120, 2), "b_still": (60, 0), "c_brief": (4, 2), "d_tiny": (3, 2), "e": (120, 2)}.items():
+        drive(tmp_path / f"{name}.mp4", [shot])
+    config = FootageConfig(videos=str(tmp_path / "*.mp4"), clip_frames=4, clips=6, validation_of_each=True)
+    clips = prepare(config, tmp_path / "footage").videos
+    assert [clip.split for clip in clips].count("val") == 1
+    assert len(clips) == 6
+    assert {clip.name[:3] for clip in clips if clip.split == "train"} == {"000", "001", "002", "004"}
+    assert re.search("left out 1 video without 4 frames between two cuts, first .*d_tiny", capsys.readouterr().out)
+
+
+def test_a_still_shot_gives_a_few_clips(tmp_path):
+    seen, config = look(drive(tmp_path / "a.mp4", [(12, 2), (60, 0)]))
+    assert [stretch.first for stretch in find_stretches(0, seen, config)] == [0, 6, 18, 42, 60]
+
+
 def test_user_errors(tmp_path):
     with pytest.raises(UserError, match="there is nothing at"):
         prepare(FootageConfig(videos=str(tmp_path / "*.mp4")), tmp_path / "footage")
     (tmp_path / "empty").mkdir()
     with pytest.raises(UserError, match="contains neither videos"):
         find_videos([str(tmp_path / "empty")])
-    drive(tmp_path / "parked.mp4", [(60, 0)])
-    with pytest.raises(UserError, match=r"nothing moves in .*parked.mp4.* if its data set has `still: 0`"):
-        prepare(FootageConfig(videos=str(tmp_path / "parked.mp4")), tmp_path / "footage")
     drive(tmp_path / "short.mp4", [(5, 2)])
     with pytest.raises(UserError, match=r"short.mp4 is too short: 6 frames .* longest video has 5: add footage"):
         prepare(FootageConfig(videos=str(tmp_path / "short.mp4")), tmp_path / "footage")
     broken = tmp_path / "broken.mp4"
-    broken.write_bytes((tmp_path / "parked.mp4").read_bytes()[:-200])
+    broken.write_bytes(drive(tmp_path / "parked.mp4", [(60, 0)]).read_bytes()[:-200])
     with pytest.raises(UserError, match="truncated"):
         prepare(FootageConfig(videos=str(broken)), tmp_path / "footage")
     assert not (tmp_path / "footage" / "manifest.parquet").exists()

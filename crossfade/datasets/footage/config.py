@@ -48,7 +48,8 @@ class FootageConfig(BaseModel):
             a missed cut leads to optical flow between unrelated images.
         still: the motion threshold below which parts of a video are left out as static (a parked car, duplicated
             frames). A part is static if consecutive frames differ by less than this many gray levels (of 255) on
-            average, and nowhere by five times as much. 0 keeps all parts.
+            average, and nowhere by five times as much. 0 keeps all parts. Of a shot that is static throughout, a few
+            clips are kept.
         validation: share of the clips that form the split "val", the last ones; they are never trained on.
         validation_of_each: whether "val" takes the last clips of each video, proportionally, not the last overall.
         labels: label images for some frames. Clips around these are kept in addition, for evaluation, and no other clip

@@ -1,6 +1,6 @@
 """The user's own footage: videos or folders of frames, mostly without labels, from which clips for training are kept.
 
-A first pass over grayscale thumbnails finds the cuts and the static parts of every video; the rest is divided
+A first pass over grayscale thumbnails finds the cuts and the static parts of every video, and divides it
 into clips. Some of the clips, evenly spaced over all of them, are then read once more and kept, as a zip file of JPEGs
 each. Memory does not grow with the length of the footage.
 """
@@ -9,6 +9,7 @@ from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
+from itertools import groupby
 from pathlib import Path
 from types import MappingProxyType
 
@@ -63,7 +64,7 @@ class Labeled:
 def prepare(config: FootageConfig, folder: Path, workers: int = 1) -> Manifest:
     """Select the clips and write them below `folder`; `folder`/manifest.parquet is written last.
 
-    Raises a UserError if there is no footage, a file cannot be read, or too few clips contain motion.
+    Raises a UserError if there is no footage, a file cannot be read, or the footage is too short.
     """
     footage, sentences = open_videos(config.patterns)
     sources = [*footage.values()]
@@ -87,8 +88,8 @@ def prepare(config: FootageConfig, folder: Path, workers: int = 1) -> Manifest:
         config = config.model_copy(update={"clip_frames": max(MIN_CLIP_FRAMES, config.clip_frames // 2)})
         found = _find_unlabeled_clips(config, surveys, labeled)
     if len(found) < least:
-        raise _too_few_clips_error(config, surveys, labeled, least)
-    selected = [found[k] for k in evenly_spaced(len(found), config.clips)]
+        raise _too_short_error(config, surveys, least)
+    selected = _select(found, config.clips)
     held_out = min(max(least - 1, round(config.validation * len(selected))), len(selected) - 1)
     splits = _assign_splits([stretch.video if config.validation_of_each else 0 for stretch in selected], held_out)
     kept = [clip.video for clip in labeled]
@@ -99,15 +100,18 @@ def prepare(config: FootageConfig, folder: Path, workers: int = 1) -> Manifest:
                 kept.append(video)
                 bar.advance()
     known = sum(frame.label is not None for clip in labeled for frame in clip.video.frames)
-    moving, sampled = sum(s.count for s in found), sum(len(s.times) for s in surveys)
-    videos, clips = counted(len(sources), "video"), counted(len(found), "moving clip")
+    usable, sampled = sum(s.count for s in found), sum(len(s.times) for s in surveys)
+    videos, clips = counted(len(sources), "video"), counted(len(found), "clip")
     summary = (
-        f"read {sampled} frames of {videos}, found {clips} ({moving} frames), kept "
-        f"{len(selected)} of them ({held_out} for validation)"
+        f"read {sampled} frames of {videos}, found {clips} ({usable} frames), kept "
+        f"{len(selected)} of them ({splits.count('val')} for validation)"
         + (f", and {counted(len(labeled), 'clip')} around {counted(known, 'labeled frame')}" if labeled else "")
     )
-    print(f"{folder.name}: {summary}")
-    write_json(folder / SELECTION, {"sentences": [summary, *sentences]})
+    used = {stretch.video for stretch in selected} | {clip.source for clip in labeled}
+    unused = _describe_unused([*footage], used, {stretch.video for stretch in found}, config)
+    for sentence in (summary, *unused):
+        print(f"{folder.name}: {sentence}")
+    write_json(folder / SELECTION, {"sentences": [summary, *unused, *sentences]})
     return Manifest(folder.name, ids, folder, tuple(kept)).save(folder)
 
 
@@ -119,9 +123,41 @@ def _describe_unread(kind: str, paths: Sequence[Path]) -> str:
     return f"left out {len(paths)} {kind}, first {paths[0]}"
 
 
+def _describe_unused(paths: Sequence[Path], used: set[int], with_clips: set[int], config: FootageConfig) -> list[str]:
+    """Name the videos that nothing is kept of, with the reason; the sets hold positions in `paths`."""
+    reasons = {
+        f"without {config.clip_frames} frames between two cuts": {*range(len(paths))} - with_clips - used,
+        f"beyond the limit of {config.clips} clips": with_clips - used,
+    }
+    return [
+        f"left out {counted(len(videos), 'video')} {reason}, first {paths[min(videos)]}"
+        for reason, videos in reasons.items()
+        if videos
+    ]
+
+
+def _select(found: Sequence[Stretch], count: int) -> list[Stretch]:
+    """Choose `count` evenly spaced clips; a video that falls between them takes one from the video that has most."""
+    chosen: dict[int, list[Stretch]] = {}
+    for k in evenly_spaced(len(found), count):
+        chosen.setdefault(found[k].video, []).append(found[k])
+    for video, clips in groupby(found, lambda stretch: stretch.video):
+        if video not in chosen and len(most := max(chosen.values(), key=len)) > 1:
+            most[:] = spread_evenly(most, len(most) - 1)
+            chosen[video] = spread_evenly([*clips], 1)
+    return [stretch for video in sorted(chosen) for stretch in chosen[video]]
+
+
 def _assign_splits(groups: Sequence[int], held_out: int) -> list[str]:
-    """Assign `held_out` clips to "val": the last ones of each group, in proportion to its size; others to "train"."""
-    wanted, splits = Counter(spread_evenly(groups, held_out)), []
+    """Assign up to `held_out` clips to "val": the last ones of each group, in proportion to its size.
+
+    The only clip of a group is trained on, unless no group has more.
+    """
+    sizes = Counter(groups)
+    larger = [group for group in groups if sizes[group] > 1]
+    wanted, splits = Counter(spread_evenly(larger or groups, held_out)), []
+    if larger:
+        wanted &= Counter({group: size - 1 for group, size in sizes.items()})
     for group in reversed(groups):
         splits.append("val" if wanted[group] > 0 else "train")
         wanted[group] -= 1
@@ -136,17 +172,10 @@ def _find_unlabeled_clips(
     return [stretch for stretch in found if not any(clip.overlaps(stretch, surveys) for clip in labeled)]
 
 
-def _too_few_clips_error(
-    config: FootageConfig, surveys: Sequence[Survey], labeled: Sequence[Labeled], least: int
-) -> UserError:
-    """Build the error for footage with fewer than `least` clips, which is either static or too short."""
+def _too_short_error(config: FootageConfig, surveys: Sequence[Survey], least: int) -> UserError:
+    """Build the error for footage with fewer than `least` clips."""
     first, *others = config.patterns
     footage = first + (f" and {len(others)} more" if others else "")
-    if len(_find_unlabeled_clips(config.model_copy(update={"still": 0.0}), surveys, labeled)) >= least:
-        return UserError(
-            f"nothing moves in {footage}, or only for a moment: add footage in which something does; a project keeps "
-            "still footage, too, if its data set has `still: 0` (docs/own-footage.md)"
-        )
     longest = max(len(survey.times) for survey in surveys)
     return UserError(
         f"{footage} is too short: {least * MIN_CLIP_FRAMES} frames without a cut are needed at {config.rate:g} "
@@ -267,4 +296,4 @@ def shrink(frame: np.ndarray, height: int) -> np.ndarray:
     return cv2.resize(frame, (round(frame.shape[1] * height / frame.shape[0]), height), interpolation=cv2.INTER_AREA)
 
 
-FOOTAGE = DatasetSpec(config=FootageConfig, prepare=prepare, inputs=input_paths, version=3, check_classes=check_classes)
+FOOTAGE = DatasetSpec(config=FootageConfig, prepare=prepare, inputs=input_paths, version=4, check_classes=check_classes)

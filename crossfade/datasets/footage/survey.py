@@ -6,6 +6,7 @@ from dataclasses import dataclass
 import cv2
 import numpy as np
 
+from crossfade.data.spacing import spread_evenly
 from crossfade.data.video.reader import FrameSource
 from crossfade.datasets.footage.config import FootageConfig
 
@@ -14,6 +15,9 @@ THUMBNAIL = (64, 36)
 
 MIN_CUT_CHANGE = 15.0
 """Smallest mean change of a thumbnail, in gray levels, that counts as a cut."""
+
+STILL_CLIPS = 3
+"""The clips of a shot in which nothing moves; it is a scene to learn from, but more of it would add little."""
 
 LOCAL_CHANGE_DIVISOR = 5.0
 """Divisor of the largest local change before it counts as motion; noise and compression change every pixel a little."""
@@ -73,20 +77,19 @@ def survey_video(source: FrameSource, rate: float, progress: Callable[[float], N
 
 
 def find_stretches(video: int, survey: Survey, config: FootageConfig) -> list[Stretch]:
-    """Divide a video into clips of `clip_frames` frames that contain motion and no cut."""
-    moving = (
-        _running_median(survey.motion, round(config.rate) | 1) >= config.still
-    )  # one repeated frame does not end a clip
-    cut = shot_starts(survey, config)
-    found: list[Stretch] = []
-    first = 0
-    for k in range(1, len(survey.times) + 1):
-        if k == len(survey.times) or cut[k] or moving[k] != moving[first]:
-            if moving[first]:
-                starts = range(first, k - config.clip_frames + 1, config.clip_frames)
-                found += [Stretch(video, start, config.clip_frames) for start in starts]
-            first = k
-    return found
+    """Divide a video into clips of `clip_frames` frames without a cut: those with motion, or a few of a still shot."""
+    # With the median, one repeated frame does not end a clip.
+    moving = _running_median(survey.motion, round(config.rate) | 1) >= config.still
+    length, starts = config.clip_frames, []
+
+    def clips_of(frames: np.ndarray) -> list[int]:
+        return list(frames[::length][: len(frames) // length].tolist())
+
+    for shot in np.split(np.arange(len(moving)), np.flatnonzero(shot_starts(survey, config))):
+        parts = np.split(shot, 1 + np.flatnonzero(np.diff(moving[shot])))
+        with_motion = [start for part in parts if moving[part].all() for start in clips_of(part)]
+        starts += with_motion or spread_evenly(clips_of(shot), STILL_CLIPS)
+    return [Stretch(video, start, length) for start in starts]
 
 
 def shot_starts(survey: Survey, config: FootageConfig) -> np.ndarray:
