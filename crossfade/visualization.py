@@ -13,11 +13,14 @@ from torch import Tensor
 
 from crossfade.data.clip import IGNORE
 from crossfade.data.label_space import class_colors
+from crossfade.data.rest import rest_class
 
 BACKGROUND = (255, 255, 255)
 INK = (32, 36, 44)
 FONT_SIZE = 13
 """The font size of captions, in pixels."""
+CUT_OUT_SIDE = 100
+"""The side at which cut-outs are shown, in pixels."""
 
 
 def colorize(labels: np.ndarray, colors: np.ndarray) -> np.ndarray:
@@ -30,13 +33,27 @@ def colorize(labels: np.ndarray, colors: np.ndarray) -> np.ndarray:
     return table.take(labels, axis=0)
 
 
-def overlay(image: np.ndarray, labels: np.ndarray, colors: np.ndarray, alpha: float = 0.5) -> np.ndarray:
-    """Blend a frame with its class colors at opacity `alpha` in [0, 1]; ignored pixels are left unchanged."""
+def overlay(
+    image: np.ndarray, labels: np.ndarray, colors: np.ndarray, alpha: float = 0.5, classes: Sequence[str] = ()
+) -> np.ndarray:
+    """Blend a frame with its class colors at opacity `alpha` in [0, 1].
+
+    Ignored pixels are left unchanged, and so are those of a class such as `background` among the names `classes`.
+    """
     blend = cv2.addWeighted(image, 1 - alpha, colorize(labels, colors), alpha, 0)
-    ignored = labels == IGNORE
-    if ignored.any():
-        blend[ignored] = image[ignored]
-    return blend
+    unpainted = labels == IGNORE
+    if (rest := rest_class(classes)) is not None:
+        unpainted |= labels == rest
+    return cv2.copyTo(image, unpainted.view(np.uint8), blend)
+
+
+def cut_out(image: np.ndarray, mask: np.ndarray) -> np.ndarray:
+    """Put the pixels of a mask (H, W) into the middle of a gray square, with a small margin."""
+    left, top, width, height = cv2.boundingRect(mask.astype(np.uint8))
+    side, box = max(32, int(1.15 * max(width, height))), np.s_[top : top + height, left : left + width]
+    square = np.full((side, side, 3), 128, np.uint8)
+    square[(side - height) // 2 :, (side - width) // 2 :][:height, :width][mask[box]] = image[box][mask[box]]
+    return square
 
 
 def fit(image: np.ndarray, height: int, nearest: bool = False) -> np.ndarray:

@@ -9,12 +9,13 @@ from typing import Any, Self
 import torch
 
 from crossfade.config.students import FROZEN, LITE, STUDENTS
-from crossfade.data.label_space import OWN, LabelSpace, label_space_names, load_label_space
+from crossfade.data.label_space import OWN, VOID, LabelSpace, label_space_names, load_label_space, plain
+from crossfade.data.rest import rest_class
 from crossfade.datasets.street.dataset import LABELS
 from crossfade.datasets.street.towns import street_classes, street_synonyms, with_street_table
 from crossfade.errors import UserError, unknown_name
 from crossfade.io.files import expanded
-from crossfade.labels.classes.class_list import ClassList, find_classes, read_classes, typed_classes
+from crossfade.labels.classes.class_list import ClassList, OwnClass, find_classes, read_classes, typed_classes
 from crossfade.labels.classes.id_table import read_table
 from crossfade.labels.classes.synonyms import with_synonyms
 from crossfade.models.checkpoint_io import Model, read_description
@@ -67,7 +68,7 @@ class Start:
         if model is None and (listed := _listed_classes(options.get("classes"), source)) is not None:
             if others := sorted(options.keys() - {"classes", "size"}):
                 raise UserError(f"--{others[0]} describes a model of your own: give it with --model, or leave this out")
-            space = listed.label_space(OWN)
+            space = _with_background(listed).label_space(OWN)
             print(f"{len(space.classes)} classes, and no source model: {', '.join(space.classes)}", flush=True)
             return cls(with_street_table(space.with_names(street_synonyms(space))), None, None, student or FROZEN, size)
         if not isinstance(model, Model):
@@ -105,7 +106,7 @@ class Start:
             config = street.config.model_copy(update={"merging": class_merging(street, space)})
             network, licenses = with_classes(street, space), street.description["licenses"]
         description = {"model": config.model_dump(), "licenses": licenses}
-        return Model(network, size, space.name, space.classes, space.colors, description)
+        return Model(network, size, space.name, space.classes, space.overlay_colors, description)
 
 
 def is_default_model(model: Model) -> bool:
@@ -122,6 +123,21 @@ def _listed_classes(classes: Sequence[str] | None, source: str | Path | None) ->
         return None
     print(f"assumed: the classes are those of {file}, which {DEFAULT_MODEL} does not know; --classes gives others")
     return read_classes(file)
+
+
+def _with_background(listed: ClassList) -> ClassList:
+    """Add `background` to a single class. It gets the id 0, as in a binary mask."""
+    classes = [entry for entry in listed.classes if not VOID.fullmatch(plain(entry.name))]
+    if len(classes) != 1 or rest_class([classes[0].name]) is not None:
+        return listed
+    (only,) = classes
+    print(f"assumed: '{only.name}' is one class, and the rest of the picture is `background`, with the id 0")
+    ids = tuple(k for k, name in listed.ids() if k and name == only.name) or (1,)
+    ignored = [k for k, name in listed.ids() if k and k not in ids and name != only.name]
+    return ClassList(
+        classes=(OwnClass(name="background", id=0), only.model_copy(update={"id": ids})),
+        ignored=(*ignored, *(name for name in listed.ignored if isinstance(name, str))),
+    )
 
 
 def _label_space(model: Model) -> LabelSpace:

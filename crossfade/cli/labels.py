@@ -49,6 +49,8 @@ def main(options: argparse.Namespace) -> int:
     least = console.measure(table, options=console.options.update_width(1000)).minimum
     console.width = max(console.width, least + len(table.columns))  # a narrow terminal wraps lines; nothing is cut off
     console.print(table)
+    for name, phrases in space.phrases.items():
+        console.print(f"{name} is read as: {'; '.join(phrases)}", highlight=False, markup=False, emoji=False)
     if is_own:
         ignored = sorted(k for k, to in ({IGNORE: IGNORE} | space.tables[OWN]).items() if to == IGNORE)
         console.print(f"ignored ids: {', '.join(map(str, ignored)) or 'none'}; other ids are errors", highlight=False)

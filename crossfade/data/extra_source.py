@@ -5,7 +5,8 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from crossfade.data.dataset import Domain
-from crossfade.data.label_space import CATCH_ALL_NAMES, LabelSpace, plain
+from crossfade.data.label_space import LabelSpace
+from crossfade.data.rest import rest_class
 
 Parts = Sequence[tuple[int, ...]]
 """For each class of a label space, the ids of the extra source's classes that it consists of; there may be none."""
@@ -32,6 +33,6 @@ class ExtraSource:
 
     def fits(self, space: LabelSpace) -> bool:
         """Return whether it has at least half of the classes; a room is no street because both have walls."""
-        both = zip(space.classes, self.parts(space), strict=True)
-        has = [bool(ids) for name, ids in both if not CATCH_ALL_NAMES.fullmatch(plain(name))]
+        rest = rest_class(space.classes)
+        has = [bool(ids) for k, ids in enumerate(self.parts(space)) if k != rest]
         return 2 * sum(has) >= len(has) > 0

@@ -21,6 +21,7 @@ from pathlib import Path
 
 import numpy as np
 
+from crossfade.data.palette import distinct_colors
 from crossfade.errors import UserError, unknown_name
 from crossfade.io.files import read_json
 
@@ -41,7 +42,7 @@ NO_CLASS = re.compile("background|unlabell?ed|void|ignored?|000000")
 class."""
 
 CATCH_ALL_NAMES = re.compile("background|others?")
-"""Matches the names of a catch-all class."""
+"""Matches the plainest names of a catch-all class; `rest_class` knows more."""
 
 OWN = "own"
 """The name of the mapping for labels that use the ids of the label space itself."""
@@ -66,6 +67,7 @@ class LabelSpace:
         also: the user's synonyms of classes, as {normalized name: class id, or 255 = ignored}.
         phrases: {class name: its description or name, and its synonyms, as the user wrote them}, for the classes that
             have more than a name.
+        uncolored: the ids of the classes whose color nobody has chosen.
     """
 
     name: str
@@ -75,6 +77,12 @@ class LabelSpace:
     unscored: tuple[str, ...] = ()
     also: Mapping[str, int] = field(default_factory=dict)
     phrases: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
+    uncolored: frozenset[int] = field(default=frozenset(), compare=False, repr=False)
+
+    @cached_property
+    def overlay_colors(self) -> np.ndarray:
+        """Colors (K, 3) that are easy to tell apart; `colors` cannot be, because they also decode label images."""
+        return distinct_colors(self.colors, {*range(len(self.classes))} - self.uncolored)
 
     def with_names(self, names: Mapping[str, str]) -> "LabelSpace":
         """Return a copy in which labels may also have these names; `names` is {other name: class name}."""

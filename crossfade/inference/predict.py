@@ -244,7 +244,10 @@ def overlay_writer(
 
     def write(found: Sequence[Prediction]) -> None:
         nonlocal size
-        shown = [visualization.overlay(p.frame, p.labels, m.colors) for p, m in zip(found, models, strict=True)]
+        shown = [
+            visualization.overlay(p.frame, p.labels, m.colors, classes=m.classes)
+            for p, m in zip(found, models, strict=True)
+        ]
         image, position = shown[0] if len(shown) == 1 else visualization.split_diagonally(*shown), found[0].position
         size = size or (image.shape[0], image.shape[1])
         image = letterboxed(image, size)

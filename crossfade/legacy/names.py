@@ -81,7 +81,6 @@ _RENAMED_CONSTANTS = {
     "labels.classes.class_list:LISTS": "CLASS_LIST_SUFFIXES",
     "labels.classes.class_list:USUAL": "CLASS_LIST_NAMES",
     "labels.classes.synonyms:PARTS": "COARSE_CLASSES",
-    "labels.classes.synonyms:REST": "CATCH_ALL_NAMES",
     "labels.masks.exif_rotation:CLEAR": "MIN_ALIGNMENT_RATIO",
     "labels.masks.exif_rotation:SIDE": "COMPARISON_SIDE",
     "labels.masks.reader:COMPARED": "SAMPLED_LABELS",
@@ -240,6 +239,7 @@ NAMES = {
     "pipeline.starting_weights:model_of_recipe": Kept(
         "legacy.kept.recipes:model_of_recipe", "read Run.adaptation(...).model"
     ),
+    "labels.classes.synonyms:REST": Kept("data.label_space:CATCH_ALL_NAMES"),
     "pipeline.teachers:MIRRORED": Kept("teachers.refine:MIRRORED"),
     "pipeline.teachers:NEIGHBORHOOD": Kept("teachers.refine:NEIGHBORHOOD"),
     "pipeline.teachers:PRIOR_FRAMES": Kept("teachers.refine:PRIOR_FRAMES"),

@@ -6,7 +6,8 @@ from pathlib import Path
 from crossfade.data.clip import IGNORE
 from crossfade.data.dataset import Domain
 from crossfade.data.extra_source import ExtraSource
-from crossfade.data.label_space import CATCH_ALL_NAMES, OWN, LabelSpace, load_label_space, plain
+from crossfade.data.label_space import OWN, LabelSpace, load_label_space, plain
+from crossfade.data.rest import rest_class
 from crossfade.datasets.street.dataset import LABELS, SplitConfig, StreetConfig, prepare
 from crossfade.labels.classes.synonyms import with_synonyms
 
@@ -20,9 +21,8 @@ def street_classes(space: LabelSpace) -> list[tuple[int, ...]]:
     """List, for each class of a label space, the ids of the renderer's classes that map to it; there may be none."""
     table = _map_classes(space)
     parts = [tuple(old for old, new in enumerate(table) if new == k) for k in range(len(space.classes))]
-    named = any(
-        ids and not CATCH_ALL_NAMES.fullmatch(plain(name)) for name, ids in zip(space.classes, parts, strict=True)
-    )
+    rest = rest_class(space.classes)
+    named = any(ids for k, ids in enumerate(parts) if k != rest)
     return parts if named else [()] * len(parts)  # a street that is all "background" teaches nothing
 
 

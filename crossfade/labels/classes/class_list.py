@@ -31,9 +31,10 @@ from crossfade.labels.classes.formats.frame_tables import first_frame_table, wit
 from crossfade.labels.classes.formats.structured import KEYS, from_structure
 from crossfade.labels.classes.formats.table import Entry
 from crossfade.labels.classes.formats.text import from_text
+from crossfade.labels.classes.formats.typed import from_typed, several
 from crossfade.validation import validated
 
-CLASS_LIST_SUFFIXES = (".json", ".csv", ".txt", ".yaml", ".yml")
+CLASS_LIST_SUFFIXES = (".json", ".csv", ".txt", ".yaml", ".yml", ".names")
 """Suffixes of files that may hold a list of classes."""
 CLASS_LIST_NAMES = (
     "classes.txt", "data.yaml", "labelmap.txt", "_classes.csv", "classes.json", "classes.csv", "class_names.txt",
@@ -131,7 +132,8 @@ class ClassList(BaseModel):
         also |= {plain(other): IGNORE for other in (*self.ignored, *void) if isinstance(other, str)}
         table = {k: position.get(str(other), IGNORE) for k, other in self.ids()}
         phrases = {entry.name: entry.phrases for entry in kept if entry.phrases != (entry.name,)}
-        return LabelSpace(name, tuple(position), np.array(colors, np.uint8), {OWN: table}, also=also, phrases=phrases)
+        uncolored = frozenset(k for k, entry in enumerate(kept) if entry.color is None)
+        return LabelSpace(name, tuple(position), np.array(colors, np.uint8), {OWN: table}, (), also, phrases, uncolored)
 
 
 def read_classes(path: Path) -> ClassList:
@@ -169,19 +171,19 @@ def typed_classes(words: Sequence[str]) -> ClassList:
     """
     if len(words) == 1 and Path(words[0]).suffix.lower() in CLASS_LIST_SUFFIXES:
         return read_classes(expanded(words[0]))
-    if len(words) == 1 and not re.search("[=:]", words[0]):  # "water,reef,fish"
-        words = words[0].split(",")
-    entries = []
-    for word in words:
-        names, _, description = word.partition(":")
-        name, _, synonyms = names.partition("=")
-        if not plain(name):
+    entries: dict[str, Entry] = {}
+    for word in filter(str.strip, several(words[0]) if len(words) == 1 else words):
+        entry = from_typed(word)
+        if not (name := plain(entry["name"])):
             raise UserError(f"the class '{word}' has no name: write `fish`, `fish = shark, ray` or `fish: description`")
-        also = [synonym.strip() for synonym in synonyms.split(",") if plain(synonym)]
-        entries.append({"name": name.strip(" ,"), "also": also, "description": description.strip() or None})
+        if entries.setdefault(name, entry) is not entry:
+            raise UserError(
+                f"the classes have the name {entry['name']} twice: give it once, with other words for it after `=`, as "
+                "in `fish = shark, ray`"
+            )
     if len(entries) >= IGNORE:
         raise UserError(f"there are {len(entries)} classes, and a model can have {IGNORE - 1}: leave some out")
-    return validated(ClassList, {"classes": entries}, "the classes")
+    return validated(ClassList, {"classes": [*entries.values()]}, "the classes")
 
 
 def find_label_space(name: str, own: Mapping[str, ClassList], root: Path = Path()) -> LabelSpace:
@@ -227,8 +229,10 @@ def _is_native_format(raw: Any) -> bool:
     if not (isinstance(raw, dict) and isinstance(raw.get("classes"), list) and raw.keys() <= {"classes", "ignored"}):
         return False
     entries = [entry for entry in raw["classes"] if isinstance(entry, dict)]
-    is_foreign = any("name" not in entry or isinstance(entry.get("color"), str) for entry in entries)
-    return "ignored" in raw or any("also" in entry for entry in entries) or (bool(entries) and not is_foreign)
+    is_foreign = any(
+        "name" not in entry or any(isinstance(entry.get(key), str) for key in ("color", "also")) for entry in entries
+    )
+    return "ignored" in raw or (bool(entries) and not is_foreign)
 
 
 def _build_class_list(entries: Sequence[Entry], path: Path) -> ClassList:
@@ -250,6 +254,8 @@ def _build_class_list(entries: Sequence[Entry], path: Path) -> ClassList:
         first = classes.setdefault(plain(name), {"name": name, "id": [], "color": color, "also": []})
         first["id"] += [k for k in ids if k not in first["id"]]
         first["also"] += entry.get("also", [])
+        if description := entry.get("description"):
+            first["also"] += [description] * (first.setdefault("description", description) != description)
         if color and color != first["color"] and max(color) < 256:
             first["also"].append(bytes(color).hex())  # Label spaces look up colors in the same mapping as names.
     if not classes:

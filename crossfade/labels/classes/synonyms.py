@@ -3,7 +3,8 @@
 from collections.abc import Sequence
 from typing import Any
 
-from crossfade.data.label_space import CATCH_ALL_NAMES, IGNORE, VOID, label_space_names, load_label_space, plain
+from crossfade.data.label_space import IGNORE, VOID, label_space_names, load_label_space, plain
+from crossfade.data.rest import rest_class
 from crossfade.labels.classes.class_list import ClassList
 from crossfade.validation import validated
 
@@ -45,7 +46,7 @@ def with_synonyms(classes: Sequence[str], colors: Sequence[Sequence[int]]) -> Cl
     # Specific classes choose first, and groups get what is left.
     for name in sorted(parts, key=lambda name: len({*parts[name]} & known)):
         own = {part: name for part in parts[name] if part in known} | own
-    rest = next((name for name in classes if CATCH_ALL_NAMES.fullmatch(plain(name))), None)
+    rest = None if (position := rest_class(classes)) is None else classes[position]
     also: dict[str | None, list[str]] = {}
     for name, mine in own.items():
         if name != plain(mine):

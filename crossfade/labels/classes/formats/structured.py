@@ -4,7 +4,8 @@ from collections.abc import Mapping
 from typing import Any
 
 from crossfade.errors import UserError
-from crossfade.labels.classes.formats.table import Entry, from_table, parse_color, whole_number
+from crossfade.labels.classes.formats.table import Entry, from_table, is_title, parse_color, whole_number
+from crossfade.labels.classes.formats.typed import from_typed, split_description
 
 KEYS = ("id2label", "names", "label2id", "classes", "categories", "labels", "idToLabels")
 """Keys under which tools store their list of classes."""
@@ -29,14 +30,23 @@ def from_structure(raw: Any, where: str) -> list[Entry]:
             entry["color"] = color
         return entries
     if isinstance(raw, list) and all(isinstance(entry, str | None) for entry in raw):
-        return [{"name": (name or "").strip()} for name in raw]
+        return [_row(name or "") for name in raw]
     if isinstance(raw, list) and all(isinstance(entry, str | Mapping) for entry in raw):
-        return from_table([{"name": entry} if isinstance(entry, str) else entry for entry in raw], where)
+        return from_table([*map(_row, raw)], where)
     raise UserError(f'{where} should list the names of classes, such as ["road", "car"]')
 
 
+def _row(entry: str | Mapping[Any, Any]) -> Entry:
+    """Read an item of a list. YAML turns the typed form `rov: a small robot` into a mapping with one key."""
+    if isinstance(entry, str):
+        return from_typed(entry) if " = " in entry or split_description(entry)[1] else {"name": entry.strip()}
+    (key, value), *others = entry.items() or [("name", None)]
+    is_typed = not others and isinstance(value, str) and not is_title(str(key))
+    return from_typed(f"{key}: {value}") if is_typed and split_description(f"{key}: {value}")[1] else dict(entry)
+
+
 def _from_mapping(raw: Mapping[Any, Any], where: str) -> list[Entry]:
-    """Read {id: name}, {color: name}, {name: id} or {name: color}; an object may stand for the name, id or color."""
+    """Read {id: name}, {color: name}, or {name: id, color or description}; an object may stand for each value."""
     values = [*raw.values()]
     if all(isinstance(value, str | Mapping | None) for value in values):
         rows = [value if isinstance(value, Mapping) else {"name": value} for value in values]
@@ -52,4 +62,7 @@ def _from_mapping(raw: Mapping[Any, Any], where: str) -> list[Entry]:
             return [{"name": name.strip(), "color": parse_color(value)} for name, value in raw.items()]
         if all(isinstance(value, Mapping) for value in values):
             return from_table([{"name": name, **value} for name, value in raw.items()], where)
+        lines = [f"{name}: {value}" for name, value in raw.items() if value is not None]
+        if all(isinstance(value, str | None) for value in values) and all(split_description(line)[1] for line in lines):
+            return [from_typed(f"{name}: {value or ''}") for name, value in raw.items()]
     raise UserError(f'{where} should look like {{"0": "road", "1": "car", "2": null}}, with ids from 0 to 255')

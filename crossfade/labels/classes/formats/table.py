@@ -8,18 +8,21 @@ from crossfade.data.label_space import plain
 from crossfade.errors import UserError
 
 Entry = dict[str, Any]
-"""One class: "name", and optionally "id", "color" and "also". Without the key "id", its position is its id."""
+"""One class: "name", and optionally "id" (by default its position), "color", "also" and "description"."""
 
 NAME_HEADERS = (
     "name", "classname", "labelname", "categoryname", "class", "label", "names", "classnames", "classes", "labels",
     "category", "title",
 )  # fmt: skip
 """Accepted headers for the column of class names, in order of preference."""
+SEPARATOR = "[,;|\N{FULLWIDTH COMMA}\N{FULLWIDTH SEMICOLON}\N{IDEOGRAPHIC COMMA}]"
+"""Matches what stands between two names."""
 _ID = re.compile(
     r"(class|label|pixel|train|semantic|mask|gr[ae]y|category)?(id|idx|index|value|number|no|nr|tag)|class|label|gr[ae]y"
 )
 _NO_ID = re.compile(r".*(count|pixels|freq|weight|ratio|share|instances|images|level|parent).*|a|alpha")
 _COLOR = re.compile(r"(label|class)?(colou?r(rgb|hex|code)?|rgba?(value|code|colou?r)?|hex(code)?|pixelvalue)")
+_SYNONYMS, _DESCRIPTIONS = ("also", "synonyms", "synonym", "aliases", "alias"), ("description", "desc", "prompt")
 _CHANNELS = (("r", "g", "b"), ("red", "green", "blue"))
 
 
@@ -41,6 +44,12 @@ def parse_color(value: Any) -> list[int] | None:
     return [int(number) for number in numbers[:3]] if is_color else None
 
 
+def synonyms(value: Any) -> list[str]:
+    """Read "shark, ray" or ["shark", "ray"]."""
+    names = map(str, value) if isinstance(value, list) else re.split(SEPARATOR, str(value or ""))
+    return [name.strip() for name in names if plain(name)]
+
+
 def is_title(cell: str) -> bool:
     """Return whether a cell is a common column header, such as "name", "id" or "color"."""
     key = plain(cell)
@@ -48,7 +57,7 @@ def is_title(cell: str) -> bool:
 
 
 def from_table(rows: Sequence[Mapping[str, Any]], where: str) -> list[Entry]:
-    """Read one class from each row, given as {column header: value}; columns other than name, id and color are skipped.
+    """Read one class from each row, given as {column header: value}; columns that an `Entry` lacks are skipped.
 
     Raises:
         UserError: no column has the names, or it is not clear which column has the ids.
@@ -61,6 +70,10 @@ def from_table(rows: Sequence[Mapping[str, Any]], where: str) -> list[Entry]:
     if name is None or not all(isinstance(value, str) for value in filled[name]):
         raise UserError(f"{where} has no column or key with the names of the classes: call it `name`")
     entries: list[Entry] = [{"name": (value or "").strip()} for value in columns[name]]
+    for k, entry in enumerate(entries):
+        entry["also"] = [other for key in _SYNONYMS if key in columns for other in synonyms(columns[key][k])]
+        described = (str(columns[key][k] or "").strip() for key in _DESCRIPTIONS if key in columns)
+        entry["description"] = next(filter(None, described), None)
 
     channels = next((keys for keys in _CHANNELS if {*keys} <= {*numeric}), ())
     texts = next((columns[key] for key in columns if _COLOR.fullmatch(key) and key not in numeric), [])

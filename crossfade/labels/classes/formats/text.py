@@ -2,6 +2,7 @@
 
 import csv
 import re
+from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 from itertools import groupby, pairwise
@@ -9,6 +10,7 @@ from itertools import groupby, pairwise
 from crossfade.data.label_space import VOID, plain
 from crossfade.errors import UserError
 from crossfade.labels.classes.formats.table import NAME_HEADERS, Entry, from_table, is_title, parse_color, whole_number
+from crossfade.labels.classes.formats.typed import split_description
 
 _TITLE = re.compile(r".*:|.*\b(classes|labels|categories)\b.*|(class|label)?[ _]?(names?|list)?", re.IGNORECASE)
 _SKIPPED = re.compile(r"[\s,;|:+=\"-]*|\s*\"?(#(?![0-9a-f]{6}\b)|//|```|sep=).*", re.IGNORECASE)
@@ -23,6 +25,7 @@ class _Line:
 
     Attributes:
         runs: each group of neighboring numbers.
+        further_names: those after the first in a line of nothing but names, such as "car, auto".
         is_enumerated: whether it begins like "1." or "1)".
     """
 
@@ -33,6 +36,8 @@ class _Line:
     ids: list[int] = field(default_factory=list)
     color: list[int] | None = None
     also: list[str] = field(default_factory=list)
+    description: str | None = None
+    further_names: list[str] = field(default_factory=list)
     is_enumerated: bool = False
     has_several_cells: bool = False
 
@@ -46,7 +51,7 @@ def from_text(text: str, where: str) -> list[Entry]:
     table = _parse_table([line for _, line in lines], where)
     if table is not None:
         return from_table(table, where) if table else []
-    if len(lines) == 1 and "=" not in text:  # "road, sky, car"
+    if len(lines) == 1 and "=" not in text and not split_description(lines[0][1])[1]:  # "road, sky, car"
         lines = [(lines[0][0], cell) for cell in re.split("[,;\t]", lines[0][1]) if cell.strip()]
     parsed = [_parse_line(number, line, where) for number, line in lines]
     ignoring = [
@@ -57,11 +62,14 @@ def from_text(text: str, where: str) -> list[Entry]:
     classes = _drop_titles(classes, where)
     _read_numbers(classes, where)
     has_ids = any(line.ids for line in classes)
+    # A word that several lines have is a category, and no synonym.
+    counts = Counter(plain(name) for line in parsed for name in (line.name, *line.also, *line.further_names))
     entries = []
     for line in (line for line in parsed if line in classes or line in ignoring):
         if has_ids and not (line.ids or line.also or line in ignoring):
             raise line.error(where, "has no id, but other lines have one", "add its id, or put # in front of it")
-        entry: Entry = {"name": line.name, "color": line.color, "also": line.also}
+        also = [*line.also, *(name for name in line.further_names if counts[plain(name)] == 1)]
+        entry: Entry = {"name": line.name, "color": line.color, "also": also, "description": line.description}
         ids: Sequence[int | None] = line.ids if line.ids else (None,)
         entries += [entry | {"id": k} for k in ids] if has_ids or line in ignoring else [entry]
     return entries
@@ -107,6 +115,7 @@ def _parse_line(number: int, text: str, where: str) -> _Line:
     """Parse a line into its class name, its numbers, a hex color, and the aliases or ids after an equals sign."""
     line = _Line(number, text)
     rest = re.sub(r"^\s*[-*•]\s+|\s+(#(?![0-9a-f]{6}\b)|//).*", "", text, flags=re.IGNORECASE).strip()
+    rest, line.description = split_description(rest)
     if found := re.search(r"#[0-9a-f]{6}\b", rest, re.IGNORECASE):
         line.color, rest = parse_color(found[0]), rest.replace(found[0], ",")
     if found := re.fullmatch(r"([0-9]+)[.)](\D.*)", rest):
@@ -129,6 +138,7 @@ def _parse_line(number: int, text: str, where: str) -> _Line:
     words = [token for token in tokens if not re.fullmatch(_NUMBER, token)]
     line.runs = [[*run] for is_word, run in groupby(tokens, words.__contains__) if not is_word]
     line.name, line.has_several_cells = next(iter(words), ""), len(words) > 1 or "::" in text
+    line.further_names = [] if line.runs or line.color or ":" in rest else words[1:]
     if re.search("[{}]", line.name) or line.name.count("[") != line.name.count("]"):
         raise line.error(where, "is not the name of a class")
     return line
