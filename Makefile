@@ -36,9 +36,8 @@ test: $(READY)   ## check style and types, run the tests
 	mypy & OMP_NUM_THREADS=1 pytest -n 2 --dist loadfile --no-loadscope-reorder --max-worker-restart 0 $(PYTEST_OPTIONS); \
 	  tests=$$?; wait $$! && exit $$tests
 
-weights: $(READY)   ## download DINOv2-small and SigLIP 2 (1.6 GB), without which the tests of the gain in mIoU are skipped
-	python -c "import pathlib, crossfade; from crossfade.teachers.image_text import model_folder; \
-	  crossfade.load_model('street-dinov2'); model_folder('siglip2-base', pathlib.Path())"
+weights: $(READY)   ## download DINOv2-small, SigLIP 2 and SAM 2.1 (1.8 GB), without which the tests of the gain in mIoU are skipped
+	PYTHONPATH=tests python -m helpers.weights
 
 crash: $(READY)   ## kill and damage whatever writes and reads, at every point, for an hour or two
 	CRASH=whole OMP_NUM_THREADS=1 pytest -n 2 --timeout 0 tests/crash

@@ -417,7 +417,7 @@ def adapt(  # type: ignore[misc]  # the overloads do not repeat the options
         force: keep the adapted weights even if they are not clearly better.
         steps: the number of training steps, in place of `minutes`; the result then does not depend on the clock.
         teacher: "dinov2-small", "dinov2-base" or "dinov2-large", the name or folder of a model, or the options of any
-            teacher; None: DINOv2-base.
+            teacher; None: DINOv2-base for streets, and otherwise DINOv2-small.
         source: a folder of labeled images in the same classes, which the teacher learns from and which are mixed
             into the training, or "none"; None: synthetic street scenes, if they show all of these classes.
         labels: a folder of label images, or the export of a labeling tool, for some frames of the videos.
@@ -436,7 +436,7 @@ def adapt(  # type: ignore[misc]  # the overloads do not repeat the options
         >>> module = nn.Sequential(nn.Conv2d(3, 8, 3, padding=1), nn.BatchNorm2d(8), nn.ReLU(), nn.Conv2d(8, 3, 1))
         >>> given = {"classes": ["road", "car", "sky"], "size": (48, 64)}
         >>> adapted = adapt(module, "drive.mp4", out="adapted", **given)  # doctest: +ELLIPSIS
-        footage: read 24 frames of 1 video, found 6 moving clips (24 frames), kept 6 of them (1 for validation)
+        footage: read 24 frames of 1 video, found 6 clips (24 frames), kept 6 of them (1 for validation)
         ...
         check the teacher on adapted/teacher_preview.jpg
         >>> module.load_state_dict(adapted.model.state_dict())

@@ -25,13 +25,16 @@ TRAINING = 1
 TEACHING = 1
 """The version of fitted teachers and of their pseudo-labels."""
 
+VOTING = 2
+"""The version of how names and regions label the target; only teachers that have either depend on it."""
+
 EXTRA_SOURCE = 2
 """The version of the rule by which a teacher uses an extra source; only teachers that allow one depend on it."""
 
 RENUMBERING = 2
 """The version of how pseudo-labels are read; only classes whose ids are not their positions depend on it."""
 
-PRESETS = 1
+PRESETS = 2
 """The version of the teachers and recipes in config/presets.yaml; only projects that name a preset depend on it."""
 
 _RELEASED = {

@@ -21,6 +21,7 @@ SLOWEST = (
         "test_results_of_commands",
         "test_files",
     ),  # they fork, which takes longer the more memory a process has gathered
+    "test_gain",
     "test_benchmark",
     "test_smallest",
     "test_browser",
@@ -51,6 +52,7 @@ os.environ["PATH"] = f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PAT
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--quick", action="store_true", help="leave out the files of helpers/slow_files.py")
+    parser.addoption("--with-weights", action="store_true", help="fail, not skip, without those of make weights")
 
 
 def pytest_configure(config: pytest.Config) -> None:

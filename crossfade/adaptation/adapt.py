@@ -122,7 +122,7 @@ def adapt_footage(
             one's own, the names of its classes.
         steps: the number of training steps, in place of `minutes`; the result then does not depend on the clock.
         teacher: "dinov2-small", "dinov2-base" or "dinov2-large", the name or folder of a model, or the options of any
-            teacher; None: DINOv2-base.
+            teacher; None: DINOv2-base for streets, and otherwise DINOv2-small.
         source: a folder of labeled images in the classes, or "none"; None: rendered towns, if they show all classes
             of the source model.
         model_options: arguments of `crossfade.load_model`, such as `size` and `mean`, for a model given by its name.

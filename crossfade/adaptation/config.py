@@ -234,25 +234,23 @@ class AdaptConfig:
             return config
         config = replace(config, source=None, teacher=self._teacher_with_names(has_model))
         if source is None or source == NO_SOURCE:
-            return config if labels is not None else config._without_labels(has_model)
+            return config if labels is not None else config._without_labels()
         root = existing_folder(Path(source), "--source").absolute()
         table, frames = table or str(find_classes(root) or OWN), 25 * self.teacher.frames
         return replace(config, source=OwnFolderConfig(root=root, table=table, splits={"train": 1.0}, frames=frames))
 
-    def _without_labels(self, has_model: bool) -> Self:
-        """Let a frozen student learn from the target alone. Without a model, no smaller teacher can stand in."""
+    def _without_labels(self) -> Self:
+        """Let a frozen student learn from the target alone."""
         method = updated(self.method, source_weight=0.0) if isinstance(self.method, FrozenHeadConfig) else self.method
-        return replace(
-            self, method=method, teacher=self.teacher if has_model else updated(self.teacher, optional=False)
-        )
+        return replace(self, method=method)
 
     def _teacher_with_names(self, has_model: bool) -> TeacherOptions:
         """Let the teacher read the names, and render towns itself. Only a street model refines its labels."""
         named, count = preset("teachers", NAMES_TEACHER), vars(self.teacher)["source_frames"]
         if has_model and TOWNS.fits(self.label_space):
             return updated(self.teacher, names=named["names"], towns=count)
-        count = max(count, named["source_frames"])
-        return updated(self.teacher, **{key: named[key] for key in ("names", "towns", "refine")}, source_frames=count)
+        taken = {key: named[key] for key in ("encoder", "names", "regions", "towns", "refine")}
+        return updated(self.teacher, **taken, source_frames=max(count, named["source_frames"]))
 
     def with_teacher(self, teacher: str | TeacherOptions | None, copies: Path) -> Self:
         """Choose the teacher by the short name of an encoder, the name or folder of a model, or its options.

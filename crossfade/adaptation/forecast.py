@@ -34,7 +34,7 @@ STEPS = {
     "fit": "train the student",
     "compare": "check the result and write the report",
 }
-TRANSFORMERS = {"dinov2-small": (12, 384), "dinov2-base": (12, 768), "dinov2-large": (24, 1024)}
+TRANSFORMERS = {"dinov2": (12, 384), "dinov2-small": (12, 384), "dinov2-base": (12, 768), "dinov2-large": (24, 1024)}
 """The depth and the width of each encoder; any other is taken to be as large as dinov2-base."""
 SPEEDUP = {(True, True): 2.5, (False, True): 2.0, (True, False): 1.5, (False, False): 1.0}
 """How many times as fast as in float32 the encoder is."""
@@ -65,14 +65,14 @@ class Forecast:
         crops = 2 * training.batch * math.prod(training.crop or config.size) / math.prod(config.size)
         prepare = towns * SECONDS_PER_TOWN / max(work.workers, 1)
         read = labeled + (vars(teacher).get("source_frames", 0) if config.source or vars(teacher).get("towns") else 0)
-        names = bool(vars(teacher).get("names")) and not TOWNS.fits(config.label_space)  # they cost as much again
+        helped = _helper_seconds(teacher, config, device) if isinstance(teacher, FoundationOptions) else 0.0
         fit, passes = min(60 * minutes, training.steps * crops * PASSES_PER_CROP * forward), PASSES_PER_LABEL
         if isinstance(config.method, FrozenHeadConfig):
             fit, passes = read * forward / _speedup(Precision.fastest(device)) + SECONDS_FOR_HEAD, 0
         return cls(
             {
                 "select": 2 * frames * _decoding_seconds(videos[0]) + prepare,  # each video is read twice
-                "teach": (1 + names) * (read * encode + SECONDS_FOR_HEAD),
+                "teach": read * encode + labeled * helped + (2 if helped else 1) * SECONDS_FOR_HEAD,
                 "label": labeled * (passes * forward + SECONDS_PER_REFINEMENT),
                 "fit": fit,
                 "compare": PASSES_TO_COMPARE * forward / (2 if isinstance(config.method, FrozenHeadConfig) else 1),
@@ -122,6 +122,14 @@ def _encoder_seconds(teacher: FoundationOptions, device: torch.device) -> float:
     )
     precision = Precision.fastest(device) if teacher.precision == "fastest" else Precision()
     return depth * tokens * width * (12 * width + 2 * tokens) * per_multiplication / _speedup(precision)
+
+
+def _helper_seconds(teacher: FoundationOptions, config: AdaptConfig, device: torch.device) -> float:
+    """Estimate the time of SigLIP and SAM for one frame; each takes about as long as DINOv2-base."""
+    if teacher.regions is None and (teacher.names is None or TOWNS.fits(config.label_space)):
+        return 0.0
+    base = _encoder_seconds(teacher.model_copy(update={"encoder": "dinov2-base"}), device)
+    return base * (bool(teacher.names) + bool(teacher.regions))
 
 
 def _speedup(precision: Precision) -> float:

@@ -15,6 +15,7 @@ from crossfade import visualization
 from crossfade.adaptation.config import AdaptConfig
 from crossfade.adaptation.flicker import Flicker
 from crossfade.adaptation.steps import PseudoLabels
+from crossfade.data.rest import rest_class
 from crossfade.data.video.reader import FrameSource, open_frames
 from crossfade.data.video.writer import BROWSER_CODEC, VideoWriter
 from crossfade.inference.predict import FOLDER_RATE
@@ -48,7 +49,7 @@ class BeforeAfter:
         video: an mp4 of the frames, before and after.
         differences: for each part of the video, the frame on which the two models differ most, or else its first.
         shares: class name → its share of the pixels before and after, in [0, 1]; before is 0 without a source model.
-        colors: {class name: (r, g, b)}.
+        colors: {class name: (r, g, b)} of the classes that are painted.
         flicker: the share of the pixels whose class changes from one frame to the next along the optical flow, before
             and after; None if few pixels can be followed.
         has_before: whether there is a source model; otherwise `flicker` has one value.
@@ -67,7 +68,7 @@ class BeforeAfter:
 def write_first_look(videos: Sequence[Path], model: Model, out: Path, device: str | None) -> None:
     """Write a picture of the first frame of each video with its segmentation by the model that training starts from."""
     first = [next(_predictions(video, model, device, 1)) for video in videos]
-    painted = [visualization.overlay(p.frame, p.labels, model.colors) for p in first]
+    painted = [visualization.overlay(p.frame, p.labels, model.colors, classes=model.classes) for p in first]
     write_png(out, visualization.strip(painted, [video.name for video in videos], height=240))
     _log.warning("first look, before the adaptation: %s", out)
 
@@ -89,7 +90,7 @@ def write_before_after(video: Path, before: Model | None, after: Model, out: Pat
     with VideoWriter(out, rate, BROWSER_CODEC) as writer:
         for k, found in enumerate(zip(*streams, strict=True)):
             frame, labels = found[0].frame, [each.labels for each in found]
-            painted = [visualization.overlay(frame, ids, after.colors) for ids in labels]
+            painted = [visualization.overlay(frame, ids, after.colors, classes=after.classes) for ids in labels]
             panels = dict(zip(("video", *models), (frame, *painted), strict=True))
             writer.add(visualization.strip([*panels.values()], [*panels], height=240))
             flicker.add(frame, labels)
@@ -100,11 +101,12 @@ def write_before_after(video: Path, before: Model | None, after: Model, out: Pat
                 note = "" if before is None else f": {share:.0%} of the pixels differ"
                 differing[part] = share, PictureRow(f"{k / rate:.1f} s{note}", small)
     shares = (counts / counts.sum(1, keepdims=True).clip(min=1)).T.tolist()
+    rest = rest_class(after.classes)
     return BeforeAfter(
         out,
         [row for _, row in differing.values()],
         {name: (old, new) for name, (old, new) in zip(after.classes, shares, strict=True)},
-        dict(zip(after.classes, map(tuple, after.colors.tolist()), strict=True)),
+        {name: tuple(after.colors[k].tolist()) for k, name in enumerate(after.classes) if k != rest},
         flicker.shares(),
         before is not None,
         smoothed=True,
@@ -152,6 +154,7 @@ def adaptation_page(
     parts: dict[str, Any] = {"shares": _shares(shown), "classes": None}
     if labels is not None and (labels.folder / PREVIEW).is_file():
         parts |= {"classes": _classes(labels.summary), "preview": labels.folder / PREVIEW}
+        parts["notes"] = labels.summary.get("notes", ())
     template = environment().get_template("adaptation.html")
     return template.render(title=title, result=result, shown=shown, footage=footage, **parts)
 
@@ -177,11 +180,11 @@ def write_page(page: Path, text: str) -> None:
 
 def _classes(summary: Mapping[str, Any]) -> Table:
     """Build the table that says what each class is learned from."""
-    (name, origin, share), *rows = class_table(summary)
+    (name, origin, share, *words), *rows = class_table(summary)
     return Table(
         title="What the teacher knows",
         caption="What each class is learned from",
-        columns=[Column(name, True), Column(origin, True), Column(share)],
+        columns=[Column(name, True), Column(origin, True), Column(share), *(Column(title, True) for title in words)],
         rows=[Row([*map(Cell, row)]) for row in rows],
     )
 

@@ -39,11 +39,13 @@ from crossfade.io.readable import discard_unreadable
 from crossfade.io.steps import NOTE, inputs_of, make_once
 from crossfade.methods import METHODS, build_method
 from crossfade.methods.base import Method
+from crossfade.methods.frozen_head import FrozenHead
 from crossfade.models.checkpoint_io import WEIGHTS, Model
 from crossfade.models.video_network import VideoNetwork
 from crossfade.models.weight_files import module_hash
 from crossfade.review.videos import content_id
 from crossfade.teachers.base import LabeledPoint, TeacherContext, TeacherData
+from crossfade.teachers.features import FEATURES
 from crossfade.teachers.foundation import FoundationOptions, FoundationTeacher
 from crossfade.teachers.label import read_pseudo_labels, reading_version
 from crossfade.teachers.model import ModelTeacher
@@ -185,8 +187,8 @@ def teach(
         with tracked_run(PAIR, f"teach {teacher.title} seed-{work.seed}", work.runtime.track, tags, parameters) as run:
             few = frames.labeled_target
             domains = data.source, data.target, few and replace(few, optical_flow=None)
-            log = run.tracker.metrics
-            fit_teacher(teacher, *domains, context, place, work.seed, log, known, frames.chosen, source_model)
+            log, given = run.tracker.metrics, (known, frames.chosen, source_model)
+            fit_teacher(teacher, *domains, context, place, work.seed, log, *given, has_stand_in=model is not None)
 
     def correct() -> None:
         make_once(uncorrected, inputs, partial(fit, uncorrected, ()))
@@ -269,6 +271,8 @@ def fit_student(start: Model, frames: Frames, labels: PseudoLabels, config: Adap
     def fit() -> None:
         work.announce("fit")
         method, domains = _build_student(start, frames, labels, config)
+        if isinstance(method, FrozenHead):
+            method.cache = work.context(config).cache / FEATURES
         tags = {"stage": "adapt", "recipe": config.recipe, "seed": work.seed}
         parameters = {key: inputs[key] for key in ("method", "training")}
         with tracked_run(PAIR, f"{config.recipe} seed-{work.seed}", work.runtime.track, tags, parameters) as run:

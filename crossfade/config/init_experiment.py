@@ -36,7 +36,7 @@ from crossfade.labels.classes.source_classes import source_classes
 from crossfade.labels.masks.reader import LabelReader
 from crossfade.labels.matches import short
 from crossfade.labels.overview import PREVIEW_FRAMES, Example, mapping_lines, read_examples, sheet_rows
-from crossfade.teachers.image_text import MODELS
+from crossfade.teachers.image_text import SIGLIP
 from crossfade.teachers.phrases import class_phrases
 
 
@@ -244,7 +244,7 @@ def _describe_teacher(space: LabelSpace, street: Sequence[str], synonyms: Mappin
         unread = [name for name, phrases in zip(space.classes, class_phrases(space), strict=True) if not phrases]
         if len(unread) == len(space.classes):
             return "the names of your classes say nothing about them, so the teacher is trained on your source alone"
-        repository, size = next(iter(MODELS.values()))
+        repository, size = next(iter(SIGLIP.models.values()))
         but = f", except {', '.join(unread)}" if unread else ""
         return f"the teacher learns from your source and the class names{but}; it reads them with {repository} ({size})"
     meant = ", ".join(f"{name} as {own}" for name, own in synonyms.items())

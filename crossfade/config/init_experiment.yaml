@@ -25,7 +25,7 @@ networks:
 
 teachers:              # teachers write pseudo-labels for the target before a recipe is trained
   dinov2:
-    preset: dinov2_names   # a head on a frozen DINOv2-base, which learns from the source and the names of the classes
+    preset: dinov2_names   # a head on a frozen DINOv2, which learns from the source and the names of the classes
     source_frames: 24  # for real: 400
     towns: $towns
     frames: 40         # number of target frames to pseudo-label, chosen for diversity; for real: 300$islands

@@ -14,7 +14,9 @@ teachers:
     propagate: 2       # warp each pseudo-label to this many frames before and after, by optical flow
   dinov2_names:        # for any classes: it also reads their names, and the source model has no say in its labels
     preset: dinov2
+    encoder: dinov2    # the small one, whose features the student reuses; the base model if the towns join
     names: siglip2-base
+    regions: sam2.1-tiny
     source_frames: 24
     towns: 12          # rendered street scenes, which join the source only if the classes and the target are a street's
     refine: {start_weight: 0.0, spatial_prior: 0.0, surfaces_only: false, islands: 0.0}

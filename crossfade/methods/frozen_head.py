@@ -79,6 +79,8 @@ class FrozenHead(Method):
     trains: ClassVar[bool] = False
     single_frames: ClassVar[bool] = True
 
+    cache: Path | None = None  # the features of a teacher, which may have encoded the same frames
+
     def __init__(self, config: MethodConfig, network: VideoNetwork, class_names: Sequence[str]) -> None:
         """Raise a UserError if the network is not a head on a frozen transformer."""
         super().__init__(config, network, class_names)
@@ -101,7 +103,7 @@ class FrozenHead(Method):
         sides = {"target": (target, config.frames, 1.0), "source": (source, config.source_frames, config.source_weight)}
         labeled, shares, precision = [], [], Precision.fastest(model.mean.device)
         with TemporaryDirectory() as folder:
-            features = FeatureCache(model, Path(folder), precision)
+            features = FeatureCache(model, self.cache or Path(folder), precision)
             for name, (clips, count, share) in sides.items():
                 if clips is not None:
                     labeled.append(_patches(_distinct_frames(clips, count), features, name))

@@ -20,18 +20,22 @@ from crossfade.models.frame.merged_classes import ClassMerging, MergedClasses
 from crossfade.models.video_network import VideoNetwork
 from crossfade.progress import ProgressBar
 from crossfade.teachers.base import TeacherContext
-from crossfade.teachers.features import Entry, FeatureCache
+from crossfade.teachers.features import FEATURES, Entry, FeatureCache
 from crossfade.teachers.head import MAX_PATCHES, Patches
-from crossfade.teachers.image_text import PhraseScorer
 from crossfade.teachers.precision import Precision
 from crossfade.threads import Item, parallel_map
 
 ENCODERS = {f"dinov2-{size}": f"vit_{size}_patch14_dinov2" for size in ("small", "base", "large")}
 """Short names of encoders, and their names in timm."""
+ANY_SIZE = "dinov2"
+"""The name that lets the teacher choose: DINOv2-base with an extra source, and otherwise DINOv2-small."""
 DROPOUT = 0.25
 """Share of the channels of the features that dropout removes while the head is trained."""
 MIN_USED_SHARE = 0.25
 """Of a labeled frame with a smaller share of patches in the training, only these are cached."""
+
+EntryOf = Callable[[tuple[int, int], Callable[[], NDArray[np.uint8]]], Entry]
+"""Describes what is cached for a frame, given its size and a function that reads it."""
 
 
 @final
@@ -49,7 +53,7 @@ class EncodedNetwork:
         """Move the network to the context's device; `precision` is "fastest" or "fp32"."""
         self.network, self.config, self.size, self.device = network.to(context.device), config, size, context.device
         formats = Precision.fastest(context.device) if precision == "fastest" else Precision()
-        self.features = FeatureCache(frozen_vit(network), context.cache / "features", formats)
+        self.features = FeatureCache(frozen_vit(network), context.cache / FEATURES, formats)
 
     @property
     def frame(self) -> FrameModel:
@@ -70,11 +74,15 @@ class EncodedNetwork:
         (stride,) = self.frame.channels
         return self.frame.decode({stride: features.to(self.device).float()[None]}).logits[0]
 
+    def probabilities(self, domain: Domain, place: Place) -> Tensor:
+        """Return the head's probabilities (K, 2h, 2w) for a frame, on the CPU."""
+        return self.logits(self.embed(domain, place)).cpu().softmax(0)
+
     def each(
         self, function: Callable[[NDArray[np.uint8]], Tensor], domain: Domain, places: Sequence[Place], title: str
     ) -> Iterator[Tensor]:
         """Yield a thread-safe function of some frames, with a progress bar."""
-        return self._map(lambda place: function(self.image(domain, place)), places, title)
+        return self.map(lambda place: function(self.image(domain, place)), places, title)
 
     def patches(self, domain: Domain, places: Sequence[Place], name: str) -> Patches:
         """Collect the patches of some frames of a domain, with their labels where there are any."""
@@ -89,7 +97,7 @@ class EncodedNetwork:
         def patches_of(k: int) -> Tensor:
             return self._features_at(self.image(domain, places[k]), chosen[k].features.flatten(), whole)
 
-        features = torch.cat([*self._map(patches_of, range(len(places)), f"features of the {name}")])
+        features = torch.cat([*self.map(patches_of, range(len(places)), f"features of the {name}")])
         return Patches(features, torch.cat([each.labels for each in chosen]))
 
     def caches_whole(self, domain: Domain, places: Sequence[Place]) -> bool:
@@ -98,14 +106,13 @@ class EncodedNetwork:
         is_labeled = all(video.frames[k].label is not None for video, k in places)
         return not is_labeled or len(places) * rows * columns * MIN_USED_SHARE <= MAX_PATCHES
 
-    def entries(self, domain: Domain, places: Sequence[Place], scorer: PhraseScorer | None = None) -> list[Entry]:
-        """List what `patches` caches for some frames, and what a `scorer` does that reads them."""
-        size, readers = self._fitted(domain).size, [partial(self.image, domain, place) for place in places]
-        if self.caches_whole(domain, places):
-            own = [self.features.entry(size, read) for read in readers]
-        else:
-            own = [Entry(self.features.shape(size)[0] * max(1, MAX_PATCHES // len(places)))] * len(places)
-        return own + ([] if scorer is None else [scorer.entry(size, read) for read in readers])
+    def entries(self, domain: Domain, places: Sequence[Place], *helpers: EntryOf) -> list[Entry]:
+        """List what `patches` caches for some frames, or else what some `helpers` do that read them."""
+        size = self._fitted(domain).size
+        if not helpers and not self.caches_whole(domain, places):
+            return [Entry(self.features.shape(size)[0] * max(1, MAX_PATCHES // len(places)))] * len(places)
+        kinds: Sequence[EntryOf] = helpers or [self.features.entry]
+        return [entry(size, partial(self.image, domain, place)) for entry in kinds for place in places]
 
     def forget(self, classes: Collection[int]) -> None:
         """Make some classes unknown, although the head has outputs for them."""
@@ -137,7 +144,8 @@ class EncodedNetwork:
         key = f"patches {positions.tolist()}"
         return self.features.derived(key, image, lambda: self.features.once(image).flatten(1).T[positions])
 
-    def _map(self, function: Callable[[Item], Tensor], items: Sequence[Item], title: str) -> Iterator[Tensor]:
+    def map(self, function: Callable[[Item], Tensor], items: Sequence[Item], title: str) -> Iterator[Tensor]:
+        """Yield a thread-safe function of some items, with a progress bar."""
         results = parallel_map(function, items, self.device.type == "cpu")
         with ProgressBar(f"teacher: {title}", len(items)) as bar:
             for result in results:

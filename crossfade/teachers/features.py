@@ -30,6 +30,8 @@ from crossfade.teachers.precision import Precision, ReducedEncoder
 
 VARIABLE = "CROSSFADE_FEATURES"
 """The environment variable that names a folder of features which several projects or adaptations share."""
+FEATURES = "features"
+"""The name of their folder in a teacher's cache."""
 MIN_ANNOUNCED = 10**7
 """Bytes from which the size of the features is worth a message."""
 

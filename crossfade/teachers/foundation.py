@@ -9,6 +9,7 @@ import hashlib
 import json
 from collections import Counter
 from dataclasses import replace
+from itertools import pairwise
 from pathlib import Path
 from typing import Literal, Self, final
 
@@ -18,8 +19,9 @@ from torch import Tensor
 
 from crossfade.data.answers import ANSWERS, read_answers
 from crossfade.data.dataset import Domain, Place, fitted_size
+from crossfade.data.label_space import LabelSpace
 from crossfade.errors import DownloadError, UserError
-from crossfade.io.files import expanded
+from crossfade.io.files import expanded, write_png
 from crossfade.models.checkpoint_io import load_model, read_description, save_head
 from crossfade.models.frame.base import upsample
 from crossfade.models.weight_files import weights_hash
@@ -27,23 +29,30 @@ from crossfade.teachers.answer_file import read_points
 from crossfade.teachers.answers import learn_answers
 from crossfade.teachers.base import Log, Teacher, TeacherContext, TeacherData
 from crossfade.teachers.config import TeacherOptions
-from crossfade.teachers.encoded import ENCODERS, EncodedNetwork, frozen_vit
+from crossfade.teachers.encoded import ANY_SIZE, ENCODERS, EncodedNetwork, frozen_vit
 from crossfade.teachers.fitting import Fitting
 from crossfade.teachers.head import HeadConfig
-from crossfade.teachers.image_text import MODELS, WEIGHTS, NamesDownloadError
-from crossfade.versions import EXTRA_SOURCE, name_of
+from crossfade.teachers.image_text import SIGLIP
+from crossfade.teachers.overview import UNCLAIMED, Understood
+from crossfade.teachers.published import WEIGHTS, HelperDownloadError
+from crossfade.teachers.regions.outlines import Outlines
+from crossfade.teachers.regions.sam import SAM, RegionFinder
+from crossfade.versions import EXTRA_SOURCE, VOTING, name_of
 
 
 class FoundationOptions(TeacherOptions):
     """Options of `kind: foundation`; see also TeacherOptions.
 
     Attributes:
-        encoder: "dinov2-small", "dinov2-base", "dinov2-large", or the name of another plain transformer in timm.
+        encoder: "dinov2-small", "dinov2-base", "dinov2-large", or the name of another plain transformer in timm;
+            "dinov2": the base model if the extra source joins, and otherwise the small one.
         pretrained: Load its published weights; without them it is random, which only tests have a use for.
         size: [H, W] at which it reads frames, fitted to their aspect ratio. A patch covers 16 pixels.
         source_frames: The largest number of labeled frames of the source that it reads, chosen for their variety.
         names: The image-text model that reads the class names: "siglip2-base", or the folder of a SigLIP model; null:
             the names are not used.
+        regions: The model that finds the regions which give the labels their outlines: "sam2.1-tiny", or the folder of
+            a SAM 2 model; null: none. A teacher that the extra source joins uses none.
         extra_source: A key of `EXTRA_SOURCES`: labeled frames that join the source if they have at least half of the
             classes and look like the target. "towns" are rendered streets.
         towns: How many of its frames join the source.
@@ -61,6 +70,7 @@ class FoundationOptions(TeacherOptions):
     size: tuple[PositiveInt, PositiveInt] = (480, 640)
     source_frames: PositiveInt = 16
     names: str | None = None
+    regions: str | None = None
     extra_source: str = "towns"
     towns: NonNegativeInt = 16
     street_head: bool = True
@@ -76,15 +86,15 @@ class FoundationOptions(TeacherOptions):
     @property
     def variant(self) -> str:
         """See TeacherOptions."""
-        return self.encoder if self.names is None else f"{self.encoder} with {self.names}"
+        helpers = " and ".join(filter(None, (self.names, self.regions)))
+        return f"{self.encoder} with {helpers}" if helpers else self.encoder
 
     @property
     def smaller(self) -> Self | None:
         """The next smaller DINOv2, which may have been downloaded before."""
         names = [*ENCODERS]
-        if self.encoder not in names[1:]:
-            return None
-        return self.model_copy(update={"encoder": names[names.index(self.encoder) - 1]})
+        smaller = {larger: name for name, larger in pairwise(names)} | {ANY_SIZE: names[0]}
+        return self.model_copy(update={"encoder": smaller[self.encoder]}) if self.encoder in smaller else None
 
     @property
     def uses_extra_source(self) -> bool:
@@ -92,9 +102,9 @@ class FoundationOptions(TeacherOptions):
         return self.towns > 0 or (self.street_head and self.pretrained)
 
     def fallback(self, error: DownloadError, has_labels: bool) -> Self | None:
-        """Do without the names if their model is what is missing."""
-        if isinstance(error, NamesDownloadError):
-            return self.model_copy(update={"names": None}) if has_labels else None
+        """Do without the regions or the names if their model is what is missing."""
+        if isinstance(error, HelperDownloadError):
+            return self.model_copy(update={error.option: None}) if has_labels or error.option == SAM.option else None
         return self.smaller
 
 
@@ -123,7 +133,14 @@ class FoundationTeacher(Teacher):
         fitting = Fitting(config, data, context, seed, log)
         notes = {"learned_from": fitting.train(), "trained_on": fitting.trained_on}
         trained, size = fitting.network, fitted_size(data.target.size, config.size)
-        save_head(folder, trained.network, trained.config, context.label_space, size, **notes)
+        save_head(folder, trained.network, trained.config, _as_drawn(context), size, **notes)
+        Understood(
+            words={context.label_space.classes[k]: fitting.phrases[k] for k in sorted(fitting.named)},
+            notes=tuple(fitting.notes),
+            without_outline=None if fitting.outlines.finder is None else tuple(sorted(fitting.outlines.lacking)),
+        ).write(folder)
+        if fitting.unclaimed is not None:
+            write_png(folder / UNCLAIMED, fitting.unclaimed)
         if data.points:
             cls.correct(config, data, context, folder, seed, log)
 
@@ -132,9 +149,14 @@ class FoundationTeacher(Teacher):
         cls, config: FoundationOptions, data: TeacherData, context: TeacherContext, folder: Path, seed: int, log: Log
     ) -> None:
         """Replace the teacher in a folder by one that has learned from `data.points`."""
-        network, described = cls.load(config, context, folder).network, read_description(folder)
+        teacher, described = cls.load(config, context, folder), read_description(folder)
+        network = teacher.network
         frozen_vit(network.network).normalize.requires_grad_(False)  # as in `build_network`
         points = learn_answers(network, data, config.head, seed, log)
+        if (outlines := teacher.outlines(config, context, folder)).finder is not None:  # answers may have taught a part
+            predicted = (network.probabilities(data.target, place) for place in data.frames)
+            lacking = sorted(outlines.tested_on(predicted, data.target, data.frames).lacking)
+            Understood.read(folder).model_copy(update={"without_outline": tuple(lacking)}).write(folder)
         learned_from, trained_on = dict(described.get("learned_from", {})), dict(described["trained_on"])
         for k, count in Counter(point.label for point in points).items():
             name, answers = context.label_space.classes[k], f"{count} answer{'s' * (count > 1)}"
@@ -145,7 +167,7 @@ class FoundationTeacher(Teacher):
             fitted_size(data.target.size, config.size),
             {"learned_from": learned_from, "trained_on": trained_on},
         )
-        save_head(folder, network.network, network.config, context.label_space, size, **notes)
+        save_head(folder, network.network, network.config, _as_drawn(context), size, **notes)
 
     @classmethod
     def load(cls, config: FoundationOptions, context: TeacherContext, folder: Path) -> Self:
@@ -157,9 +179,11 @@ class FoundationTeacher(Teacher):
 
     @classmethod
     def version(cls, config: FoundationOptions, root: Path) -> str:
-        """Fingerprint an image-text model in a folder, the answers, and the rule by which an extra source is used."""
-        own = config.names is not None and config.names not in MODELS
-        parts = [weights_hash(root / expanded(str(config.names)) / WEIGHTS)] if own else []
+        """Fingerprint the models in folders, the answers, and the rules for names, regions and an extra source."""
+        helpers = (config.names, SIGLIP), (config.regions, SAM)
+        own = [name for name, helper in helpers if name is not None and name not in helper.models]
+        parts = [weights_hash(root / expanded(name) / WEIGHTS) for name in own]
+        parts += [name_of("voting", VOTING)] if config.names or config.regions else []
         parts += [name_of("extra source", EXTRA_SOURCE)] if config.uses_extra_source else []
         if config.answers is not None:  # whether another teacher has learned from them changes nothing
             answers = [each.model_dump(exclude={"taught"}) for each in read_answers(_answers_file(config, root))]
@@ -174,6 +198,18 @@ class FoundationTeacher(Teacher):
     def embed(self, domain: Domain, place: Place) -> Tensor:
         """See Teacher."""
         return self.network.embed(domain, place)
+
+    def outlines(self, config: FoundationOptions, context: TeacherContext, folder: Path) -> Outlines:
+        """Load the regions that the teacher in a folder was fitted with."""
+        lacking = Understood.read(folder).without_outline
+        if config.regions is None or lacking is None:
+            return Outlines(self.network, None)
+        finder = RegionFinder(config.regions, context.root, self.network.features)
+        return Outlines(self.network, finder, frozenset(lacking))
+
+
+def _as_drawn(context: TeacherContext) -> LabelSpace:
+    return replace(context.label_space, colors=context.label_space.overlay_colors)
 
 
 def _answers_file(config: FoundationOptions, root: Path) -> Path:

@@ -2,14 +2,13 @@
 
 SigLIP pools all patches of an image into one embedding, by attention. Here each patch gets an embedding of its own: the
 pooling averages over the patches that DINOv2 finds similar to it, as in ProxyCLIP (Lan et al., ECCV 2024). SigLIP thus
-says what a thing is, and DINOv2 where it ends.
+says what a thing is, and DINOv2 about where it is.
 """
 
-import logging
 import math
 from collections.abc import Callable, Sequence
 from pathlib import Path
-from typing import Any, NamedTuple, final
+from typing import Any, final
 
 import numpy as np
 import torch
@@ -18,28 +17,19 @@ from numpy.typing import NDArray
 from torch import Tensor
 
 from crossfade.data.dataset import frame_to_tensor
-from crossfade.errors import DownloadError, UserError
-from crossfade.io.files import expanded
 from crossfade.models.frame.frozen_vit import BLOCKS
-from crossfade.models.hub import cached_files, download_files, failure_of
 from crossfade.models.weight_files import weights_hash
 from crossfade.teachers.features import Entry, FeatureCache
 from crossfade.teachers.precision import reduce_linear_layers
+from crossfade.teachers.published import WEIGHTS, Helper, Published, load_whole
 
-_log = logging.getLogger(__name__)
-
-
-class Published(NamedTuple):
-    """A repository at huggingface.co, and the size of its download."""
-
-    repository: str
-    size: str
-
-
-MODELS = {"siglip2-base": Published("google/siglip2-base-patch16-224", "1.5 GB")}
-"""The image-text models (Apache-2.0) by their short names."""
-WEIGHTS = "model.safetensors"
-FILES = ("config.json", "tokenizer_config.json", "tokenizer.json", WEIGHTS)
+SIGLIP = Helper(
+    "names",
+    "SigLIP",
+    "reads the class names",
+    {"siglip2-base": Published("google/siglip2-base-patch16-224", "1.5 GB")},
+    ("config.json", "tokenizer_config.json", "tokenizer.json", WEIGHTS),
+)
 PROMPTS = ("{}", "a photo of a {}.", "a photo of the {}.")
 """A phrase's embedding is the mean of those of these sentences."""
 WINDOW = 240
@@ -50,17 +40,13 @@ LOGIT_SCALE = 100.0
 """The factor that turns cosines between image and text into logits."""
 
 
-class NamesDownloadError(DownloadError):
-    """The image-text model cannot be downloaded."""
-
-
 @final
 class PhraseScorer:
     """An image-text model, and the embeddings of some phrases. Several threads may use it."""
 
     def __init__(self, name: str, root: Path, phrases: Sequence[str], features: FeatureCache) -> None:
-        """Load a model (see `model_folder`) onto the device of `features`, in its precision, and embed the phrases."""
-        folder = model_folder(name, root)
+        """Load a model (see `Helper.folder`) onto the device of `features`, in its precision, and embed phrases."""
+        folder = SIGLIP.folder(name, root)
         tokenizer, model = _load(folder)
         self._features, self._device = features, features.model.mean.device
         self._key = f"{weights_hash(folder / WEIGHTS)} {WINDOW} {SHARPNESS}"
@@ -85,6 +71,16 @@ class PhraseScorer:
         embeddings = self._features.derived(self._key, image, lambda: self._embed(image, features(image)))
         return LOGIT_SCALE * torch.einsum("pc,chw->phw", self._phrases, embeddings.float())
 
+    @property
+    def cosines(self) -> Tensor:
+        """How alike (P, P) the phrases are."""
+        return self._phrases @ self._phrases.T
+
+    def whole(self, image: NDArray[np.uint8]) -> Tensor:
+        """Return the logits (P,) of the phrases for a picture (H, W, 3) as a whole, whose embedding is cached."""
+        embedding = self._features.derived(f"{self._key} whole", image, lambda: self._embed_whole(image))
+        return LOGIT_SCALE * self._phrases @ embedding.float()
+
     def entry(self, size: tuple[int, int], read: Callable[[], NDArray[np.uint8]]) -> Entry:
         """Describe the embeddings that `scores` caches for the frame of (H, W) that `read` returns."""
         return Entry(math.prod(self._features.shape(size)[1:]) * self._phrases.shape[1], read, self._key)
@@ -104,6 +100,13 @@ class PhraseScorer:
             embeddings = pooled + head.mlp(head.layernorm(pooled))
         return F.normalize(embeddings.float(), dim=1).T.unflatten(1, grid)
 
+    @torch.no_grad()
+    def _embed_whole(self, image: NDArray[np.uint8]) -> Tensor:
+        _, frame = frame_to_tensor(image, (self._side, self._side))
+        with self._autocast():
+            pooled = self._vision.head(self._vision(pixel_values=2 * frame.to(self._device) - 1).last_hidden_state)
+        return F.normalize(pooled.float(), dim=1)[0]
+
     def _tokens(self, image: NDArray[np.uint8]) -> Tensor:
         """Run the image model on windows of the size that it was trained on; returns their tokens as (1, C, h, w)."""
         rows, columns = (max(1, round(length / WINDOW)) for length in image.shape[:2])
@@ -117,53 +120,10 @@ class PhraseScorer:
         return torch.autocast("cpu", torch.bfloat16, self._features.precision.bf16)
 
 
-def model_folder(name: str, root: Path) -> Path:
-    """Find one of `MODELS`, which is downloaded at its first use, or a SigLIP model in a folder relative to `root`.
-
-    Raises:
-        NamesDownloadError: the model is not in the cache of Hugging Face, and cannot be downloaded.
-        UserError: there is no such name or folder.
-    """
-    if name not in MODELS:
-        folder = root / expanded(name)
-        if missing := [file for file in FILES if not (folder / file).is_file()]:
-            raise UserError(
-                f"the image-text model '{name}' is neither {' nor '.join(MODELS)} nor a folder with {missing[0]}: "
-                "correct `names` of the teacher"
-            )
-        return folder
-    repository, size = MODELS[name]
-    if cached := cached_files(repository, FILES):
-        return cached[-1].parent
-    _log.warning("downloading %s (%s) from huggingface.co, once, to read the class names", repository, size)
-    try:
-        return download_files(repository, FILES)[-1].parent
-    except Exception as error:  # errors of the disk, the server and the connection have no common base
-        cause, advice = failure_of(error)
-        raise NamesDownloadError(
-            f"{repository} ({size}), which reads the class names, cannot be downloaded from huggingface.co ({cause}): "
-            f"{advice}"
-        ) from error
-
-
 def _load(folder: Path) -> tuple[Any, Any]:
     """Load the tokenizer and the model of a folder."""
-    from safetensors import SafetensorError
     from transformers import PreTrainedTokenizerFast, SiglipModel  # imported here because it takes a while to load
-    from transformers.utils import logging as their_logging
 
-    verbosity, had_bars = their_logging.get_verbosity(), their_logging.is_progress_bar_enabled()
-    their_logging.set_verbosity_error()  # it warns of token ids in the published configuration, which are not used
-    their_logging.disable_progress_bar()
-    try:
-        model = SiglipModel.from_pretrained(folder, use_safetensors=True, attn_implementation="eager")
-        return PreTrainedTokenizerFast.from_pretrained(folder), model.eval()
-    except (OSError, ValueError, RuntimeError, SafetensorError) as error:
-        raise UserError(
-            f"{folder} is damaged or holds no SigLIP model ({' '.join(str(error).split())[:200]}): replace it, or "
-            "delete it if it was downloaded"
-        ) from error
-    finally:
-        their_logging.set_verbosity(verbosity)
-        if had_bars:
-            their_logging.enable_progress_bar()
+    with SIGLIP.loading(folder):
+        model = load_whole(SiglipModel, folder, attn_implementation="eager")
+        return PreTrainedTokenizerFast.from_pretrained(folder), model

@@ -23,6 +23,7 @@ from crossfade.teachers.base import Teacher
 from crossfade.teachers.config import RefinementConfig
 from crossfade.teachers.images import with_label_images
 from crossfade.teachers.refine import Refiner
+from crossfade.teachers.regions.outlines import Outlines
 from crossfade.versions import RENUMBERING
 
 MIN_TRACKED_SHARE = 0.7
@@ -37,6 +38,7 @@ def write_pseudo_labels(
     config: RefinementConfig,
     folder: Path,
     title: str = "",
+    outlines: Outlines | None = None,
 ) -> Domain:
     """Label some frames of a domain, and return the domain with these labels in place of its own.
 
@@ -45,12 +47,13 @@ def write_pseudo_labels(
         places: the frames.
         folder: gets a label image for each of them; images that it has already are kept.
         title: of the progress bar; empty: none is drawn.
+        outlines: the regions in which the teacher's probabilities vote.
     """
     files = _files(domain, folder)
     wanted = {video.frames[k].image: (video, k) for video, k in places}
     missing = {image: place for image, place in wanted.items() if not files[image].is_file()}
     if missing:
-        refiner = Refiner(teacher, start, domain, places, config)
+        refiner = Refiner(teacher, start, domain, places, config, outlines)
         refined = refiner.label_all(missing.values())
         with ProgressBar(title, len(wanted), completed=len(wanted) - len(missing), shown=bool(title)) as bar:
             for (image, (video, _)), labels in zip(missing.items(), refined, strict=True):

@@ -1,28 +1,57 @@
-"""Show what a teacher knows before a student learns from it: a table of the classes, and a sheet of pseudo-labels."""
+"""Show what a teacher knows before a student learns from it: a table of the classes, with notes."""
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from pathlib import Path
-from typing import Any
+from textwrap import wrap
+from typing import Any, Self
 
 import numpy as np
+from pydantic import BaseModel
 
-from crossfade import visualization
 from crossfade.data.clip import IGNORE
 from crossfade.data.dataset import Domain, Place
-from crossfade.data.spacing import spread_evenly
-from crossfade.io.files import atomic_path, jpeg_bytes
+from crossfade.io.files import read_json, write_json
 from crossfade.teachers.base import Teacher
 
 PREVIEW = "teacher_preview.jpg"
 """The name of the sheet, in the folder of the pseudo-labels."""
-COLUMNS, ROWS, HEIGHT = 4, 2, 240
-"""How many frames the sheet shows, and their height in pixels."""
-HEADER = ("class", "learned from", "% of the pseudo-labels")
+UNDERSTOOD, UNCLAIMED = "understood.json", "unclaimed.png"
+"""Files that a teacher's folder may have: its `Understood`, and a picture of things that no class has claimed."""
+HEADER = ("class", "learned from", "% of the pseudo-labels", "words that are read")
+
+
+class Understood(BaseModel):
+    """What a teacher has found out while it was fitted.
+
+    Attributes:
+        words: the phrases that it has read, by class name.
+        notes: sentences for the user.
+        without_outline: the ids of the classes that regions cannot draw; None: it has no regions.
+    """
+
+    words: dict[str, tuple[str, ...]] = {}
+    notes: tuple[str, ...] = ()
+    without_outline: tuple[int, ...] | None = None
+
+    @classmethod
+    def read(cls, folder: Path) -> Self:
+        """Read the file in a teacher's folder; without one, there is nothing to tell."""
+        return cls.model_validate(read_json(folder / UNDERSTOOD)) if (folder / UNDERSTOOD).is_file() else cls()
+
+    def write(self, folder: Path) -> None:
+        """Write the file into a teacher's folder."""
+        write_json(folder / UNDERSTOOD, self.model_dump(mode="json"))
+
+    def sentences(self, classes: Sequence[str]) -> list[str]:
+        """Return the notes, with one about the classes without an outline."""
+        lacking = ", ".join(classes[k] for k in self.without_outline or ())
+        return [*self.notes, *([f"Regions would erase much of {lacking}, so patches decide there."] if lacking else [])]
 
 
 def class_rows(teacher: Teacher, labeled: Domain, has_source_model: bool) -> list[tuple[str, str, float]]:
     """List each class with what it is learned from, and with its share of a domain's pseudo-labels, in [0, 1]."""
-    counts = np.sum([np.bincount(labeled.label_of(*at).ravel(), minlength=IGNORE + 1) for at in _places(labeled)], 0)
+    labels = (labeled.label_of(*place) for place in labeled_places(labeled))
+    counts = np.sum([np.bincount(ids.ravel(), minlength=IGNORE + 1) for ids in labels], 0)
     rows = []
     for k, name in enumerate(labeled.label_space.classes):
         origin = teacher.learned_from.get(name, "nothing" if k in teacher.unknown else "the teacher's own training")
@@ -32,36 +61,28 @@ def class_rows(teacher: Teacher, labeled: Domain, has_source_model: bool) -> lis
     return rows
 
 
-def class_table(summary: Mapping[str, Any]) -> list[tuple[str, str, str]]:
+def class_table(summary: Mapping[str, Any]) -> list[tuple[str, ...]]:
     """Return the table of the classes as text, below its header; `summary` is that of `label_target`."""
-    return [HEADER, *((name, origin, f"{100 * share:.1f}") for name, origin, share in summary.get("classes", ()))]
+    words = summary.get("words", {})
+    rows = [
+        (name, origin, f"{100 * share:.1f}", "; ".join(words.get(name, ())))
+        for name, origin, share in summary.get("classes", ())
+    ]
+    return [row if words else row[:-1] for row in (HEADER, *rows)]
 
 
 def class_lines(summary: Mapping[str, Any]) -> list[str]:
-    """Return the table of the classes as aligned lines for a terminal."""
-    rows = class_table(summary)
-    first, second = (max(len(row[k]) for row in rows) for k in (0, 1))
-    return [f"  {name:{first}}  {origin:{second}}  {share}" for name, origin, share in rows]
+    """Return the table of the classes as aligned lines for a terminal, and then the notes."""
+    rows, lines = class_table(summary), []
+    widths = [max(len(row[k]) for row in rows) for k in range(len(rows[0]) - 1)]
+    for *cells, last in rows:
+        start = "".join(f"  {cell:{width}}" for cell, width in zip(cells, widths, strict=True))
+        for part in wrap(last, 60) or [""]:
+            lines.append(f"{start}  {part}".rstrip())
+            start = " " * len(start)
+    return [*lines, *summary.get("notes", ())]
 
 
-def write_preview(file: Path, labeled: Domain) -> None:
-    """Draw some frames of a domain with their pseudo-labels, above a legend of the classes in them."""
-    space, places = labeled.label_space, spread_evenly(_places(labeled), COLUMNS * ROWS)
-    labels = [labeled.label_of(*place) for place in places]
-    painted = [
-        visualization.fit(visualization.overlay(labeled.image(*place), ids, space.colors), HEIGHT)
-        for place, ids in zip(places, labels, strict=True)
-    ]
-    captions = [f"{video.name}, frame {k}" for video, k in places]
-    rows = [
-        visualization.strip(painted[k : k + COLUMNS], captions[k : k + COLUMNS]) for k in range(0, len(places), COLUMNS)
-    ]
-    present = [k for k in np.unique(labels).tolist() if k != IGNORE]
-    legend = visualization.legend([space.classes[k] for k in present], space.colors[present], rows[0].shape[1])
-    sheet = visualization.stacked([*rows, *legend], gap=4)
-    with atomic_path(file) as temporary:
-        temporary.write_bytes(jpeg_bytes(sheet, 90))
-
-
-def _places(labeled: Domain) -> list[Place]:
+def labeled_places(labeled: Domain) -> list[Place]:
+    """List the frames of a domain that have labels."""
     return [(video, k) for video in labeled.videos for k, frame in enumerate(video.frames) if frame.label]

@@ -1,4 +1,4 @@
-"""Turn a teacher's probabilities into pseudo-labels, with the help of the frame's edges and of the source model.
+"""Turn a teacher's probabilities into pseudo-labels, with the help of edges, regions and the source model.
 
 What two different models agree on is right more often than what either says. Besides, classes are more probable where
 the target mostly has them, and small regions of one stuff class within another are mistakes.
@@ -25,6 +25,7 @@ from crossfade.teachers.base import Teacher
 from crossfade.teachers.config import RefinementConfig
 from crossfade.teachers.edges import snapped_to_edges
 from crossfade.teachers.model import probabilities
+from crossfade.teachers.regions.outlines import Outlines
 from crossfade.threads import parallel_map, per_thread
 
 PRIOR_FRAMES = 100
@@ -43,7 +44,7 @@ SURROUNDED = 0.7
 
 @final
 class Refiner:
-    """Pseudo-labels frames: the teacher's probabilities are snapped to edges and ensembled with the source model's."""
+    """Pseudo-labels frames: the teacher's probabilities get outlines, and are ensembled with the source model's."""
 
     def __init__(
         self,
@@ -52,12 +53,14 @@ class Refiner:
         domain: Domain,
         places: Sequence[Place],
         config: RefinementConfig,
+        outlines: Outlines | None = None,
     ) -> None:
         """Estimate the spatial prior on the frames `places`, with the source model `start`, which is in eval mode.
 
         Without a source model, there is no prior and no ensemble.
         """
         self.teacher, self.start, self.domain, self.config = teacher, start, domain, config
+        self.outlines = outlines
         self.surfaces = [k for k, name in enumerate(domain.label_space.classes) if name.lower() in SURFACES]
         self.prior = torch.ones((), device="cpu" if start is None else next(start.parameters()).device)
         if start is not None and config.spatial_prior > 0:
@@ -81,6 +84,8 @@ class Refiner:
         if config.edges:
             _, frame = frame_to_tensor(self.domain.image(*place), self.domain.size)
             scores = snapped_to_edges(scores, frame[0].contiguous().to(scores.device), config.edges)
+        if self.outlines is not None:
+            scores = self.outlines.redraw(scores, self.domain, place)
         weight = config.start_weight
         own = (
             probabilities(start, self.domain, place, MIRRORED)

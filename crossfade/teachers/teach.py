@@ -14,9 +14,11 @@ from crossfade.models.video_network import VideoNetwork
 from crossfade.teachers import TEACHERS
 from crossfade.teachers.base import LabeledPoint, Log, Teacher, TeacherContext, TeacherData
 from crossfade.teachers.config import OfflineConfig, TeacherOptions
+from crossfade.teachers.foundation import FoundationOptions, FoundationTeacher
 from crossfade.teachers.label import propagate_labels, write_pseudo_labels
 from crossfade.teachers.model import ModelTeacher
-from crossfade.teachers.overview import PREVIEW, class_rows, write_preview
+from crossfade.teachers.overview import PREVIEW, UNCLAIMED, Understood, class_rows
+from crossfade.teachers.preview import write_preview
 from crossfade.teachers.select import varied_frames
 from crossfade.versions import TEACHING, name_of
 
@@ -40,11 +42,13 @@ def fit_teacher(
     points: Sequence[LabeledPoint] = (),
     frames: Sequence[Place] | None = None,
     source_model: Teacher | None = None,
+    has_stand_in: bool = True,
 ) -> None:
-    """Fit a teacher and write it into a folder; the domains and the last three arguments are those of `TeacherData`.
+    """Fit a teacher and write it into a folder; `TeacherData` explains what it learns from.
 
     teacher.json has the options of the teacher that was fitted, which are those of a smaller one, or null, if an
-    optional teacher cannot be downloaded. Without `frames`, `varied_frames` chooses them.
+    optional teacher cannot be downloaded; null needs a source model to label (`has_stand_in`). Without `frames`,
+    `varied_frames` chooses them.
     """
     places = frames or varied_frames(target, config.frames)
     data = TeacherData(source, target, places, labeled_target, points, source_model)
@@ -57,6 +61,8 @@ def fit_teacher(
             if not config.optional:
                 raise
             fallback = tried.fallback(error, source is not None or labeled_target is not None)
+            if fallback is None and not has_stand_in:
+                raise
             instead = "the source model labels" if fallback is None else f"trying {fallback.variant}"
             _log.warning("%s in place of %s, because %s", instead, tried.variant, error)
             tried = fallback
@@ -116,7 +122,8 @@ def label_target(
     Returns:
         The content of labels.json: the title of the "teacher", or None if the source model has labeled alone; the
         classes that are "unknown" to it; its "train_labels"; how many "frames" it has labeled, and onto how many more
-        the labels were "propagated"; and the rows of the table of the "classes" (see `class_rows`).
+        the labels were "propagated"; the rows of the table of the "classes" (see `class_rows`); and the "words" and
+        "notes" of `Understood`.
 
     Raises:
         DownloadError: there is neither a teacher nor a source model.
@@ -128,7 +135,10 @@ def label_target(
             raise DownloadError("no teacher could be downloaded, and there is no source model to take its place")
         teacher, refine = ModelTeacher(start, SOURCE_MODEL_AVERAGING), refine.model_copy(update={"start_weight": 0.0})
     places = frames or varied_frames(target, config.frames)
-    labeled = write_pseudo_labels(teacher, start, target, places, refine, folder, "pseudo-labels")
+    understood, outlines = Understood.read(fitted), None
+    if isinstance(teacher, FoundationTeacher) and isinstance(options, FoundationOptions):
+        outlines = teacher.outlines(options, context, fitted)
+    labeled = write_pseudo_labels(teacher, start, target, places, refine, folder, "pseudo-labels", outlines)
     summary = {
         "teacher": None if options is None else options.title,
         "unknown": [context.label_space.classes[k] for k in teacher.unknown],
@@ -136,7 +146,9 @@ def label_target(
         "frames": len(places),
         "propagated": propagate_labels(labeled, config.propagate, folder),
         "classes": class_rows(teacher, labeled, start is not None),
+        "words": {name: [*words] for name, words in understood.words.items()},
+        "notes": understood.sentences(context.label_space.classes),
     }
-    write_preview(folder / PREVIEW, labeled)
+    write_preview(folder / PREVIEW, labeled, understood.words, fitted / UNCLAIMED)
     write_json(folder / LABELS, summary)
     return summary

@@ -97,6 +97,14 @@ def test_a_review_compares_with_the_teacher_and_never_takes_the_model_away(video
     assert "without a source model" in capsys.readouterr().err
 
 
+def test_one_class_gets_a_background_whose_words_are_shown(video, capsys):
+    assert main(["adapt", video, "--classes", "fish", *OPTIONS]) == 0
+    assert cf.load_model("adapted").classes == ("background", "fish")
+    said = capsys.readouterr().out
+    assert "assumed: 'fish' is one class, and the rest of the picture is `background`" in said
+    assert all("words that are read" in text for text in (said, Path("adapted/index.html").read_text()))
+
+
 def write_source(folder, ids, classes):
     """Three striped images, whose dark and bright stripes have these two ids."""
     stripes = np.repeat(np.array([[0, 1, 0, 1]], np.uint8), 48, 0).repeat(16, 1)
@@ -148,7 +156,7 @@ def test_photos_of_many_sizes_are_footage(video, capsys):
     ("options", "message"),
     [
         ({"classes": ["water", "class_1"]}, "nothing can teach the classes class_1"),
-        ({"classes": ["fish"]}, "needs two classes or more"),
+        ({"classes": ["background"]}, "needs two classes or more"),
         ({"classes": CLASSES, "mean": [0.5]}, "--mean describes a model of your own"),
         ({"classes": CLASSES, "student": "lite"}, "lite0"),
     ],

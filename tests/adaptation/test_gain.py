@@ -10,11 +10,12 @@ import cv2
 import numpy as np
 import pytest
 import torch
-from huggingface_hub import try_to_load_from_cache
+from helpers import weights
 
 import crossfade as cf
 from crossfade.adaptation import compare, page
 from crossfade.data.label_space import load_label_space
+from crossfade.io.files import write_png
 from crossfade.metrics.confusion import ConfusionMatrix
 from crossfade.renderer.render import render_video
 from crossfade.teachers.foundation import FoundationOptions
@@ -23,13 +24,16 @@ SIZE, STREET = (192, 256), load_label_space("cityscapes19")
 SCORED = {"road": "asphalt", "building": "house facade", "vegetation": "foliage", "sky": "clouds", "car": "automobile"}
 """The large classes, with names that no street table has."""
 TEACHER = {"encoder": "dinov2-small", "size": (288, 384), "source_frames": 4, "frames": 12, "refine": {"edges": 2}}
+NAMED = TEACHER | {"frames": 6, "names": "siglip2-base", "regions": "sam2.1-tiny", "head": {"source_steps": 150}}
 TINT = (1.0, 0.7, 0.15)
 ADD_RAIN = runpy.run_path(str(Path(__file__).parents[2] / "examples/render_drive.py"))["add_rain"]
 
 
-def needs(*repositories):
-    missing = [name for name in repositories if not isinstance(try_to_load_from_cache(name, "model.safetensors"), str)]
-    return pytest.mark.skipif(bool(missing), reason=f"{', '.join(missing)} is not downloaded: type make weights")
+@pytest.fixture(scope="module", autouse=True)
+def downloaded(request):
+    if missing := weights.missing():
+        stop = pytest.fail if request.config.option.with_weights else pytest.skip
+        stop(f"{', '.join(missing)} is not downloaded: type make weights")
 
 
 @pytest.fixture(scope="module")
@@ -61,17 +65,38 @@ def miou(model, frames, names):
     return 100 * matrix.miou(leave_out=[len(names)])
 
 
-@needs("facebook/dinov2-small")
-def test_the_street_model_gains_in_the_rain(drive, tmp_path):
-    source, teacher = cf.load_model("street-lite0", size=SIZE), FoundationOptions(**TEACHER, towns=4)
-    adapted = cf.adapt(source, drive[0], out=tmp_path, teacher=teacher, source="none", steps=60, device="cpu")
+def test_the_street_model_gains_in_the_rain_with_the_source_mixed_in(drive, tmp_path):
+    source, teacher = cf.load_model("street-lite0", size=SIZE), FoundationOptions(**TEACHER, towns=0)
+    adapted = cf.adapt(source, drive[0], out=tmp_path, teacher=teacher, steps=60, device="cpu")
     before, after = (miou(model, drive[1], [*SCORED]) for model in (source, adapted.model))
     assert adapted.report.deployed
+    assert (tmp_path / ".work/source").is_dir()
     assert after > before + 5
 
 
-@needs("facebook/dinov2-small", "google/siglip2-base-patch16-224")
 def test_a_model_is_learned_from_names_alone(drive, tmp_path):
-    teacher, names = FoundationOptions(**TEACHER, names="siglip2-base"), [*SCORED.values()]
+    teacher, names = FoundationOptions(**NAMED), [*SCORED.values()]
     adapted = cf.adapt(drive[0], classes=names, size=SIZE, out=tmp_path, teacher=teacher, steps=100, device="cpu")
     assert miou(adapted.model, drive[1], names) > 35  # chance is below 10
+
+
+def draw_cells(seed, ground, noise):
+    """A gray picture of bright disks, and its labels."""
+    random, labels = np.random.default_rng(seed), np.zeros(TEACHER["size"], np.uint8)
+    for x, y, radius in random.integers((0, 0, 12), (384, 288, 20), (12, 3)).tolist():
+        cv2.circle(labels, (x, y), radius, 1, -1)
+    image = cv2.GaussianBlur(ground + 110.0 * labels, (0, 0), 1) + random.normal(0, noise, labels.shape)
+    return np.dstack([image.clip(0, 255).astype(np.uint8)] * 3), labels
+
+
+def test_a_name_with_a_halo_does_not_ruin_a_good_source(tmp_path):
+    for k in range(8):
+        for part, picture in zip(("images", "labels"), draw_cells(k, 60, 3), strict=True):
+            write_png(tmp_path / f"sim/{part}/{k}.png", picture)
+        write_png(tmp_path / f"real/{k}.png", draw_cells(10 + k, 25, 9)[0])
+    options = {"source": tmp_path / "sim", "size": TEACHER["size"], "teacher": FoundationOptions(**NAMED), "steps": 100}
+    classes = ["dark fluid", "cell nucleus"]
+    model = cf.adapt(tmp_path / "real", classes=classes, out=tmp_path / "out", device="cpu", **options).model
+    image, truth = draw_cells(99, 25, 9)
+    found = cf.predict(model, image, device="cpu").labels
+    assert (found & truth).sum() / (found | truth).sum() > 0.75

@@ -34,7 +34,7 @@ SLOW = {
     "review": "benchmark browser command server teach",
     "stages": "names preview",
     "tasks": "graph repro stage threads warm",
-    "teachers": "cache_size correction foundation",
+    "teachers": "cache_size correction foundation regions",
     "tracking": "*",
     "training": "diagnosis trainer",
 }

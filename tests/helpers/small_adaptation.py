@@ -5,16 +5,19 @@ from dataclasses import replace
 import cv2
 import numpy as np
 import yaml
+from helpers.tiny_sam import tiny_sam
 from helpers.tiny_siglip import tiny_siglip
 
 from crossfade.adaptation import compare, config, page, start, steps
 from crossfade.config.experiments import experiment_text
 from crossfade.config.load import parse
+from crossfade.config.presets import preset
 from crossfade.config.students import FROZEN, LITE, STUDENTS
 from crossfade.data.video.writer import FAST_CODEC, VideoWriter
 from crossfade.datasets.street import towns
 from crossfade.pipeline.named_models import load_named_model
-from crossfade.teachers import image_text, sources
+from crossfade.teachers import sources
+from crossfade.teachers.published import Helper
 
 TEACHER = {
     "kind": "foundation",
@@ -38,6 +41,10 @@ def small_experiment(name):
     return yaml.safe_dump(raw, sort_keys=False)
 
 
+def small_preset(section, name):
+    return preset(section, name) | ({"encoder": TEACHER["encoder"]} if section == "teachers" else {})
+
+
 def small_model(name, **given):
     """A model by its name; street-lite0 as if it had been made for tiny frames."""
     model = load_named_model(name, **given)
@@ -53,7 +60,8 @@ def make_small(patch):
     patch.setattr(start, "load_named_model", small_model)
     patch.setattr(steps, "TIMED_STEPS", 2)
     patch.setattr(towns, "SIZE", (48, 64))
-    patch.setattr(image_text, "model_folder", lambda name, root: tiny_siglip())
+    patch.setattr(config, "preset", small_preset)
+    patch.setattr(Helper, "folder", lambda self, name, root: tiny_siglip() if self.option == "names" else tiny_sam())
     patch.setattr(sources, "MIN_RESEMBLANCE", -1.0)  # random features say nothing about the scene
     for name, encoder in ((FROZEN, "test_vit"), (LITE, "test_efficientnet")):
         network = {**STUDENTS[name].network, "encoder": encoder, "pretrained": False}

@@ -43,6 +43,10 @@ class ColorScorer:
     def __init__(self, name, root, phrases, features):
         known = dict(zip(("red", "green", "blue"), COLORS, strict=False))
         self.colors = np.array([known.get(phrase, (255, 255, 255)) for phrase in phrases], np.float32)
+        self.cosines = torch.tensor([[float({a, b} == {"lawn", "grass"}) for a in phrases] for b in phrases])
+
+    def whole(self, image):
+        return self.scores(cv2.resize(image, (48, 48)))[:, 1, 1]
 
     def entry(self, size, read):
         return Entry(0, read)

@@ -13,8 +13,9 @@ from tempfile import TemporaryDirectory
 import cv2
 import numpy as np
 import torch
+from helpers.tiny_sam import regions_of
 from helpers.tiny_siglip import tiny_siglip
-from helpers.toy_video import reader, video_on_disk, write_optical_flow
+from helpers.toy_video import COLORS, reader, scene, video_on_disk, write_optical_flow
 
 from crossfade import versions
 from crossfade.config.schema import Pair
@@ -23,6 +24,7 @@ from crossfade.data.label_space import load_label_space
 from crossfade.data.manifest import Frame, Manifest, Video
 from crossfade.io.files import read_json
 from crossfade.methods import build_method
+from crossfade.models.checkpoint_io import load_model
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
 from crossfade.optical_flow.archive import OpticalFlowArchive
 from crossfade.optical_flow.config import OpticalFlowConfig
@@ -34,7 +36,7 @@ from crossfade.teachers.encoded import frozen_vit
 from crossfade.teachers.features import FeatureCache
 from crossfade.teachers.foundation import FoundationOptions
 from crossfade.teachers.image_text import PhraseScorer
-from crossfade.teachers.names import Check, Trust, name_probabilities, smoothed_across_frames
+from crossfade.teachers.names import Check, Trust, smoothed_across_frames
 from crossfade.teachers.teach import fit_teacher, label_target, load_fitted
 from crossfade.tracking.base import NoTracker
 from crossfade.training.config import Runtime, TrainingConfig
@@ -101,34 +103,37 @@ def training(folder: Path) -> np.ndarray:
     return np.array(losses)
 
 
-def teaching(folder: Path) -> np.ndarray:
-    """The probabilities and the refined pseudo-labels of a teacher that self-trains, and of one that reads names."""
+def teaching(folder: Path, **helpers: str) -> np.ndarray:
+    """The probabilities and the refined pseudo-labels of a teacher."""
     source, target = video_on_disk(folder / "source"), video_on_disk(folder / "target", frames=12, labeled=False)
     space = replace(source.label_space, tables=source.label_space.tables | {"toy4": {k: k for k in range(4)}})
     source, target = (replace(domain, label_space=space) for domain in (source, target))
-    context, found = TeacherContext(source.label_space, folder, folder / "cache", torch.device("cpu")), []
+    context = TeacherContext(source.label_space, folder, folder / "cache", torch.device("cpu"))
     options = {"encoder": "test_vit", "pretrained": False, "precision": "fp32", "size": (96, 144), "frames": 3}
     options |= {
         "head": {"source_steps": 12, "target_steps": 4, "batch": 32},
         "refine": {"edges": 2, "start_weight": 0.25},
     }
-    for k, names in enumerate((None, str(tiny_siglip()))):
-        config, fitted, labels = FoundationOptions(**options, names=names), folder / f"{k}", folder / f"labels-{k}"
-        fit_teacher(config, source, target, None, context, fitted, seed=0)
-        label_target(config, fitted, reader(), target, context, labels)
-        found.append(load_fitted(fitted, context).predict(target, (target.videos[0], 11)).numpy().ravel())
-        found += [cv2.imread(str(file), cv2.IMREAD_UNCHANGED).ravel() for file in sorted(labels.glob("*.png"))]
-    # The random names above fail their test, so the way in which good ones count is measured by itself.
-    generator = torch.Generator().manual_seed(0)
-    classes, known = torch.arange(600) % 3, torch.tensor([True, True, True, False])
-    names = name_probabilities(torch.randn(600, 5, generator=generator) + 0.4 * torch.eye(5)[classes], [1, 1, 1, 2])
-    trust = Trust.of([Check(names, classes)], known, torch.ones(4, dtype=torch.bool))
-    found.append(
-        trust.combine((torch.randn(600, 4, generator=generator) - 99 * ~known).softmax(1), names).numpy().ravel()
-    )
-    features = FeatureCache(frozen_vit(load_fitted(fitted, context).network.network), folder / "cache")
+    config, fitted, labels = FoundationOptions(**options, **helpers), folder / "teacher", folder / "labels"
+    fit_teacher(config, source, target, None, context, fitted, seed=0)
+    label_target(config, fitted, reader(), target, context, labels)
+    found = [load_fitted(fitted, context).predict(target, (target.videos[0], 11)).numpy().ravel()]
+    found += [cv2.imread(str(file), cv2.IMREAD_UNCHANGED).ravel() for file in sorted(labels.glob("*.png"))]
+    return np.concatenate(found)
+
+
+def voting(folder: Path) -> np.ndarray:
+    """The same for a teacher with random names, and by themselves the ways in which good names and regions count."""
+    found, generator = [teaching(folder, names=str(tiny_siglip()))], torch.Generator().manual_seed(0)
+    classes, known = torch.arange(600).view(20, 30) // 200, torch.tensor([True, True, True, False])
+    names = (torch.randn(4, 20, 30, generator=generator) + torch.eye(4)[:, classes]).softmax(0)
+    learned = (torch.randn(4, 20, 30, generator=generator) - 99 * ~known[:, None, None]).softmax(0)
+    trust = Trust.of([Check.of(names[None], classes)], known, torch.ones(4, dtype=torch.bool), without_outline=[2])
+    regions = regions_of(classes == 0, classes < 2)
+    found += [each.numpy().ravel() for each in (trust.combine(learned, names), regions.vote(names))]
+    features = FeatureCache(frozen_vit(load_model(folder / "teacher").network), folder / "cache")
     scorer = PhraseScorer(str(tiny_siglip()), folder, ["red", "sky"], features)
-    frames = [cv2.resize(target.image(target.videos[0], k), (192, 128)) for k in (0, 5)]
+    frames = [cv2.resize(COLORS[scene(k)], (192, 128)) for k in (0, 5)]
     torch.manual_seed(0)
     scores = smoothed_across_frames(torch.stack([*map(scorer.scores, frames)]), [*map(features.of, frames)])
     return np.concatenate([*found, 0.1 * scores.numpy().ravel()])
@@ -140,6 +145,7 @@ MEASURES: dict[str, tuple[Callable[[Path], np.ndarray], float]] = {
     "INDEX": (index, 0.0),
     "TRAINING": (training, 1e-3),
     "TEACHING": (teaching, 0.01),
+    "VOTING": (voting, 0.01),
 }
 """Name of a number → what gives a result, and by how much a value may differ."""
 

@@ -51,7 +51,7 @@ def test_another_network_is_refused():
 
 
 def experiment(network):
-    teacher = {"preset": "dinov2_names", "names": None, "towns": 0, "size": [48, 64], "frames": 2}
+    teacher = {"preset": "dinov2_names", "names": None, "regions": None, "towns": 0, "size": [48, 64], "frames": 2}
     teacher |= {"encoder": "test_vit", "pretrained": False, "head": {"source_steps": 2, "target_steps": 1, "batch": 16}}
     recipe = {"preset": "dinov2_head", "network": "frozen", "method": {"steps": 3}}
     sections = {"networks": {"frozen": network}, "teachers": {"dinov2": teacher}, "recipes": {"dinov2_head": recipe}}

@@ -16,15 +16,16 @@ from huggingface_hub.errors import LocalEntryNotFoundError
 from crossfade.errors import DownloadError
 from crossfade.models import hub
 from crossfade.models.frame import encoder_weights
-from crossfade.teachers import image_text
 from crossfade.teachers.base import TeacherContext
 from crossfade.teachers.foundation import FoundationOptions
+from crossfade.teachers.image_text import SIGLIP
+from crossfade.teachers.regions.sam import SAM
 from crossfade.teachers.teach import fit_teacher
 
 SMALL = "facebook/dinov2-small"
 DOWNLOADS = {
     "dinov2": lambda: encoder_weights.hub_weights("vit_small_patch14_dinov2"),
-    "siglip": lambda: image_text.model_folder("siglip2-base", Path()),
+    "siglip": lambda: SIGLIP.folder("siglip2-base", Path()),
 }
 
 
@@ -69,7 +70,7 @@ def test_the_pinned_commit_is_downloaded_once(server):
 
 
 def test_every_published_model_is_pinned():
-    published = [*encoder_weights.HUB.values(), *image_text.MODELS.values()]
+    published = [*encoder_weights.HUB.values(), *SIGLIP.models.values(), *SAM.models.values()]
     assert {each.repository for each in published} == hub.REVISIONS.keys()
 
 

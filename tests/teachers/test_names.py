@@ -2,12 +2,14 @@
 
 import logging
 from dataclasses import replace
+from types import SimpleNamespace
 
 import cv2
 import numpy as np
 import pytest
 import torch
 from helpers.small_adaptation import TEACHER
+from helpers.tiny_sam import ColorFinder
 from helpers.tiny_siglip import ColorScorer, tiny_siglip
 from helpers.toy_video import SPACE, reader, scene, video_on_disk
 
@@ -17,14 +19,16 @@ from crossfade.inference.averaging import ONCE
 from crossfade.labels.classes.class_list import typed_classes
 from crossfade.models.frame.frozen_vit import FrozenViT, FrozenViTConfig
 from crossfade.pipeline.versions import label_space_version
-from crossfade.teachers import fitting, image_text
+from crossfade.teachers import fitting, image_text, reading
 from crossfade.teachers.base import TeacherContext
 from crossfade.teachers.features import FeatureCache
+from crossfade.teachers.findings import changed_classes, nameless_note
 from crossfade.teachers.foundation import FoundationOptions
 from crossfade.teachers.image_text import PhraseScorer
 from crossfade.teachers.model import ModelTeacher
-from crossfade.teachers.names import Check, Trust, name_probabilities, smoothed_across_frames
-from crossfade.teachers.phrases import class_phrases
+from crossfade.teachers.names import Check, Trust, smoothed_across_frames
+from crossfade.teachers.overview import UNCLAIMED, Understood
+from crossfade.teachers.phrases import class_phrases, own_phrases
 from crossfade.teachers.teach import discard_stand_in, fit_teacher, fitted_version, load_fitted
 
 HEAD = {"source_steps": 40, "target_steps": 2, "batch": 64}
@@ -50,9 +54,9 @@ def test_placeholders_say_nothing_unless_they_are_described():
 
 
 def test_a_background_stands_for_the_surroundings_that_are_no_class():
-    background, *_ = phrases("background", "tree", "waterbody")
-    assert {"sky", "grass"} <= {*background}
-    assert {"trees", "water"}.isdisjoint(background)
+    background, *_ = phrases("Hintergrund", "tree", "watermelon", "van: a van on the road", "people = person")
+    assert {"sky", "water", "road", "animal"} <= {*background}
+    assert {"trees", "person", "hintergrund"}.isdisjoint(background)
 
 
 @pytest.mark.parametrize(
@@ -68,10 +72,69 @@ def test_another_description_is_another_version_of_the_classes():
     assert len({label_space_version(typed_classes([word, "water"]).label_space(OWN)) for word in words}) == 3
 
 
-def test_a_class_takes_its_best_phrase_and_the_rest_is_left_out():
-    scores = torch.tensor([[30.0, 0, 0, 0], [0, 30, 0, 0], [0, 0, 30, 0], [0, 0, 0, 30]])
-    expected = torch.tensor([[1.0, 0, 0], [1, 0, 0], [0, 0, 1], [0, 0, 0]])
-    torch.testing.assert_close(name_probabilities(scores, [2, 0, 1]), expected, atol=1e-4, rtol=0)
+@pytest.fixture
+def read(monkeypatch):
+    """Makes a reader of some classes, and the logits of one patch, which are 0 for the phrases that are not given."""
+    monkeypatch.setattr(reading, "PhraseScorer", ColorScorer)
+
+    def made(classes, **logits):
+        space = typed_classes(classes).label_space(OWN)
+        names = reading.NameReader("", None, space, SimpleNamespace(features=None))
+        every = [phrase for each in (*own_phrases(space), names.words) for phrase in each]
+        return names, torch.tensor([float(logits.get(phrase, 0)) for phrase in every]).view(1, -1, 1, 1)
+
+    return made
+
+
+@pytest.mark.parametrize(
+    ("logits", "winner"),
+    [({"flame": 9}, 0), ({"fire": 5, "animal": 9}, 3), ({"dog": 8.5, "animal": 9}, 1), ({"lawn": 5, "grass": 9}, 2)],
+)
+def test_the_rest_takes_things_without_a_class_but_nothing_from_a_class(read, logits, winner):
+    names, scores = read(["fire = flame", "dog", "lawn", "bg"], **logits)
+    assert names.probabilities(scores).argmax() == winner
+    assert {"grass", "sky"} & {*names.phrases[3]} == {"sky"}
+
+
+def test_a_missing_class_for_the_rest_is_noticed(read):
+    (note,) = nameless_note(*read(["car", "bus"], car=5, road=9))
+    assert "(road) match 100%" in note
+    assert "`background`" in note
+    assert not nameless_note(*read(["car", "bus"], car=9, road=5))
+
+
+def combined(trust, learned, names):
+    """Combine the probabilities (N, K) of a row of patches."""
+    return trust.combine(learned.T[:, None], names.T[:, None])[:, 0].T
+
+
+def row(first, last, confidence):
+    """Probabilities of 20 patches with class 1 between two positions, and class 0 elsewhere."""
+    inside = torch.tensor([confidence if first <= k < last else 1 - confidence for k in range(20)])
+    return torch.stack([1 - inside, inside], 1)
+
+
+@pytest.mark.parametrize(
+    ("names", "confidence", "given", "moves"),
+    [
+        ((8, 12), 0.7, {}, True),
+        ((8, 12), 0.999, {}, False),
+        ((6, 14), 0.7, {}, False),
+        ((8, 12), 0.7, {"rest": 0}, False),
+        ((8, 12), 0.7, {"without_outline": [1]}, False),
+    ],
+    ids=["doubt", "sure head", "halo", "rest", "no outline"],
+)
+def test_when_a_name_may_move_a_border(names, confidence, given, moves):
+    learned, names, both = row(9, 12, confidence), row(*names, 1.0), torch.ones(2, dtype=torch.bool)
+    found = combined(Trust.of([Check(names, learned.argmax(1))], both, both, **given), learned, names)
+    assert torch.equal(found.argmax(1), (names if moves else learned).argmax(1))
+
+
+def test_a_large_change_is_told():
+    before, near, far = (row(*ends, 0.9).T[None, :, None] for ends in ((9, 12), (8, 12), (6, 14)))
+    assert not changed_classes(before, near, ["fluid", "cell"])
+    assert changed_classes(before, far, ["fluid", "cell"]) == "cell (from 15.0% of the pixels to 40.0%)"
 
 
 def test_what_only_one_frame_says_about_a_patch_is_outvoted():
@@ -97,16 +160,16 @@ def test_names_count_by_how_well_they_segment_the_source():
     assert (right.helping.tolist(), right.alone.tolist(), right.power) == (
         [True] * 3 + [False],
         [False] * 3 + [True],
-        1,
+        2,
     )
-    assert 0 < partly.power < 0.6
+    assert 0 < partly.power < 1
 
 
 def test_swapped_names_change_nothing_for_their_classes():
     found = trust([0, 2, 1])
-    assert found.helping.tolist() == [True, False, False, False]
+    assert not found.helping.any()
     learned, names = torch.tensor([[0.2, 0.5, 0.3, 0.0]]), torch.tensor([[0.9, 0.0, 0.1, 0.0]])
-    torch.testing.assert_close(found.combine(learned, names), learned)
+    torch.testing.assert_close(combined(found, learned, names), learned)
 
 
 def test_the_name_of_an_unlabeled_class_may_not_take_over_another_class():
@@ -116,15 +179,15 @@ def test_the_name_of_an_unlabeled_class_may_not_take_over_another_class():
 def test_right_names_decide_where_the_source_is_unsure_and_add_their_own_class():
     learned = torch.tensor([[0.55, 0.45, 0.0, 0.0], [0.99, 0.01, 0.0, 0.0], [1.0, 0.0, 0.0, 0.0]])
     names = torch.tensor([[0.2, 0.8, 0.0, 0.0], [0.2, 0.8, 0.0, 0.0], [0.3, 0.0, 0.0, 0.7]])
-    combined = trust([0, 1, 2]).combine(learned, names)
-    assert combined.argmax(1).tolist() == [1, 0, 3]
-    torch.testing.assert_close(combined.sum(1), torch.ones(3))
+    found = combined(trust([0, 1, 2]), learned, names)
+    assert found.argmax(1).tolist() == [1, 0, 3]
+    torch.testing.assert_close(found.sum(1), torch.ones(3))
 
 
 @pytest.fixture
 def fit(tmp_path, monkeypatch):
     """Fits a teacher to the toy video under some names; returns it and its accuracy on the last frame."""
-    monkeypatch.setattr(fitting, "PhraseScorer", ColorScorer)
+    monkeypatch.setattr(reading, "PhraseScorer", ColorScorer)
     domains = video_on_disk(tmp_path / "source"), video_on_disk(tmp_path / "target", frames=12, labeled=False)
 
     def fitted(names, has_source=True, model=None, **options):
@@ -146,6 +209,13 @@ def test_classes_are_learned_from_their_names_alone(fit):
     assert teacher.unknown == (3,)
 
 
+def test_the_words_and_the_unclaimed_things_are_kept_for_the_sheet(fit, tmp_path, monkeypatch):
+    monkeypatch.setattr(fitting, "RegionFinder", ColorFinder)
+    assert fit(["Red", "Green", "background", "class_3"], regions="colors")[1] > 0.9
+    assert Understood.read(tmp_path / "teacher").words["Green"] == ("green",)
+    assert (cv2.imread(str(tmp_path / "teacher" / UNCLAIMED))[..., ::-1] == SPACE.colors[2]).all(2).mean() > 0.2
+
+
 def test_a_class_that_the_source_never_shows_is_learned_from_its_name(fit, tmp_path):
     for k in range(8):
         labels = np.minimum(scene(k), 1)
@@ -159,19 +229,20 @@ def test_a_class_that_the_source_never_shows_is_learned_from_its_name(fit, tmp_p
 def test_shuffled_names_do_no_harm(fit):
     teacher, accuracy = fit(["Green", "class_1", "Red", "Blue"])
     assert accuracy > 0.9
-    assert teacher.learned_from["Green"] == "your labels (its name matches another class better)"
+    assert teacher.learned_from["Green"] == "your labels (its name does not help)"
     assert teacher.unknown == (3,)
 
 
 def test_without_labels_the_names_are_weighed_against_the_source_model(fit):
     teacher, accuracy = fit(["Red", "Blue", "Green", "class_3"], False, ModelTeacher(reader(), ONCE))
     assert accuracy > 0.9
-    assert teacher.learned_from["Red"] == "the source model and its name"
-    assert "matches another class" in teacher.learned_from["Blue"]
+    assert teacher.learned_from["Red"] == "the source model (its name does not help)"
+    teacher, _ = fit(["Red", "Green", "Blue", "class_3"], False, ModelTeacher(reader(), ONCE))
+    assert teacher.learned_from["Blue"] == "the source model and its name"
 
 
 def test_no_model_is_loaded_for_names_that_say_nothing(fit, monkeypatch):
-    monkeypatch.setattr(fitting, "PhraseScorer", None)
+    monkeypatch.setattr(reading, "PhraseScorer", None)
     assert fit([f"class_{k}" for k in range(4)])[1] > 0.9
 
 
@@ -181,7 +252,7 @@ def test_an_optional_teacher_does_without_names_that_cannot_be_downloaded(fit, t
     def offline(*_, **__):
         raise LocalEntryNotFoundError("offline")
 
-    monkeypatch.setattr(fitting, "PhraseScorer", PhraseScorer)
+    monkeypatch.setattr(reading, "PhraseScorer", PhraseScorer)
     monkeypatch.setattr("huggingface_hub.hf_hub_download", offline)
     with pytest.raises(DownloadError, match="reads the class names, cannot be downloaded"):
         fit(SPACE.classes)
@@ -206,4 +277,4 @@ def test_a_model_in_a_folder_scores_patches_and_serves_other_phrases_from_the_ca
 
 def test_a_folder_without_a_model_is_named(tmp_path):
     with pytest.raises(UserError, match="'siglip' is neither siglip2-base nor a folder with config"):
-        image_text.model_folder("siglip", tmp_path)
+        image_text.SIGLIP.folder("siglip", tmp_path)

@@ -1,0 +1,132 @@
+"""Label the target before the teacher's final head exists: the source and the names vote in regions."""
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import NamedTuple, final
+
+import numpy as np
+import torch
+from torch import Tensor
+
+from crossfade.data.dataset import Domain, Place, resize_labels
+from crossfade.data.rest import rest_class
+from crossfade.data.spacing import spread_evenly
+from crossfade.models.frame.base import upsample
+from crossfade.teachers.findings import CLEAR_LEAD, changed_classes, largest_things, nameless_note
+from crossfade.teachers.names import Check, Trust
+from crossfade.teachers.reading import NameReader
+from crossfade.teachers.regions.catalog import Catalog
+from crossfade.teachers.regions.clutter import labeled_objects, likeness, without_clutter
+from crossfade.teachers.regions.outlines import Outlines
+
+MIN_TESTED, TESTED_FRACTION = 6, 0.25
+"""Names and regions are tested on this fraction of the labeled frames, and on at least so many."""
+UNCLAIMED_AREA = 0.9
+"""A region is unclaimed if so much of it has gone to the rest."""
+
+
+class Labeled(NamedTuple):
+    """The name of a labeled domain in messages, the domain, and the frames of it that are read."""
+
+    name: str
+    domain: Domain
+    places: Sequence[Place]
+
+    @property
+    def tested(self) -> list[Place]:
+        """The frames on which names and regions are tested."""
+        return spread_evenly(self.places, max(MIN_TESTED, int(TESTED_FRACTION * len(self.places))))
+
+
+@dataclass(frozen=True)
+class FirstLabels:
+    """What the final head learns from.
+
+    Attributes:
+        probabilities: (N, K, 2h, 2w) for N frames of h by w patches.
+        notes: sentences for the user.
+        unclaimed: a picture of the largest things that no class has claimed, if there are any.
+    """
+
+    probabilities: Tensor
+    trust: Trust
+    notes: Sequence[str]
+    unclaimed: np.ndarray | None
+
+
+@final
+class Voting:
+    """The regions of some frames of the target, and what the names say about them."""
+
+    def __init__(self, target: Domain, places: Sequence[Place], outlines: Outlines, reader: NameReader | None) -> None:
+        """Read the names, if there is a `reader`."""
+        self._target, self._places = target, places
+        self._outlines, self._reader = outlines, reader
+        self._rest = rest_class(target.label_space.classes)
+        self._catalog = Catalog(outlines, target, places)
+        self._scores = torch.zeros(0) if reader is None else reader.in_target(target, places, self._catalog)
+
+    def labels(self, learned: Tensor, labeled: Sequence[Labeled], shown: Tensor, named: Tensor) -> FirstLabels:
+        """Combine the names with the probabilities (N, K, 2h, 2w) of a first head, which are 0 if there is none.
+
+        `shown` and `named` are those of `Trust.of`.
+        """
+        reader, classes, notes = self._reader, self._target.label_space.classes, list[str]()
+        names, checks = torch.zeros_like(learned), []
+        if reader is not None:
+            names = self._redrawn(upsample(reader.probabilities(self._scores), (learned.shape[2], learned.shape[3])))
+        if learned.any():
+            learned = self._redrawn(learned)
+            if reader is not None:
+                checks = [*(_check(reader, each) for each in labeled[:1]), Check.of(names, learned.max(1).indices)]
+        elif reader is not None and self._rest is None:
+            notes += nameless_note(reader, self._scores)
+        has_unclaimed = self._rest is not None or bool(notes)
+        trust = Trust.of(checks, shown, named, self._rest, self._outlines.lacking)
+        combined = torch.stack([trust.combine(*frame) for frame in zip(learned, names, strict=True)])
+        if checks and (changed := changed_classes(learned, combined, classes)):
+            notes.append(
+                f"The names change much of what the source says about {changed}. If the sheet shows a mistake there, "
+                "describe that class better, or call it `class_1` so that only the source teaches it."
+            )
+        result = self._without_clutter(combined, names, labeled, shown)
+        if changed := changed_classes(combined, result, classes):
+            notes.append(f"What resembles neither the source nor a name is left to the rest. That shrinks {changed}.")
+        return FirstLabels(result, trust, notes, self._unclaimed(result) if has_unclaimed else None)
+
+    def _redrawn(self, probabilities: Tensor) -> Tensor:
+        frames = zip(probabilities, self._places, strict=True)
+        return torch.stack([self._outlines.redraw(each, self._target, place) for each, place in frames])
+
+    def _without_clutter(
+        self, probabilities: Tensor, names: Tensor, labeled: Sequence[Labeled], shown: Tensor
+    ) -> Tensor:
+        """Clear the labeled classes that have outlines of clutter, if a class for the rest can take it."""
+        outlines, looks = self._outlines, self._catalog.patches
+        classes = [k for k in range(len(shown)) if shown[k] and k != self._rest and k not in outlines.lacking]
+        if self._rest is None or outlines.finder is None or not labeled or not classes:
+            return probabilities
+        found = [labeled_objects(outlines.network, each.domain, each.places) for each in labeled]
+        objects = [torch.cat(parts) for parts in zip(*found, strict=True)]
+        alike = [likeness(objects, looks.of(place), outlines.regions(self._target, place)) for place in self._places]
+        return without_clutter(probabilities, torch.stack(alike), names, self._rest, classes)
+
+    def _unclaimed(self, probabilities: Tensor) -> np.ndarray | None:
+        """Draw things that went to the rest, or without such a class, things that another word matches better."""
+        catalog = self._catalog
+        among, captions = torch.zeros_like(catalog.backdrops), [""] * len(catalog.areas)
+        if self._reader is not None and self._reader.words:
+            lead, words = self._reader.best_words(catalog.pool(self._scores))
+            among, captions = lead > CLEAR_LEAD, [f"{self._reader.words[k]}?" for k in words]
+        if self._rest is not None:
+            won = probabilities.max(1, keepdim=True).indices == self._rest
+            among = catalog.pool(won.float())[:, 0] > UNCLAIMED_AREA
+        return largest_things(catalog, among, captions)
+
+
+def _check(reader: NameReader, labeled: Labeled) -> Check:
+    """Read the names in labeled frames."""
+    probabilities = reader.probabilities(reader.in_windows(labeled.domain, labeled.tested, labeled.name))
+    grid = probabilities.shape[2], probabilities.shape[3]
+    labels = [resize_labels(labeled.domain.label_of(*place), grid) for place in labeled.tested]
+    return Check.of(probabilities, torch.from_numpy(np.stack(labels)).long())

@@ -1,0 +1,133 @@
+"""Regions give labels their outlines, spare the classes that have none, and find clutter."""
+
+import shutil
+
+import numpy as np
+import pytest
+import torch
+from helpers.small_adaptation import TEACHER
+from helpers.tiny_sam import ColorFinder, regions_of, tiny_sam
+from helpers.toy_video import SPACE, scene, video_on_disk
+from huggingface_hub.errors import LocalEntryNotFoundError
+from safetensors.torch import load_file, save_file
+
+from crossfade.errors import DownloadError, UserError
+from crossfade.models.frame.frozen_vit import FrozenViT, FrozenViTConfig
+from crossfade.teachers import fitting, foundation
+from crossfade.teachers.base import TeacherContext
+from crossfade.teachers.features import FeatureCache
+from crossfade.teachers.foundation import FoundationOptions
+from crossfade.teachers.label import read_pseudo_labels
+from crossfade.teachers.precision import Precision
+from crossfade.teachers.regions import outlines, sam
+from crossfade.teachers.regions.clutter import without_clutter
+from crossfade.teachers.teach import fit_teacher, fitted_version, label_target
+
+
+def square(first, last):
+    mask = torch.zeros(32, 32, dtype=torch.bool)
+    mask[first:last, first:last] = True
+    return mask
+
+
+def test_a_vote_trims_a_halo_and_leaves_gaps_alone():
+    thing, halo, gap = square(8, 14), square(5, 17), square(26, 30)
+    regions = regions_of(thing, ~thing & ~gap)
+    voted = regions.vote(torch.stack([~(halo | gap), halo | gap]).float())
+    assert torch.equal(voted[1] > 0.5, thing | gap)
+    torch.testing.assert_close(voted.sum(0), torch.ones(32, 32))
+    assert regions.backdrops.tolist() == [False, True]
+
+
+def test_a_thing_of_one_patch_gets_a_prompt():
+    features = torch.zeros(4, 20, 40)
+    features[0, 3, 30] = 1
+    assert (sam.prompts(features) - torch.tensor([30.5 / 40, 3.5 / 20])).norm(dim=1).min() < 1e-6
+
+
+def test_of_two_copies_of_a_mask_the_better_one_stays():
+    masks = torch.stack([square(0, 20), square(0, 21), square(0, 5)]).flatten(1)
+    assert sam.distinct(masks, torch.tensor([0.6, 0.9, 0.5])) == [1, 2]
+
+
+@pytest.mark.parametrize(
+    ("alike", "expected"), [([0.8, 0.2, 0.2, 0.2, 0.2], [1, 1, 0, 0, 0]), ([0.8, 0.8, 0.8, 0.8, 0.2], [1] * 5)]
+)
+def test_much_that_resembles_neither_source_nor_name_goes_to_the_rest(alike, expected):
+    def maps(values):
+        return torch.stack([1 - torch.tensor(values), torch.tensor(values)])[None, :, None]
+
+    found = without_clutter(maps([0.9] * 5), maps(alike), maps([0.0, 1, 0, 0, 0]), 0, [1])
+    assert found.argmax(1).flatten().tolist() == expected
+
+
+@pytest.fixture
+def label(tmp_path):
+    """Fits a teacher to the toy video; returns its pseudo-labels of the last frame, and the notes."""
+    source, target = video_on_disk(tmp_path / "source"), video_on_disk(tmp_path / "target", 12, labeled=False)
+    context, places = TeacherContext(SPACE, tmp_path, tmp_path, torch.device("cpu")), [(target.videos[0], 11)]
+
+    def labeled(regions, **options):
+        head, folder = {"source_steps": 60, "target_steps": 2, "batch": 64}, tmp_path / str(regions)
+        config = FoundationOptions(**TEACHER | {"size": (112, 168), "head": head, "regions": regions} | options)
+        fit_teacher(config, source, target, None, context, tmp_path / "teacher", 0)
+        summary = label_target(config, tmp_path / "teacher", None, target, context, folder, places)
+        written = read_pseudo_labels(target, folder)
+        return written.label_of(written.videos[0], 11), summary["notes"]
+
+    return labeled
+
+
+@pytest.fixture
+def by_colors(monkeypatch):
+    for module in (fitting, foundation):
+        monkeypatch.setattr(module, "RegionFinder", ColorFinder)
+
+
+@pytest.mark.usefixtures("by_colors")
+def test_pseudo_labels_have_the_outlines_of_the_regions(label):
+    assert (label(None)[0] != scene(11)).any()
+    labels, notes = label("colors")
+    assert (labels == scene(11)).all()
+    assert not notes
+
+
+@pytest.mark.usefixtures("by_colors")
+@pytest.mark.parametrize("other_test", ["MIN_IOU", "MIN_KEPT"])
+def test_either_test_saves_a_class_without_an_outline(label, other_test, monkeypatch):
+    monkeypatch.setattr(ColorFinder, "groups", ((0, 1, 2),))
+    monkeypatch.setattr(outlines, other_test, 0.0)
+    labels, (note,) = label("colors")
+    assert "Blue" in note
+    assert (labels[scene(11) == 2] == 2).mean() > 0.6
+
+
+def test_an_optional_teacher_does_without_regions_that_cannot_be_downloaded(label, tmp_path, monkeypatch, caplog):
+    def offline(*_, **__):
+        raise LocalEntryNotFoundError("offline")
+
+    monkeypatch.setattr("huggingface_hub.hf_hub_download", offline)
+    with pytest.raises(DownloadError, match="finds the outlines, cannot be downloaded"):
+        label("sam2.1-tiny")
+    assert (label("sam2.1-tiny", optional=True)[0] == scene(11)).mean() > 0.8
+    assert "downloading facebook/sam2.1-hiera-tiny (156 MB)" in caplog.text
+    assert fitted_version(tmp_path / "teacher") == "test_vit"
+
+
+@pytest.mark.parametrize("precision", [Precision(), Precision(bf16=True)])
+def test_the_regions_of_a_frame_are_found_once(precision, tmp_path, monkeypatch):
+    monkeypatch.setattr(sam, "MIN_STABILITY", -1.0)
+    encoder = FrozenViT(FrozenViTConfig(encoder="test_vit", pretrained=False), 2).eval()
+    finder = sam.RegionFinder(str(tiny_sam()), tmp_path, FeatureCache(encoder, tmp_path, precision))
+    image = np.random.default_rng(0).integers(0, 255, (48, 96, 3), np.uint8)
+    logits = finder.regions(image).logits
+    assert logits[0].shape == (16, 16)
+    monkeypatch.setattr(sam.RegionFinder, "_find", None)
+    assert torch.equal(finder.regions(image).logits, logits)
+
+
+def test_a_model_that_lacks_weights_is_refused(label, tmp_path):
+    file = shutil.copytree(tiny_sam(), tmp_path / "sam") / "model.safetensors"
+    save_file({name: each.clone() for name, each in load_file(file).items() if "mask_decoder" not in name}, file)
+    with pytest.raises(UserError, match=r"holds no SAM 2 model \(it lacks mask_decoder"):
+        label("sam")
