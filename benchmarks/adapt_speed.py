@@ -1,7 +1,7 @@
 """How fast `crossfade adapt` is: its teacher against float32, the command against an earlier version, and long videos.
 
     python -m benchmarks.adapt_speed teacher --camvid PATH [--model street-dinov2]
-    python -m benchmarks.adapt_speed command VIDEO … --against CHECKOUT [--times 5] [--keep FOLDER]
+    python -m benchmarks.adapt_speed command VIDEO … --against CHECKOUT [--times 5] [--keep FOLDER] [--classes FILE]
     python -m benchmarks.adapt_speed growth VIDEO
 
 `command` also prints a profile of each run: the time at which each line of its output appeared. `growth` repeats the
@@ -52,6 +52,9 @@ def main(words: Sequence[str] | None = None) -> int:
     parser.add_argument("--camvid", type=Path, help="CamVid in SegNet's layout; without it, mIoU is not measured")
     parser.add_argument("--against", type=Path, help="a checkout of another version")
     parser.add_argument("--keep", type=Path, help="a folder that gets the result of this version")
+    parser.add_argument(
+        "--classes", type=Path, help="command: a list of classes to learn, in place of the street model"
+    )
     parser.add_argument("--times", type=int, default=5)
     options = parser.parse_args(words)
     videos = [video.absolute() for video in options.videos]
@@ -60,7 +63,8 @@ def main(words: Sequence[str] | None = None) -> int:
     elif not videos:
         parser.error(f"{options.what} needs a video")
     elif options.what == "command":
-        _command(videos, options.against, options.times, options.keep)
+        classes = ["--classes", str(options.classes.absolute())] if options.classes else []
+        _command(videos, options.against, options.times, options.keep, classes)
     else:
         _growth(videos[0])
     return 0
@@ -90,11 +94,13 @@ def _teacher(name: str, camvid: Path | None, times: int) -> None:
     print_table(["precision", "seconds per frame", "times as fast", "mIoU"], rows)
 
 
-def _command(videos: Sequence[Path], against: Path | None, times: int, keep: Path | None) -> None:
+def _command(
+    videos: Sequence[Path], against: Path | None, times: int, keep: Path | None, options: Sequence[str]
+) -> None:
     """Run the command with its defaults in this checkout and in another one, in turns."""
     checkouts = {"this version": PROJECT} | ({} if against is None else {"the other": against.absolute()})
     turns = [
-        [_adapt(videos, each, keep=keep if each == PROJECT else None) for each in checkouts.values()]
+        [_adapt(videos, each, options, keep if each == PROJECT else None) for each in checkouts.values()]
         for _ in range(times)
     ]
     rows = [

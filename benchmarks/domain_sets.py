@@ -3,6 +3,7 @@
 import argparse
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
+from itertools import groupby
 from pathlib import Path
 
 import cv2
@@ -15,6 +16,11 @@ from crossfade.data.spacing import spread_evenly
 from crossfade.errors import UserError
 from crossfade.io.files import read_json, write_png
 
+FOLDERS = (
+    "indoor_sim", "indoor_real", "desk_sim", "desk_real", "underwater", "aerial", "crops", "davis", "xiph", "cctv",
+    "tabletop",
+)  # fmt: skip
+"""The sets in `--domains`."""
 DRIVE_CLASSES = (
     "open sky", "house facade", "post or mast", "asphalt roadway", "footpath", "trees and bushes",
     "road sign or signal", "railing", "motor vehicle", "walking people", "cyclist",
@@ -56,6 +62,13 @@ class LabeledSet:
         return folder
 
 
+class _Sets(dict[str, LabeledSet]):
+    def __missing__(self, name: str) -> LabeledSet:
+        raise UserError(
+            f"--domains has no set {name}: add it (python -m benchmarks.build_sets), or choose other --cases"
+        )
+
+
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     drives.add_arguments(parser)
     parser.add_argument("--domains", type=Path, required=True, help="sets with images/, labels/ and classes.txt")
@@ -63,23 +76,23 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def find_sets(options: argparse.Namespace) -> dict[str, LabeledSet]:
-    """All sets by name."""
-    names = "indoor_sim", "indoor_real", "underwater", "aerial", "crops", "davis"
-    found = {name: _folder(options.domains / name) for name in names}
+    """The sets by name; one that `--domains` lacks is an error only when it is asked for."""
+    found = _Sets({name: _folder(options.domains / name) for name in FOLDERS if (options.domains / name).is_dir()})
     for name, drive in drives.find_drives(options).items():
         found[name] = LabeledSet(DRIVE_CLASSES, [*zip(drive.frames, drive.labels, strict=True)])
     for name, part, count in (("cars", "testset", 100), ("other_cars", "trainingset", SOURCE_CARS)):
         found[name] = _car_parts(options.car_parts / part, count, options.work.absolute() / name)
-    crops, davis = found["crops"], found["davis"]
-    found["first_crops"] = replace(crops, pairs=crops.pairs[:SOURCE_CROPS])
-    # The first half has none of the source's frames.
-    found["later_crops"] = replace(crops, pairs=crops.pairs[SOURCE_CROPS:])
-    found["davis"] = replace(davis, pairs=sorted(davis.pairs, key=lambda pair: pair[0].name))  # half of each clip
+    if crops := found.get("crops"):
+        found["first_crops"] = replace(crops, pairs=crops.pairs[:SOURCE_CROPS])
+        # The first half has none of the source's frames.
+        found["later_crops"] = replace(crops, pairs=crops.pairs[SOURCE_CROPS:])
     return found
 
 
 def _folder(root: Path) -> LabeledSet:
-    images = sorted((root / "images").rglob("*.jpg"))
+    """Read a set. The frames of its clips take turns, so that a half of the set is a half of each clip."""
+    clips = groupby(sorted((root / "images").rglob("*.jpg")), lambda image: image.parent)
+    images = [image for _, image in sorted(each for _, frames in clips for each in enumerate(frames))]
     if not images:
         raise UserError(f"there are no images in {root / 'images'}: correct --domains")
     labels = [root / "labels" / image.relative_to(root / "images").with_suffix(".png") for image in images]

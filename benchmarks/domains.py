@@ -2,8 +2,9 @@
 
     python -m benchmarks.domains --domains PATH --camvid PATH --carla PATH --car-parts PATH --work FOLDER
 
-Each case is adapted to the first half of a set, without its labels. Teacher and student are scored frame by frame on
-the second half. Several processes may share `--work` if they have other `--cases`.
+Each case is adapted to the first half of a set, without its labels, and the student is scored frame by frame on the
+second half. `sheets/` in the work folder gets overlays of each case. Several processes may share `--work` if they have
+other `--cases`. To compare two versions of crossfade, run this with each, and name the first work folder by `--before`.
 """
 
 import argparse
@@ -17,27 +18,29 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
-from statistics import mean
 from typing import Any
 
 import numpy as np
 import torch
+from numpy.typing import NDArray
 
 import crossfade as cf
 from benchmarks.adapt import by_class, kept, spread
+from benchmarks.boundary_iou import boundary_counts
 from benchmarks.domain_sets import LabeledSet, add_arguments, find_sets
 from benchmarks.drives import as_teacher, print_table
+from crossfade import visualization
 from crossfade.adaptation import compare, page
 from crossfade.adaptation.adapt import WORK
 from crossfade.cli.command import run
 from crossfade.config.students import FROZEN, STUDENTS
 from crossfade.data.clip import IGNORE
 from crossfade.data.dataset import Domain
-from crossfade.data.images import image_size, read_label
+from crossfade.data.images import image_size, read_image, read_label
 from crossfade.data.label_space import OWN, LabelSpace
 from crossfade.data.manifest import Frame, Manifest, Video
 from crossfade.data.spacing import spread_evenly
-from crossfade.io.files import read_json
+from crossfade.io.files import read_json, write_png
 from crossfade.labels.classes.class_list import typed_classes
 from crossfade.metrics.confusion import ConfusionMatrix
 from crossfade.models.frame.base import best_classes, upsample
@@ -45,10 +48,10 @@ from crossfade.teachers.base import Teacher, TeacherContext
 from crossfade.teachers.encoded import EncodedNetwork
 from crossfade.teachers.features import VARIABLE
 from crossfade.teachers.foundation import FoundationTeacher
-from crossfade.teachers.teach import LABELS, load_fitted
+from crossfade.teachers.teach import LABELS
 
-MAX_SCORED = 80
-"""Frames of a second half, evenly spaced."""
+MAX_SCORED, SHOWN, SHOWN_HEIGHT = 80, 6, 220
+"""Frames of a second half that are scored, and that a sheet shows at this height; both are evenly spaced."""
 NAMES = ("given", "numbered", "shuffled")
 """The classes have their names, or are called `class_0` and so on, or each has the name of another one."""
 STEPS = {"lite0": 300}
@@ -75,12 +78,18 @@ CASES = {
     "drive": Case("0016E5", "CARLA", True, NAMES),
     "car_parts": Case("cars", "other_cars", True, NAMES[:2]),
     "underwater": Case("underwater", tuned=True),
+    "xiph": Case("xiph", tuned=True),
+    "tabletop": Case("tabletop", tuned=True),
+    "desk": Case("desk_real", "desk_sim", True, NAMES[:2]),
+    "cctv": Case("cctv"),
     "dusk": Case("0001TP", "CARLA"),
     "crops_with_source": Case("later_crops", "first_crops", names=NAMES[:2]),
     "aerial": Case("aerial"),
     "crops": Case("crops"),
     "davis": Case("davis"),
 }
+Runs = dict[tuple[str, str, str], list[dict[str, Any]]]
+"""The results of all seeds, by case, names and student."""
 
 
 def main(words: Sequence[str] | None = None) -> int:
@@ -91,19 +100,30 @@ def main(words: Sequence[str] | None = None) -> int:
     parser.add_argument("--names", nargs="+", choices=NAMES, default=NAMES)
     parser.add_argument("--seeds", nargs="+", type=int, default=[0, 1, 2])
     parser.add_argument("--tune", action="store_true", help="score the first halves, to choose settings")
+    parser.add_argument("--before", type=Path, help="the work folder of a run to compare with")
     options = parser.parse_args(words)
     sets, work = find_sets(options), options.work.absolute()
     os.environ.setdefault(VARIABLE, str(work / "features"))
     # What the page of a result shows would take longer than the training, and changes no weight.
     page.VIDEO_FRAMES = compare.MAX_HELD_OUT_FRAMES = compare.MAX_SOURCE_FRAMES = 1
-    runs: dict[tuple[str, str, str], list[dict[str, Any]]] = {}
+    runs: Runs = {}
+    before: Runs = {}
     for name in options.cases:
         variants = [names for names in options.names if names in CASES[name].names]
         for key in ((name, names, student) for names in variants for student in options.students):
-            measure = partial(_adapted, *key, sets=sets, work=work, tune=options.tune)
-            title = "-".join([*key, *(["tune"] if options.tune else [])])
-            runs[key] = [kept(work / f"{title}-{seed}.json", partial(measure, seed=seed)) for seed in options.seeds]
-    print_tables(runs, sets)
+            titles = ["-".join([*key, *["tune"] * options.tune, str(seed)]) for seed in options.seeds]
+            target = sets[CASES[name].target]
+            scored = target.first_half if options.tune else target.second_half
+            runs[key] = [
+                kept(work / f"{title}.json", partial(_adapted, *key, seed, sets, scored, work, work / "masks" / title))
+                for seed, title in zip(options.seeds, titles, strict=True)
+            ]
+            earlier = [options.before / f"{title}.json" for title in titles if options.before]
+            before[key] = [read_json(file) for file in earlier if file.is_file()]
+            folders = {"before": options.before, "now": work} if earlier and earlier[0].is_file() else {"now": work}
+            masks = {caption: folder / "masks" / titles[0] for caption, folder in folders.items()}
+            write_sheet(work / "sheets" / f"{titles[0]}.png", scored, masks)
+    print_tables(runs, before, sets)
     return 0
 
 
@@ -117,9 +137,16 @@ def _names(classes: Sequence[str], variant: str, seed: int) -> list[str]:
 
 
 def _adapted(
-    name: str, variant: str, student: str, seed: int, sets: Mapping[str, LabeledSet], work: Path, tune: bool
+    name: str,
+    variant: str,
+    student: str,
+    seed: int,
+    sets: Mapping[str, LabeledSet],
+    scored: LabeledSet,
+    work: Path,
+    masks: Path,
 ) -> dict[str, Any]:
-    """Adapt to the first half of a case's target, and score teacher and student."""
+    """Adapt to the first half of a case's target, and score the student."""
     case, out = CASES[name], work / "adapted" / f"{name}-{variant}-{seed}"
     target = sets[case.target]
     classes = _names(target.classes, variant, seed)
@@ -131,48 +158,85 @@ def _adapted(
         ).model
     space = typed_classes(classes).label_space(OWN)
     context = TeacherContext(space, Path(), work, torch.device("cpu"))
-    teacher, scored = load_fitted(out / WORK / "teacher", context), target.first_half if tune else target.second_half
-    assert teacher is not None
     # The features of a frozen student are the same in every run, so they are cached, in float32 as it runs.
     frozen = student == FROZEN and EncodedNetwork(model.network, model.config, model.size, "fp32", context)
     result = {
-        "teacher": score(teacher, scored, space),
-        "student": score(FoundationTeacher(frozen) if frozen else as_teacher(model), scored, space),
+        "student": score(FoundationTeacher(frozen) if frozen else as_teacher(model), scored, space, masks),
         "learned_from": [origin for _, origin, _ in read_json(out / WORK / "labels" / LABELS)["classes"]],
     }
     shutil.rmtree(out / WORK / "student")
     return result
 
 
-def score(model: Teacher, frames: LabeledSet, space: LabelSpace) -> dict[str, Any]:
-    """mIoU and the IoU by class in percent, at the size of the labels; classes that no label shows are left out."""
-    matrix = ConfusionMatrix(len(space.classes))
-    for image, label in spread_evenly(frames.pairs, MAX_SCORED):
+def score(model: Teacher, frames: LabeledSet, space: LabelSpace, masks: Path | None = None) -> dict[str, Any]:
+    """mIoU, mean boundary IoU and the IoU by class in percent, at the size of the labels.
+
+    Classes that no label shows are left out. The folder `masks` gets the predictions.
+    """
+    classes = len(space.classes)
+    matrix, borders = ConfusionMatrix(classes), np.zeros((2, classes), np.int64)
+    for k, (image, label) in enumerate(_scored(frames)):
         size = image_size(image)
         video = Video("frame", "val", size, (Frame(str(image.resolve()), None, 0.0),))
         domain = Domain(Manifest("scored", OWN, Path(), (video,)), None, space, size, ("val",))
-        truth = torch.from_numpy(read_label(label.parent, label.name).astype(np.int64))
-        predicted = best_classes(upsample(model.predict(domain, (video, 0))[None], (truth.shape[0], truth.shape[1])))
-        matrix.update(predicted[0], truth.masked_fill(truth >= len(space.classes), IGNORE))
-    iou = [
-        100 * value if pixels else None
-        for value, pixels in zip(matrix.iou().tolist(), matrix.counts.sum(1), strict=True)
-    ]
-    return {"miou": mean(value for value in iou if value is not None), "iou": iou}
+        truth = _truth(label, classes)
+        predicted = best_classes(upsample(model.predict(domain, (video, 0))[None], (truth.shape[0], truth.shape[1])))[0]
+        matrix.update(predicted, torch.from_numpy(truth).long())
+        ids = predicted.to(torch.uint8).numpy()
+        borders += boundary_counts(ids, truth, classes)
+        if masks is not None:
+            write_png(masks / f"{k}.png", ids)
+    shown = (matrix.counts.sum(1) > 0).numpy()
+    iou = 100 * matrix.iou().numpy()
+    return {
+        "miou": float(iou[shown].mean()),
+        "boundary_iou": float(100 * (borders[0] / borders[1].clip(1))[shown].mean()),
+        "iou": [float(value) if is_shown else None for value, is_shown in zip(iou, shown, strict=True)],
+    }
 
 
-def print_tables(
-    runs: Mapping[tuple[str, str, str], Sequence[Mapping[str, Any]]], sets: Mapping[str, LabeledSet]
-) -> None:
-    """mIoU of the cases that settings were chosen on and of the others, and then the IoU by class."""
+def _scored(frames: LabeledSet) -> list[tuple[Path, Path]]:
+    return sorted(spread_evenly(frames.pairs, MAX_SCORED))
+
+
+def _truth(label: Path, classes: int) -> NDArray[np.uint8]:
+    ids = read_label(label.parent, label.name)
+    return np.where(ids < classes, ids, IGNORE).astype(np.uint8)
+
+
+def write_sheet(file: Path, frames: LabeledSet, masks: Mapping[str, Path]) -> None:
+    """Draw some frames with their true labels, and below them with the masks that `score` wrote into some folders."""
+    space, pairs = typed_classes(frames.classes).label_space(OWN), _scored(frames)
+    shown = spread_evenly(range(len(pairs)), SHOWN)
+    labels = {"truth": [_truth(pairs[k][1], len(space.classes)) for k in shown]}
+    labels |= {caption: [read_label(folder, f"{k}.png") for k in shown] for caption, folder in masks.items()}
+    images = [read_image(pairs[k][0].parent, pairs[k][0].name) for k in shown]
+    rows = []
+    for caption, ids in labels.items():
+        painted = [visualization.overlay(*both, space.colors) for both in zip(images, ids, strict=True)]
+        rows.append(visualization.strip(painted, [caption] * len(shown), SHOWN_HEIGHT))
+    write_png(
+        file, visualization.stacked([*rows, *visualization.legend(space.classes, space.colors, rows[0].shape[1])])
+    )
+
+
+def print_tables(runs: Runs, before: Runs, sets: Mapping[str, LabeledSet]) -> None:
+    """The scores of the cases that settings were chosen on and of the others, and then the IoU by class."""
+    versions = {" before": before, "": runs} if any(before.values()) else {"": runs}
+    columns = {
+        title + when: (metric, results)
+        for metric, title in (("miou", "mIoU"), ("boundary_iou", "boundary IoU"))
+        for when, results in versions.items()
+    }
+
+    def cell(key: tuple[str, str, str], metric: str, results: Runs) -> str:
+        return spread([run["student"][metric] for run in results[key]]) if results[key] else ""
+
     for tuned in (True, False):
         print("Settings were chosen on the first halves of these:\n" if tuned else "No setting has seen these:\n")
-        rows = [
-            [*key, *(spread([run[model]["miou"] for run in seeds]) for model in ("teacher", "student"))]
-            for key, seeds in runs.items()
-            if CASES[key[0]].tuned == tuned
-        ]
-        print_table(["case", "names", "student", "mIoU of the teacher", "mIoU of the student"], rows, 3)
+        keys = [key for key in runs if CASES[key[0]].tuned == tuned]
+        rows = [[*key, *(cell(key, *column) for column in columns.values())] for key in keys]
+        print_table(["case", "names", "student", *columns], rows, 3)
     for name in dict.fromkeys(key[0] for key in runs):
         own = {key: seeds for key, seeds in runs.items() if key[0] == name}
         rows = [
