@@ -45,7 +45,7 @@ class Understood(BaseModel):
     def sentences(self, classes: Sequence[str]) -> list[str]:
         """Return the notes, with one about the classes without an outline."""
         lacking = ", ".join(classes[k] for k in self.without_outline or ())
-        return [*self.notes, *([f"Regions would erase much of {lacking}, so patches decide there."] if lacking else [])]
+        return [*self.notes, *([f"Regions cannot draw {lacking}, so patches decide there."] if lacking else [])]
 
 
 def class_rows(teacher: Teacher, labeled: Domain, has_source_model: bool) -> list[tuple[str, str, float]]:

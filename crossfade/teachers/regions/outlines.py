@@ -74,7 +74,10 @@ class Outlines:
             truth = torch.from_numpy(resize_labels(domain.label_of(*place), (side, side)).copy()).long()
             shown = F.one_hot(truth.clamp(max=classes), classes + 1).permute(2, 0, 1)[:classes]
             matrix.update(best_classes(regions.vote(shown.float())[None])[0], truth)
-        return replace(self, lacking=self.lacking | {k for k, iou in enumerate(matrix.iou()) if iou < MIN_IOU})
+        lacking = {k for k, iou in enumerate(matrix.iou()) if iou < MIN_IOU}
+        things = {*matrix.counts.sum(1).nonzero().flatten().tolist()} - {int(matrix.counts.sum(1).argmax())}
+        # If half of them fail, they are parts of one object, whose region each vote would hand to its largest part.
+        return replace(self, lacking=self.lacking | lacking | (things if 2 * len(lacking) >= len(things) else set()))
 
     def tested_on(self, predictions: Iterable[Tensor], domain: Domain, places: Sequence[Place]) -> Self:
         """Add the classes to `lacking` that the regions would erase from the probabilities (K, H, W) of some frames."""
