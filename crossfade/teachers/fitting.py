@@ -129,7 +129,9 @@ class Fitting:
         """Compare the target with an extra source, by the encoder that is used if they differ."""
         config, context = self.config, self.context
         torch.manual_seed(self.seed)
-        built = build_network(self._encoder(None), config.pretrained, [()], 0, [0], None)
+        head = self._head_of(extra) if config.encoder != ANY_SIZE else None  # which may bring an encoder of its own
+        start = None if head is None else load_model(model_path(head, context.root))
+        built = build_network(self._encoder(None), config.pretrained, [()], 0, [0], start)
         frames = extra.frames(COMPARED_FRAMES, context.label_space, context.cache / "compared_towns", context.workers)
         return resembles(frames, self.data, EncodedNetwork(*built, config.size, config.precision, context).embed)
 

@@ -65,7 +65,7 @@ def test_a_model_of_smp_stays_as_it_is_and_keeps_its_library(place, capsys):
     assert "nothing can teach the classes class 0, " in capsys.readouterr().err
     assert main([*ADAPT, "mine", "--classes", "road"]) == 2
     assert "the model has 4 classes, and 1 name is given: road" in capsys.readouterr().err
-    assert main([*ADAPT[:-1], "--classes", "road"]) == 2
+    assert main([*ADAPT[:-1], "--classes", "background"]) == 2
     assert "needs two classes or more" in capsys.readouterr().err
     assert main(["adapt", "drive.mp4", "--out", "mine", "--model", "mine", "--classes", *names]) == 2
     assert "--model and --out are the same folder" in capsys.readouterr().err

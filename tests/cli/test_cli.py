@@ -205,7 +205,7 @@ def test_places_that_cannot_be_replaced_are_refused_before_the_first_frame(model
 
 def test_a_request_to_end_leaves_no_temporary_files(models, tmp_path, monkeypatch):
     video, labels = mp4(tmp_path / "in.mp4"), tmp_path / "labels"
-    monkeypatch.setattr("crossfade.visualization.overlay", lambda frame, *_: os.kill(os.getpid(), signal.SIGTERM))
+    monkeypatch.setattr("crossfade.visualization.overlay", lambda *_, **__: os.kill(os.getpid(), signal.SIGTERM))
     with pytest.raises(SystemExit) as end:
         run(video, "--model", models["none"], "--out", tmp_path / "out.mp4", "--labels", labels)
     assert end.value.code == 143
@@ -216,9 +216,9 @@ def test_both_results_are_kept_if_the_labels_cannot_get_their_name(models, tmp_p
     video, labels = mp4(tmp_path / "in.mp4"), tmp_path / "labels"
     overlay = visualization.overlay
 
-    def meanwhile(*arguments):
+    def meanwhile(*arguments, **options):
         (labels / "other").mkdir(parents=True, exist_ok=True)
-        return overlay(*arguments)
+        return overlay(*arguments, **options)
 
     monkeypatch.setattr("crossfade.visualization.overlay", meanwhile)
     assert run(video, "--model", models["none"], "--out", tmp_path / "out.mp4", "--labels", labels) == 2
