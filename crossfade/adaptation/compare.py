@@ -27,7 +27,7 @@ from crossfade.models.frame.third_party import can_run_in_threads
 from crossfade.review.predictions import Predictions, Reviewed, contents_of, fingerprint, last_labels
 from crossfade.teachers.base import Teacher, TeacherContext
 from crossfade.teachers.teach import fitted_version, load_fitted
-from crossfade.threads import in_background, parallel_map
+from crossfade.threads import in_background, parallel_map, per_thread
 
 MAX_HELD_OUT_FRAMES, MAX_SOURCE_FRAMES = 8, 4
 """The largest numbers of held-out frames and of source frames that the two models are compared on."""
@@ -138,12 +138,11 @@ def _frames_until(domain: Domain, place: Place, models: Sequence[Model]) -> list
 
 def _segment(models: Sequence[Model], clips: Sequence[Sequence[np.ndarray]], device: str | None) -> np.ndarray:
     """Segment the last frame of each clip with each model, and return class ids (models, N, H, W)."""
-
-    def segment_all(model: Model) -> list[np.ndarray]:
-        return [last_labels(model, clip, device) for clip in clips]
-
     parallel = choose_device(device).type == "cpu" and all(can_run_in_threads(each.network) for each in models)
-    return np.array([*parallel_map(segment_all, models, parallel)])
+    own = per_thread(models) if parallel else lambda: models
+    return np.stack(
+        [*parallel_map(lambda clip: [last_labels(each, clip, device) for each in own()], clips, parallel)], 1
+    )
 
 
 def _reference(teacher: Teacher, domain: Domain, places: Sequence[Place], source: np.ndarray) -> np.ndarray:

@@ -22,6 +22,7 @@ from crossfade.models.weight_files import weights_hash
 from crossfade.teachers.features import Entry, FeatureCache
 from crossfade.teachers.precision import reduce_linear_layers
 from crossfade.teachers.published import WEIGHTS, Helper, Published, load_whole
+from crossfade.threads import parallel_map
 
 SIGLIP = Helper(
     "names",
@@ -57,9 +58,12 @@ class PhraseScorer:
         length = model.config.text_config.max_position_embeddings  # the model reads the last token, so all are padded
         sentences = [prompt.format(phrase) for phrase in phrases for prompt in PROMPTS]
         tokens = tokenizer(sentences, padding="max_length", truncation=True, max_length=length, return_tensors="pt")
-        with torch.no_grad(), self._autocast():
-            parts = [model.text_model(ids.to(self._device)).pooler_output for ids in tokens.input_ids.split(16)]
-        embedded = F.normalize(torch.cat(parts).float().cpu(), dim=1)
+
+        def embed(ids: Tensor) -> Tensor:
+            with self._autocast():
+                return F.normalize(model.text_model(ids.to(self._device)).pooler_output.float().cpu(), dim=1)
+
+        embedded = torch.cat([*parallel_map(embed, tokens.input_ids.split(8), self._device.type == "cpu")])
         self._phrases = F.normalize(embedded.view(len(phrases), len(PROMPTS), -1).mean(1), dim=1)
 
     def scores(self, image: NDArray[np.uint8], keep_features: bool = True) -> Tensor:
