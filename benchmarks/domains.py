@@ -211,13 +211,13 @@ def write_sheet(file: Path, frames: LabeledSet, masks: Mapping[str, Path]) -> No
     labels = {"truth": [_truth(pairs[k][1], len(space.classes)) for k in shown]}
     labels |= {caption: [read_label(folder, f"{k}.png") for k in shown] for caption, folder in masks.items()}
     images = [read_image(pairs[k][0].parent, pairs[k][0].name) for k in shown]
-    rows = []
+    colors = getattr(space, "overlay_colors", space.colors)  # which a version to compare with may lack
+    rest, rows = space.names.get("background", IGNORE), []
     for caption, ids in labels.items():
-        painted = [visualization.overlay(*both, space.colors) for both in zip(images, ids, strict=True)]
+        things = (np.where(each == rest, np.uint8(IGNORE), each) for each in ids)
+        painted = [*map(partial(visualization.overlay, colors=colors), images, things)]
         rows.append(visualization.strip(painted, [caption] * len(shown), SHOWN_HEIGHT))
-    write_png(
-        file, visualization.stacked([*rows, *visualization.legend(space.classes, space.colors, rows[0].shape[1])])
-    )
+    write_png(file, visualization.stacked([*rows, *visualization.legend(space.classes, colors, rows[0].shape[1])]))
 
 
 def print_tables(runs: Runs, before: Runs, sets: Mapping[str, LabeledSet]) -> None:

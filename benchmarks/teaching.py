@@ -3,8 +3,8 @@
     python -m benchmarks.teaching --domains PATH --camvid PATH --carla PATH --car-parts PATH --work FOLDER
 
 Each case is adapted to the first half of a set as in `benchmarks.domains`, whose `--work` it can share; `street` is the
-default model on CamVid. A simulated person answers in a lesson, and the adaptation is repeated. Teacher and student
-are scored on the second half. With `--persons`, ways to answer are compared by the overlay that the page shows.
+default model on CamVid. A simulated person answers the questions of a lesson, about regions or about single points. The
+adaptation is repeated, and its student is scored on the second half.
 """
 
 import argparse
@@ -18,40 +18,42 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
-from statistics import mean, median
+from statistics import median
 from typing import Any, Self
+from unittest.mock import patch
 
 import numpy as np
 import torch
-from torch import Tensor
 
 import crossfade as cf
 from benchmarks import domains, drives
-from benchmarks.adapt import kept
+from benchmarks.adapt import kept, spread
 from benchmarks.adapt_labels import MEANINGS
 from benchmarks.domain_sets import LabeledSet, add_arguments, find_sets
-from benchmarks.persons import PERSONS, Person
-from crossfade.adaptation import compare, page
+from benchmarks.persons import answer_until
+from crossfade.adaptation import compare, page, teaching
 from crossfade.adaptation.config import AdaptConfig
 from crossfade.adaptation.layout import WORK
 from crossfade.adaptation.teaching import open_lesson
 from crossfade.cli.command import run
-from crossfade.data.answers import ANSWERS, read_answers, write_answers
 from crossfade.data.clip import IGNORE
-from crossfade.data.dataset import Domain, Place
+from crossfade.data.dataset import resize_labels
 from crossfade.data.images import read_label
-from crossfade.review.lesson import Lesson
+from crossfade.data.label_space import LabelSpace
 from crossfade.review.lesson_server import LessonServer
+from crossfade.teachers.answers.file import read_answers, write_answers
+from crossfade.teachers.answers.lesson import Lesson
 from crossfade.teachers.base import Teacher, TeacherContext
 from crossfade.teachers.encoded import EncodedNetwork
 from crossfade.teachers.features import VARIABLE
 from crossfade.teachers.foundation import FoundationTeacher
-from crossfade.teachers.teach import load_fitted
+from crossfade.teachers.refine import Refiner
+from crossfade.teachers.regions.outlines import Outlines
 
 STREET = "street"
-CASES = ("underwater", "rooms", "aerial", "crops", "davis", STREET)
-COUNTS = (0, 40, 100, 200)
-MINUTES = (2, 5)
+CASES = ("tabletop", "xiph", "underwater", "rooms", "aerial", "crops", "cctv", "desk", "davis", STREET)
+COUNTS = (20, 40, 100)
+WAYS = ("regions", "points")
 
 
 @dataclass(frozen=True)
@@ -61,7 +63,7 @@ class Case:
     name: str
     frames: LabeledSet
     options: Mapping[str, Any]
-    score: Callable[[Teacher, Lesson], float]
+    score: Callable[[Teacher, LabelSpace], float]
     work: Path
 
     @classmethod
@@ -76,36 +78,55 @@ class Case:
         target, source = sets[case.target], case.source and sets[case.source].as_source(work / "sources" / case.source)
         videos = target.first_half.as_videos(work / "frames" / case.target)
 
-        def score(model: Teacher, lesson: Lesson) -> float:
-            return float(domains.score(model, target.second_half, lesson.space)["miou"])
+        def score(model: Teacher, space: LabelSpace) -> float:
+            return float(domains.score(model, target.second_half, space)["miou"])
 
         return cls(name, target, {"videos": videos, "classes": target.classes, "source": source}, score, work)
 
-    def adapt(self, out: Path) -> cf.Model:
+    def adapt(self, out: Path, seed: int) -> cf.Model:
         with contextlib.redirect_stdout(io.StringIO()):
-            return cf.adapt(out=out, force=True, **self.options).model
+            return cf.adapt(out=out, force=True, seed=seed, **self.options).model
 
-    def new_lesson(self, title: str) -> tuple[Path, Lesson, list[np.ndarray]]:
-        """Copy the result without answers, and return the copy, its lesson, and the true class ids of its frames."""
-        first, out = self.work / "adapted" / f"{self.name}-given-0", self.work / "taught" / f"{self.name}-{title}"
-        kept(first.with_suffix(".json"), lambda: {"classes": self.adapt(first).classes})
+    def student(self, out: Path, seed: int) -> dict[str, Any]:
+        """Adapt with the answers in a folder, and score the student."""
+        model = self.adapt(out, seed)
+        space, student = LabelSpace(model.label_space, tuple(model.classes), model.colors, {}), drives.as_teacher(model)
+        if self.name != STREET:  # the features of a frozen student are cached, in float32 as it runs
+            context = TeacherContext(space, Path(), self.work, torch.device("cpu"))
+            student = FoundationTeacher(EncodedNetwork(model.network, model.config, model.size, "fp32", context))
+        return {"student": {"miou": self.score(student, space)}}
+
+    def start(self, seed: int) -> tuple[Path, float]:
+        """Return the result without answers and its score, under the names that `benchmarks.domains` gives them."""
+        out = self.work / "adapted" / f"{self.name}-given-{seed}"
+        known = self.work / f"{self.name}-given-{domains.FROZEN}-{seed}.json"
+        file = known if known.is_file() else out.with_suffix(".json")
+        return out, kept(file, partial(self.student, out, seed))["student"]["miou"]
+
+    def lesson(self, way: str, seed: int) -> tuple[Lesson, list[np.ndarray]]:
+        """Open a lesson on a copy of the result without answers, with the true class ids of its frames."""
+        out = self.work / "taught" / f"{self.name}-{way}-{seed}"
         if not out.exists():
-            shutil.copytree(first, out)
-        lesson, label_of = open_lesson(out), {image.resolve(): label for image, label in self.frames.pairs}
-        ids = np.full(IGNORE + 1, IGNORE, np.uint8)
-        ids[: len(self.frames.classes)] = [lesson.space.classes.index(name) for name in self.frames.classes]
+            shutil.copytree(self.start(seed)[0], out)
+        no_regions = patch.object(teaching, "with_regions", lambda outlines: Outlines(outlines.network, None))
+        with no_regions if way == "points" else contextlib.nullcontext():
+            lesson = open_lesson(out)
+        label_of, ids = {image.resolve(): label for image, label in self.frames.pairs}, np.full(256, IGNORE, np.uint8)
+        ids[: len(self.frames.classes)] = [*map(lesson.taught().space.classes.index, self.frames.classes)]
         rate = AdaptConfig.of_recipe(["frames"]).footage.rate
-        images = (sorted(Path(video).iterdir())[round(seconds * rate)] for video, seconds in lesson.moments)
+        images = (sorted(Path(seen.video).iterdir())[round((seen.seconds or 0) * rate)] for seen in lesson.seen)
         labels = (label_of[image.resolve()] for image in images)
-        return out, lesson, [ids[read_label(label.parent, label.name)] for label in labels]
+        return lesson, [ids[read_label(label.parent, label.name)] for label in labels]
 
 
 def main(words: Sequence[str] | None = None) -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     add_arguments(parser)
     parser.add_argument("--cases", nargs="+", choices=[*domains.CASES, STREET], default=CASES)
-    parser.add_argument("--persons", nargs="*", choices=PERSONS, help="compare these ways to answer, or all")
-    parser.add_argument("--response", action="store_true", help="time the page's server after a run with 200 answers")
+    parser.add_argument("--ways", nargs="+", choices=WAYS, default=WAYS, help="what the questions are about")
+    parser.add_argument("--counts", nargs="+", type=int, default=COUNTS, help="numbers of answers")
+    parser.add_argument("--seeds", nargs="+", type=int, default=[0, 1, 2])
+    parser.add_argument("--response", action="store_true", help="time the page's server, with the answers of a run")
     options = parser.parse_args(words)
     os.environ.setdefault(VARIABLE, str(options.work.absolute() / "features"))
     # What the page of a result shows would take longer than the training, and changes no weight.
@@ -113,88 +134,60 @@ def main(words: Sequence[str] | None = None) -> int:
     cases = [Case.named(name, options) for name in options.cases]
     if options.response:
         print_response(cases)
-    elif options.persons is None:
-        print_lessons(cases)
     else:
-        print_persons([case for case in cases if case.name != STREET], options.persons or [*PERSONS])
+        print_lessons(cases, options.ways, options.counts, options.seeds)
     return 0
 
 
-def print_lessons(cases: Sequence[Case]) -> None:
-    rows = []
+def print_lessons(cases: Sequence[Case], ways: Sequence[str], counts: Sequence[int], seeds: Sequence[int]) -> None:
+    columns, rows = [(way, count) for way in ways for count in counts], []
     for case in cases:
-        runs = [kept(case.work / f"taught-{case.name}-{n}.json", partial(_taught, case, n)) for n in COUNTS]
-        rows += [[case.name, model, *(f"{each[model]:.1f}" for each in runs)] for model in ("teacher", "student")]
-    drives.print_table(["set", "model", *(f"{count} answers" for count in COUNTS)], rows, 2)
-
-
-def print_persons(cases: Sequence[Case], persons: Sequence[str]) -> None:
-    """The gain in mIoU of the overlay, after some minutes and after 100 answers."""
-    rows = []
-    for name in persons:
-        runs = [kept(case.work / f"{name}-{case.name}.json", partial(_overlays, case, name)) for case in cases]
-        for title in runs[0]:
-            gains = [each[title] for each in runs]
-            rows.append([name, title, *(f"{gain:+.1f}" for gain in (*gains, mean(gains)))])
-    drives.print_table(["answers", "after", *(case.name for case in cases), "mean"], rows, 2)
+        row = [case.name, spread([case.start(seed)[1] for seed in seeds])]
+        for way, count in columns:
+            files = {seed: case.work / f"taught-{case.name}-{way}-{count}-{seed}.json" for seed in seeds}
+            runs = [kept(file, partial(_taught, case, way, count, seed)) for seed, file in files.items()]
+            row.append(spread([each["student"]["miou"] for each in runs]))
+        oracle = kept(case.work / f"taught-{case.name}-truth.json", partial(_with_true_labels, case))
+        rows.append([*row, f"{oracle['student']['miou']:.1f}"])
+    drives.print_table(["set", "no answers", *(f"{count} {way}" for way, count in columns), "all true labels"], rows)
 
 
 def print_response(cases: Sequence[Case]) -> None:
-    """The CPU time from an answer to the new overlays of all frames; each answer is undone again."""
+    """The time from a click to SAM's outlines, and from an answer to the overlays of all frames; it is undone again."""
     rows = []
     for case in cases:
-        lesson, times = case.new_lesson("questions")[1], []
+        lesson, times = case.lesson("regions", 0)[0], {"outline": list[float](), "answer": []}
         with LessonServer(lesson) as server:
-            for _ in range(9):
-                request = {"frame": 0, "version": server.state()["version"], "corners": [(0.5, 0.5)], "label": 0}
-                start = time.process_time()
-                server.act("answer", request)
-                after = server.state()
-                times.append(1000 * (time.process_time() - start))
-                server.act("undo", request | {"version": after["version"]})
-        rows.append([case.name, str(len(lesson.answers())), f"{median(times):.0f}", f"{max(times):.0f}"])
-    drives.print_table(["set", "answers", "median, ms", "slowest, ms"], rows)
+            for k in range(1, 10):
+                request = {"frame": 0, "version": server.state()["version"], "corners": [(k / 10, 0.5)], "label": 0}
+                for action, own in times.items():
+                    start = time.perf_counter()
+                    server.act(action, request | {"region": k})
+                    server.state()
+                    own.append(1000 * (time.perf_counter() - start))
+                lesson.undo()
+        rows.append([case.name, str(len(lesson.taught().own)), *(f"{median(own):.0f}" for own in times.values())])
+    drives.print_table(["set", "answers", "click, ms", "answer, ms"], rows)
 
 
-def _taught(case: Case, count: int) -> dict[str, Any]:
-    """Answer questions until there are `count` answers, adapt again, and score teacher and student."""
-    out, lesson, truth = case.new_lesson("questions")
-    write_answers(out / ANSWERS, read_answers(out / ANSWERS)[:count])
-    Person(lesson, truth, "questions").answer_until(count)
-    model, context = case.adapt(out), TeacherContext(lesson.space, Path(), case.work, torch.device("cpu"))
-    teacher, student = load_fitted(out / WORK / "teacher", context), drives.as_teacher(model)
-    assert teacher is not None
-    if case.name != STREET:  # the features of a frozen student are cached, in float32 as it runs
-        student = FoundationTeacher(EncodedNetwork(model.network, model.config, model.size, "fp32", context))
-    return {"teacher": case.score(teacher, lesson), "student": case.score(student, lesson)}
+def _taught(case: Case, way: str, count: int, seed: int) -> dict[str, Any]:
+    """Answer questions until there are `count` answers, and adapt again."""
+    lesson, truth = case.lesson(way, seed)
+    write_answers(lesson.file, read_answers(lesson.file)[:count])
+    answer_until(lesson, truth, count, seed)
+    return case.student(lesson.file.parent, seed)
 
 
-def _overlays(case: Case, name: str) -> dict[str, Any]:
-    out, lesson, truth = case.new_lesson(name)
-    if name != "questions":  # whose answers are those of `_taught`
-        (out / ANSWERS).unlink(missing_ok=True)
-    counts = {f"{minutes} minutes": round(60 * minutes / PERSONS[name]) for minutes in MINUTES} | {"100 answers": 100}
-    Person(lesson, truth, name).answer_until(max(counts.values()))
-    overlay, scores = _Overlay(lesson), {}
-    for title, count in {"start": 0, **counts}.items():
-        overlay.correction = lesson.corrector.solve(lesson.points()[:count])
-        scores[title] = case.score(overlay, lesson)
-    start = scores.pop("start")
-    return {title: score - start for title, score in scores.items()}
-
-
-class _Overlay(Teacher):
-    """The teacher with a correction, for frames of any domain."""
-
-    def __init__(self, lesson: Lesson) -> None:
-        self.corrector, self.correction = lesson.corrector, lesson.correction()
-
-    @classmethod
-    def load(cls, config: Any, context: TeacherContext, folder: Path) -> Self:
-        raise NotImplementedError("it is made from a lesson")
-
-    def predict(self, domain: Domain, place: Place) -> Tensor:
-        return self.correction.scores(self.corrector.read(self.corrector.network.embed(domain, place)))
+def _with_true_labels(case: Case) -> dict[str, Any]:
+    """Train the student on the true labels of the frames that the teacher would label."""
+    lesson, truth = case.lesson("truth", 0)
+    labels = dict(
+        zip(lesson.places, (resize_labels(each, lesson.corrector.target.size) for each in truth), strict=True)
+    )
+    for step in ("labels", "student"):
+        shutil.rmtree(lesson.file.parent / WORK / step, ignore_errors=True)
+    with patch.object(Refiner, "label_all", lambda _, places: (labels[place] for place in places)):
+        return case.student(lesson.file.parent, 0)
 
 
 if __name__ == "__main__":

@@ -3,6 +3,7 @@
 from dataclasses import replace
 from functools import partialmethod
 
+import numpy as np
 import pytest
 import torch
 import yaml
@@ -11,6 +12,7 @@ from helpers.toy_towns import SELF_TRAINING, TOWNS
 from torchvision.models.optical_flow import RAFT
 
 from benchmarks import gpu, panel, systems, training
+from benchmarks.boundary_iou import boundary_counts
 from benchmarks.measure import cost, in_turns
 from crossfade.config.schema import read_params
 from crossfade.models.checkpoint_io import load_model
@@ -91,3 +93,8 @@ def test_another_share_of_the_source_model_gives_the_weights_of_a_training_with_
         line.strip("| ").split(" | ", 1) for line in capsys.readouterr().out.splitlines() if line.startswith("| ")
     )
     assert rows["half, share 0.25"] == rows["quarter"]
+
+
+def test_boundary_iou_counts_the_pixels_beside_a_border():
+    truth, predicted = (np.tile(np.arange(160) >= edge, (120, 1)).astype(np.uint8) for edge in (80, 81))
+    assert boundary_counts(predicted, truth, 2).tolist() == [[120, 120], [360, 360]]  # bands of two pixels

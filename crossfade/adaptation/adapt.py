@@ -12,6 +12,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
+from crossfade.adaptation.answered import answers_with_pictures, learned, locate_answers
 from crossfade.adaptation.arguments import record_arguments
 from crossfade.adaptation.compare import compare, encoding_ahead
 from crossfade.adaptation.config import RECIPE, AdaptConfig
@@ -20,14 +21,12 @@ from crossfade.adaptation.label_check import check_labels
 from crossfade.adaptation.layout import PAGE, VIDEO
 from crossfade.adaptation.layout import WORK as WORK
 from crossfade.adaptation.page import describe_teacher, show_teacher, write_before_after, write_first_look
-from crossfade.adaptation.points import answers_with_pictures, labeled_points, learned
 from crossfade.adaptation.result import is_result, replacing_result, write_result
 from crossfade.adaptation.start import DEFAULT_MODEL as DEFAULT_MODEL
 from crossfade.adaptation.start import Start
 from crossfade.adaptation.steps import Work, fit_student, label, select_frames, steps_within, teach
 from crossfade.adaptation.verdict import Verdict
 from crossfade.adaptation.write import describe_adapted, write_models, write_teacher
-from crossfade.data.answers import ANSWERS, mark_taught
 from crossfade.data.dataset import fitted_size
 from crossfade.data.folders import is_hidden
 from crossfade.data.video.addresses import is_address
@@ -40,6 +39,7 @@ from crossfade.io.results import locked
 from crossfade.labels.overview import SHEET
 from crossfade.legacy.verdicts import WithEarlierRecipes
 from crossfade.models.checkpoint_io import Model
+from crossfade.teachers.answers.file import ANSWERS, added_classes, mark_taught, read_answers
 from crossfade.teachers.config import TeacherOptions
 from crossfade.training.config import Runtime
 
@@ -137,6 +137,7 @@ def adapt_footage(
     _check_out(out, model)
     is_mapped = table is not None and labels is None  # then the source's own list of classes is not read
     start = Start.of(model, {"classes": classes, **(model_options or {})}, student, None if is_mapped else source)
+    start = start.with_classes(added_classes(read_answers(out / ANSWERS)))
     patterns = [video if is_address(str(video)) else str(expanded(video).absolute()) for video in videos]
     opened, _ = open_videos(patterns)
     paths, shape = [*opened], next(iter(opened.values())).size
@@ -163,7 +164,8 @@ def adapt_footage(
         work = replace(work, announce=forecast.announce)
 
         frames = select_frames(config, work)
-        points = labeled_points(answers, paths, frames.target, config.teacher)
+        located = locate_answers(out, answers, paths, frames.target, config.teacher)
+        points = located.labeled
         fitted = teach(frames, config, work, [*points.values()], start.model)
         pseudo_labels = label(fitted, start.model, frames, config, work)
         show_teacher(pseudo_labels, out)
@@ -180,7 +182,7 @@ def adapt_footage(
         after = replace(first, network=trained, size=config.size, description=description)
         findings, predictions = compare(before, after, fitted, frames, paths, config, work, answered)
         title = paths[0].name + (f" and {len(paths) - 1} more" if len(paths) > 1 else "")
-        footage = read_json(frames.target.manifest.root / SELECTION)["sentences"]
+        footage = read_json(frames.target.manifest.root / SELECTION)["sentences"] + located.sentences
         taught = describe_teacher(pseudo_labels.summary, config, has_model)
         used = learned(points, frames.target.manifest, pseudo_labels.summary)
         with replacing_result(out) as new:

@@ -292,7 +292,7 @@ class AdaptConfig:
         return replace(self, method=updated(method, guards=guards))
 
     def check_teachable(self, has_model: bool = True) -> None:
-        """Raise a UserError if there are no labels, and the names of the classes cannot take their place."""
+        """Say which classes only clicks can teach; raise a UserError if the teacher has nothing to start from."""
         if self.source is not None or self.footage.train_labels is not None:
             return
         if not isinstance(self.teacher, FoundationOptions):
@@ -302,7 +302,12 @@ class AdaptConfig:
         lacking = [
             name for name, *ways in zip(space.classes, read, street_classes(space), strict=True) if not any(ways)
         ]
-        if len(lacking) == len(space.classes) or (lacking and not has_model):
+        if lacking and not has_model and self.teacher.names:
+            print(
+                f"only clicks can teach {', '.join(lacking)}, whose names say nothing about their looks: "
+                "`crossfade review --teach` opens the result for that"
+            )
+        elif len(lacking) == len(space.classes) or (lacking and not has_model):
             raise UserError(
                 f"nothing can teach the classes {', '.join(lacking[:5])}: give labeled images by --source or --labels, "
                 "or give the classes names that say what they look like by --classes"

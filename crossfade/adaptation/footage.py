@@ -8,13 +8,13 @@ from crossfade.adaptation.layout import WORK
 from crossfade.data.dataset import Place
 from crossfade.data.manifest import Manifest, Video
 from crossfade.data.thumbnails import Thumbnail, thumbnail
+from crossfade.data.video.identity import likeness, possible_paths
 from crossfade.data.video.moments import Moment
 from crossfade.datasets.footage.files import open_videos
 from crossfade.errors import UserError
 from crossfade.io.files import read_note, write_json
 from crossfade.io.steps import inputs_of
-from crossfade.review.frames import FrameFinder
-from crossfade.review.videos import likeness, possible_paths
+from crossfade.teachers.answers.frames import FrameFinder
 
 FOOTAGE, VIDEOS = "footage", "videos.json"
 """The folder of the clips in `WORK`, and the file there with the paths that the videos had in the last adaptation."""
@@ -62,12 +62,6 @@ def thumbnail_of(place: Place, clips: Manifest) -> Thumbnail:
     return thumbnail(clips.image(clip.frames[k].image))
 
 
-def kept_frames(clips: Manifest, videos: Sequence[Path]) -> tuple[list[Place], FrameFinder]:
-    """List all frames of the clips that were kept of `videos`, with the means to find that of an answer among them."""
-    kept = [(clip, k) for clip in clips.videos for k in range(len(clip.frames))]
-    return kept, FrameFinder([moment_of(place, videos) for place in kept], lambda k: thumbnail_of(kept[k], clips))
-
-
 def last_kept_frames(result: Path) -> FrameFinder:
     """Open the frames that the last adaptation kept; raises UserError if they or their videos are not known."""
     folder, videos = result / WORK / FOOTAGE, [video.path for video in recorded_videos(result)]
@@ -77,7 +71,8 @@ def last_kept_frames(result: Path) -> FrameFinder:
     has_same_names = [video.name for video in videos] == [name for name, *_ in inputs["files"][: len(videos)]]
     if not (is_listed or has_same_names) or max(map(video_number, clips.videos)) >= len(videos):
         raise UserError(f"it is not known from which videos the clips in {folder} were taken")
-    return kept_frames(clips, videos)[1]
+    kept = [(clip, k) for clip in clips.videos for k in range(len(clip.frames))]
+    return FrameFinder([moment_of(place, videos) for place in kept], lambda k: thumbnail_of(kept[k], clips))
 
 
 def _matches(pattern: str, result: Path) -> list[Path]:

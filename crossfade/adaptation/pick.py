@@ -28,6 +28,7 @@ from crossfade.data.manifest import Manifest
 from crossfade.data.manifest_io import read_about
 from crossfade.data.spacing import spread_evenly
 from crossfade.data.thumbnails import same_picture, thumbnail
+from crossfade.data.video.identity import find_video, possible_paths
 from crossfade.data.video.reader import FolderFrames, FrameSource, open_frames
 from crossfade.data.video.tracks import name_of
 from crossfade.device import choose_device
@@ -40,7 +41,6 @@ from crossfade.models.checkpoint_io import is_whole
 from crossfade.models.shipped import shipped_models
 from crossfade.pipeline.named_models import load_named_model
 from crossfade.progress import ProgressBar
-from crossfade.review.videos import find_video, possible_paths
 from crossfade.teachers.base import Teacher, TeacherContext
 from crossfade.teachers.label import read_pseudo_labels
 from crossfade.teachers.model import ModelOptions, ModelTeacher

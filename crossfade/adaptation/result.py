@@ -13,13 +13,13 @@ from crossfade.adaptation.report import REPORT, Findings, Report, Scores
 from crossfade.adaptation.steps import PseudoLabels
 from crossfade.adaptation.without_checksums import model_seems_whole
 from crossfade.adaptation.write import MODEL_FILES, put_in_use
-from crossfade.data.answers import Answer
 from crossfade.errors import UserError
 from crossfade.io.results import checksums, first_damaged, locked, recover, replacing
 from crossfade.models.checkpoint_io import CARD
 from crossfade.review.estimate import Estimate
 from crossfade.review.predictions import PREDICTIONS, Predictions
 from crossfade.review.session import Review, continued
+from crossfade.teachers.answers.file import Answer
 
 
 def is_result(folder: Path) -> bool:

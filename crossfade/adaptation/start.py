@@ -79,6 +79,13 @@ class Start:
             student = None  # the model is that student already
         return cls(_label_space(model), model, with_distinct_classes(own), student, size if student else None)
 
+    def with_classes(self, added: Sequence[str]) -> Self:
+        """Append the classes that were added in lessons, and say so; a source model keeps its own."""
+        space = self.space.with_classes(added if self.model is None else ())
+        if new := space.classes[len(self.space.classes) :]:
+            print(f"added in crossfade review --teach: {', '.join(new)}", flush=True)
+        return replace(self, space=space)
+
     @property
     def is_frozen(self) -> bool:
         """Whether the student is a head on a frozen transformer."""

@@ -15,6 +15,7 @@ from typing import Any, final
 
 from safetensors.torch import load_file, save
 
+from crossfade.adaptation.answered import as_inputs
 from crossfade.adaptation.config import PAIR, AdaptConfig
 from crossfade.adaptation.footage import FOOTAGE, record_paths
 from crossfade.adaptation.layout import UNCORRECTED
@@ -29,6 +30,7 @@ from crossfade.data.dataset import STRETCHED, Domain, Place, stretch
 from crossfade.data.estimate_optical_flow import estimate_data_set
 from crossfade.data.manifest import Manifest
 from crossfade.data.manifest_io import read_about
+from crossfade.data.video.identity import content_id
 from crossfade.datasets import data_set_spec, input_states, prepare_data_set
 from crossfade.datasets.footage.files import open_videos
 from crossfade.device import choose_device
@@ -43,7 +45,6 @@ from crossfade.methods.frozen_head import FrozenHead
 from crossfade.models.checkpoint_io import WEIGHTS, Model
 from crossfade.models.video_network import VideoNetwork
 from crossfade.models.weight_files import module_hash
-from crossfade.review.videos import content_id
 from crossfade.teachers.base import LabeledPoint, TeacherContext, TeacherData
 from crossfade.teachers.features import FEATURES
 from crossfade.teachers.foundation import FoundationOptions, FoundationTeacher
@@ -203,10 +204,9 @@ def teach(
     if corrects and up_to_date((read_note(folder / NOTE) or {}).get("inputs"), inputs):
         shutil.rmtree(uncorrected, ignore_errors=True)
         folder.rename(uncorrected)
-    answers = [[each.place[0].name, each.place[1], each.x, each.y, each.label, *each.stroke] for each in points]
     with in_background(lambda check: _estimate_optical_flow(frames, config, work, check)):
         make = correct if corrects else partial(fit, folder, points)
-        make_once(folder, inputs | ({"answers": answers} if points else {}), make, teacher_seems_whole)
+        make_once(folder, inputs | as_inputs(points), make, teacher_seems_whole)
     return folder
 
 

@@ -1,5 +1,6 @@
 """Open the teacher of a result for a lesson (`crossfade review --teach`), and adapt again with what it has learned."""
 
+import logging
 from collections.abc import Sequence
 from contextlib import chdir
 from pathlib import Path
@@ -7,35 +8,40 @@ from pathlib import Path
 import numpy as np
 
 from crossfade.adaptation.adapt import Adapted, adapt_footage
+from crossfade.adaptation.answered import as_inputs, locator, renamed_classes
 from crossfade.adaptation.arguments import Arguments
-from crossfade.adaptation.footage import FOOTAGE, kept_frames, moment_of, recorded_videos
+from crossfade.adaptation.footage import FOOTAGE, recorded_videos
 from crossfade.adaptation.layout import UNCORRECTED, WORK
 from crossfade.adaptation.report import Report
 from crossfade.adaptation.without_checksums import data_set_seems_whole, teacher_seems_whole
-from crossfade.data.answers import ANSWERS
 from crossfade.data.dataset import Domain
 from crossfade.data.label_space import LabelSpace
 from crossfade.data.manifest import Manifest
+from crossfade.data.video.identity import find_video
 from crossfade.device import choose_device
-from crossfade.errors import UserError
+from crossfade.errors import DownloadError, UserError
 from crossfade.io.results import locked
 from crossfade.io.steps import find_damage, inputs_of
 from crossfade.models.checkpoint_io import read_description
-from crossfade.review.lesson import Lesson
-from crossfade.review.videos import find_video
+from crossfade.teachers.answers.correction import Corrector
+from crossfade.teachers.answers.file import ANSWERS
+from crossfade.teachers.answers.lesson import Lesson
 from crossfade.teachers.base import TeacherContext
-from crossfade.teachers.correction import Corrector
 from crossfade.teachers.foundation import FoundationOptions, FoundationTeacher
+from crossfade.teachers.regions.outlines import Outlines
+from crossfade.teachers.regions.sam import TINY, RegionFinder
 from crossfade.teachers.select import varied_frames
 from crossfade.teachers.teach import fitted_options
 from crossfade.training.config import Runtime
+
+_log = logging.getLogger(__name__)
 
 
 def open_lesson(out: Path, device: str | None = None) -> Lesson:
     """Load the teacher of a result as it was before any answer, with the frames that it labels.
 
     Raises:
-        UserError: the intermediate results are missing or damaged, or the teacher cannot learn from answers.
+        UserError: the intermediate results or the videos are missing or damaged, or the teacher cannot learn.
     """
     work = out / WORK
     with locked(out):
@@ -50,15 +56,21 @@ def open_lesson(out: Path, device: str | None = None) -> Lesson:
         space = LabelSpace(
             described["label_space"], tuple(described["classes"]), np.array(described["colors"], np.uint8), {}
         )
+        space = space.with_names({old: new for old, new in renamed_classes(out).items() if new in space.classes})
         target = Domain(clips, None, space, tuple(inputs_of(folder)["size"]), ("train",))
         context = TeacherContext(space, Path(), work / "cache", choose_device(device))
-        network = FoundationTeacher.load(options, context, folder).network
-        corrector = Corrector(network, target, varied_frames(target, options.frames), options.head.point_weight)
-        videos = [video.path for video in recorded_videos(out)]
-        # As in `learn_answers`, a class that only the source model knows stays with it.
-        fixed = network.frame.unknown if Report.read(out).findings.has_source_model else ()
-        moments = [moment_of(place, videos) for place in corrector.places]
-        return Lesson(corrector, moments, *kept_frames(clips, videos), out / ANSWERS, fixed)
+        footage = locator(out, present_videos(out), target)
+        outlines = FoundationTeacher.load(options, context, folder).outlines(options, context, folder)
+        corrector = Corrector(outlines, target, varied_frames(target, options.frames), options.head.point_weight)
+        has_model = Report.read(out).findings.has_source_model
+        return Lesson(corrector, with_regions(outlines), footage, out / ANSWERS, has_model)
+
+
+def has_learned(out: Path, lesson: Lesson) -> bool:
+    """Tell whether the model of a result was trained on exactly the answers that there are now."""
+    points = lesson.taught().located.labeled
+    is_same = inputs_of(out / WORK / "teacher").get("answers") == as_inputs(points.values()).get("answers")
+    return is_same and all(answer.taught for answer, point in points.items() if point.label not in lesson.fixed)
 
 
 def present_videos(out: Path) -> list[Path]:
@@ -72,6 +84,15 @@ def adapt_again(out: Path, videos: Sequence[Path], arguments: Arguments, runtime
     values = values | {"labels": values["labels"] and Path(values["labels"])}
     with chdir(arguments.directory):
         return adapt_footage([*map(str, videos)], out, runtime=runtime, workers=workers, **values)
+
+
+def with_regions(outlines: Outlines) -> Outlines:
+    """Offer regions to name also where the teacher labels without them, as it does on streets."""
+    try:
+        return Outlines(outlines.network, outlines.finder or RegionFinder(TINY, Path(), outlines.network.features))
+    except DownloadError as error:
+        _log.warning("the page asks about points in place of regions, because %s", error)
+        return outlines
 
 
 def _check(folder: Path, is_whole: bool) -> None:

@@ -47,10 +47,10 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 def main(options: argparse.Namespace) -> int:
     """Serve the review page until the user finishes or presses Ctrl-C, then report which model the answers favor."""
     from crossfade.adaptation.result import is_result, keep_model, open_review, take_review
-    from crossfade.data.answers import describe_left_out
     from crossfade.review.pictures import read_pictures
     from crossfade.review.server import ReviewServer
     from crossfade.review.session import Review
+    from crossfade.teachers.answers.file import describe_left_out
 
     folder, is_own = expanded(options.model), not options.videos and options.beside is None
     _check(options, is_result(folder), is_own)
@@ -142,7 +142,7 @@ def _predict(options: argparse.Namespace, result: Path | None, out: Path) -> "Pr
 def _teach(folder: Path, options: argparse.Namespace) -> int:
     """Serve a lesson for the teacher of a result, and adapt again if the user finishes it."""
     from crossfade.adaptation.arguments import recorded_arguments
-    from crossfade.adaptation.teaching import adapt_again, open_lesson, present_videos
+    from crossfade.adaptation.teaching import adapt_again, has_learned, open_lesson, present_videos
     from crossfade.cli.adapt import print_result
     from crossfade.io.cores import available_cores
     from crossfade.review.lesson_server import LessonServer
@@ -153,11 +153,11 @@ def _teach(folder: Path, options: argparse.Namespace) -> int:
     repeat = "repeat the command or the call of crossfade.adapt that made this folder"
     if arguments is None:
         print(f"The arguments of this adaptation are not recorded. To train on your answers afterwards, {repeat}.")
-    before, server = lesson.answers(), LessonServer(lesson, options.port)
-    _serve(server)
-    answers = lesson.answers()
-    print(f"answers:       {len(answers)}, in {lesson.file}")
-    if {*before} <= {*answers} and all(answer.taught or answer.label is None for answer in answers):
+    for sentence in lesson.taught().located.sentences:
+        print(sentence)
+    _serve(server := LessonServer(lesson, options.port))
+    print(f"answers:       {len(lesson.taught().own)}, in {lesson.file}")
+    if has_learned(folder, lesson):
         print("There is nothing new to learn, so the model stays as it is.")
     elif arguments is None:
         print(f"To train on them, {repeat}.")

@@ -88,6 +88,21 @@ class LabelSpace:
         """Return a copy in which labels may also have these names; `names` is {other name: class name}."""
         return replace(self, also={**self.also, **{plain(name): self.classes.index(to) for name, to in names.items()}})
 
+    def with_classes(self, names: Sequence[str]) -> "LabelSpace":
+        """Return a copy that ends with those of some classes that it lacks. No teacher reads their names."""
+        new = [*{plain(name): name for name in names if self.names.get(plain(name), IGNORE) == IGNORE}.values()]
+        if not new:
+            return self
+        ids = range(len(self.classes), len(self.classes) + len(new))
+        colors = distinct_colors(np.pad(self.overlay_colors, ((0, len(new)), (0, 0))), range(ids.start))
+        return replace(
+            self,
+            classes=(*self.classes, *new),
+            colors=np.concatenate([self.colors, colors[ids.start :]]),
+            tables=self.tables | {OWN: {k: k for k in ids} | self.tables.get(OWN, {})},
+            phrases={**self.phrases, **dict.fromkeys(new, ())},
+        )
+
     @cached_property
     def names(self) -> dict[str, int]:
         """The class id (255 = ignored) of every normalized name and hex color, including names from related spaces."""

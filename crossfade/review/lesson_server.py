@@ -1,105 +1,174 @@
 """The web server of a lesson. Unlike that of a review, it shows what the model predicts."""
 
 import base64
+import io
 import re
+from collections.abc import Sequence
+from functools import lru_cache
 from pathlib import Path
-from typing import Annotated, Any, ClassVar, final
+from typing import Annotated, Any, ClassVar, TypeVar, final
 
-import torch
+import cv2
+import numpy as np
+from PIL import Image
 from pydantic import BaseModel, Field, NonNegativeInt
-from torch import Tensor
 
-from crossfade.data.answers import MAX_CORNERS, Fraction
 from crossfade.data.clip import IGNORE
 from crossfade.data.dataset import fitted_size
+from crossfade.data.label_space import LabelSpace
+from crossfade.data.rest import rest_class
 from crossfade.errors import UserError
-from crossfade.io.files import jpeg_bytes, png_bytes
-from crossfade.review.lesson import QUESTIONS_PER_FRAME, Lesson, next_question
-from crossfade.review.session import version
+from crossfade.io.files import jpeg_bytes
 from crossfade.review.web import PageServer
+from crossfade.teachers.answers.file import MAX_CORNERS, Fraction, version
+from crossfade.teachers.answers.lesson import QUESTIONS_PER_FRAME, Choice, Lesson, Taught
+from crossfade.teachers.answers.marks import SIDE, Mask, innermost
+from crossfade.teachers.answers.questions import next_question
 from crossfade.validation import validated
-from crossfade.visualization import colorize
 
-OVERLAY_SIZE = 360, 480
-"""About the size of the overlay; the teacher's own predictions are coarser still."""
+OVERLAY_SIZE = 240, 320
+"""About the size of the overlay; the teacher's regions are coarser still."""
+INVALID = "the request is not valid: reload the page"
+
+Item = TypeVar("Item")
 
 
 class _Request(BaseModel):
-    """What the page sends: the frame that it shows, the `version` of the answers that it knows, and any new answer."""
+    """What the page sends: the frame that it shows, the `version` of the answers that it knows, and what to do.
+
+    Attributes:
+        region: its position among the frame's regions, followed by those that the `corners` make.
+        mark: the position of the answer to remove, among those of the lesson.
+        name: of the class to add.
+    """
 
     frame: NonNegativeInt
     version: str
     corners: Annotated[list[tuple[Fraction, Fraction]], Field(max_length=MAX_CORNERS)] = []
     label: int | None = None
+    region: NonNegativeInt | None = None
+    mark: NonNegativeInt | None = None
+    name: str = ""
 
 
 @final
 class LessonServer(PageServer):
     """Serves one lesson."""
 
-    actions: ClassVar[tuple[str, ...]] = ("answer", "undo", "look")
+    actions: ClassVar[tuple[str, ...]] = ("answer", "remove", "undo", "redo", "add_class", "look", "outline")
 
     def __init__(self, lesson: Lesson, port: int = 0) -> None:
         """Listen on a port, by default on any free one; a port that cannot be used is a UserError."""
-        self.lesson, self._frame = lesson, max(lesson.questions(lesson.correction())).frame
-        super().__init__(lesson.space.classes, port)
+        self.lesson, self._frame = lesson, max(lesson.taught().questions).frame
+        self._made: Sequence[Choice] = ()
+        self._regions = lru_cache(1)(lambda frame: [*map(_describe, lesson.regions(frame))])
+        super().__init__(lesson.taught().space.classes, port)
 
     def state(self) -> dict[str, Any]:
         """Describe the frame that was acted on last, with its question, and the predictions for all frames."""
-        lesson, frame, answers = self.lesson, self._frame, self.lesson.answers()
-        points, (video, seconds) = lesson.points(), lesson.moments[frame]
-        correction = lesson.corrector.solve(points)
-        questions, size = lesson.questions(correction), fitted_size(lesson.corrector.target.size, OVERLAY_SIZE)
-        pictures = [f"frames/{k}.jpg" for k in range(len(questions))]
-        point = {"x": questions[frame].x, "y": questions[frame].y, "pictures": [pictures[frame]], "center": 0}
-        marks = [answer for answer in answers if answer.label in self.classes and lesson.frame_of(answer) == frame]
+        lesson, frame, taught = self.lesson, self._frame, self.lesson.taught()
+        self.classes, corrected, last = taught.space.classes, taught.corrected, lesson.to_undo
+        question, seen = taught.questions[frame], lesson.seen[frame]
+        x, y = question.corner if question.region is None else innermost(lesson.regions(frame)[question.region].mask)
+        pictures = [f"frames/{k}.jpg" for k in range(len(lesson.places))]
+        point = {"x": x, "y": y, "region": question.region, "pictures": [pictures[frame]], "center": 0}
+        size = fitted_size(lesson.corrector.target.size, OVERLAY_SIZE)
         return {
             "classes": self.classes,
-            "colors": lesson.space.colors.tolist(),
-            "point": point | {"place": f"{Path(video).name}, at {seconds:.1f} s"},
-            "answers": len(answers),
-            "version": version(answers),
-            "last": answers[-1].label if answers else None,
+            "colors": taught.space.overlay_colors.tolist(),
+            "point": point | {"place": f"{Path(seen.video).name}, at {seen.seconds:.1f} s"},
+            "answers": len(taught.own),
+            "version": version(taught.own),
+            "last": last and last.answer.label,
             "lesson": {
                 "frame": frame,
-                "next": next_question(questions, frame).frame,
+                "next": next_question(taught.questions, frame).frame,
                 "questions": QUESTIONS_PER_FRAME,
                 "pictures": pictures,
-                "used": sum(each.label != IGNORE for each in points),
+                "used": sum(mark.point.label != IGNORE for own in corrected.correction.marks.values() for mark in own),
                 "fixed": [*lesson.fixed],
-                "overlay": self._overlay(lesson.labels(correction, frame, size)),
-                "overlays": self._overlay(torch.cat([lesson.labels(correction, k) for k in range(len(pictures))])),
-                "marks": [[self.classes.index(str(each.label)), [(each.x, each.y), *each.stroke]] for each in marks],
+                "open": not lesson.has_source_model,
+                "restores": last is not None and last.position is not None,
+                "redo": bool(lesson.to_redo),
+                "overlay": _overlay(corrected.labels(lesson.places[frame], size), taught.space),
+                "overlays": _overlay(np.concatenate([*map(corrected.labels, lesson.places)]), taught.space),
+                "regions": self._regions(frame),
+                "made": [*map(_describe, self._made)],
+                "marks": self._marks(taught),
             },
         }
 
     def act(self, action: str, body: dict[str, Any]) -> bool:
-        """See PageServer. "look" only chooses the frame, and "undo" goes to that of the answer which it removes."""
-        request = validated(_Request, body)
-        if request.frame >= len(self.lesson.moments) or (action == "answer" and not request.corners):
-            raise UserError("the request is not valid: reload the page")
+        """See PageServer. "look" only chooses the frame, and "undo" and "redo" go to that of their answer."""
+        request, lesson, own = validated(_Request, body), self.lesson, self.lesson.taught().own
+        if request.frame >= len(lesson.places) or (action in ("answer", "outline") and not request.corners):
+            raise UserError(INVALID)
         self._frame = request.frame
-        if action == "undo":
-            removed = self.lesson.undo(request.version)
-            if removed is not None and (frame := self.lesson.frame_of(removed)) is not None:
-                self._frame = frame
-            return removed is not None
-        if action == "answer":
-            if request.version != version(self.lesson.answers()):
-                return False
+        self._made = lesson.regions_at(request.frame, *request.corners) if action == "outline" else ()
+        if action == "add_class":
+            lesson.add_class(" ".join(request.name.split()))
+        elif action not in ("look", "outline") and request.version != version(own):
+            return False
+        elif action == "answer":
             label = None if request.label is None else self.classes[request.label]
-            self.lesson.answer(request.frame, request.corners, label)
+            lesson.answer(request.frame, request.corners, label, self._region(request))
+        elif action == "remove":
+            lesson.remove(_item(own, request.mark))
+        elif action in ("undo", "redo"):
+            changed = lesson.undo() if action == "undo" else lesson.redo()
+            if changed is not None and (frame := lesson.frame_of(changed)) is not None:
+                self._frame = frame
+            return changed is not None
         return True
 
     def jpeg(self, route: str) -> bytes | None:
         """See PageServer."""
-        match, corrector = re.fullmatch(r"frames/([0-9]{1,4})\.jpg", route), self.lesson.corrector
-        if match is None or int(match[1]) >= len(corrector.places):
+        match = re.fullmatch(r"frames/([0-9]{1,4})\.jpg", route)
+        if match is None or int(match[1]) >= len(self.lesson.places):
             return None
-        clip, k = corrector.places[int(match[1])]
-        return jpeg_bytes(corrector.target.manifest.image(clip.frames[k].image), 90)
+        clip, k = self.lesson.places[int(match[1])]
+        return jpeg_bytes(self.lesson.corrector.target.manifest.image(clip.frames[k].image), 90)
 
-    def _overlay(self, labels: Tensor) -> str:
-        """Paint class ids (H, W), and encode the picture as an address."""
-        png = png_bytes(colorize(labels.numpy(), self.lesson.space.colors), 1)
-        return f"data:image/png;base64,{base64.b64encode(png).decode()}"
+    def _region(self, request: _Request) -> Mask | None:
+        if request.region is None:
+            return None
+        found = self.lesson.regions(request.frame)
+        made = self.lesson.regions_at(request.frame, *request.corners) if request.region >= len(found) else []
+        return _item([*found, *made], request.region).mask
+
+    def _marks(self, taught: Taught) -> list[list[Any]]:
+        """List the class, the corners, the region and the position of each answer that is left in the frame."""
+        positions = {taught.located.points[answer]: k for k, answer in enumerate(taught.own)}
+        return [
+            [point.label, [(point.x, point.y), *point.stroke], point.region and _path(mask), positions[point]]
+            for point, mask in taught.corrected.correction.marks.get(self.lesson.places[self._frame], ())
+            if point.label != IGNORE and point in positions
+        ]
+
+
+def _item(items: Sequence[Item], position: int | None) -> Item:
+    if position is None or position >= len(items):
+        raise UserError(INVALID)
+    return items[position]
+
+
+def _describe(choice: Choice) -> dict[str, Any]:
+    box = [part / SIDE for part in cv2.boundingRect(choice.mask.view(np.uint8))]
+    return {"path": _path(choice.mask), "box": box, "area": int(choice.mask.sum()), "quality": choice.quality}
+
+
+def _path(mask: Mask) -> str:
+    """Write the outline of a mask as a path of SVG, in fractions of the frame."""
+    contours, _ = cv2.findContours(mask.view(np.uint8), cv2.RETR_LIST, cv2.CHAIN_APPROX_SIMPLE)
+    polygons = ((cv2.approxPolyDP(contour, 0.7, True).ravel() + 0.5) / SIDE for contour in contours)
+    return "".join(f"M{' '.join(map(str, polygon.round(3).tolist()))}Z" for polygon in polygons)
+
+
+def _overlay(labels: np.ndarray, space: LabelSpace) -> str:
+    """Paint class ids (H, W) except for the rest, and encode the picture as an address."""
+    image, rest = Image.fromarray(labels), rest_class(space.classes)
+    image.putpalette(space.overlay_colors.tobytes())
+    if rest is not None:
+        image.info["transparency"] = rest
+    image.save(png := io.BytesIO(), "PNG", compress_level=1)
+    return f"data:image/png;base64,{base64.b64encode(png.getvalue()).decode()}"

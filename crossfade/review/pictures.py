@@ -8,13 +8,13 @@ from functools import partial
 from pathlib import Path
 
 from crossfade.data.thumbnails import same_picture, thumbnail
+from crossfade.data.video.identity import find_video
 from crossfade.data.video.moments import Moment, read_clips
 from crossfade.datasets.footage.index import shrink
 from crossfade.errors import UserError
 from crossfade.io.files import DAMAGED_ZIP, jpeg_bytes, write_zip
 from crossfade.progress import ProgressBar
 from crossfade.review.predictions import Predictions
-from crossfade.review.videos import find_video
 
 CACHE = ".clips.zip"
 MAX_STILL_HEIGHT, MAX_CLIP_HEIGHT = 1440, 540

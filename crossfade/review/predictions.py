@@ -14,6 +14,7 @@ import numpy as np
 from crossfade.data.dataset import fitted_size, resize_labels
 from crossfade.data.label_space import LabelSpace, label_space_names, load_label_space
 from crossfade.data.thumbnails import same_picture, thumbnail
+from crossfade.data.video.identity import content_id
 from crossfade.data.video.moments import Moment, read_clips
 from crossfade.errors import UserError
 from crossfade.inference.stream import segment
@@ -23,8 +24,7 @@ from crossfade.models.starting_weights import with_classes
 from crossfade.models.third_party import with_distinct_classes
 from crossfade.models.weight_files import module_hash
 from crossfade.progress import ProgressBar
-from crossfade.review.frames import FrameFinder
-from crossfade.review.videos import content_id
+from crossfade.teachers.answers.frames import FrameFinder
 
 PREDICTIONS = "predictions.npz"
 """The name of the file in the folder of an adaptation or a review."""

@@ -7,8 +7,9 @@ from typing import Any, final
 
 from crossfade.review.estimate import MIN_ANSWERS
 from crossfade.review.pictures import Pictures
-from crossfade.review.session import Point, Review, version
+from crossfade.review.session import Point, Review
 from crossfade.review.web import PageServer
+from crossfade.teachers.answers.file import version
 
 
 @final

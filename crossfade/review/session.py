@@ -4,7 +4,6 @@ The answers file is the only state. It is read and written at every answer, so a
 several servers may share it.
 """
 
-import hashlib
 from collections import Counter
 from collections.abc import Collection, Sequence
 from dataclasses import replace
@@ -14,14 +13,14 @@ from typing import NamedTuple, final
 
 import numpy as np
 
-from crossfade.data.answers import ANSWERS, Answer, editing_answers, read_answers
 from crossfade.data.clip import IGNORE
 from crossfade.data.thumbnails import to_text
 from crossfade.errors import unknown_name
 from crossfade.review.estimate import MIN_ANSWERS, Estimate, GainEstimator
-from crossfade.review.frames import add_pictures
 from crossfade.review.predictions import Predictions, earlier_predictions
 from crossfade.review.strata import Strata
+from crossfade.teachers.answers.file import ANSWERS, Answer, editing_answers, read_answers, version
+from crossfade.teachers.answers.frames import add_pictures
 
 MAX_POINTS = 300
 """The largest number of points of a review; more would hardly narrow the interval."""
@@ -143,11 +142,6 @@ class Review:
     @cached_property
     def _estimator(self) -> GainEstimator:
         return GainEstimator(self._strata)
-
-
-def version(answers: Sequence[Answer]) -> str:
-    """Hash some answers, so that a page can say which ones it has seen."""
-    return hashlib.sha256(repr([(each.seconds, each.x, each.y, each.label) for each in answers]).encode()).hexdigest()
 
 
 def continued(predictions: Predictions, folder: Path) -> Predictions:

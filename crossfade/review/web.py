@@ -21,6 +21,7 @@ FILES = {
     "": ("review.html", "text/html"),
     "review.css": ("review.css", "text/css"),
     "review.js": ("review.js", "text/javascript"),
+    "select.js": ("select.js", "text/javascript"),
     "teach.js": ("teach.js", "text/javascript"),
 }
 """The routes of the page itself, each with its file among the templates and its media type."""

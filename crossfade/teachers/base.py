@@ -47,6 +47,7 @@ class LabeledPoint:
         x, y: the point, as fractions of the frame's width and height.
         label: the id of its class.
         stroke: the further corners (x, y) of a line that begins at the point and has its class.
+        region: the mask of the region there that has the class, as a PNG in Base64 that spans the frame.
     """
 
     place: Place
@@ -54,6 +55,7 @@ class LabeledPoint:
     y: float
     label: int
     stroke: tuple[tuple[float, float], ...] = field(default=(), repr=False)
+    region: str | None = field(default=None, repr=False)
 
 
 @dataclass(frozen=True)

@@ -147,6 +147,8 @@ class Fitting:
             self.named -= self._taught
         if self.data.source_model is not None:  # which labels the other classes better than their names would
             self.named &= self._taught
+        if config.names and not (self._taught or self.named):  # all is the rest, until answers say otherwise
+            self._taught = frozenset({rest_class(classes) or 0})
         if not (self._taught or self.named):
             raise UserError(
                 f"the teacher has no labeled frames to learn the classes {', '.join(classes[:5])} from: give it a "

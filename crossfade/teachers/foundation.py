@@ -17,7 +17,6 @@ import torch
 from pydantic import NonNegativeInt, PositiveInt
 from torch import Tensor
 
-from crossfade.data.answers import ANSWERS, read_answers
 from crossfade.data.dataset import Domain, Place, fitted_size
 from crossfade.data.label_space import LabelSpace
 from crossfade.errors import DownloadError, UserError
@@ -25,8 +24,9 @@ from crossfade.io.files import expanded, write_png
 from crossfade.models.checkpoint_io import load_model, read_description, save_head
 from crossfade.models.frame.base import upsample
 from crossfade.models.weight_files import weights_hash
-from crossfade.teachers.answer_file import read_points
-from crossfade.teachers.answers import learn_answers
+from crossfade.teachers.answers.file import ANSWERS, read_answers
+from crossfade.teachers.answers.learning import learn_answers
+from crossfade.teachers.answers.locating import read_points
 from crossfade.teachers.base import Log, Teacher, TeacherContext, TeacherData
 from crossfade.teachers.config import TeacherOptions
 from crossfade.teachers.encoded import ANY_SIZE, ENCODERS, EncodedNetwork, frozen_vit
@@ -37,7 +37,7 @@ from crossfade.teachers.overview import UNCLAIMED, Understood
 from crossfade.teachers.published import WEIGHTS, HelperDownloadError
 from crossfade.teachers.regions.outlines import Outlines
 from crossfade.teachers.regions.sam import SAM, RegionFinder
-from crossfade.versions import EXTRA_SOURCE, VOTING, name_of
+from crossfade.versions import CORRECTION, EXTRA_SOURCE, VOTING, name_of
 
 
 class FoundationOptions(TeacherOptions):
@@ -128,7 +128,7 @@ class FoundationTeacher(Teacher):
             UserError: there is nothing that it could learn the classes from.
         """
         if config.answers is not None:
-            points = read_points(_answers_file(config, context.root), data.target, context.cache / "answered_frames")
+            points = read_points(_answers_file(config, context.root), data.target, context.cache)
             data = replace(data, points=[*data.points, *points])
         fitting = Fitting(config, data, context, seed, log)
         notes = {"learned_from": fitting.train(), "trained_on": fitting.trained_on}
@@ -152,11 +152,10 @@ class FoundationTeacher(Teacher):
         teacher, described = cls.load(config, context, folder), read_description(folder)
         network = teacher.network
         frozen_vit(network.network).normalize.requires_grad_(False)  # as in `build_network`
-        points = learn_answers(network, data, config.head, seed, log)
-        if (outlines := teacher.outlines(config, context, folder)).finder is not None:  # answers may have taught a part
-            predicted = (network.probabilities(data.target, place) for place in data.frames)
-            lacking = sorted(outlines.tested_on(predicted, data.target, data.frames).lacking)
-            Understood.read(folder).model_copy(update={"without_outline": tuple(lacking)}).write(folder)
+        points, outlines = learn_answers(teacher.outlines(config, context, folder), data, config.head, seed, log)
+        if outlines.finder is not None:
+            lacking = tuple(sorted(outlines.lacking))
+            Understood.read(folder).model_copy(update={"without_outline": lacking}).write(folder)
         learned_from, trained_on = dict(described.get("learned_from", {})), dict(described["trained_on"])
         for k, count in Counter(point.label for point in points).items():
             name, answers = context.label_space.classes[k], f"{count} answer{'s' * (count > 1)}"
@@ -187,7 +186,7 @@ class FoundationTeacher(Teacher):
         parts += [name_of("extra source", EXTRA_SOURCE)] if config.uses_extra_source else []
         if config.answers is not None:  # whether another teacher has learned from them changes nothing
             answers = [each.model_dump(exclude={"taught"}) for each in read_answers(_answers_file(config, root))]
-            parts.append(hashlib.sha256(json.dumps(answers).encode()).hexdigest())
+            parts += [name_of("correction", CORRECTION), hashlib.sha256(json.dumps(answers).encode()).hexdigest()]
         return " ".join(parts) or "none"
 
     @torch.no_grad()

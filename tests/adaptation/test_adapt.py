@@ -26,7 +26,6 @@ from crossfade.adaptation.start import Start
 from crossfade.adaptation.verdict import Verdict
 from crossfade.cli.main import main
 from crossfade.config.schema import check_params
-from crossfade.data.answers import ANSWERS, Answer, read_answers, write_answers
 from crossfade.data.dataset import Domain
 from crossfade.data.label_space import load_label_space
 from crossfade.data.manifest import Manifest
@@ -40,6 +39,7 @@ from crossfade.models.weight_files import module_hash
 from crossfade.pipeline.train import train_recipe
 from crossfade.pipeline.workspace import Workspace
 from crossfade.review.predictions import PREDICTIONS, Predictions
+from crossfade.teachers.answers.file import ANSWERS, Answer, read_answers, write_answers
 from crossfade.teachers.foundation import FoundationTeacher
 from crossfade.teachers.teach import load_fitted
 from crossfade.training.config import Runtime

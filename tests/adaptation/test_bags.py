@@ -11,6 +11,7 @@ from helpers.small_adaptation import make_small
 
 from crossfade.cli.main import main
 from crossfade.config import copies
+from crossfade.data.video.identity import content_id, find_video
 from crossfade.data.video.moments import read_clips
 from crossfade.data.video.tracks import name_of, split_track, with_track
 from crossfade.datasets import input_states
@@ -18,7 +19,6 @@ from crossfade.datasets.footage.config import FootageConfig
 from crossfade.datasets.footage.files import find_videos, listing, open_videos
 from crossfade.errors import UserError
 from crossfade.review.predictions import Predictions
-from crossfade.review.videos import content_id, find_video
 
 WIDE = [cv2.resize(np.random.default_rng(seed).integers(0, 255, (5, 24, 3), np.uint8), (576, 72)) for seed in (0, 1)]
 PANS = {

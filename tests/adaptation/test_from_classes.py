@@ -155,7 +155,6 @@ def test_photos_of_many_sizes_are_footage(video, capsys):
 @pytest.mark.parametrize(
     ("options", "message"),
     [
-        ({"classes": ["water", "class_1"]}, "nothing can teach the classes class_1"),
         ({"classes": ["background"]}, "needs two classes or more"),
         ({"classes": CLASSES, "mean": [0.5]}, "--mean describes a model of your own"),
         ({"classes": CLASSES, "student": "lite"}, "lite0"),

@@ -18,13 +18,13 @@ from crossfade.adaptation.report import Report
 from crossfade.adaptation.result import keep_model, open_review
 from crossfade.adaptation.steps import Work, select_frames
 from crossfade.cli.main import main
-from crossfade.data.answers import read_answers
 from crossfade.data.thumbnails import same_picture, thumbnail
 from crossfade.errors import UserError
 from crossfade.io.files import read_json
 from crossfade.io.results import checksums
 from crossfade.review.pictures import read_pictures
 from crossfade.review.predictions import Predictions
+from crossfade.teachers.answers.file import read_answers
 from crossfade.training.config import Runtime
 
 VIDEOS = ("front/drive.mp4", "rear/drive.mp4", "frames")
@@ -201,7 +201,8 @@ def test_answers_about_a_replaced_video_stay_and_teach_again_when_it_is_back(her
     adapt(here, *VIDEOS)
     left = ANSWERED - len(others)
     assert (
-        f"{left} answers are not used, and stay in answers.json: {left} because the videos show another" in caplog.text
+        f"{left} answers are not used, and stay in answers.json: {left} because their picture is no longer"
+        in caplog.text
     )
     unknown, answers = (
         read_json(here / "adapted/.work/labels/labels.json")["unknown"],

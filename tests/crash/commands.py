@@ -12,11 +12,11 @@ from crossfade.adaptation.pick import write_picked
 from crossfade.adaptation.report import Report
 from crossfade.adaptation.result import open_review
 from crossfade.cli import review as review_command
-from crossfade.data.answers import read_answers
 from crossfade.io.files import sha256
 from crossfade.io.results import checksums, recover
 from crossfade.pipeline.named_models import model_folder
 from crossfade.review.estimate import MIN_ANSWERS
+from crossfade.teachers.answers.file import read_answers
 
 
 def prepare(folder: Path) -> None:

@@ -11,6 +11,7 @@ from helpers.small_adaptation import write_pan
 from helpers.toy_review import toy_predictions
 
 from crossfade.data.thumbnails import same_picture, thumbnail
+from crossfade.data.video.identity import content_id
 from crossfade.data.video.moments import Moment, read_clips, spread_moments
 from crossfade.data.video.reader import open_frames
 from crossfade.data.video.writer import VideoWriter
@@ -18,7 +19,6 @@ from crossfade.datasets.footage.index import shrink
 from crossfade.errors import UserError
 from crossfade.io.files import jpeg_bytes, write_png
 from crossfade.review.pictures import CACHE, read_pictures
-from crossfade.review.videos import content_id
 
 
 @pytest.mark.parametrize("name", ["drive.mp4", "frames"])

@@ -34,7 +34,8 @@ SLOW = {
     "review": "benchmark browser command server teach",
     "stages": "names preview",
     "tasks": "graph repro stage threads warm",
-    "teachers": "cache_size correction foundation regions",
+    "teachers": "cache_size foundation regions",
+    "teachers/answers": "correction",
     "tracking": "*",
     "training": "diagnosis trainer",
 }

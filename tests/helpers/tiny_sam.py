@@ -44,6 +44,13 @@ def regions_of(*masks):
     return Regions(2.0 * torch.stack([torch.as_tensor(mask) for mask in masks]) - 1, torch.ones(len(masks)))
 
 
+def box(left, top, right, bottom, side=256):
+    """A mask, from fractions of the frame."""
+    mask = np.zeros((side, side), bool)
+    mask[round(top * side) : round(bottom * side), round(left * side) : round(right * side)] = True
+    return mask
+
+
 class ColorFinder:
     """Takes the place of `RegionFinder`: each of the `groups` of colors is a region."""
 

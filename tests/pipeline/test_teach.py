@@ -10,7 +10,6 @@ from helpers.toy_towns import SELF_TRAINING, TOWNS
 
 from crossfade.config.experiments import experiment_text
 from crossfade.config.schema import check_params, read_params
-from crossfade.data.answers import Answer, write_answers
 from crossfade.data.thumbnails import thumbnail, to_text
 from crossfade.errors import DownloadError, UserError
 from crossfade.io.files import read_json
@@ -20,6 +19,7 @@ from crossfade.pipeline.offline import runnable_recipe
 from crossfade.pipeline.teach import teach
 from crossfade.pipeline.train import adapt, train_recipe
 from crossfade.pipeline.workspace import LEFT_OUT, Workspace
+from crossfade.teachers.answers.file import Answer, write_answers
 from crossfade.teachers.config import OfflineConfig
 from crossfade.teachers.model import ModelTeacher
 from crossfade.teachers.teach import fitted_version

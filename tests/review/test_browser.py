@@ -4,9 +4,9 @@ import pytest
 from helpers.browser import open_browser, press, settle, visit
 from helpers.toy_review import CLASSES, served, toy_predictions
 
-from crossfade.data.answers import read_answers
 from crossfade.review.estimate import MIN_ANSWERS
 from crossfade.review.session import Review
+from crossfade.teachers.answers.file import read_answers
 
 axe = pytest.importorskip("axe_core_python.sync_playwright")
 

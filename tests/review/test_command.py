@@ -17,12 +17,12 @@ from helpers.toy_review import ask, toy_predictions
 import crossfade as cf
 from crossfade.adaptation.report import Report
 from crossfade.cli.main import main
-from crossfade.data.answers import read_answers, write_answers
 from crossfade.data.video.moments import Moment
 from crossfade.io.lease import this_process
 from crossfade.models.weight_files import module_hash
 from crossfade.review.predictions import Predictions, fingerprint, predict_both
 from crossfade.review.server import ReviewServer
+from crossfade.teachers.answers.file import read_answers, write_answers
 from crossfade.tracking.reviews import find_review
 
 ADAPT = ["--out", "adapted", "--device", "cpu", "--workers", "1", "--force"]

@@ -7,11 +7,11 @@ from urllib.error import HTTPError
 import pytest
 from helpers.toy_review import CLASSES, ask, served, toy_predictions
 
-from crossfade.data.answers import mark_taught, read_answers, write_answers
 from crossfade.errors import UserError
 from crossfade.review.estimate import MIN_ANSWERS
 from crossfade.review.server import ReviewServer
 from crossfade.review.session import Review
+from crossfade.teachers.answers.file import mark_taught, read_answers, write_answers
 
 
 @pytest.fixture

@@ -3,26 +3,37 @@
 import shutil
 import threading
 from pathlib import Path
+from unittest.mock import Mock
 from urllib.error import HTTPError
 
 import numpy as np
 import pytest
+import torch
 from helpers.browser import open_browser, press, settle, visit
 from helpers.quick_adaptation import make_quick, pan, write_video
+from helpers.tiny_sam import box, regions_of
 from helpers.toy_review import ask
 
 import crossfade as cf
 from benchmarks import persons
+from crossfade.adaptation import teaching
 from crossfade.adaptation.result import open_review
 from crossfade.adaptation.teaching import open_lesson
 from crossfade.cli.main import main
-from crossfade.data.answers import read_answers
+from crossfade.data.video.reader import open_frames
+from crossfade.errors import DownloadError, UserError
 from crossfade.io.files import sha256
 from crossfade.review.lesson_server import LessonServer
+from crossfade.teachers.answers.file import read_answers
+from crossfade.teachers.answers.marks import mask_from_text
+from crossfade.teachers.regions.masks import Regions
+from crossfade.teachers.regions.outlines import Outlines
+from crossfade.teachers.regions.sam import RegionFinder
 
 CLASSES = ["water", "reef", "<b>fish</b>"]
 ADAPT = ["adapt", "dive.mp4", "--classes", "classes.txt", "--out", "adapted", "--steps", "4", "--workers", "1"]
 FILE = Path("adapted/answers.json")
+THING, PART, MADE = box(0.25, 0.25, 0.75, 0.75), box(0.4, 0.4, 0.6, 0.6), box(0, 0.8, 0.5, 1)
 
 
 @pytest.fixture(scope="module")
@@ -44,6 +55,14 @@ def copy(place, tmp_path, monkeypatch):
     make_quick(monkeypatch)
     for name in ("DISPLAY", "WAYLAND_DISPLAY", "MLFLOW_TRACKING_URI"):
         monkeypatch.delenv(name, raising=False)
+
+
+@pytest.fixture
+def outlined(monkeypatch):
+    """Every frame has a thing with a less clear part, and every click makes one more region."""
+    found = Regions(regions_of(THING, PART).logits, torch.tensor([0.9, 0.5]))
+    monkeypatch.setattr(RegionFinder, "regions", lambda *_: found)
+    monkeypatch.setattr(RegionFinder, "regions_at", lambda *_: regions_of(MADE))
 
 
 def teach(monkeypatch, person, folder="adapted"):
@@ -79,6 +98,77 @@ def weights():
     return [sha256(Path("adapted", part, "model.safetensors")) for part in (".", "models/teacher")]
 
 
+def move(page, x, y, steps=1):
+    frame = page.locator("#frame").bounding_box()
+    page.mouse.move(frame["x"] + x * frame["width"], frame["y"] + y * frame["height"], steps=steps)
+
+
+def mark(page, start, end=None):
+    """Click, or draw a line."""
+    move(page, *start)
+    page.mouse.down()
+    move(page, *(end or start), steps=4)
+    page.mouse.up()
+    settle(page)
+
+
+def pixel(page, x, y):
+    read = "(c, [x, y]) => [...c.getContext('2d').getImageData(x * c.width, y * c.height, 1, 1).data]"
+    return page.locator("#frame").evaluate(read, [x, y])[:3]
+
+
+def labels():
+    return [each.label for each in read_answers(FILE)]
+
+
+def test_the_page_paints_regions_and_every_mark_can_be_taken_back(monkeypatch, outlined):
+    def is_last(region):
+        return np.array_equal(mask_from_text(read_answers(FILE)[-1].region), region)
+
+    def person(server):
+        with open_browser() as browser:
+            page, problems = visit(browser, server)
+            assert page.inner_text("#question") == "What is inside the yellow outline?"
+            mark(page, (0.5, 0.5))
+            press(page, "w")
+            assert is_last(THING)
+            assert pixel(page, 0.5, 0.5) == server.state()["colors"][0]
+            mark(page, (0.3, 0.3))
+            press(page, "r")
+            assert page.locator("#marks button").all_inner_texts() == ["Remove “reef”"]
+
+            move(page, 0.5, 0.5)
+            press(page, "ArrowDown")
+            assert pixel(page, 102.5 / 256, 0.5) == [255, 255, 255]  # the outline of the part
+            mark(page, (0.5, 0.52))
+            press(page, "b")
+            assert is_last(PART)
+
+            page.click("text=Remove “reef”")
+            settle(page)
+            for key, expected in (("Control+z", CLASSES), ("Control+y", CLASSES[::2]), ("Control+z", CLASSES)):
+                press(page, key)
+                assert labels() == expected
+            for key in ("Backspace", "Escape"):  # they drop a mark without a name, and nothing else
+                mark(page, (0.1, 0.9), (0.4, 0.9))
+                press(page, key)
+                assert (labels(), server.finished, page.inner_text("#undone")[:4]) == (CLASSES, False, "Undo")
+
+            page.locator("#new").press_sequentially("wreck")
+            press(page, "Enter")
+            mark(page, (0.1, 0.9))
+            press(page, "e")
+            assert is_last(MADE)
+            press(page, "Escape")
+            assert problems == []
+
+    teach(monkeypatch, person)
+    assert [*cf.load_model("adapted").classes] == labels() == [*CLASSES, "wreck"]
+    assert cf.load_model("adapted/models/teacher").description["learned_from"]["wreck"] == "1 answer"
+    taught = weights()
+    assert (main(ADAPT), weights()) == (0, taught)
+
+
 def test_a_lesson_in_the_browser_changes_the_overlay_and_then_the_model(monkeypatch, capsys):
     before, overlays = weights(), "[...document.querySelectorAll('#frames canvas')].map((each) => each.toDataURL())"
 
@@ -91,9 +181,9 @@ def test_a_lesson_in_the_browser_changes_the_overlay_and_then_the_model(monkeypa
             start, first = page.evaluate(overlays), page.inner_text("#place")
             assert len(start) == 4
 
-            question = max(server.lesson.questions(server.lesson.correction()))
+            question = max(server.lesson.taught().questions)
             press(page, "w")
-            assert [(each.x, each.y, each.label) for each in read_answers(FILE)] == [(question.x, question.y, "water")]
+            assert [(each.x, each.y, each.label) for each in read_answers(FILE)] == [(*question.corner, "water")]
             assert page.inner_text("#place") == first
             press(page, "0")
             assert page.inner_text("#place") != first  # two questions, and then the next frame
@@ -101,21 +191,19 @@ def test_a_lesson_in_the_browser_changes_the_overlay_and_then_the_model(monkeypa
             press(page, "Backspace")
             assert (read_answers(FILE), page.inner_text("#place"), page.evaluate(overlays)) == ([], first, start)
 
-            box = page.locator("#frame").bounding_box()
+            press(page, ".")
             for y in (0.2, 0.5, 0.8):
-                page.mouse.move(box["x"] + 0.1 * box["width"], box["y"] + y * box["height"])
-                page.mouse.down()
-                page.mouse.move(box["x"] + 0.9 * box["width"], box["y"] + y * box["height"], steps=4)
-                page.mouse.up()
-                assert page.inner_text("#question") == "What is under the line?"
-                press(page, "b")
+                mark(page, (0.1, y), (0.9, y))
+            assert page.inner_text("#question") == "What are these 3 yellow marks?"
+            press(page, "b")
             assert read_answers(FILE)[-1].stroke[-1] == pytest.approx((0.9, 0.8), abs=0.01)
             assert all(old != new for old, new in zip(start, page.evaluate(overlays), strict=True))
 
             page.click("#frames button:not([aria-current=true])")
             settle(page)
-            page.click("#frame", position={"x": box["width"] / 4, "y": box["height"] / 2})
+            mark(page, (0.25, 0.5))
             press(page, "r")
+            assert pixel(page, 0.25, 0.5) == server.state()["colors"][1]
             last = read_answers(FILE)[-1]
             assert (last.x, last.y, last.stroke) == (pytest.approx(0.25, abs=0.01), pytest.approx(0.5, abs=0.01), ())
             assert page.inner_text("#result") == "4 answers correct the teacher."
@@ -166,7 +254,13 @@ def test_an_adaptation_of_a_loaded_model_says_how_to_go_on(monkeypatch, capsys):
 def test_outdated_and_invalid_requests_change_nothing(monkeypatch):
     def person(server):
         assert send(server, "answer", corners=[(0.5, 0.5)], label=0, version="earlier")["outdated"]
-        for body in ({"corners": []}, {"corners": [(2, 0)]}, {"corners": [(0, 0)], "frame": 4}, {"label": 3}):
+        for body in (
+            {"corners": []},
+            {"corners": [(2, 0)]},
+            {"corners": [(0, 0)], "frame": 4},
+            {"label": 3},
+            {"corners": [(0, 0)], "region": 99},
+        ):
             with pytest.raises(HTTPError) as refused:
                 send(server, "answer", **{"label": 0, **body})
             refused.value.close()
@@ -175,24 +269,60 @@ def test_outdated_and_invalid_requests_change_nothing(monkeypatch):
     assert read_answers(FILE) == []
 
 
-def test_no_point_is_asked_about_twice():
-    lesson, asked = open_lesson(Path("adapted")), []
-    for _ in range(20):
-        _, frame, x, y = max(lesson.questions(lesson.correction()))
-        lesson.answer(frame, [(x, y)], "reef")
-        asked.append((frame, x, y))
-    assert len({*asked}) == 20
-    assert len({frame for frame, _, _ in asked}) > 1
+def test_no_question_paints_over_an_answer(outlined):
+    lesson = open_lesson(Path("adapted"))
+    assert lesson.taught().questions[0].region == 0
+    lesson.answer(0, [(0.5, 0.5)], "reef", PART)
+    assert lesson.taught().questions[0].region is None
 
 
-@pytest.mark.parametrize("way", persons.PERSONS)
-def test_a_simulated_person_answers_with_the_true_class_all_along_a_mark(way, monkeypatch):
-    monkeypatch.setattr(persons, "WRONG_SHARE", 0.0)
-    lesson, truth = open_lesson(Path("adapted")), np.tile(np.arange(3, dtype=np.uint8).repeat(40), (80, 1)).T
-    persons.Person(lesson, [truth] * 4, way).answer_until(6)
-    corners = [[(each.label, y) for _, y in ((each.x, each.y), *each.stroke)] for each in lesson.answers()]
-    assert [*map(len, corners)] == [2 if way == "strokes" else 1] * 6
-    assert all(label == CLASSES[int(3 * y)] for mark in corners for label, y in mark)
+@pytest.mark.parametrize(("truth", "expected"), [([[1, 1]], "reef"), ([[0, 1]], None)])
+def test_a_simulated_person_names_a_region_of_one_class_and_sometimes_errs(outlined, monkeypatch, truth, expected):
+    monkeypatch.setattr(persons, "WRONG_EVERY", 4)
+    monkeypatch.setattr(persons, "QUESTIONS_PER_FRAME", 1)
+    persons.answer_until(open_lesson(Path("adapted")), [np.array(truth, np.uint8)] * 4, 4, 0)
+    assert labels().count(expected) == 3
+
+
+def test_answers_last_through_a_trimmed_video_further_footage_and_new_names(monkeypatch, caplog):
+    lesson = open_lesson(Path("adapted"))
+    for frame in (1, 2, 3):
+        lesson.answer(frame, [(0.5, 0.5)], "reef", THING)
+    write_video("trimmed", [*open_frames(Path("dive.mp4"))][1:])
+    write_video("more.mp4", pan(1, 36))
+    Path("classes.txt").write_text("coral = Reef\nwater")
+    assert main(["adapt", "more.mp4", "trimmed", *ADAPT[2:]]) == 0
+    assert "3 answers" in cf.load_model("adapted/models/teacher").description["learned_from"]["coral"]
+    lesson = open_lesson(Path("adapted"))
+    assert len({*map(lesson.frame_of, lesson.taught().own)} - {None}) == 3
+
+    monkeypatch.setattr("crossfade.adaptation.adapt.teach", Mock(side_effect=UserError("stopped")))
+    Path("classes.txt").write_text("coral\nwater")
+    assert main(ADAPT) == 2
+    assert '"NEW = reef"' in caplog.text
+    assert "has learned from 3 of these, and the new one will not" in caplog.text
+
+
+@pytest.mark.parametrize("classes", ["background\nA\nB", "water\nA", "object\nA"])
+def test_clicks_teach_classes_whose_names_say_nothing(classes, monkeypatch, capsys):
+    Path("classes.txt").write_text(classes)
+    assert main(ADAPT) == 0
+    assert "only clicks can teach" in capsys.readouterr().out
+    teach(monkeypatch, paint)
+    assert cf.load_model("adapted/models/teacher").description["learned_from"]["A"] == "1 answer"
+
+
+def test_a_class_is_not_added_twice_or_without_a_name():
+    lesson = open_lesson(Path("adapted"))
+    for name in ("Reef", "", "void"):
+        with pytest.raises(UserError, match="choose another name"):
+            lesson.add_class(name)
+
+
+def test_without_sam_the_page_asks_about_points(monkeypatch, caplog):
+    monkeypatch.setattr(teaching, "RegionFinder", Mock(side_effect=DownloadError("there is no network")))
+    assert teaching.with_regions(Outlines(Mock(), None)).finder is None
+    assert "points in place of regions, because there is no network" in caplog.text
 
 
 @pytest.mark.parametrize(

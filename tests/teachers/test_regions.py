@@ -39,6 +39,22 @@ def test_a_vote_trims_a_halo_and_leaves_gaps_alone():
     assert regions.backdrops.tolist() == [False, True]
 
 
+def test_a_backdrop_loses_the_things_on_it_and_a_thing_keeps_its_parts():
+    table, cup, handle = square(0, 30), square(8, 16), square(8, 10)
+    regions = regions_of(table, cup, handle)
+    assert torch.equal(regions.without_things(regions).logits > 0, torch.stack([table & ~cup, cup, handle]))
+
+
+def test_a_click_runs_only_the_decoder_on_a_frame_whose_regions_are_known(tmp_path, monkeypatch):
+    features = FeatureCache(FrozenViT(FrozenViTConfig(encoder="test_vit", pretrained=False), 2).eval(), tmp_path)
+    finder, image = sam.RegionFinder(str(tiny_sam()), tmp_path, features), np.zeros((48, 64, 3), np.uint8)
+    finder.regions(image)
+    monkeypatch.delattr(sam.RegionFinder, "_encode")
+    click, line = (finder.regions_at(image, [(k / 10, 0.5) for k in range(count)]).logits for count in (1, 9))
+    assert click.shape == line.shape == (3, 16, 16)
+    assert not torch.equal(click, line)
+
+
 def test_a_thing_of_one_patch_gets_a_prompt():
     features = torch.zeros(4, 20, 40)
     features[0, 3, 30] = 1

@@ -28,7 +28,14 @@ function still(point) {
   return picture(point.pictures[point.center]);
 }
 
-function ring(canvas, x, y, radius) {
+function color(label) {
+  return `rgb(${state.colors[label].join()})`;
+}
+
+// `area` is where the frame lies on the canvas.
+function ring(canvas, point, area) {
+  const [x, y] = point.map((part, k) => area[k] + part * area[k + 2]);
+  const radius = canvas === $("frame") ? 11 : 16;
   const pen = canvas.getContext("2d");
   const unit = canvas.width / (canvas.clientWidth || canvas.width);
   for (const [color, width] of [["#000", 4], ["#ffe600", 2]]) {
@@ -46,24 +53,21 @@ function ring(canvas, x, y, radius) {
 
 // The ring marks the point in its own frame only, because the scene moves in the others.
 function draw(image, marked) {
-  const [frame, near, [x, y]] = [$("frame"), $("zoom"), mode.focus()];
+  const [frame, near] = [$("frame"), $("zoom")];
   const [width, height] = [image.naturalWidth, image.naturalHeight];
+  const [x, y, closeness = 1] = mode.focus(width / height);
   frame.parentElement.style.setProperty("--aspect", width / height);
   frame.height = 900;
   frame.width = Math.round(900 * width / height);
   frame.getContext("2d").drawImage(image, 0, 0, frame.width, frame.height);
-  const scale = near.width * ZOOMS[zoom] / Math.min(width, height);
+  const scale = closeness * near.width * ZOOMS[zoom] / Math.min(width, height);
   const pen = near.getContext("2d");
   pen.clearRect(0, 0, near.width, near.height);
   pen.imageSmoothingQuality = "high";
   const area = [near.width / 2 - x * width * scale, near.height / 2 - y * height * scale, width * scale, height * scale];
   pen.drawImage(image, ...area);
-  mode.paint?.(frame, [0, 0, frame.width, frame.height]);
-  mode.paint?.(near, area);
-  if (marked) {
-    ring(frame, x * frame.width, y * frame.height, 11);
-    ring(near, near.width / 2, near.height / 2, 16);
-  }
+  mode.paint(frame, [0, 0, frame.width, frame.height], marked);
+  mode.paint(near, area, marked);
 }
 
 async function play() {
@@ -87,28 +91,31 @@ async function magnify(step) {
 // A class gets its initial if that is free, else another of its letters, else any key that is left.
 function assignKeys(names) {
   const assigned = names.map(() => null);
+  const isFree = (key) => KEYS.includes(key) && !assigned.includes(key) && !keys.has(key);
   for (const choices of [(name) => name.slice(0, 1), (name) => name, () => KEYS]) {
     names.forEach((name, k) => {
-      assigned[k] ??= [...choices(name.toLowerCase())].find((key) => KEYS.includes(key) && !assigned.includes(key));
+      assigned[k] ??= [...choices(name.toLowerCase())].find(isFree);
     });
   }
   return assigned;
 }
 
+// Classes that have a button keep it and their key.
 function addClasses() {
-  const assigned = assignKeys(state.classes);
-  state.classes.forEach((name, k) => {
+  const first = $("classes").children.length;
+  const assigned = assignKeys(state.classes.slice(first));
+  state.classes.slice(first).forEach((name, k) => {
     const button = $("classes").appendChild(document.createElement("button"));
-    button.style.setProperty("--color", `rgb(${state.colors[k].join()})`);
+    button.style.setProperty("--color", color(first + k));
     if (assigned[k]) {
       button.appendChild(document.createElement("kbd")).textContent = assigned[k];
       button.setAttribute("aria-keyshortcuts", assigned[k]);
       keys.set(assigned[k], button);
     }
     button.appendChild(document.createElement("span")).textContent = name;
-    button.addEventListener("click", () => mode.answer(k));
+    button.addEventListener("click", () => mode.answer(first + k));
   });
-  $("search").hidden = assigned.every(Boolean);
+  $("search").hidden &&= assigned.every(Boolean);
 }
 
 function filterClasses() {
@@ -137,10 +144,8 @@ async function show(next, finished) {
   mode = next.lesson ? teaching : judging;
   await mode.prepare?.(next);
   state = next;
-  if (first) {
-    addClasses();
-    mode.start();
-  }
+  addClasses();
+  if (first) mode.start();
   $("asking").hidden = $("unsure").hidden = !image;
   $("actions").hidden = finished;
   $("place").textContent = image ? state.point.place : "";
@@ -179,8 +184,11 @@ async function send(route, body) {
   document.body.setAttribute("aria-busy", false);
 }
 
+// Returns whether it was done.
 async function act(route, body) {
-  if (!busy) await send(route, { answers: state.answers, version: state.version, ...mode.request?.(), ...body });
+  if (busy) return false;
+  await send(route, { answers: state.answers, version: state.version, ...mode.request?.(), ...body });
+  return $("error").hidden;
 }
 
 function bind(id, shortcuts, action) {
@@ -192,6 +200,7 @@ const judging = {
   finished: "The review is finished. You can close this tab.",
   focus: () => [state.point.x, state.point.y],
   question: () => "What is at the center of the ring?",
+  paint: (canvas, area, marked) => marked && ring(canvas, judging.focus(), area),
   report: showResult,
 
   start() {
@@ -215,17 +224,19 @@ function searchKey(event) {
 bind("closer", ["+", "="], () => magnify(1));
 bind("farther", ["-"], () => magnify(-1));
 bind("unsure", ["0", "?"], () => mode?.answer(null));
-bind("undo", ["backspace"], () => act("undo"));
+bind("undo", ["backspace", "control+z"], () => unselect(1) || act("undo"));
 bind("finish", ["escape"], () => act("finish"));
 $("search").addEventListener("input", filterClasses);
 
 // After a click with the mouse, Space must play the video and not press that button again.
 document.addEventListener("click", (event) => { if (event.detail) event.target.closest("button")?.blur(); });
 document.addEventListener("keydown", (event) => {
-  if (event.ctrlKey || event.metaKey || event.altKey) return;
+  if (event.altKey || event.target === $("new")) return;
   if (event.target === $("search")) return searchKey(event);
   if ([" ", "Enter"].includes(event.key) && event.target.closest("button")) return;
-  const target = event.key === "/" && !$("search").hidden ? $("search") : keys.get(event.key.toLowerCase());
+  if (event.key === "Escape" && unselect(Infinity)) return;
+  const key = (event.ctrlKey || event.metaKey ? `control+${event.shiftKey ? "shift+" : ""}` : "") + event.key.toLowerCase();
+  const target = key === "/" && !$("search").hidden ? $("search") : keys.get(key);
   if (!target) return;
   event.preventDefault();
   if (target === $("search")) target.focus();

@@ -1,6 +1,7 @@
 """The regions of one frame, and how the probabilities of its pixels vote in them."""
 
 from dataclasses import dataclass
+from functools import cached_property
 
 import torch
 import torch.nn.functional as F
@@ -14,6 +15,8 @@ MIN_AREA = 1e-3
 """A region that covers less of the frame weighs as if it covered this much."""
 BACKDROP_AREA, BACKDROP_EDGES = 0.06, 2
 """A region that covers so much of the frame and touches so many of its edges is a backdrop, such as sky or floor."""
+CLEAR_THING = 0.6
+"""The quality from which a region on a backdrop is taken for a thing of its own."""
 AT_ONCE = 16
 """Masks that are enlarged to a frame's size at a time, which bounds the memory."""
 
@@ -23,17 +26,21 @@ class Regions:
     """Masks that may overlap and leave gaps; there may be none. All maps span the whole frame, at any size.
 
     Attributes:
-        logits: (R, S, S), positive inside.
+        logits: (R, H, W), positive inside.
         quality: (R,), in [0, 1].
     """
 
     logits: Tensor
     quality: Tensor
 
-    @property
+    @cached_property
+    def _inside(self) -> Tensor:
+        return (self.logits > 0).float()
+
+    @cached_property
     def areas(self) -> Tensor:
         """The fraction (R,) of the frame that each region covers."""
-        return (self.logits > 0).float().mean((1, 2))
+        return self._inside.mean((1, 2))
 
     @property
     def backdrops(self) -> Tensor:
@@ -43,11 +50,24 @@ class Regions:
         touched = torch.stack([edge.flatten(1).any(1) for edge in edges]).sum(0)
         return (self.areas > BACKDROP_AREA) & (touched >= BACKDROP_EDGES)
 
+    def at(self, size: tuple[int, int]) -> "Regions":
+        """Resize the masks to (H, W)."""
+        return Regions(upsample(self.logits[:, None], size)[:, 0], self.quality)
+
     def pool(self, maps: Tensor) -> Tensor:
         """Average maps (C, H, W) within each region, and return (R, C)."""
         height, width = (min(sides) for sides in zip(maps.shape[1:], self.logits.shape[1:], strict=True))
-        masks = F.adaptive_avg_pool2d((self.logits[:, None] > 0).float(), (height, width)).flatten(1)
-        return F.normalize(masks, 1, dim=1) @ F.adaptive_avg_pool2d(maps, (height, width)).flatten(1).T
+        masks = _shrunk(self._inside[:, None], (height, width)).flatten(1)
+        return masks / masks.sum(1, keepdim=True).clamp(min=1e-12) @ _shrunk(maps, (height, width)).flatten(1).T
+
+    def without_things(self, others: "Regions") -> "Regions":
+        """Cut the clear things among `others` out of the backdrops, since SAM's table often includes what is on it."""
+        things = others.logits[~others.backdrops & (others.quality > CLEAR_THING)]
+        if not len(things):
+            return self
+        cut = Regions(self.logits.minimum(-things.amax(0)), self.quality)
+        is_cut = self.backdrops & (2 * cut.areas > self.areas)  # otherwise they are its own parts
+        return Regions(torch.where(is_cut[:, None, None], cut.logits, self.logits), self.quality)
 
     def paint(self, values: Tensor, own: Tensor, weights: Tensor | float = 1.0) -> Tensor:
         """Mix the values (R, C) of the regions over each pixel with its `own` (C, H, W); small regions count most."""
@@ -63,3 +83,7 @@ class Regions:
         """Average probabilities (K, H, W) within the regions; one that holds several classes counts little."""
         means = self.pool(probabilities)
         return self.paint(means, probabilities, means.amax(1).square())
+
+
+def _shrunk(maps: Tensor, size: tuple[int, int]) -> Tensor:
+    return maps if maps.shape[-2:] == size else F.adaptive_avg_pool2d(maps, size)

@@ -55,12 +55,15 @@ class Outlines:
         """Let the probabilities (K, H, W) of a frame vote in its regions."""
         if self.finder is None:
             return probabilities
-        own, lacking = probabilities.cpu(), torch.tensor(sorted(self.lacking), dtype=torch.long)
-        voted = self.regions(domain, place).vote(own)
-        if self.lacking:
-            kept = torch.isin(best_classes(torch.stack([own, voted])), lacking).any(0)
-            voted = voted.lerp(own, PATCH_WEIGHT * kept)
-        return voted.to(probabilities.device)
+        own = probabilities.cpu()
+        return self.sparing(own, self.regions(domain, place).vote(own)).to(probabilities.device)
+
+    def sparing(self, own: Tensor, voted: Tensor) -> Tensor:
+        """Take the `voted` probabilities (K, H, W), but mostly their `own` around the classes without an outline."""
+        if not self.lacking:
+            return voted
+        kept = torch.isin(best_classes(torch.stack([own, voted])), torch.tensor([*self.lacking])).any(0)
+        return voted.lerp(own, PATCH_WEIGHT * kept)
 
     def tested_on_labels(self, domain: Domain, places: Sequence[Place]) -> Self:
         """Add the classes to `lacking` whose true labels in some frames the regions cannot redraw."""
@@ -83,14 +86,18 @@ class Outlines:
         """Add the classes to `lacking` that the regions would erase from the probabilities (K, H, W) of some frames."""
         if self.finder is None:
             return self
-        found = [
-            (*each.max(0), self.regions(domain, place).vote(each).max(0).indices)
-            for each, place in zip(predictions, places, strict=True)
-        ]
-        confidence, before, after = (torch.stack(maps) for maps in zip(*found, strict=True))
-        erased = set()
-        for k in before.unique().tolist():
-            sure = (before == k) & (confidence >= confidence[before == k].median())
-            if (after[sure] == k).float().mean() < MIN_KEPT:
-                erased.add(k)
-        return replace(self, lacking=self.lacking | erased)
+        votes = ((own, self.regions(domain, place).vote(own)) for own, place in zip(predictions, places, strict=True))
+        return replace(self, lacking=self.lacking | erased_classes(votes))
+
+
+def erased_classes(votes: Iterable[tuple[Tensor, Tensor]]) -> set[int]:
+    """Find the classes that regions erase, given the probabilities (K, H, W) of frames before and after their vote."""
+    found = [(*own.max(0), voted.max(0).indices) for own, voted in votes]
+    confidence, before, after = (torch.stack(maps).flatten() for maps in zip(*found, strict=True))
+    erased = set()
+    for k in before.bincount().nonzero().flatten().tolist():
+        own = (before == k).nonzero().flatten()
+        sure = own[confidence[own] >= confidence[own].median()]
+        if (after[sure] == k).float().mean() < MIN_KEPT:
+            erased.add(k)
+    return erased

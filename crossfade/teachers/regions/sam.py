@@ -4,7 +4,7 @@ SAM's time grows with the number of its prompts. A grid spends most of them on t
 small things. Here, each group of patches that look alike to DINOv2 gets one.
 """
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from functools import partial
 from pathlib import Path
 from typing import Any, final
@@ -17,6 +17,7 @@ from numpy.typing import NDArray
 from torch import Tensor
 
 from crossfade.data.dataset import frame_to_tensor
+from crossfade.data.spacing import spread_evenly
 from crossfade.models.frame.frozen_vit import BLOCKS
 from crossfade.models.weight_files import weights_hash
 from crossfade.teachers.features import Entry, FeatureCache
@@ -25,11 +26,12 @@ from crossfade.teachers.published import WEIGHTS, Helper, Published, load_whole
 from crossfade.teachers.regions.groups import group
 from crossfade.teachers.regions.masks import Regions
 
+TINY = "sam2.1-tiny"
 SAM = Helper(
     "regions",
     "SAM 2",
     "finds the outlines",
-    {"sam2.1-tiny": Published("facebook/sam2.1-hiera-tiny", "156 MB")},
+    {TINY: Published("facebook/sam2.1-hiera-tiny", "156 MB")},
     ("config.json", WEIGHTS),
 )
 SIDE, STRIDE = 512, 4
@@ -41,6 +43,8 @@ MIN_IOU, MIN_STABILITY, MIN_CELLS = 0.3, 0.5, 6
 """What a mask needs: its predicted IoU, the IoU between its logits above 1 and above -1, and its area."""
 SAME = 0.85
 """The IoU from which the worse of two masks is a copy of the other."""
+LINE_POINTS = 6
+"""The most corners of a line that make its prompt."""
 
 
 @final
@@ -54,6 +58,8 @@ class RegionFinder:
         self._model = _load(folder).to(features.model.mean.device)
         self._side = self._model.config.prompt_encoder_config.image_size
         self._key = f"{weights_hash(folder / WEIGHTS)} {SIDE} {PROMPTS} {MIN_IOU} {MIN_STABILITY} {MIN_CELLS} {SAME}"
+        width, cells = self._model.config.mask_decoder_config.hidden_size, self._side // STRIDE
+        self._shapes = [torch.Size((1, width // n, cells // k, cells // k)) for n, k in ((8, 1), (4, 2), (1, 4))]
         reduce_linear_layers(self._model.vision_encoder, features.precision)
 
     def regions(self, image: NDArray[np.uint8]) -> Regions:
@@ -61,24 +67,45 @@ class RegionFinder:
         rows = self._features.derived(self._key, image, lambda: self._find(image)).float()
         return Regions(rows[:, 1:].unflatten(1, (self._side // STRIDE,) * 2), rows[:, 0])
 
+    def regions_at(self, image: NDArray[np.uint8], corners: Sequence[tuple[float, float]]) -> Regions:
+        """Make three regions around some points (x, y), given as fractions; only the decoder runs for a known frame."""
+        embedding = self._features.derived(f"{self._key} embedding", image, lambda: self._encode(image))
+        return Regions(*self._decode(embedding.float(), torch.tensor([spread_evenly(corners, LINE_POINTS)])))
+
     def entry(self, size: tuple[int, int], read: Callable[[], NDArray[np.uint8]]) -> Entry:
         """Describe about what `regions` caches for the frame that `read` returns, whatever its size."""
-        return Entry(2 * PROMPTS * (self._side // STRIDE) ** 2, read, self._key)
+        masks = 2 * PROMPTS * (self._side // STRIDE) ** 2
+        return Entry(masks + sum(shape.numel() for shape in self._shapes), read, self._key)
 
     @torch.no_grad()
-    def _find(self, image: NDArray[np.uint8]) -> Tensor:
-        """Return one row for each region, with its quality and then the logits of its mask."""
-        device = self._features.model.mean.device
+    def _encode(self, image: NDArray[np.uint8]) -> Tensor:
+        """Return the three maps that the decoder reads, as one vector."""
         _, frame = frame_to_tensor(image, (self._side, self._side))
         frame = (frame - torch.tensor(MEAN).view(3, 1, 1)) / torch.tensor(DEVIATION).view(3, 1, 1)
-        points = self._side * prompts(self._features.of(image).chunk(BLOCKS)[-1].float()).to(device)
         with torch.autocast("cpu", torch.bfloat16, self._features.precision.bf16):
-            decode = partial(self._model, image_embeddings=self._model.get_image_embeddings(frame.to(device)))
-            found = [decode(input_points=some[None, :, None]) for some in points.split(AT_ONCE)]
+            return torch.cat(
+                [each.flatten() for each in self._model.get_image_embeddings(frame.to(self._model.device))]
+            )
+
+    @torch.no_grad()
+    def _decode(self, embedding: Tensor, points: Tensor) -> tuple[Tensor, Tensor]:
+        """Return the logits (3N, S, S) and the predicted IoUs (3N,) of the masks for N prompts (N, P, 2)."""
+        parts = embedding.to(self._model.device).split([shape.numel() for shape in self._shapes])
+        decode = partial(self._model, image_embeddings=[*map(torch.reshape, parts, self._shapes)])
+        pixels = self._side * points.to(self._model.device)
+        with torch.autocast("cpu", torch.bfloat16, self._features.precision.bf16):
+            found = [decode(input_points=some[None]) for some in pixels.split(AT_ONCE)]
         logits = torch.cat([each.pred_masks.flatten(0, 2) for each in found]).float().cpu()
-        iou = torch.cat([each.iou_scores.flatten() for each in found]).float().cpu()
         # The decoder's transposed convolutions leave a checkerboard where it is unsure.
-        logits = torch.from_numpy(np.stack([cv2.GaussianBlur(each, (3, 3), 0) for each in logits.numpy()])).flatten(1)
+        logits = torch.from_numpy(np.stack([cv2.GaussianBlur(each, (3, 3), 0) for each in logits.numpy()]))
+        return logits, torch.cat([each.iou_scores.flatten() for each in found]).float().cpu()
+
+    def _find(self, image: NDArray[np.uint8]) -> Tensor:
+        """Return one row for each region, with its quality and then the logits of its mask."""
+        embedding = self._encode(image)
+        self._features.derived(f"{self._key} embedding", image, lambda: embedding)  # for `regions_at`
+        logits, iou = self._decode(embedding, prompts(self._features.of(image).chunk(BLOCKS)[-1].float())[:, None])
+        logits = logits.flatten(1)
         stability = (logits > 1).sum(1) / (logits > -1).sum(1).clamp(min=1)
         good = (iou > MIN_IOU) & (stability > MIN_STABILITY) & ((logits > 0).sum(1) >= MIN_CELLS)
         rows = torch.cat([(iou * stability)[:, None], logits], 1)[good]

@@ -2,8 +2,8 @@
 
 import pytest
 
-from crossfade.data.answers import Answer, mark_taught, read_answers, write_answers
 from crossfade.errors import UserError
+from crossfade.teachers.answers.file import Answer, mark_taught, read_answers, write_answers
 
 ROAD = Answer(video='/a "b"/straße.mp4', frame=3, seconds=0.12, x=0.25, y=1.0, label="road", review="ab12")
 UNSURE = Answer(video="/frames", frame=0, x=0.0, y=0.5, label=None)
@@ -38,7 +38,8 @@ def test_only_the_named_answers_are_marked_as_taught(tmp_path):
             '{"format": 2, "answers": [{"video": "a", "frame": 0, "x": 0, "y": 0, "label": null, "picture": "AAA="}]}',
             "damaged",
         ),
-        ('{"format": 4, "answers": []}', "format"),
+        ('{"format": 5, "answers": []}', "format"),
+        ('{"format": 4, "answers": [{"video": "a", "x": 0, "y": 0, "label": null, "region": "AAA="}]}', "no PNG"),
         ('{"format": 1, "answers": [{"video": "a", "frame": 0, "x": 120, "y": 0, "label": "road"}]}', r"answers\.0\.x"),
     ],
 )

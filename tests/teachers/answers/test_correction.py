@@ -7,19 +7,21 @@ import cv2
 import numpy as np
 import pytest
 import torch
-from helpers.quick_adaptation import write_video
 from helpers.small_adaptation import TEACHER
+from helpers.tiny_sam import ColorFinder
 from helpers.toy_video import SPACE, scene, video_on_disk
 
-from crossfade.data.answers import Answer, write_answers
 from crossfade.data.clip import IGNORE
-from crossfade.data.thumbnails import thumbnail, to_text
+from crossfade.data.dataset import resize_labels
 from crossfade.errors import UserError
 from crossfade.models.checkpoint_io import load_model
-from crossfade.teachers.answer_file import read_points
+from crossfade.teachers.answers.correction import Corrected, Corrector
+from crossfade.teachers.answers.file import Answer, write_answers
+from crossfade.teachers.answers.marks import mask_to_text
+from crossfade.teachers.answers.questions import Questions
 from crossfade.teachers.base import LabeledPoint, TeacherContext, TeacherData
-from crossfade.teachers.correction import Corrector, at_patches
 from crossfade.teachers.foundation import FoundationOptions, FoundationTeacher
+from crossfade.teachers.regions.outlines import Outlines
 
 RED, GREEN, BLUE = range(3)
 CONFIG = FoundationOptions(
@@ -47,7 +49,8 @@ def fitted(tmp_path_factory):
 @pytest.fixture(scope="module")
 def corrector(fitted):
     data, context, folder = fitted
-    return Corrector(FoundationTeacher.load(CONFIG, context, folder).network, data.target, data.frames, 0.3)
+    network = FoundationTeacher.load(CONFIG, context, folder).network
+    return Corrector(Outlines(network, ColorFinder(None, None, None)), data.target, data.frames, 0.3)
 
 
 def on_the_block(data, k, label=BLUE):
@@ -64,7 +67,7 @@ def shares(scores, k):
 
 def test_without_answers_the_teacher_is_unchanged(fitted, corrector):
     data, context, folder = fitted
-    network = corrector.network
+    network = corrector.outlines.network
     own = network.logits(network.embed(data.target, data.frames[9])).argmax(0)
     assert torch.equal(corrector.solve([]).scores(corrector.frame(data.frames[9])).argmax(0), own)
     assert FoundationTeacher.load(CONFIG, context, folder).unknown == (BLUE, 3)
@@ -83,20 +86,42 @@ def test_one_wrong_answer_does_no_harm(fitted, corrector):
     assert shares(corrector.solve([wrong]).scores(frame), 9)[RED] > 0.98
 
 
-def test_a_stroke_covers_each_patch_on_its_way_once(fitted, corrector):
-    place = fitted[0].frames[0]
-    vectors, _ = corrector.covered(LabeledPoint(place, 0.0, 0.0, RED, ((1.0, 0.0), (1.0, 1.0))))
-    grid = corrector.frame(place).vectors
-    assert torch.equal(vectors, torch.cat([grid[0, :-1], grid[:, -1]]))
+def the_block(data, k, label=BLUE):
+    return replace(on_the_block(data, k, label), region=mask_to_text(resize_labels(scene(k), (256, 256)) == BLUE))
 
 
-def test_cannot_tell_changes_no_prediction_and_lowers_the_worth_of_asking_there(fitted, corrector):
-    place = fitted[0].frames[0]
-    frame, before, after = corrector.frame(place), *map(corrector.solve, ([], [LabeledPoint(place, 0, 0, IGNORE)]))
-    assert torch.equal(before.scores(frame), after.scores(frame))
-    patches = at_patches(frame, torch.tensor([0, -1]), torch.tensor([0, -1]))
-    ratios = after.worth(*patches) / before.worth(*patches)
-    assert ratios[0] < min(0.8, ratios[1])
+@pytest.mark.parametrize("label", [BLUE, len(SPACE.classes)])
+def test_one_answer_names_a_region_and_all_that_look_like_it(fitted, corrector, label):
+    labels = Corrected(corrector, [the_block(fitted[0], 0, label)]).labels(fitted[0].frames[8], (32, 48))
+    assert (labels == np.where(scene(8) == BLUE, label, scene(8))).mean() > 0.98
+
+
+@pytest.mark.parametrize("mark", [on_the_block, the_block])
+def test_a_wrong_answer_that_is_painted_over_leaves_no_trace(fitted, corrector, mark):
+    wrong, right = mark(fitted[0], 0, RED), mark(fitted[0], 0)
+    both, alone = (corrector.solve(each).scores(corrector.frame(right.place)) for each in ([wrong, right], [right]))
+    assert torch.equal(both, alone)
+
+
+def test_lines_teach_a_part_that_no_region_outlines(fitted, corrector, monkeypatch):
+    monkeypatch.setattr(ColorFinder, "groups", ((0,), (1, 2)))
+    data = fitted[0]
+    points = [on_the_block(data, k) for k in range(3)]
+    corrected = Corrected(Corrector(corrector.outlines, data.target, data.frames, 0.3), points)
+    assert corrected.outlines.lacking == {BLUE}
+    assert (corrected.labels(data.frames[8], (32, 48))[scene(8) == BLUE] == BLUE).mean() > 0.6
+
+
+def test_cannot_tell_changes_no_prediction_and_lowers_the_worth_of_asking_about_the_like(
+    fitted, corrector, monkeypatch
+):
+    data = fitted[0]
+    before, after = Corrected(corrector, []), Corrected(corrector, [the_block(data, 0, IGNORE)])
+    assert np.array_equal(before.labels(data.frames[0]), after.labels(data.frames[0]))
+    monkeypatch.setattr(ColorFinder, "groups", ((BLUE,),))
+    questions = Questions(corrector, data.frames, lambda k: corrector.outlines.regions(data.target, data.frames[k]))
+    assert (questions.best(before)[0].region, questions.best(after)[0].region) == (0, None)
+    assert questions.best(after)[8].worth < 0.8 * questions.best(before)[8].worth
 
 
 @pytest.mark.parametrize("has_source_model", [False, True])
@@ -115,54 +140,11 @@ def test_the_head_learns_a_new_class_unless_a_source_model_labels_it(fitted, tmp
         assert min(shares(teacher.predict(data.target, data.frames[9]), 9)) > 0.7
 
 
-def answer_about(target, k, **changes):
-    picture = to_text(thumbnail(target.image(target.videos[0], k)))
-    return Answer(
-        **{"video": "gone.mp4", "seconds": k / 10, "x": 0.5, "y": 0.5, "label": "Blue", "picture": picture} | changes
-    )
-
-
-def test_the_answers_of_a_file_find_their_frames_by_their_pictures(fitted, tmp_path, caplog):
-    target, file = fitted[0].target, tmp_path / "answers.json"
-    other = to_text(np.zeros((24, 24), np.uint8))
-    usable = [answer_about(target, 3, stroke=[(0.6, 0.5)]), answer_about(target, 7, seconds=99.0)]
-    useless = [answer_about(target, 1, **change) for change in ({"label": "Pink"}, {"picture": other}, {"label": None})]
-    write_answers(file, usable + useless)
-    places = fitted[0].frames
-    assert read_points(file, target, tmp_path) == [
-        LabeledPoint(places[3], 0.5, 0.5, BLUE, ((0.6, 0.5),)),
-        LabeledPoint(places[7], 0.5, 0.5, BLUE),
-    ]
-    assert "2 answers are not used" in caplog.text
-    write_answers(file, useless)
-    with pytest.raises(UserError, match=r"has no answer that the teacher can use.*nor their `video` has their frame"):
-        read_points(file, target, tmp_path)
-
-
-def test_a_frame_that_the_target_lacks_is_read_from_its_video_and_a_scored_one_is_not(fitted, tmp_path, caplog):
-    whole, file = fitted[0].target, tmp_path / "answers.json"
-    (video,) = whole.videos
-    kept = replace(video, split="train", frames=video.frames[:2]), replace(video, frames=video.frames[10:])
-    target = replace(whole, manifest=replace(whole.manifest, videos=kept), splits=("train",))
-    write_video(tmp_path / "frames", [whole.image(video, k) for k in range(12)])
-    times = {1: 1, 5: 5, 6: 8, 11: 11}  # the video has another picture at the time of the third
-    write_answers(
-        file, [answer_about(whole, k, video=str(tmp_path / "frames"), seconds=t / 12) for k, t in times.items()]
-    )
-    first, second = read_points(file, target, tmp_path / "cache")
-    assert first.place == (kept[0], 1)
-    assert np.array_equal(target.image(*second.place), whole.image(video, 5))
-    assert (
-        "1 because neither the target nor their `video` has their frame; 1 because their frame is held out"
-        in caplog.text
-    )
-
-
-def test_the_version_of_a_teacher_follows_its_answers_but_not_who_has_learned_them(fitted, tmp_path):
+def test_the_version_of_a_teacher_follows_its_answers_but_not_who_has_learned_them(tmp_path):
     config, versions = CONFIG.model_copy(update={"answers": "answers.json"}), []
     with pytest.raises(UserError, match="`answers` are missing"):
         FoundationTeacher.version(config, tmp_path)
     for change in ({}, {"taught": True}, {"label": "Red"}):
-        write_answers(tmp_path / "answers.json", [answer_about(fitted[0].target, 0, **change)])
+        write_answers(tmp_path / "answers.json", [Answer(**{"video": "a", "x": 0, "y": 0, "label": "Blue"} | change)])
         versions.append(FoundationTeacher.version(config, tmp_path))
     assert versions[0] == versions[1] != versions[2]

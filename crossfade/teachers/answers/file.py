@@ -1,10 +1,11 @@
-"""Reads and writes the answers file: the true classes of single points, given by a person in `crossfade review`."""
+"""Reads and writes the answers file: the classes of points, lines and regions, as a person has named them."""
 
+import hashlib
 import json
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from pathlib import Path
-from typing import Annotated, Literal
+from typing import Annotated, Literal, Self
 
 from pydantic import Field, field_validator
 
@@ -12,12 +13,13 @@ from crossfade.data.thumbnails import from_text
 from crossfade.errors import UserError, error_context
 from crossfade.io.files import atomic_path, read_json, writing
 from crossfade.io.lease import lease
+from crossfade.teachers.answers.marks import mask_from_text
 from crossfade.validation import Section, validated
 
 ANSWERS = "answers.json"
 """The name of the file in the folder of an adaptation or a review."""
-FORMAT = 3
-"""The version of the file; in version 2, no answer has a `stroke`, and in version 1, none has a `picture`."""
+FORMAT = 4
+"""The version of the file; `picture` needs version 2, `stroke` 3, and `region` and `new_class` 4."""
 MAX_CORNERS = 200
 """The largest number of corners of a stroke."""
 
@@ -25,7 +27,7 @@ Fraction = Annotated[float, Field(ge=0, le=1)]
 
 
 class Answer(Section):
-    """The class of one point in one frame.
+    """The class of a point, a line or a region in one frame.
 
     Attributes:
         video: the absolute path that the video file or the folder of frames had when the answer was given.
@@ -38,6 +40,8 @@ class Answer(Section):
         taught: whether a model was trained on the answer, which excludes it from comparisons.
         picture: the thumbnail of the frame (see `to_text`), by which the answer finds it under any path.
         stroke: the further corners (x, y) of a line that begins at the point, and all of which has the class.
+        region: the mask (see `mask_to_text`) that has the class; the point or the line only says where it was chosen.
+        new_class: whether the class was added in a lesson, so that `crossfade adapt` adds it to those that it is given.
     """
 
     video: str
@@ -50,6 +54,8 @@ class Answer(Section):
     taught: bool = False
     picture: str | None = None
     stroke: tuple[tuple[Fraction, Fraction], ...] = Field(default=(), max_length=MAX_CORNERS, repr=False)
+    region: str | None = Field(default=None, repr=False)
+    new_class: bool = False
 
     @field_validator("picture")
     @classmethod
@@ -61,13 +67,28 @@ class Answer(Section):
             raise ValueError("it is damaged: copy it from another answer about the same frame, or remove it") from error
         return picture
 
+    @field_validator("region")
+    @classmethod
+    def _check_region(cls, region: str | None) -> str | None:
+        try:
+            if region is not None:
+                mask_from_text(region)
+        except ValueError as error:
+            raise ValueError(f"it is damaged ({error}): remove it, so that the answer names its point") from error
+        return region
+
+    @property
+    def as_given(self) -> Self:
+        """The answer before any model has learned from it."""
+        return self.model_copy(update={"taught": False})
+
     def pixel(self, size: Sequence[int]) -> tuple[int, int]:
         """Return the (row, column) of the point in a frame or a grid of features of the size (H, W)."""
         return min(int(self.y * size[0]), size[0] - 1), min(int(self.x * size[1]), size[1] - 1)
 
 
 class _File(Section):
-    format: Literal[1, 2, 3]
+    format: Literal[1, 2, 3, 4]
     answers: list[Answer]
 
 
@@ -88,7 +109,7 @@ def read_answers(path: Path) -> list[Answer]:
 
 def write_answers(path: Path, answers: Sequence[Answer]) -> None:
     """Write the answers atomically, one on each line."""
-    optional = ("picture", "stroke")
+    optional = ("picture", "stroke", "region", "new_class")
     entries = (answer.model_dump(exclude={key for key in optional if not getattr(answer, key)}) for answer in answers)
     lines = ",\n".join(f"  {json.dumps(entry)}" for entry in entries)
     with atomic_path(path) as temporary:
@@ -112,6 +133,16 @@ def mark_taught(path: Path, taught: Mapping[Answer, str]) -> None:
             for k, answer in enumerate(answers):
                 if answer in taught:
                     answers[k] = answer.model_copy(update={"taught": True, "picture": answer.picture or taught[answer]})
+
+
+def added_classes(answers: Sequence[Answer]) -> list[str]:
+    """List the classes that were added in lessons."""
+    return [*dict.fromkeys(answer.label for answer in answers if answer.new_class and answer.label)]
+
+
+def version(answers: Sequence[Answer]) -> str:
+    """Hash some answers, so that a page can say which ones it has seen."""
+    return hashlib.sha256(repr([(each.seconds, each.x, each.y, each.label) for each in answers]).encode()).hexdigest()
 
 
 def describe_left_out(reasons: Mapping[str, int], what: str) -> str:

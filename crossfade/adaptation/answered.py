@@ -1,0 +1,88 @@
+"""Hand the answers in the folder of a result to its teacher."""
+
+import logging
+from collections import Counter
+from collections.abc import Collection, Mapping, Sequence
+from pathlib import Path
+from typing import Any
+
+from crossfade.adaptation.footage import last_kept_frames, thumbnail_of, video_number
+from crossfade.adaptation.layout import WORK
+from crossfade.data.dataset import Domain
+from crossfade.data.manifest import Manifest
+from crossfade.data.thumbnails import to_text
+from crossfade.errors import UserError
+from crossfade.io.files import read_note, write_json
+from crossfade.review.predictions import earlier_predictions
+from crossfade.teachers.answers.file import ANSWERS, Answer, read_answers
+from crossfade.teachers.answers.frames import add_pictures
+from crossfade.teachers.answers.locating import Located, Locator
+from crossfade.teachers.base import LabeledPoint
+from crossfade.teachers.config import TeacherOptions
+from crossfade.teachers.model import ModelOptions
+from crossfade.versions import CORRECTION
+
+_log = logging.getLogger(__name__)
+
+RENAMED = "renamed.json"
+"""The file in `WORK` that tells a lesson which classes the answers know under earlier names."""
+
+
+def answers_with_pictures(out: Path) -> list[Answer]:
+    """Read the answers of a result, and give those without a picture that of their frame, while the result has it.
+
+    The frame is among those of the review, or else among the clips of the last adaptation. Answers that were written by
+    hand may be about other videos, and stay as they are.
+    """
+    if (earlier := earlier_predictions(out)) is not None:
+        add_pictures(out / ANSWERS, earlier.frames, {earlier.id})
+    if reviews := {answer.review for answer in read_answers(out / ANSWERS) if answer.review and not answer.picture}:
+        try:
+            add_pictures(out / ANSWERS, last_kept_frames(out), reviews)
+        except UserError:
+            _log.warning("some answers have no `picture`, and the clips of the last adaptation cannot supply one")
+    return read_answers(out / ANSWERS)
+
+
+def locator(out: Path, videos: Sequence[Path], target: Domain) -> Locator:
+    """Open the footage of a result for its answers."""
+    return Locator(target, videos, out / WORK / "cache", lambda clip: str(videos[video_number(clip)]))
+
+
+def locate_answers(
+    out: Path, answers: Sequence[Answer], videos: Sequence[Path], target: Domain, teacher: TeacherOptions
+) -> Located:
+    """Locate answers in the footage, held-out clips included, and say why any cannot be used."""
+    if answers and isinstance(teacher, ModelOptions):
+        _log.warning("the answers of crossfade review are not used, because the teacher %s is frozen", teacher.title)
+        return Located({}, Counter())
+    located, classes = locator(out, videos, target).locate(answers, target.label_space), target.label_space.classes
+    for sentence in located.sentences:
+        _log.warning("%s", sentence)
+    if lost := sum(answer.taught and answer not in located.points for answer in answers):
+        _log.warning(
+            "the model in %s has learned from %d of these, and the new one will not: Ctrl-C keeps it", out, lost
+        )
+    renamed = {each.label: classes[point.label] for each, point in located.labeled.items() if each.label not in classes}
+    if renamed != renamed_classes(out):
+        write_json(out / WORK / RENAMED, {"classes": renamed}, checked=True)
+    return located
+
+
+def renamed_classes(out: Path) -> dict[str, str]:
+    """Read {name in the answers: name of the class} for those that differed in the last adaptation."""
+    return dict((read_note(out / WORK / RENAMED) or {}).get("classes", {}))
+
+
+def as_inputs(points: Collection[LabeledPoint]) -> dict[str, Any]:
+    """Describe answers as inputs of the teacher's step."""
+    rows = [[p.place[0].name, p.place[1], p.x, p.y, p.label, p.region, *map(list, p.stroke)] for p in points]
+    return {"answers": rows, "correction": CORRECTION} if rows else {}
+
+
+def learned(points: Mapping[Answer, LabeledPoint], clips: Manifest, summary: Mapping[str, Any]) -> dict[Answer, str]:
+    """Select the answers that the teacher could learn from, with their pictures; `summary` is that of its labels."""
+    if summary["teacher"] is None:  # it could not be downloaded
+        return {}
+    pictures = {place: to_text(thumbnail_of(place, clips)) for place in {point.place for point in points.values()}}
+    return {answer: pictures[point.place] for answer, point in points.items() if answer.label not in summary["unknown"]}

@@ -1,0 +1,92 @@
+"""An answer lasts as long as its picture is in the footage."""
+
+from dataclasses import replace
+
+import numpy as np
+import pytest
+from helpers.quick_adaptation import write_video
+from helpers.toy_video import SPACE, video_on_disk
+
+from crossfade.data.thumbnails import thumbnail, to_text
+from crossfade.errors import UserError
+from crossfade.teachers.answers import locating
+from crossfade.teachers.answers.file import Answer, write_answers
+from crossfade.teachers.answers.locating import Locator, read_points
+
+
+class Footage:
+    """Twelve photos, of which a data set has kept the first two to train on, and the last two to score."""
+
+    def __init__(self, root):
+        whole = video_on_disk(root / "target", frames=12, labeled=False)
+        (video,) = whole.videos
+        kept = replace(video, split="train", frames=video.frames[:2]), replace(video, frames=video.frames[10:])
+        self.target = replace(whole, manifest=replace(whole.manifest, videos=kept), splits=("train",))
+        self.root, self.photos, self.images = root, root / "photos", [whole.image(video, k) for k in range(12)]
+        write_video(self.photos, self.images)
+
+    def about(self, k, **changes):
+        seen = {"video": str(self.photos), "seconds": k / 12, "picture": to_text(thumbnail(self.images[k]))}
+        return Answer(**seen | {"x": 0.5, "y": 0.5, "label": "Blue"} | changes)
+
+    def locate(self, *answers, space=SPACE):
+        return Locator(self.target, [self.photos], self.root / "cache").locate(answers, space)
+
+    def in_adapt(self, *answers):
+        return self.numbers(self.locate(*answers).points.values())
+
+    def in_project(self, *answers):
+        write_answers(self.root / "answers.json", answers)
+        return self.numbers(read_points(self.root / "answers.json", self.target, self.root / "cache"))
+
+    def numbers(self, points):
+        return [[np.array_equal(self.target.image(*p.place), each) for each in self.images].index(True) for p in points]
+
+
+@pytest.fixture
+def footage(tmp_path):
+    return Footage(tmp_path)
+
+
+@pytest.fixture(params=["in_adapt", "in_project"])
+def find(request, footage):
+    return getattr(footage, request.param)
+
+
+@pytest.mark.parametrize("change", [{}, {"picture": None}, {"seconds": 99.0}, {"video": "/elsewhere/photos"}])
+def test_an_answer_finds_its_frame_whether_or_not_that_was_kept(footage, find, change):
+    assert find(*(footage.about(k, **change) for k in (0, 1, 5))) == [0, 1, 5]
+
+
+def test_a_removed_photo_takes_only_its_own_answers_along(footage, find):
+    answers = [footage.about(k) for k in (3, 4, 7)]
+    assert find(*answers) == [3, 4, 7]
+    (footage.photos / "004.png").unlink()
+    assert find(*answers) == [3, 7]
+
+
+def test_among_the_like_frames_of_a_fixed_camera_the_time_decides(footage, find):
+    footage.images[5] = footage.images[0] ^ 1
+    write_video(footage.photos, footage.images)
+    assert find(footage.about(5), footage.about(0)) == [5, 0]
+
+
+def test_a_project_learns_nothing_about_scored_frames(footage):
+    assert footage.in_adapt(footage.about(11)) == [11]
+    with pytest.raises(UserError, match=r"no answer that the teacher can use.*2 because their frame is held out"):
+        footage.in_project(footage.about(11), footage.about(10, picture=None))
+
+
+def test_classes_are_matched_in_any_spelling_and_by_synonyms(footage):
+    answers = [footage.about(0, label=label) for label in ("BLUE", "Lime", "Pink", None)]
+    located = footage.locate(*answers, space=SPACE.with_names({"lime": "Green"}))
+    assert [point.label for point in located.labeled.values()] == [2, 1]
+    assert "1 because there is no class 'Pink'" in located.sentences[-1]
+
+
+def test_the_same_footage_is_searched_once(footage, monkeypatch):
+    answers = footage.about(5), footage.about(6, picture=to_text(np.zeros((24, 24), np.uint8)))
+    first = footage.locate(*answers)
+    monkeypatch.delattr(locating, "search_videos")
+    assert footage.locate(*answers) == first
+    assert "1 because their picture is no longer in the footage" in first.sentences[-1]
