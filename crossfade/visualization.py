@@ -8,10 +8,11 @@ from collections.abc import Sequence
 import cv2
 import numpy as np
 import torch
-from PIL import Image, ImageDraw, ImageFont
+from PIL import Image, ImageDraw
 from torch import Tensor
 
 from crossfade.data.clip import IGNORE
+from crossfade.data.fonts import font_for
 from crossfade.data.label_space import class_colors
 from crossfade.data.rest import rest_class
 
@@ -68,7 +69,7 @@ def fit(image: np.ndarray, height: int, nearest: bool = False) -> np.ndarray:
 
 def captioned(image: np.ndarray, caption: str) -> np.ndarray:
     """Put a one-line caption above an image; a caption that is wider than the image is cut."""
-    font, margin = ImageFont.load_default(FONT_SIZE), 3
+    font, margin = font_for(caption, FONT_SIZE), 3
     line = Image.new("RGB", (image.shape[1], FONT_SIZE + 2 * margin), BACKGROUND)
     left = font.getbbox(caption or " ")[0]
     ImageDraw.Draw(line).text((margin - left, margin - FONT_SIZE * 0.12), caption, font=font, fill=INK)

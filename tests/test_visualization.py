@@ -1,10 +1,13 @@
 """Overlays, strips and optical flow as color."""
 
 import numpy as np
+import pytest
 
 from crossfade import visualization
+from crossfade.data import fonts
 from crossfade.data.video.reader import open_frames
 from crossfade.evaluation.result import SampleWriter, write_clip
+from crossfade.labels.classes.class_list import typed_classes
 
 COLORS = np.array([[255, 0, 0], [0, 255, 0]], np.uint8)
 
@@ -63,3 +66,19 @@ def test_samples_of_unlabeled_frames_and_videos_of_two_sizes(tmp_path):
     write_clip(tmp_path / "clip.mp4", sample_writer.clip, 8)
     written = open_frames(tmp_path / "clip.mp4")
     assert [frame.shape for frame in written] == [(*written.size, 3)] * 3
+
+
+@pytest.mark.parametrize("names", [("ß", "é"), ("ж", "щ"), ("λ", "ω")])
+def test_letters_beyond_ascii_are_no_boxes(names):
+    assert not np.array_equal(*(visualization.captioned(np.zeros((1, 40, 3), np.uint8), name) for name in names))
+
+
+def test_a_name_that_no_font_has_is_drawn_as_a_number_which_is_explained(monkeypatch, caplog):
+    monkeypatch.setattr(fonts, "_installed_fonts", list)
+    assert (fonts.drawn_name("Straße", 0), fonts.drawn_name("자전거", 3)) == ("Straße", "class 3")
+    assert "pictures call '자전거' class 3" in caplog.text
+
+
+@pytest.mark.parametrize("names", [("เสื้อ", "เสือ"), ("फल", "फूल")])
+def test_names_that_differ_by_a_combining_mark_are_two_classes(names):
+    assert typed_classes(names).label_space("own").classes == names

@@ -259,10 +259,15 @@ class LabelSpace:
 def plain(name: str) -> str:
     """Normalize a class name by dropping case, spaces and punctuation, in which tools differ.
 
-    Signs that carry meaning stay, so that "CD4+" and "CD4-", or "<5 mm" and ">5 mm", remain two classes.
+    Signs that carry meaning stay, so that "CD4+" and "CD4-", or "<5 mm" and ">5 mm", remain two classes. So do
+    combining marks, which are the vowels and tones of Thai and Hindi.
     """
     signs = r"(?<=\w)\+|(?<=\w)-$|[<>](?=\s*\d)"
-    return re.sub(rf"({signs})|[\W_]", r"\1", unicodedata.normalize("NFKC", name).strip()).casefold()
+
+    def kept(match: re.Match[str]) -> str:
+        return match[0] if match[1] or unicodedata.category(match[0]).startswith("M") else ""
+
+    return re.sub(rf"({signs})|[\W_]", kept, unicodedata.normalize("NFKC", name).strip()).casefold()
 
 
 def class_ids(table: Mapping[str, str | None], names: Mapping[str, int], where: str) -> dict[int, int]:

@@ -11,6 +11,7 @@ import numpy as np
 
 from crossfade import visualization
 from crossfade.data.checks import check_colors
+from crossfade.data.fonts import drawn_name
 from crossfade.data.images import read_image
 from crossfade.data.label_space import IGNORE, NO_CLASS, OWN, LabelSpace, plain
 from crossfade.data.spacing import spread_evenly
@@ -177,5 +178,6 @@ def sheet_rows(title: str, examples: Sequence[Example], reader: LabelReader | No
         painted = [visualization.overlay(*both, space.colors, 0.6) for both in zip(images, labels, strict=True)]
         rows.append(visualization.strip(painted, ["with its label; ignored pixels have no color"] * len(shown)))
         present = sorted({k for label in labels for k in np.unique(label).tolist()} - {IGNORE})
-        rows += visualization.legend([space.classes[k] for k in present], space.colors[present], rows[0].shape[1])
+        names = [drawn_name(space.classes[k], int(k)) for k in present]
+        rows += visualization.legend(names, space.colors[present], rows[0].shape[1])
     return visualization.stacked(rows, gap=4)

@@ -10,6 +10,7 @@ import numpy as np
 from crossfade import visualization
 from crossfade.data.clip import IGNORE
 from crossfade.data.dataset import Domain, Place
+from crossfade.data.fonts import can_draw, drawn_name
 from crossfade.data.images import read_image
 from crossfade.data.rest import rest_class
 from crossfade.data.spacing import spread_evenly
@@ -38,9 +39,9 @@ def write_preview(file: Path, labeled: Domain, words: Mapping[str, Sequence[str]
             color = BACKGROUND if k == rest else space.overlay_colors[k]
             card = _card([_largest_area(labeled, place, k) for place in spread_evenly(winning, CUT_OUTS)], color)
             if words:
-                read = f"read as: {'; '.join(words[name])}" if name in words else ""
+                read = f"read as: {drawn}" if (drawn := "; ".join(filter(can_draw, words.get(name, ())))) else ""
                 card = visualization.captioned(card, shorten(read, CAPTION_LETTERS, placeholder=" ..."))
-            title = name + (" (not painted)" if k == rest else "") + ("" if winning else " (not found)")
+            title = drawn_name(name, k) + (" (not painted)" if k == rest else "") + ("" if winning else " (not found)")
             cards.append(visualization.captioned(card, title))
     rows += [np.hstack(cards[k : k + COLUMNS]) for k in range(0, len(cards), COLUMNS)]
     sheet = visualization.stacked(rows, 2 * GAP)
