@@ -25,7 +25,11 @@ _STDOUT = 1
 def _export_program(graph: Graph, arguments: Tensors) -> torch.export.ExportedProgram:
     """Export a graph with torch.export, for frames of any size if it returns class ids."""
     any_size = {2: torch.export.Dim.AUTO, 3: torch.export.Dim.AUTO} if graph.labeled else None
-    return torch.export.export(graph, arguments, dynamic_shapes=((any_size, *[None] * (len(arguments) - 1)),))
+    program = torch.export.export(graph, arguments, dynamic_shapes=((any_size, *[None] * (len(arguments) - 1)),))
+    for module in program.graph_module.modules():
+        for node in module.graph.nodes if isinstance(module, torch.fx.GraphModule) else ():
+            node.meta.pop("stack_trace", None)  # it has the paths of this machine
+    return program
 
 
 def _write_torch(graph: Graph, arguments: Tensors) -> bytes:
@@ -55,6 +59,8 @@ def _write_onnx(graph: Graph, arguments: Tensors) -> bytes:
             verbose=False,
         )
     assert program is not None
+    for node in program.model.graph.all_nodes():
+        node.metadata_props.clear()  # the exporter traces the graph again, and notes these paths too
     content: bytes = program.model_proto.SerializeToString()
     return portable(content) if graph.labeled else content
 

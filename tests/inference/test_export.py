@@ -1,6 +1,7 @@
 """A graph that was read back gives the network's logits, over a whole video and without crossfade's schedule."""
 
 import json
+from pathlib import Path
 
 import pytest
 import torch
@@ -219,3 +220,13 @@ def test_labels_have_the_size_of_the_frame(form, kind, tmp_path):
         labels = run(frame, *(rest[name] for name in first["inputs"][1:]))[0]
         assert labels.shape == expected.shape
         assert (labels == expected).float().mean() > 0.999
+
+
+@pytest.mark.parametrize("form", FORMATS)
+def test_no_exported_file_names_a_path_of_this_machine(tmp_path, form):
+    out = tmp_path / "out" / f"graph{FORMATS[form][0]}"
+    assert main(["export", str(model(tmp_path / "model", "none")), "--format", form, "--out", str(out)]) == 0
+    written = b"".join(file.read_bytes() for file in out.parent.iterdir())
+    assert not [
+        path for path in (tmp_path, Path(__file__).parents[2], Path(torch.__file__).parent) if bytes(path) in written
+    ]
