@@ -109,7 +109,9 @@ def segment(
         shape, frames = (first[0].shape[0], first[0].shape[1]) if first else model.size, chain(first, rest)
     network, between = _set_up(model, shape, count, device, optical_flow, averaging, runtime, overlap)
     labeler = _Labeler(model.network.align_corners, confidence, steady, teacher)
-    return _segment_ahead(network, labeler, prepared(frames, model.size, between), FRAMES_AHEAD, overlap)
+    return _segment_ahead(
+        network, labeler, prepared(frames, model.size, between), FRAMES_AHEAD, overlap and _takes_threads(model)
+    )
 
 
 def segment_live(
@@ -137,8 +139,10 @@ def segment_live(
         network, between = _set_up(model, video.size, sys.maxsize, *how)
         preparers.append(_Preparer(model.size, between))
         networks.append(network)
-        labelers.append(_Labeler(model.network.align_corners, confidence, model.steady, its_teacher, background))
+        its_thread = background if _takes_threads(model) else None
+        labelers.append(_Labeler(model.network.align_corners, confidence, model.steady, its_teacher, its_thread))
 
+    overlap = overlap and all(map(_takes_threads, models))
     pause = 0.0
 
     def newest() -> Iterator[tuple[list[Inputs], Position]]:
@@ -188,6 +192,11 @@ def _set_up(
     at_once = most_workers() if overlap and is_stateless and can_run_in_threads(network) else 1
     computes = runner_for(network, size if averaging.scales == (1.0,) else None, count, runtime, at_once)
     return Runner(computes, chosen, averaging, size, at_once), optical_flow_for(network, optical_flow, chosen)
+
+
+def _takes_threads(model: Model) -> bool:
+    """Tell whether several threads may use the device of a model; on Apple's GPU, two can crash or hang the process."""
+    return not next(model.network.parameters()).is_mps
 
 
 def is_steady(model: Model, frames: Iterable[np.ndarray] | LiveVideo) -> bool:

@@ -110,3 +110,11 @@ def test_advice_names_what_is_not_installed_and_only_what_applies(tmp_path, monk
     assert speed_advice.speed_advice(graph) is None
     graph.frame.is_int8 = True
     assert speed_advice.speed_advice(graph).endswith("pip install openvino")
+
+
+def test_on_apples_gpu_the_network_runs_in_the_thread_that_smooths(monkeypatch):
+    model, threads = toy(fusion=True), set()
+    model.network.temporal.sf_layer.register_forward_hook(lambda *_: threads.add(threading.current_thread()))
+    monkeypatch.setattr(torch.nn.Parameter, "is_mps", True)
+    assert len([*segment(model, frames(4), "cpu", overlap=True)]) == 4
+    assert threads == {threading.current_thread()}
