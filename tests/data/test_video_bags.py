@@ -7,6 +7,7 @@ import cv2
 import numpy as np
 import pytest
 from helpers.recordings import compressed, gray, numbers, raw, thermal, write_bag, write_two_tracks
+from rosbags import rosbag1
 
 from crossfade.data.video.reader import open_frames
 from crossfade.data.video.tracks import file_of, name_of
@@ -93,6 +94,8 @@ def test_every_encoding_gives_the_same_color(tmp_path):
         compressed(COLOR[..., ::-1], "jpeg"),
         compressed(COLOR[..., ::-1], "rgb8; png compressed bgr8"),
         compressed(COLOR, "rgb8; png compressed rgb8"),
+        compressed(COLOR, "rgb8; tiff compressed "),
+        compressed(COLOR[..., ::-1], "bgr8; tiff compressed "),
         compressed(mosaic("bggr"), "bayer_bggr8; png compressed "),
     ]
     bag = write_bag(tmp_path / "a.bag", {f"/t{k}": [message] for k, message in enumerate(messages)})
@@ -174,3 +177,15 @@ def test_a_name_that_exists_has_no_track(tmp_path):
     assert file_of(tmp_path / "take#1") == tmp_path / "take#1"
     assert file_of(tmp_path / "take#2") == tmp_path / "take"
     assert name_of(tmp_path / "a.bag#/front/image_raw") == tmp_path / "a_front_image_raw"
+
+
+def test_the_four_further_bytes_of_realsense_are_left_out_and_others_are_refused(tmp_path, monkeypatch):
+    write = rosbag1.Writer.write
+    for n in (4, 5):
+        monkeypatch.setattr(
+            rosbag1.Writer, "write", lambda *given, n=n: write(*given[:-1], bytes(given[-1]) + bytes(n))
+        )
+        write_bag(tmp_path / f"{n}.bag", {"/color": [raw(gray(7), "rgb8")]})
+    assert numbers(open_frames(tmp_path / "4.bag")) == [7]
+    with pytest.raises(UserError, match="is not of the standard type"):
+        open_frames(tmp_path / "5.bag")

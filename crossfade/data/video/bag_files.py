@@ -14,6 +14,7 @@ from typing import Any, BinaryIO, NamedTuple, final
 
 from mcap.reader import SeekingReader
 from rosbags import rosbag1, rosbag2
+from rosbags.serde import SerdeError
 from rosbags.typesys import Stores, get_typestore
 from rosbags.typesys.store import Typestore
 
@@ -37,10 +38,14 @@ class Topic(NamedTuple):
     messages: int
 
     def deserialize(self, data: bytes) -> Any:
-        """Decode a message of a standard type. These never change, so that the bag need not define them."""
-        if self.encoding == "ros1":
-            return _standard_types(Stores.ROS1_NOETIC).deserialize_ros1(data, self.kind)
-        return _standard_types(Stores.ROS2_HUMBLE).deserialize_cdr(data, self.kind)
+        """Decode a message of a standard type, which the bag need not define."""
+        if self.encoding != "ros1":
+            return _standard_types(Stores.ROS2_HUMBLE).deserialize_cdr(data, self.kind)
+        types = _standard_types(Stores.ROS1_NOETIC)
+        try:
+            return types.deserialize_ros1(data, self.kind)
+        except SerdeError:  # RealSense's SDK appends four bytes to every image, under the standard's name
+            return types.deserialize_ros1(data[:-4], self.kind)
 
 
 @cache
@@ -130,6 +135,11 @@ def open_bag(path: Path) -> Iterator[Bag]:
             yield _RosBag(reader)
     except (UserError, MemoryError):
         raise
+    except SerdeError as error:
+        raise DamagedBagError(
+            f"a message in {path} is not of the standard type that it names ({first_line(error).rstrip('.')}): choose "
+            "another topic, or convert this one to a video"
+        ) from error
     except Exception as error:  # the libraries let the errors of decompressors, of SQLite and of assertions through
         raise DamagedBagError(
             f"the bag {path} cannot be read ({first_line(error).rstrip('.')}): copy it again or, if its recording was "

@@ -82,5 +82,7 @@ def _compressed_pixels(message: Any) -> np.ndarray:
     if image.ndim == 2:
         to_rgb = ENCODINGS[original].to_rgb if original.startswith("bayer") and original in ENCODINGS else None
     else:  # OpenCV has encoded the channels as they came, and returns them so
-        to_rgb = None if "compressed rgb" in message.format else cv2.COLOR_BGR2RGB
+        is_unconverted = message.format.strip().endswith("tiff compressed")  # as ROS 2 writes a TIFF
+        is_rgb = original.startswith("rgb") if is_unconverted else "compressed rgb" in message.format
+        to_rgb = None if is_rgb else cv2.COLOR_BGR2RGB
     return image if to_rgb is None else cv2.cvtColor(image, to_rgb)
