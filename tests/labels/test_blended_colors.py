@@ -10,6 +10,7 @@ from labels.test_reader import COLORS, PHOTO, indexed, read, save
 
 from crossfade.errors import UserError
 from crossfade.labels.classes.class_list import read_classes
+from crossfade.labels.masks.blended_colors import survey
 
 space = test_reader.space
 FINE = np.zeros((72 * 8, 96 * 8), np.uint8)
@@ -71,3 +72,11 @@ def test_thin_objects_of_exact_labels_stay(space):
 def test_blended_ids_are_refused_with_the_cause(space):
     with pytest.raises(UserError, match="without anti-aliasing"):
         both_ways(space, shrunk(np.array([0, 255, 100], np.uint8)[FINE]))
+
+
+def test_a_blend_along_the_edge_is_no_region():
+    classes = CLASSES.copy()
+    classes[0] = 2
+    found = survey(cv2.blur(np.uint8(COLORS)[classes], (2, 2)))
+    assert sorted(found.solid.tolist()) == sorted(np.uint8(COLORS)[:3].tolist())
+    assert not found.is_exact

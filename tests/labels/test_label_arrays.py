@@ -39,6 +39,8 @@ FORMS = {
     "gray EXR": ("labels/#.exr", {"Y": IDS}),
     "ids in three channels": ("IndexOB#.exr", dict.fromkeys("RGB", IDS) | {"A": 0 * IDS + 1}),
     "colors of half floats": ("labels/#.exr", {"RGB": (COLORS[CLASSES] / 255).astype(np.float16)}),
+    "Blender 5": ("#.exr", {"View.Depth.Z": DEPTH, "View.Object Index.X": IDS}),
+    "its files": ("Material Index#.exr", dict.fromkeys("RGB", IDS)),
     "passes": ("#.exr", {"View.Depth.Z": DEPTH, "View.IndexOB.X": IDS} | {f"View.Combined.{c}": DEPTH for c in "RGB"}),
     "HDF5": ("labels/#.h5", {"scene/data": LABEL}),
 }

@@ -25,6 +25,7 @@ def found(root, files):
     [
         ("Image#.png", "Mask#.png", "Normal#.png Depth#.png DiffCol#.png"),
         ("images/Image#.png", "labels/IndexOB#.png", ""),
+        ("Image/#.png", "Object Index/#.png", ""),
         ("rgb/Image#.png", "mask/Image#.png", "normal/Image#.png"),
         ("rgba_#.png", "segmentation_#.png", "normal_#.png backward_flow_#.png object_coordinates_#.png"),
         (

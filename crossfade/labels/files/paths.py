@@ -16,7 +16,7 @@ from pathlib import Path, PurePosixPath
 
 from crossfade.data.folders import is_hidden, real_path
 from crossfade.errors import UserError
-from crossfade.labels.pictures.names import LABEL, OTHER, WORD
+from crossfade.labels.pictures.names import LABEL, OTHER, WORD, with_short_passes
 
 _SPLIT = re.compile(rf"(train|val|test)(?:ing|id|idation)?(?:20\d\d)?(?:[_\-. ]*({WORD}))?", re.IGNORECASE)
 """The name of a folder that holds a split, or the images or labels of one."""
@@ -61,7 +61,8 @@ class Picture:
 
 def describe(path: str) -> Picture:
     """Infer the split, the frame name and the kind of an image file from its path."""
-    above, _, file = unicodedata.normalize("NFC", path).rpartition("/")  # macOS stores é as two characters
+    composed = unicodedata.normalize("NFC", path)  # macOS stores é as two characters
+    above, _, file = with_short_passes(composed).rpartition("/")
     split, folder, words = _parse_folders(above)
     before, name, behind = _split_name(PurePosixPath(file).stem)
     known = [word.lower() for word in re.split(r"[_\-. ]+", f"{words} {before} {behind} {_joined_word(name)}")]
@@ -71,7 +72,7 @@ def describe(path: str) -> Picture:
 
 def is_named_by_chance(path: str) -> bool:
     """Return whether a file counts as a non-photo only because of a word in a folder name, as in "traffic_flow"."""
-    *folders, file = path.split("/")
+    *folders, file = with_short_passes(path).split("/")
     return describe("/".join([*filter(_ONLY_WORDS.fullmatch, folders), file])).kind == "image"
 
 

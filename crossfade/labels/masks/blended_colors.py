@@ -46,7 +46,9 @@ def survey(pixels: np.ndarray, tolerance: int = NEAR_COLOR) -> Survey:
         return Survey(np.empty((0, 3), np.uint8))
     colors, places = unique_colors(pixels)
     is_dithered = bool(np.count_nonzero(spread[inside]) > MIN_DITHERED_SHARE * inside.sum()) and len(colors) > 3
-    counts = np.bincount(places[inside if is_dithered else spread == 0], minlength=len(colors))
+    is_solid = inside if is_dithered else spread == 0
+    # At the picture's edge, a window is cut off, and fits into a band of blends.
+    counts = np.bincount(places[1:-1, 1:-1][is_solid[1:-1, 1:-1]], minlength=len(colors))
     solid = _centers(colors, counts, 2 * tolerance) if is_dithered else colors[counts > 0]
     if not 0 < len(solid) < IGNORE:
         return Survey(np.empty((0, 3), np.uint8))

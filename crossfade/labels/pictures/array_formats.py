@@ -18,7 +18,7 @@ from typing import Any
 import numpy as np
 
 from crossfade.errors import UserError, first_line
-from crossfade.labels.pictures.names import IMAGE, LABEL, OTHER
+from crossfade.labels.pictures.names import IMAGE, LABEL, OTHER, with_short_passes
 
 HDF5_SUFFIXES = (".hdf5", ".h5")
 ARRAY_SUFFIXES = (".npy", ".npz", ".exr", *HDF5_SUFFIXES)
@@ -84,7 +84,7 @@ def _frame_names(names: Iterable[str]) -> list[str]:
 
 
 def _words(name: str) -> list[str]:
-    return re.split(r"[\W_]+", name.lower())
+    return re.split(r"[\W_]+", with_short_passes(name).lower())
 
 
 @contextmanager
@@ -92,7 +92,7 @@ def _layers(path: Path) -> Iterator[Mapping[str, Any]]:
     """Open a file as {name: array}; where the format allows it, an array is read only when it is used."""
     with _reading(path):
         if path.suffix.lower() in HDF5_SUFFIXES:
-            with _package("h5py", path).File(path) as file:
+            with _package("h5py", path).File(path, locking=False) as file:  # network disks may have no locks
                 yield _hdf5_layers(file)
         elif path.suffix.lower() == ".exr":
             yield _exr_layers(path)

@@ -26,3 +26,8 @@ WORD = rf"(?:{OTHER}|{LABEL}|{IMAGE}|colou?rs?|train)"
 
 is_label_ending = re.compile(rf"(?:[_\-. ]+(?:{LABEL}|{IMAGE}|colou?rs?|train|l))*", re.IGNORECASE).fullmatch
 """Matches what may follow a frame's name in that of its semantic label: "_L" and "_train_id", not "_drivable_id"."""
+
+
+def with_short_passes(name: str) -> str:
+    """Write the passes that Blender 5 spells out as one word, as earlier versions do."""
+    return name.replace("Object Index", "IndexOB").replace("Material Index", "IndexMA")
