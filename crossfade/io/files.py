@@ -1,6 +1,7 @@
 """Read and write files. Every write is atomic: a file appears completely or not at all."""
 
 import ctypes
+import errno
 import hashlib
 import json
 import os
@@ -147,6 +148,9 @@ def sync(path: Path) -> None:
     descriptor = os.open(path, os.O_RDONLY)
     try:
         os.fsync(descriptor)
+    except OSError as error:
+        if error.errno != errno.EINVAL or not path.is_dir():  # some SMB and FUSE mounts cannot flush a folder
+            raise
     finally:
         os.close(descriptor)
 

@@ -112,7 +112,7 @@ def creating(folder: Path) -> Iterator[Path]:
         try:
             new.replace(folder)
         except OSError as error:
-            if error.errno != errno.ENOTEMPTY:
+            if error.errno not in (errno.ENOTEMPTY, errno.EEXIST):  # XFS says the latter
                 raise
             raise UserError(f"another process has written {folder} meanwhile: choose a new folder") from error
         sync(folder.parent)

@@ -1,10 +1,12 @@
 """At any moment a reader finds the old content or the new one, and nothing else stays behind."""
 
+import errno
 import os
 import sys
 from itertools import count
 from pathlib import Path
 from types import SimpleNamespace
+from unittest.mock import Mock
 
 import pytest
 import torch
@@ -103,3 +105,11 @@ def test_the_home_folder_is_found_in_every_path(tmp_path, monkeypatch):
     torch.save({"weight": torch.ones(2)}, tmp_path / "w.pth")
     assert read_state(Path("~/w.pth"))["weight"].tolist() == [1, 1]
     assert expanded("~absent/a") == Path("~absent/a")
+
+
+def test_a_disk_may_refuse_to_flush_a_folder_but_not_a_file(tmp_path, monkeypatch):
+    (tmp_path / "file").touch()
+    monkeypatch.setattr(os, "fsync", Mock(side_effect=OSError(errno.EINVAL, "Invalid argument")))
+    io.sync(tmp_path)
+    with pytest.raises(OSError, match="Invalid"):
+        io.sync(tmp_path / "file")
