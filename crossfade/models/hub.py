@@ -86,6 +86,9 @@ def _server_failure(error: BaseException) -> Failure | None:
 
     if isinstance(error, OfflineModeIsEnabled):
         return Failure("HF_HUB_OFFLINE is set", f"unset it, or {_ELSEWHERE}")
+    if "Unknown scheme for proxy" in str(error):
+        advice = "begin it with http://, https:// or socks5:// in ALL_PROXY and HTTPS_PROXY"
+        return Failure("the address of the proxy has an unknown scheme", advice)
     if _CERTIFICATE.search(str(error)):
         advice = "check this machine's clock, and behind a proxy, name the file of its certificate in SSL_CERT_FILE"
         return Failure("the server's certificate cannot be verified", advice)

@@ -8,6 +8,7 @@ from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
 from unittest.mock import Mock
 
+import httpx
 import pytest
 import torch
 from helpers.toy_video import SPACE, video_on_disk
@@ -133,3 +134,10 @@ def test_the_warning_of_a_smaller_teacher_has_the_cause(server, tmp_path, caplog
     fit_teacher(FoundationOptions(optional=True), target, target, None, context, tmp_path / "teacher", 0)
     (warning,) = [message for message in caplog.messages if "trying dinov2-small in place of dinov2-base" in message]
     assert "429 Too Many Requests): wait a few minutes" in warning
+
+
+def test_a_socks_proxy_can_be_used_and_a_misspelled_one_is_explained():
+    httpx.Client(proxy="socks5://127.0.0.1").close()  # which connects to nothing, but needs socksio
+    with pytest.raises(ValueError, match="proxy") as refused:
+        httpx.Client(proxy="socks://127.0.0.1")
+    assert "socks5://" in hub.failure_of(refused.value).advice
