@@ -21,8 +21,8 @@ jobs:
       options: --cap-add SYS_PTRACE --shm-size 2g --init
     timeout-minutes: 90
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v5
         with:
           persist-credentials: false
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - run: MAKEFLAGS=TORCH=cpu .ci/run
+      - run: UV_NO_CACHE=1 MAKEFLAGS=TORCH=cpu .ci/run
