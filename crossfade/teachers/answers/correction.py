@@ -160,7 +160,7 @@ class Corrector:
 
 @final
 class Corrected:
-    """The labels of a teacher with some answers: what a lesson shows is what the head then learns.
+    """The labels of a teacher with some answers, as a lesson shows them and as the head then learns them.
 
     Attributes:
         outlines: those of the teacher, in which answers may have taught further classes without an outline.
@@ -172,15 +172,24 @@ class Corrected:
         lacking = corrector.outlines.lacking | erased_classes(self._votes.values())
         self.outlines = replace(corrector.outlines, lacking=lacking)
 
-    def labels(self, place: Place, size: tuple[int, int] | None = None) -> NDArray[np.uint8]:
-        """Compute the class ids (H, W) of a frame, at `size`, or else at twice that of its patches' grid."""
+    def labels(self, place: Place, size: tuple[int, int] | None = None, wary: bool = False) -> NDArray[np.uint8]:
+        """Compute the class ids (H, W) of a frame, at `size`, or else at twice that of its patches' grid.
+
+        If `wary`, an answer that its look-alikes outvote is not painted. Most are slips, which a head would memorize.
+        """
         own, voted = self._votes.get(place) or self._vote(place)
         if size is None:
             redrawn = self.outlines.sparing(own, voted)
         else:
             redrawn = self.outlines.redraw(upsample(own[None], size)[0], self._corrector.target, place)
-        return painted(best_classes(redrawn[None])[0].byte().numpy(), self.correction.marks.get(place, ()))
+        marks = [mark for mark in self.correction.marks.get(place, ()) if not wary or _prevails(mark, own)]
+        return painted(best_classes(redrawn[None])[0].byte().numpy(), marks)
 
     def _vote(self, place: Place) -> tuple[Tensor, Tensor]:
         own = (SHARPNESS * self.correction.scores(self._corrector.frame(place))).softmax(0)
         return own, self._corrector.coarse_regions(place).vote(own)
+
+
+def _prevails(mark: Mark, probabilities: Tensor) -> bool:
+    cells = torch.from_numpy(coverage(mark.mask, (probabilities.shape[1], probabilities.shape[2])))
+    return int((probabilities * cells).sum((1, 2)).argmax()) == mark.point.label

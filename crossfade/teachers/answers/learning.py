@@ -29,7 +29,7 @@ def learn_answers(
     places, parts = dict.fromkeys([*data.frames, *(point.place for point in points if point.region)]), []
     torch.manual_seed(seed)
     for place in places:
-        ids = corrected.labels(place)
+        ids = corrected.labels(place, wary=True)
         ids[np.isin(ids, [k for k in network.frame.unknown if k not in new])] = IGNORE
         parts.append(Patches.of_frame(network.embed(data.target, place), ids, max(1, MAX_PATCHES // len(places))))
     network.add_outputs(new)

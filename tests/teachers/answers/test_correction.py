@@ -103,6 +103,11 @@ def test_a_wrong_answer_that_is_painted_over_leaves_no_trace(fitted, corrector, 
     assert torch.equal(both, alone)
 
 
+def test_a_slip_is_shown_but_not_learned(fitted, corrector):
+    corrected = Corrected(corrector, [the_block(fitted[0], k, BLUE if k else RED) for k in range(4)])
+    assert [corrected.labels(fitted[0].frames[0], (32, 48), wary)[16, 9] for wary in (False, True)] == [RED, BLUE]
+
+
 def test_lines_teach_a_part_that_no_region_outlines(fitted, corrector, monkeypatch):
     monkeypatch.setattr(ColorFinder, "groups", ((0,), (1, 2)))
     data = fitted[0]
