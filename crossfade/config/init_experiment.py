@@ -38,6 +38,7 @@ from crossfade.labels.matches import short
 from crossfade.labels.overview import PREVIEW_FRAMES, Example, mapping_lines, read_examples, sheet_rows
 from crossfade.teachers.image_text import SIGLIP
 from crossfade.teachers.phrases import class_phrases
+from crossfade.teachers.regions.sam import SAM, TINY
 
 
 def _yaml_block(values: Mapping[str, Any]) -> str:
@@ -246,7 +247,11 @@ def _describe_teacher(space: LabelSpace, street: Sequence[str], synonyms: Mappin
             return "the names of your classes say nothing about them, so the teacher is trained on your source alone"
         repository, size = next(iter(SIGLIP.models.values()))
         but = f", except {', '.join(unread)}" if unread else ""
-        return f"the teacher learns from your source and the class names{but}; it reads them with {repository} ({size})"
+        outliner, its_size = SAM.models[TINY]
+        return (
+            f"the teacher learns from your source and the class names{but}; it reads them with {repository} ({size}), "
+            f"and finds outlines with {outliner} ({its_size})"
+        )
     meant = ", ".join(f"{name} as {own}" for name, own in synonyms.items())
     joined = "the teacher is also trained on them if the target looks like a street"
     if len(street) == len(space.classes):

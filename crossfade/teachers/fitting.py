@@ -82,8 +82,8 @@ class Fitting:
     def train(self) -> dict[str, str]:
         """Train the head, and return what it has learned each class from."""
         config, root, network = self.config, self.context.root, self.network
-        # The downloads come first, because they may fail. Regions add nothing to the head of an extra source.
-        regions = config.regions if self.sources.extra is None else None
+        # The downloads come first, because they may fail. An extra source teaches its own classes without halos.
+        regions = config.regions if self.sources.extra is None or self.named else None
         self.outlines = Outlines(network, None if regions is None else RegionFinder(regions, root, network.features))
         reader = NameReader(str(config.names), root, self.context.label_space, network) if self.named else None
         self.phrases = self.phrases if reader is None else reader.phrases

@@ -52,7 +52,7 @@ class FoundationOptions(TeacherOptions):
         names: The image-text model that reads the class names: "siglip2-base", or the folder of a SigLIP model; null:
             the names are not used.
         regions: The model that finds the regions which give the labels their outlines: "sam2.1-tiny", or the folder of
-            a SAM 2 model; null: none. A teacher that the extra source joins uses none.
+            a SAM 2 model; null: none. If the extra source joins, they are used only if names are read too.
         extra_source: A key of `EXTRA_SOURCES`: labeled frames that join the source if they have at least half of the
             classes and look like the target. "towns" are rendered streets.
         towns: How many of its frames join the source.
