@@ -55,6 +55,14 @@ def test_a_click_runs_only_the_decoder_on_a_frame_whose_regions_are_known(tmp_pa
     assert not torch.equal(click, line)
 
 
+def test_a_backdrop_does_not_swallow_the_twin_of_a_thing():
+    thing, twin = square(4, 10), square(20, 26)
+    both = torch.stack([~(thing | twin), thing | twin]).float()
+    regions = regions_of(thing, ~thing)
+    assert torch.equal(regions.vote(both)[1] > 0.5, thing)
+    assert torch.equal(sam.without_twins(regions, both).vote(both)[1] > 0.5, thing | twin)
+
+
 def test_a_thing_of_one_patch_gets_a_prompt():
     features = torch.zeros(4, 20, 40)
     features[0, 3, 30] = 1

@@ -43,6 +43,8 @@ MIN_IOU, MIN_STABILITY, MIN_CELLS = 0.3, 0.5, 6
 """What a mask needs: its predicted IoU, the IoU between its logits above 1 and above -1, and its area."""
 SAME = 0.85
 """The IoU from which the worse of two masks is a copy of the other."""
+TWIN, TWIN_LEAD = 0.55, 0.5
+"""The cosine with a distant region from which a patch shows its twin, and by how much it has to beat those nearby."""
 LINE_POINTS = 6
 """The most corners of a line that make its prompt."""
 
@@ -57,7 +59,8 @@ class RegionFinder:
         self._features = features
         self._model = _load(folder).to(features.model.mean.device)
         self._side = self._model.config.prompt_encoder_config.image_size
-        self._key = f"{weights_hash(folder / WEIGHTS)} {SIDE} {PROMPTS} {MIN_IOU} {MIN_STABILITY} {MIN_CELLS} {SAME}"
+        settings = SIDE, PROMPTS, MIN_IOU, MIN_STABILITY, MIN_CELLS, SAME, TWIN, TWIN_LEAD
+        self._key = " ".join([weights_hash(folder / WEIGHTS), *map(str, settings)])
         width, cells = self._model.config.mask_decoder_config.hidden_size, self._side // STRIDE
         self._shapes = [torch.Size((1, width // n, cells // k, cells // k)) for n, k in ((8, 1), (4, 2), (1, 4))]
         reduce_linear_layers(self._model.vision_encoder, features.precision)
@@ -104,23 +107,43 @@ class RegionFinder:
         """Return one row for each region, with its quality and then the logits of its mask."""
         embedding = self._encode(image)
         self._features.derived(f"{self._key} embedding", image, lambda: embedding)  # for `regions_at`
-        logits, iou = self._decode(embedding, prompts(self._features.of(image).chunk(BLOCKS)[-1].float())[:, None])
-        logits = logits.flatten(1)
-        stability = (logits > 1).sum(1) / (logits > -1).sum(1).clamp(min=1)
-        good = (iou > MIN_IOU) & (stability > MIN_STABILITY) & ((logits > 0).sum(1) >= MIN_CELLS)
-        rows = torch.cat([(iou * stability)[:, None], logits], 1)[good]
-        return rows[distinct(rows[:, 1:] > 0, rows[:, 0])]
+        features = self._features.of(image).chunk(BLOCKS)[-1].float()
+        logits, iou = self._decode(embedding, prompts(features)[:, None])
+        stability = (logits > 1).sum((1, 2)) / (logits > -1).sum((1, 2)).clamp(min=1)
+        good = (iou > MIN_IOU) & (stability > MIN_STABILITY) & ((logits > 0).sum((1, 2)) >= MIN_CELLS)
+        logits, quality = logits[good], (iou * stability)[good]
+        kept = distinct(logits.flatten(1) > 0, quality)
+        found = without_twins(Regions(logits[kept], quality[kept]), features)
+        return torch.cat([found.quality[:, None], found.logits.flatten(1)], 1)
 
 
 def prompts(features: Tensor) -> Tensor:
     """Choose the innermost point of each group of similar patches (C, h, w), as (N, 2) fractions x and y."""
-    looks = F.normalize((features - features.mean((1, 2), keepdim=True)).flatten(1).T, dim=1)
+    looks = _looks(features).flatten(1).T
     groups = group(looks, PROMPTS).argmax(1).view(features.shape[1:]).numpy().repeat(3, 0).repeat(3, 1)
     points = []
     for k in np.unique(groups):
         depth = cv2.distanceTransform(np.pad(groups == k, 1).astype(np.uint8), cv2.DIST_L2, 3)[1:-1, 1:-1]
         points.append(cv2.minMaxLoc(depth)[3])
     return (torch.tensor(points) + 0.5) / torch.tensor(groups.shape[::-1])
+
+
+def without_twins(regions: Regions, features: Tensor) -> Regions:
+    """Leave gaps where patches (C, h, w) look like a distant region, and unlike those around them.
+
+    Of five bananas, some get no prompt, and SAM's mask of the belt below would outvote them.
+    """
+    if not len(regions.quality):
+        return regions
+    looks = _looks(features)
+    cosines = torch.einsum("rc,chw->rhw", F.normalize(regions.pool(looks), dim=1), looks)
+    cover = F.adaptive_avg_pool2d((regions.logits > 0).float(), (looks.shape[1], looks.shape[2]))
+    nearby = cosines.masked_fill(F.max_pool2d(cover, 3, 1, 1) < 0.25, -1).amax(0)  # a border looks like its thing
+    lead = cosines.amax(0) - (nearby + TWIN_LEAD).clamp(min=TWIN)
+    twins = F.interpolate(lead[None, None], regions.logits.shape[1:], mode="bilinear")[0] > 0
+    logits = torch.where(twins, -regions.logits.abs(), regions.logits)
+    left = (logits > 0).sum((1, 2)) >= MIN_CELLS
+    return Regions(logits[left], regions.quality[left])
 
 
 def distinct(masks: Tensor, quality: Tensor) -> list[int]:
@@ -132,6 +155,10 @@ def distinct(masks: Tensor, quality: Tensor) -> list[int]:
         if not same[k, kept].any():
             kept.append(k)
     return kept
+
+
+def _looks(features: Tensor) -> Tensor:
+    return F.normalize(features - features.mean((1, 2), keepdim=True), dim=0)
 
 
 def _load(folder: Path) -> Any:
