@@ -29,7 +29,7 @@ VOTING = 2
 """The version of how names and regions label the target; only teachers that have either depend on it."""
 
 CORRECTION = 2
-"""The version of how answers correct a teacher; only teachers that have some depend on it."""
+"""The version of how answers correct a teacher; in a project, only answers about regions depend on it."""
 
 EXTRA_SOURCE = 2
 """The version of the rule by which a teacher uses an extra source; only teachers that allow one depend on it."""

@@ -136,8 +136,10 @@ def adapt_footage(
     """
     _check_out(out, model)
     is_mapped = table is not None and labels is None  # then the source's own list of classes is not read
-    start = Start.of(model, {"classes": classes, **(model_options or {})}, student, None if is_mapped else source)
-    start = start.with_classes(added_classes(read_answers(out / ANSWERS)))
+    added = added_classes(read_answers(out / ANSWERS))
+    start = Start.of(
+        model, {"classes": classes, **(model_options or {})}, student, None if is_mapped else source, added
+    )
     patterns = [video if is_address(str(video)) else str(expanded(video).absolute()) for video in videos]
     opened, _ = open_videos(patterns)
     paths, shape = [*opened], next(iter(opened.values())).size

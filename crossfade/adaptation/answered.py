@@ -12,7 +12,6 @@ from crossfade.data.dataset import Domain
 from crossfade.data.manifest import Manifest
 from crossfade.data.thumbnails import to_text
 from crossfade.errors import UserError
-from crossfade.io.files import read_note, write_json
 from crossfade.review.predictions import earlier_predictions
 from crossfade.teachers.answers.file import ANSWERS, Answer, read_answers
 from crossfade.teachers.answers.frames import add_pictures
@@ -23,9 +22,6 @@ from crossfade.teachers.model import ModelOptions
 from crossfade.versions import CORRECTION
 
 _log = logging.getLogger(__name__)
-
-RENAMED = "renamed.json"
-"""The file in `WORK` that tells a lesson which classes the answers know under earlier names."""
 
 
 def answers_with_pictures(out: Path) -> list[Answer]:
@@ -56,22 +52,14 @@ def locate_answers(
     if answers and isinstance(teacher, ModelOptions):
         _log.warning("the answers of crossfade review are not used, because the teacher %s is frozen", teacher.title)
         return Located({}, Counter())
-    located, classes = locator(out, videos, target).locate(answers, target.label_space), target.label_space.classes
+    located = locator(out, videos, target).locate(answers, target.label_space)
     for sentence in located.sentences:
         _log.warning("%s", sentence)
     if lost := sum(answer.taught and answer not in located.points for answer in answers):
         _log.warning(
             "the model in %s has learned from %d of these, and the new one will not: Ctrl-C keeps it", out, lost
         )
-    renamed = {each.label: classes[point.label] for each, point in located.labeled.items() if each.label not in classes}
-    if renamed != renamed_classes(out):
-        write_json(out / WORK / RENAMED, {"classes": renamed}, checked=True)
     return located
-
-
-def renamed_classes(out: Path) -> dict[str, str]:
-    """Read {name in the answers: name of the class} for those that differed in the last adaptation."""
-    return dict((read_note(out / WORK / RENAMED) or {}).get("classes", {}))
 
 
 def as_inputs(points: Collection[LabeledPoint]) -> dict[str, Any]:

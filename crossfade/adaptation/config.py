@@ -300,7 +300,9 @@ class AdaptConfig:
         space = self.label_space
         read = class_phrases(space) if self.teacher.names else [()] * len(space.classes)
         lacking = [
-            name for name, *ways in zip(space.classes, read, street_classes(space), strict=True) if not any(ways)
+            name
+            for name, *ways in zip(space.classes, read, street_classes(space), strict=True)
+            if not any(ways) and name not in space.added
         ]
         if lacking and not has_model and self.teacher.names:
             print(

@@ -51,12 +51,17 @@ class Start:
 
     @classmethod
     def of(
-        cls, model: str | Model | None, options: Mapping[str, Any], student: str | None, source: str | Path | None
+        cls,
+        model: str | Model | None,
+        options: Mapping[str, Any],
+        student: str | None,
+        source: str | Path | None,
+        added: Sequence[str] = (),
     ) -> Self:
         """Load the source model, or read the classes if there is none, and say what was understood.
 
         `options` are the arguments of `crossfade.load_model`. Without a model, their `classes` are the classes, or else
-        those of the folder `source`, unless the default model knows them.
+        those of the folder `source`, unless the default model knows them. Those that were `added` in lessons follow.
 
         Raises:
             UserError: the model or the classes cannot be read, or an option needs a model.
@@ -68,7 +73,9 @@ class Start:
         if model is None and (listed := _listed_classes(options.get("classes"), source)) is not None:
             if others := sorted(options.keys() - {"classes", "size"}):
                 raise UserError(f"--{others[0]} describes a model of your own: give it with --model, or leave this out")
-            space = _with_background(listed).label_space(OWN)
+            space = _with_background(listed).label_space(OWN).with_classes(added)
+            if space.added:
+                print(f"added in crossfade review --teach: {', '.join(space.added)}")
             print(f"{len(space.classes)} classes, and no source model: {', '.join(space.classes)}", flush=True)
             return cls(with_street_table(space.with_names(street_synonyms(space))), None, None, student or FROZEN, size)
         if not isinstance(model, Model):
@@ -78,13 +85,6 @@ class Start:
         if (student == LITE and is_default_model(model)) or (student == FROZEN and find_frozen_vit(own.network)):
             student = None  # the model is that student already
         return cls(_label_space(model), model, with_distinct_classes(own), student, size if student else None)
-
-    def with_classes(self, added: Sequence[str]) -> Self:
-        """Append the classes that were added in lessons, and say so; a source model keeps its own."""
-        space = self.space.with_classes(added if self.model is None else ())
-        if new := space.classes[len(self.space.classes) :]:
-            print(f"added in crossfade review --teach: {', '.join(new)}", flush=True)
-        return replace(self, space=space)
 
     @property
     def is_frozen(self) -> bool:

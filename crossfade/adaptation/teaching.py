@@ -3,12 +3,13 @@
 import logging
 from collections.abc import Sequence
 from contextlib import chdir
+from dataclasses import replace
 from pathlib import Path
 
 import numpy as np
 
 from crossfade.adaptation.adapt import Adapted, adapt_footage
-from crossfade.adaptation.answered import as_inputs, locator, renamed_classes
+from crossfade.adaptation.answered import as_inputs, locator
 from crossfade.adaptation.arguments import Arguments
 from crossfade.adaptation.footage import FOOTAGE, recorded_videos
 from crossfade.adaptation.layout import UNCORRECTED, WORK
@@ -28,6 +29,7 @@ from crossfade.teachers.answers.file import ANSWERS
 from crossfade.teachers.answers.lesson import Lesson
 from crossfade.teachers.base import TeacherContext
 from crossfade.teachers.foundation import FoundationOptions, FoundationTeacher
+from crossfade.teachers.overview import Understood
 from crossfade.teachers.regions.outlines import Outlines
 from crossfade.teachers.regions.sam import TINY, RegionFinder
 from crossfade.teachers.select import varied_frames
@@ -56,7 +58,7 @@ def open_lesson(out: Path, device: str | None = None) -> Lesson:
         space = LabelSpace(
             described["label_space"], tuple(described["classes"]), np.array(described["colors"], np.uint8), {}
         )
-        space = space.with_names({old: new for old, new in renamed_classes(out).items() if new in space.classes})
+        space = replace(space, phrases=Understood.read(work / "teacher").given)
         target = Domain(clips, None, space, tuple(inputs_of(folder)["size"]), ("train",))
         context = TeacherContext(space, Path(), work / "cache", choose_device(device))
         footage = locator(out, present_videos(out), target)
@@ -68,8 +70,10 @@ def open_lesson(out: Path, device: str | None = None) -> Lesson:
 
 def has_learned(out: Path, lesson: Lesson) -> bool:
     """Tell whether the model of a result was trained on exactly the answers that there are now."""
-    points = lesson.taught().located.labeled
-    is_same = inputs_of(out / WORK / "teacher").get("answers") == as_inputs(points.values()).get("answers")
+    points, student = lesson.taught().located.labeled, out / WORK / "student"
+    if find_damage(student) is not None:
+        return False
+    is_same = inputs_of(student)["labels"]["teacher"].get("answers") == as_inputs(points.values()).get("answers")
     return is_same and all(answer.taught for answer, point in points.items() if point.label not in lesson.fixed)
 
 

@@ -34,5 +34,7 @@ class ExtraSource:
     def fits(self, space: LabelSpace) -> bool:
         """Return whether it has at least half of the classes; a room is no street because both have walls."""
         rest = rest_class(space.classes)
-        has = [bool(ids) for k, ids in enumerate(self.parts(space)) if k != rest]
+        has = [
+            bool(ids) for k, ids in enumerate(self.parts(space)) if k != rest and space.classes[k] not in space.added
+        ]
         return 2 * sum(has) >= len(has) > 0

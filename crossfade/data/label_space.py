@@ -88,18 +88,36 @@ class LabelSpace:
         """Return a copy in which labels may also have these names; `names` is {other name: class name}."""
         return replace(self, also={**self.also, **{plain(name): self.classes.index(to) for name, to in names.items()}})
 
+    def id_of(self, name: str | None) -> int:
+        """Find a class by its name in any spelling, or by a synonym that the user wrote; 255 if there is none.
+
+        Unlike `names`, it does not take another data set's `person` for a part of `background`.
+        """
+        if name in self.classes:
+            return self.classes.index(name)
+        spellings = ({*map(plain, (own, *self.phrases.get(own, ())[1:]))} for own in self.classes)
+        return next((k for k, known in enumerate(spellings) if name is not None and plain(name) in known), IGNORE)
+
+    @property
+    def added(self) -> list[str]:
+        """The classes that `with_classes` has appended."""
+        return [name for name, phrases in self.phrases.items() if not phrases]
+
     def with_classes(self, names: Sequence[str]) -> "LabelSpace":
         """Return a copy that ends with those of some classes that it lacks. No teacher reads their names."""
-        new = [*{plain(name): name for name in names if self.names.get(plain(name), IGNORE) == IGNORE}.values()]
+        new = [*{plain(name): name for name in names if self.id_of(name) == IGNORE}.values()]
         if not new:
             return self
         ids = range(len(self.classes), len(self.classes) + len(new))
         colors = distinct_colors(np.pad(self.overlay_colors, ((0, len(new)), (0, 0))), range(ids.start))
+        own = self.tables.get(OWN, {})
+        free = (k for k in range(ids.start, IGNORE) if k not in own)
         return replace(
             self,
             classes=(*self.classes, *new),
             colors=np.concatenate([self.colors, colors[ids.start :]]),
-            tables=self.tables | {OWN: {k: k for k in ids} | self.tables.get(OWN, {})},
+            tables=self.tables | {OWN: own | dict(zip(free, ids, strict=False))},
+            also={**self.also, **dict(zip(map(plain, new), ids, strict=True))},
             phrases={**self.phrases, **dict.fromkeys(new, ())},
         )
 

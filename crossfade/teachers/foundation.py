@@ -137,6 +137,7 @@ class FoundationTeacher(Teacher):
         Understood(
             words={context.label_space.classes[k]: fitting.phrases[k] for k in sorted(fitting.named)},
             notes=tuple(fitting.notes),
+            given=dict(context.label_space.phrases),
             without_outline=None if fitting.outlines.finder is None else tuple(sorted(fitting.outlines.lacking)),
         ).write(folder)
         if fitting.unclaimed is not None:
@@ -153,9 +154,9 @@ class FoundationTeacher(Teacher):
         network = teacher.network
         frozen_vit(network.network).normalize.requires_grad_(False)  # as in `build_network`
         points, outlines = learn_answers(teacher.outlines(config, context, folder), data, config.head, seed, log)
-        if outlines.finder is not None:
-            lacking = tuple(sorted(outlines.lacking))
-            Understood.read(folder).model_copy(update={"without_outline": lacking}).write(folder)
+        lacking = None if outlines.finder is None else tuple(sorted(outlines.lacking))
+        changed = {"without_outline": lacking, "given": dict(context.label_space.phrases)}
+        Understood.read(folder).model_copy(update=changed).write(folder)
         learned_from, trained_on = dict(described.get("learned_from", {})), dict(described["trained_on"])
         for k, count in Counter(point.label for point in points).items():
             name, answers = context.label_space.classes[k], f"{count} answer{'s' * (count > 1)}"
@@ -185,8 +186,11 @@ class FoundationTeacher(Teacher):
         parts += [name_of("voting", VOTING)] if config.names or config.regions else []
         parts += [name_of("extra source", EXTRA_SOURCE)] if config.uses_extra_source else []
         if config.answers is not None:  # whether another teacher has learned from them changes nothing
-            answers = [each.model_dump(exclude={"taught"}) for each in read_answers(_answers_file(config, root))]
-            parts += [name_of("correction", CORRECTION), hashlib.sha256(json.dumps(answers).encode()).hexdigest()]
+            answers = read_answers(_answers_file(config, root))
+            rows = [each.model_dump(exclude={"taught", "region", "new_class"}) for each in answers]
+            if any(regions := [each.region for each in answers]):
+                rows.append({"regions": regions, "correction": CORRECTION})
+            parts.append(hashlib.sha256(json.dumps(rows).encode()).hexdigest())
         return " ".join(parts) or "none"
 
     @torch.no_grad()

@@ -25,11 +25,13 @@ class Understood(BaseModel):
 
     Attributes:
         words: the phrases that it has read, by class name.
+        given: `LabelSpace.phrases`, by which a lesson knows synonyms and added classes.
         notes: sentences for the user.
         without_outline: the ids of the classes that regions cannot draw; None: it has no regions.
     """
 
     words: dict[str, tuple[str, ...]] = {}
+    given: dict[str, tuple[str, ...]] = {}
     notes: tuple[str, ...] = ()
     without_outline: tuple[int, ...] | None = None
 

@@ -139,7 +139,7 @@ def test_the_page_paints_regions_and_every_mark_can_be_taken_back(monkeypatch, o
 
             move(page, 0.5, 0.5)
             press(page, "ArrowDown")
-            assert pixel(page, 102.5 / 256, 0.5) == [255, 255, 255]  # the outline of the part
+            assert pixel(page, 102.5 / 256, 0.5) == [255, 230, 0]  # the outline of the part
             mark(page, (0.5, 0.52))
             press(page, "b")
             assert is_last(PART)

@@ -184,6 +184,10 @@ async function send(route, body) {
   document.body.setAttribute("aria-busy", false);
 }
 
+async function idle() {
+  while (busy) await new Promise((wake) => setTimeout(wake, 20));
+}
+
 // Returns whether it was done.
 async function act(route, body) {
   if (busy) return false;
@@ -224,7 +228,7 @@ function searchKey(event) {
 bind("closer", ["+", "="], () => magnify(1));
 bind("farther", ["-"], () => magnify(-1));
 bind("unsure", ["0", "?"], () => mode?.answer(null));
-bind("undo", ["backspace", "control+z"], () => unselect(1) || act("undo"));
+bind("undo", ["backspace", "control+z"], () => idle().then(() => unselect(1) || act("undo")));
 bind("finish", ["escape"], () => act("finish"));
 $("search").addEventListener("input", filterClasses);
 

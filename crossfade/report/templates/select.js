@@ -27,7 +27,7 @@ function selection(corners, made = [], preferred = undefined) {
 }
 
 function toName() {
-  return selected.length ? selected : [questioned];
+  return selected.length ? selected : [hovered?.stepped ? hovered : questioned];
 }
 
 function resize(step) {
@@ -62,7 +62,7 @@ function listenToPointer() {
   const frame = $("frame");
   const isDrawing = (event) => selected.length && frame.hasPointerCapture(event.pointerId);
   frame.addEventListener("pointerdown", (event) => {
-    if (busy || event.button) return;
+    if (event.button) return;
     frame.setPointerCapture(event.pointerId);
     hover(event);
     selected.push(hovered);
@@ -70,7 +70,6 @@ function listenToPointer() {
     redraw();
   });
   frame.addEventListener("pointermove", (event) => {
-    if (busy) return;
     if (isDrawing(event)) {
       const { corners } = selected.at(-1);
       const [[x, y], [lastX, lastY]] = [corner(event), corners.at(-1)];
@@ -91,7 +90,8 @@ function listenToPointer() {
 
 // SAM adds its own choices. A region that the pointer has shown stays chosen.
 async function outline(each) {
-  if (!(await act("outline", { corners: each.corners }))) return;
+  await idle();
+  if (!selected.includes(each) || !(await act("outline", { corners: each.corners }))) return;
   const preferred = each.stepped ? each.chosen : each.chosen ?? undefined;
   Object.assign(each, selection(each.corners, numbered(state.lesson.made, regions.length), preferred));
   await redraw();

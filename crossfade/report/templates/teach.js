@@ -125,7 +125,7 @@ async function moveOn() {
   draw(await still(state.point), false);
   await new Promise((wake) => setTimeout(wake, PAUSE_MS));
   busy = false;
-  await look(state.lesson.next);
+  await look(selected.length ? state.lesson.frame : state.lesson.next); // A click meanwhile keeps the frame.
 }
 
 const teaching = {

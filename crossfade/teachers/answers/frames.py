@@ -5,7 +5,8 @@ answer without a picture belongs to the frame with its video and its time.
 """
 
 import math
-from collections.abc import Callable, Collection, Iterator, Sequence
+from collections import deque
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from functools import cache
 from pathlib import Path
 from typing import NamedTuple, Self, final
@@ -23,6 +24,8 @@ from crossfade.teachers.answers.file import Answer, editing_answers
 Rank = tuple[float, ...]
 """How badly a frame fits an answer."""
 NO_MATCH: Rank = (math.inf,)
+RECENT = 6
+"""Among so many frames of a video with up to 60 a second, one is kept if they lie within a clip."""
 
 
 class Seen(NamedTuple):
@@ -63,26 +66,35 @@ class FrameFinder:
         """Return the position of an answer's frame, if it is among these."""
         return self.best(Seen.of(answer))
 
+    def in_time(self, seen: Seen) -> int | None:
+        """Look only among the frames with the right time, which most often saves reading the others."""
+        return self._among(seen, (k for k, moment in enumerate(self.moments) if seen.is_at(moment)))
+
     def _best(self, seen: Seen) -> int | None:
-        in_time = [k for k, moment in enumerate(self.moments) if seen.is_at(moment)]
-        for some in (in_time, range(len(self.moments)) if seen.picture else ()):  # most often, few have to be read
-            rank, k = min(((seen.rank(self.moments[k], self.thumbnail(k)), k) for k in some), default=(NO_MATCH, 0))
-            if rank < NO_MATCH:
-                return k
-        return None
+        k = self.in_time(seen)
+        return self._among(seen, range(len(self.moments))) if k is None and seen.picture else k
+
+    def _among(self, seen: Seen, some: Iterable[int]) -> int | None:
+        rank, k = min(((seen.rank(self.moments[k], self.thumbnail(k)), k) for k in some), default=(NO_MATCH, 0))
+        return k if rank < NO_MATCH else None
 
 
-def search_videos(videos: Sequence[Path], wanted: Collection[Seen]) -> dict[Seen, tuple[Moment, np.ndarray]]:
-    """Find frames (H, W, 3) in whole videos, which are read once, and only until each was seen at its time."""
+def search_videos(videos: Sequence[Path], wanted: Collection[Seen]) -> dict[Seen, tuple[np.ndarray, list[Seen]]]:
+    """Find frames (H, W, 3) in whole videos, each with the `RECENT` frames that end with it.
+
+    The videos are read once, and only until each frame was seen at its time.
+    """
     ranks, found = dict.fromkeys(wanted, NO_MATCH), {}
     likeliest = sorted(videos, key=lambda video: -max(likeness(str(video), seen.video) for seen in wanted))
     with ProgressBar("looking for the frames of answers", len(videos)) as bar:
         for video in likeliest:
+            recent = deque[Seen](maxlen=1 if video.is_dir() else RECENT)  # a clip skips no frame of a folder
             for moment, frame in _all_frames(video):
                 small = thumbnail(frame)
+                recent.append(Seen(*moment, to_text(small)))
                 for seen, best in [*ranks.items()]:
                     if (rank := seen.rank(moment, small)) < best:
-                        ranks[seen], found[seen] = rank, (moment, frame)
+                        ranks[seen], found[seen] = rank, (frame, [*recent])
                         # Of two recordings of a fixed camera, the answer's own may be yet to come.
                         if seen.is_at(moment) and (seen.video == moment.video or Path(seen.video) not in videos):
                             del ranks[seen]

@@ -14,7 +14,7 @@ from crossfade.data.label_space import VOID, LabelSpace, plain
 from crossfade.errors import UserError
 from crossfade.teachers.answers.correction import Corrected, Corrector
 from crossfade.teachers.answers.file import Answer, added_classes, editing_answers, read_answers
-from crossfade.teachers.answers.locating import Located, Locator, class_id
+from crossfade.teachers.answers.locating import Located, Locator
 from crossfade.teachers.answers.marks import SIDE, Corner, Mask, mask_to_text
 from crossfade.teachers.answers.questions import Question, Questions
 from crossfade.teachers.regions.masks import Regions
@@ -71,7 +71,7 @@ class Lesson:
         self.places, self.seen = [*frames], [*frames.values()]
         outlines.find(corrector.target, self.places, "target")
         self._questions = Questions(corrector, self.places, self._found_regions)
-        self._added: list[str] = []
+        self._added = corrector.target.label_space.added
         self._to_undo: list[Edit] = []
         self.to_redo: list[Edit] = []
         self._taught = lru_cache(1)(self._teach)
@@ -94,7 +94,7 @@ class Lesson:
         space = self.taught().space
         if self.has_source_model:
             raise UserError("An adapted model keeps its classes. For others, run crossfade adapt with --classes.")
-        if (k := class_id(name, space)) != IGNORE:
+        if (k := space.id_of(name)) != IGNORE:
             raise UserError(f"“{name}” is the class “{space.classes[k]}”: use that, or choose another name.")
         if not plain(name) or VOID.fullmatch(plain(name)):
             raise UserError(f"“{name}” cannot be a class: choose another name.")

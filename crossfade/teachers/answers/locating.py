@@ -10,7 +10,7 @@ from typing import NamedTuple, final
 
 from crossfade.data.clip import IGNORE
 from crossfade.data.dataset import Domain, Place
-from crossfade.data.label_space import LabelSpace, plain
+from crossfade.data.label_space import LabelSpace
 from crossfade.data.manifest import Frame, Video
 from crossfade.data.thumbnails import thumbnail, to_text
 from crossfade.data.video.identity import content_id, possible_paths
@@ -72,6 +72,7 @@ class Locator:
         images = [clip.frames[k].image for clip, k in self._kept]
         self._finder = FrameFinder(moments, lambda k: thumbnail(target.manifest.image(images[k])))
         self._found: dict[Seen, Found | None] = {}
+        self._before: dict[Seen, list[Seen]] = {}
 
     def kept(self, place: Place) -> Found:
         """Describe a frame of the data set."""
@@ -95,14 +96,14 @@ class Locator:
         """Convert answers for a teacher; with `splits`, without those that show a frame of any other split."""
         located = Located({}, Counter())
         for answer, found in zip(answers, self.frames(answers), strict=True):
-            name, label = answer.label, class_id(answer.label, space)
+            name, label = answer.label, space.id_of(answer.label)
             if name is not None and label == IGNORE:
                 reason = f"there is no class '{name}' (if it was renamed, give the class as \"NEW = {name}\")"
             elif found is None and answer.picture is None:
                 reason = "they have no `picture`, and the footage has no frame with their `video` and `seconds`"
             elif found is None:
                 reason = f"their picture is no longer in the footage (they teach again with {answer.video} as it was)"
-            elif splits is not None and self._split_of(found) not in splits:
+            elif splits is not None and self._is_held_out(found, splits):
                 reason = "their frame is held out of training"
             else:
                 point = LabeledPoint(found.place, answer.x, answer.y, label, answer.stroke, answer.region)
@@ -117,11 +118,12 @@ class Locator:
         return Found(self._kept[k], Seen(*self._finder.moments[k], to_text(self._finder.thumbnail(k))))
 
     def _is_kept(self, seen: Seen) -> bool:
-        return (k := self._finder.best(seen)) is not None and seen.is_at(self._finder.moments[k])
+        return self._finder.in_time(seen) is not None
 
-    def _split_of(self, found: Found) -> str:
-        k = self._finder.best(found.seen)
-        return (found.place if k is None else self._kept[k])[0].split
+    def _is_held_out(self, found: Found, splits: Collection[str]) -> bool:
+        """Tell whether a frame is one of another split, or lies between two of these."""
+        near = self._finder.best(found.seen), *map(self._finder.in_time, self._before.get(found.seen, ()))
+        return any(k is not None and self._kept[k][0].split not in splits for k in near)
 
     def _search(self, wanted: Sequence[Seen]) -> dict[Seen, Found]:
         """Read frames from the videos, each as a clip of its own. The search is cached, as it may take minutes."""
@@ -132,24 +134,18 @@ class Locator:
 
         def search() -> None:
             rows = []
-            for seen, (moment, image) in search_videos(self._videos, wanted).items():
+            for seen, (image, recent) in search_videos(self._videos, wanted).items():
                 write_png(folder / f"{(name := _name(image.tobytes()))}.png", image)
-                rows.append([seen, [*moment, to_text(thumbnail(image))], name, image.shape[:2]])
+                rows.append([seen, recent, name, image.shape[:2]])
             write_json(folder / FOUND, {"frames": rows})
 
         make_once(folder, inputs, search)
         found = {}
-        for seen, now, name, size in read_json(folder / FOUND)["frames"]:
+        for seen, (*before, now), name, size in read_json(folder / FOUND)["frames"]:
             clip = Video(name, self._target.splits[0], tuple(size), (Frame(str(folder / f"{name}.png"), None, 0.0),))
             found[Seen(*seen)] = Found((clip, 0), Seen(*now))
+            self._before[Seen(*now)] = [Seen(*each) for each in before]
         return found
-
-
-def class_id(name: str | None, space: LabelSpace) -> int:
-    """Find the class that an answer names, in any spelling or by a synonym; 255 if there is none."""
-    if name is None:
-        return IGNORE
-    return space.classes.index(name) if name in space.classes else space.names.get(plain(name), IGNORE)
 
 
 def read_points(file: Path, target: Domain, cache: Path) -> list[LabeledPoint]:

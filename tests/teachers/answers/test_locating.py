@@ -7,8 +7,11 @@ import pytest
 from helpers.quick_adaptation import write_video
 from helpers.toy_video import SPACE, video_on_disk
 
+from crossfade.adaptation.start import Start
 from crossfade.data.thumbnails import thumbnail, to_text
+from crossfade.data.video.reader import open_frames
 from crossfade.errors import UserError
+from crossfade.io.files import write_png
 from crossfade.teachers.answers import locating
 from crossfade.teachers.answers.file import Answer, write_answers
 from crossfade.teachers.answers.locating import Locator, read_points
@@ -77,9 +80,26 @@ def test_a_project_learns_nothing_about_scored_frames(footage):
         footage.in_project(footage.about(11), footage.about(10, picture=None))
 
 
+def test_nor_about_a_frame_between_two_scored_ones(footage):
+    train, val = footage.target.manifest.videos
+    clips = train, replace(val, frames=tuple(replace(frame, time=k / 6) for k, frame in enumerate(val.frames)))
+    footage.target = replace(footage.target, manifest=replace(footage.target.manifest, videos=clips))
+    write_video(video := footage.root / "fast.mp4", [footage.images[k] for k in (10, 5, 11)])
+    write_png(footage.target.manifest.root / val.frames[0].image, next(iter(open_frames(video))))
+    with pytest.raises(UserError, match="1 because their frame is held out"):
+        footage.in_project(footage.about(1, video=str(video), picture=None))
+
+
+def test_an_added_class_is_no_part_of_the_background_of_a_street():
+    space = Start.of(None, {"classes": ["road", "car", "background"]}, None, None, ["person", "Car"]).space
+    assert (space.added, [*map(space.id_of, ("person", "building"))]) == (["person"], [3, 255])
+
+
 def test_classes_are_matched_in_any_spelling_and_by_synonyms(footage):
     answers = [footage.about(0, label=label) for label in ("BLUE", "Lime", "Pink", None)]
-    located = footage.locate(*answers, space=SPACE.with_names({"lime": "Green"}))
+    located = footage.locate(
+        *answers, space=replace(SPACE.with_names({"pink": "Red"}), phrases={"Green": ("Green", "lime")})
+    )
     assert [point.label for point in located.labeled.values()] == [2, 1]
     assert "1 because there is no class 'Pink'" in located.sentences[-1]
 
