@@ -5,7 +5,8 @@ python docs/pictures.py project FOLDER    frames and predictions of the project 
 python docs/pictures.py animation FOLDER  the README's animation, with the models of the same project
 python docs/pictures.py report FOLDER     the report of the same project
 python docs/pictures.py adapted FOLDER    the page of the adaptation in docs/own-footage.md
-python docs/pictures.py review FOLDER     the pages of a review and of a lesson for that adaptation
+python docs/pictures.py review FOLDER     the page of a review for that adaptation
+python docs/pictures.py teach FOLDER      the page of `review --teach`, for an adaptation to the rendered fruit
 python docs/pictures.py mlflow URL        MLflow's comparison for the same project, while `mlflow ui` serves it
 python docs/pictures.py prefect URL       Prefect's page of the latest flow run, for docs/thirty-runs.md
 """
@@ -30,6 +31,8 @@ from PIL import Image, ImageDraw, ImageFont
 
 if TYPE_CHECKING:
     from playwright.sync_api import Page
+
+    from crossfade.review.web import PageServer
 
 PROJECT = Path(__file__).parents[1]
 IMAGES = PROJECT / "docs/images"
@@ -234,23 +237,31 @@ def shoot_adaptation(folder: str) -> None:
 
 
 def shoot_review(folder: str) -> None:
-    """Take screenshots of the pages of `crossfade review`, with the answers that the folder has."""
+    """Take a screenshot of the page of `crossfade review`, with the answers that the folder has."""
     from crossfade.adaptation.result import open_review
-    from crossfade.adaptation.teaching import open_lesson
-    from crossfade.review.lesson_server import LessonServer
     from crossfade.review.pictures import read_pictures
     from crossfade.review.server import ReviewServer
 
     review = open_review(Path(folder))
-    judging = ReviewServer(review, read_pictures(review.predictions, Path(folder)))
-    for name, server, height in (("review", judging, 860), ("teach", LessonServer(open_lesson(Path(folder))), 1000)):
-        with server, browser_page(1100, height) as page:
-            threading.Thread(target=server.serve_forever, daemon=True).start()
-            page.goto(server.address)
-            page.wait_for_selector("body[aria-busy=false]")
-            page.wait_for_timeout(500)  # the interval slides into place
-            page.screenshot(path=IMAGES / f"{name}.jpg", quality=80)
-            server.shutdown()
+    _shoot_server(ReviewServer(review, read_pictures(review.predictions, Path(folder))), "review.jpg", 1100)
+
+
+def shoot_lesson(folder: str) -> None:
+    """Take a screenshot of the page of `crossfade review --teach`."""
+    from crossfade.adaptation.teaching import open_lesson
+    from crossfade.review.lesson_server import LessonServer
+
+    _shoot_server(LessonServer(open_lesson(Path(folder))), "teach.jpg", 1200)
+
+
+def _shoot_server(server: "PageServer", name: str, width: int) -> None:
+    with server, browser_page(width, 860) as page:
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        page.goto(server.address)
+        page.wait_for_selector("body[aria-busy=false]")
+        page.wait_for_timeout(500)  # the interval slides into place
+        page.screenshot(path=IMAGES / name, quality=80)
+        server.shutdown()
 
 
 def shoot_mlflow(url: str) -> None:
@@ -312,6 +323,7 @@ if __name__ == "__main__":
         "report": shoot_report,
         "adapted": shoot_adaptation,
         "review": shoot_review,
+        "teach": shoot_lesson,
         "animation": draw_animation,
         "mlflow": shoot_mlflow,
         "prefect": shoot_prefect,
