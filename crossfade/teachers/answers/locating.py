@@ -15,7 +15,7 @@ from crossfade.data.manifest import Frame, Video
 from crossfade.data.thumbnails import thumbnail, to_text
 from crossfade.data.video.identity import content_id, possible_paths
 from crossfade.data.video.moments import Moment
-from crossfade.datasets.footage.files import open_videos
+from crossfade.data.video.reader import open_frames
 from crossfade.errors import UserError
 from crossfade.io.files import read_json, write_json, write_png
 from crossfade.io.steps import make_once
@@ -170,9 +170,10 @@ def _present(video: str, folder: Path) -> list[Path]:
     """Find a video where it was, or where it has moved along with a folder."""
     for path in possible_paths(Path(video), folder):
         try:
-            return [*open_videos([str(path)])[0]]
+            open_frames(path, partly=True)
         except UserError:  # there is no video at this place
             continue
+        return [path]
     return []
 
 
