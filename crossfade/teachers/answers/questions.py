@@ -23,6 +23,8 @@ USUAL_AREA, MAX_AREA, AREA_POWER = 0.02, 0.1, 0.25
 """A region counts by this power of its area relative to the usual one, up to a limit."""
 POINT_FACTOR, PART_FACTOR = 0.05, 0.5
 """How much a single patch counts beside that, and one of a class without an outline."""
+MIN_PART, UNITY_POWER = 0.2, 3
+"""A region counts by this power of its likeness to the least similar region that fills such a fraction of it."""
 CLOSENESS = 3.0
 """The interest in a place falls exponentially, by this factor, with the lead of its best class."""
 MIN_CLASS_SHARE = 0.005
@@ -108,7 +110,7 @@ def _candidates(frame: Frame, regions: Regions, count: int, generator: torch.Gen
     drawn = inner[torch.randperm(len(inner), generator=generator)[:count]]
     cover = F.adaptive_avg_pool2d((regions.logits[:, None] > 0).float(), frame.grid).flatten(1)
     means = F.normalize(cover, 1, dim=1) @ patches
-    uniform = means[:, : frame.vectors.shape[2] - 1].norm(dim=1)  # a region of several things has a short mean
+    uniform = _uniformity(means[:, : frame.vectors.shape[2] - 1], cover)
     factors = (regions.areas.clamp(max=MAX_AREA) / USUAL_AREA) ** AREA_POWER * regions.quality * uniform
     return _Candidates(
         torch.cat([means, patches[drawn]]),
@@ -116,3 +118,13 @@ def _candidates(frame: Frame, regions: Regions, count: int, generator: torch.Gen
         F.pad(factors, (0, len(drawn)), value=POINT_FACTOR),
         torch.arange(len(means) + len(drawn)) >= len(means),
     )
+
+
+def _uniformity(means: Tensor, cover: Tensor) -> Tensor:
+    """Rate regions from 0 to 1. One that holds several things has a short mean vector, and is unlike its own parts."""
+    areas, directions = cover.sum(1), F.normalize(means)
+    shared = cover.sqrt() @ cover.sqrt().T
+    is_part = (shared > (1 - MIN_PART) * areas) & (shared > MIN_PART * areas[:, None])
+    likeness = F.pad((directions @ directions.T).masked_fill(~is_part, 1), (0, 1), value=1.0)  # there may be no region
+    rating: Tensor = means.norm(dim=1) * likeness.amin(1).clamp(min=0) ** UNITY_POWER
+    return rating
