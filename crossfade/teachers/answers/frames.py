@@ -1,7 +1,7 @@
 """The rule by which an answer finds its frame.
 
-It belongs to the frame that shows its picture. If several do, as with a fixed camera, that at its time comes first. An
-answer without a picture belongs to the frame with its video and its time.
+It belongs to the frame that shows its picture. If several do, as with a fixed camera, that at its time comes first,
+unless one nearby shows it exactly. An answer without a picture belongs to the frame with its video and its time.
 """
 
 import math
@@ -24,6 +24,8 @@ from crossfade.teachers.answers.file import Answer, editing_answers
 Rank = tuple[float, ...]
 """How badly a frame fits an answer."""
 NO_MATCH: Rank = (math.inf,)
+MAX_SHIFT = 50
+"""By so many frames, an answer follows its photo among look-alikes when others are added or removed."""
 RECENT = 6
 """Among so many frames of a video with up to 60 a second, one is kept if they lie within a clip."""
 
@@ -72,7 +74,12 @@ class FrameFinder:
 
     def _best(self, seen: Seen) -> int | None:
         k = self.in_time(seen)
-        return self._among(seen, range(len(self.moments))) if k is None and seen.picture else k
+        if seen.picture is None:
+            return k
+        if k is None:
+            return self._among(seen, range(len(self.moments)))
+        nearby = sorted(range(len(self.moments))[max(k - MAX_SHIFT, 0) : k + MAX_SHIFT + 1], key=lambda j: abs(j - k))
+        return next((j for j in nearby if to_text(self.thumbnail(j)) == seen.picture), k)
 
     def _among(self, seen: Seen, some: Iterable[int]) -> int | None:
         rank, k = min(((seen.rank(self.moments[k], self.thumbnail(k)), k) for k in some), default=(NO_MATCH, 0))

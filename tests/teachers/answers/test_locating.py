@@ -9,11 +9,13 @@ from helpers.toy_video import SPACE, video_on_disk
 
 from crossfade.adaptation.start import Start
 from crossfade.data.thumbnails import thumbnail, to_text
+from crossfade.data.video.moments import Moment
 from crossfade.data.video.reader import open_frames
 from crossfade.errors import UserError
 from crossfade.io.files import write_png
 from crossfade.teachers.answers import locating
 from crossfade.teachers.answers.file import Answer, write_answers
+from crossfade.teachers.answers.frames import FrameFinder
 from crossfade.teachers.answers.locating import Locator, read_points
 
 
@@ -72,6 +74,12 @@ def test_among_the_like_frames_of_a_fixed_camera_the_time_decides(footage, find)
     footage.images[5] = footage.images[0] ^ 1
     write_video(footage.photos, footage.images)
     assert find(footage.about(5), footage.about(0)) == [5, 0]
+
+
+def test_among_like_photos_an_answer_follows_its_own_when_their_times_shift(footage):
+    small = [thumbnail(footage.images[0]) ^ k for k in (1, 0, 1)]
+    finder = FrameFinder([Moment(str(footage.photos), k / 12) for k in range(3)], small.__getitem__)
+    assert finder.find(footage.about(0, seconds=2 / 12)) == 1
 
 
 def test_a_project_learns_nothing_about_scored_frames(footage):
