@@ -1,12 +1,12 @@
-"""mIoU against frames per second of `crossfade predict`, for each model that a result of `crossfade adapt` offers.
+"""mIoU against frames per second of `crossfade predict`, for each way to run a result of `crossfade adapt`.
 
-    python -m benchmarks.choices --camvid PATH --carla PATH --work FOLDER --figure choices.png
+    python -m benchmarks.choices --domains PATH --camvid PATH --carla PATH --car-parts PATH --work FOLDER --figure FILE
 
-Both students are adapted to the first half of the drive 0016E5 as in `benchmarks.adapt`, whose `--work` this can share.
-They are scored on CamVid's consecutive frames, which lie in the second half, with temporal smoothing.
+The students are those of seed 0 in `benchmarks.memory`, whose `--work` this can share, and lite0 for the street.
 """
 
 import argparse
+import copy
 import os
 import sys
 from collections.abc import Mapping, Sequence
@@ -16,121 +16,140 @@ from pathlib import Path
 from statistics import median
 from typing import Any
 
-import torch
 from matplotlib.figure import Figure
 
 import crossfade as cf
-from benchmarks.adapt import adapt, kept
-from benchmarks.drives import CLASSES, CLIP, PREDICTED, Drive, add_arguments, find_drives, print_table
+from benchmarks.adapt import kept
+from benchmarks.domain_sets import add_arguments
+from benchmarks.drives import print_table
 from benchmarks.measure import median_and_range
-from benchmarks.realtime import exported
-from crossfade.adaptation.result import is_result
+from benchmarks.memory import DEFAULT, Student
+from benchmarks.video_sets import VIDEO_SETS, VideoSet
 from crossfade.cli.command import keep_freed_memory, run
-from crossfade.data.images import read_label
-from crossfade.data.video.reader import open_frames
+from crossfade.config.students import LITE
+from crossfade.inference.export import export
 from crossfade.inference.exported import load_exported
 from crossfade.inference.key_frames import KeyFrameTeacher
 from crossfade.inference.predict import Request, predict_video
-from crossfade.inference.stream import segment
-from crossfade.metrics.confusion import ConfusionMatrix
-from crossfade.models.checkpoint_io import Model
 from crossfade.pipeline.result_teacher import key_frame_teacher
 from crossfade.report.figures import PALETTE
 from crossfade.teachers.features import VARIABLE
 
-RUNS = 5
-DRIVE = "0016E5"
+RUNS = 3
+SLOW_FRAMES = 10
+"""DINOv2 on every frame takes the same time for each, so it is timed on so few."""
+MODELS = EVERY_FRAME, MEMORY, _, TAUGHT = (
+    "DINOv2 on every frame",
+    "DINOv2 with its memory",
+    LITE,
+    "lite0, --key-frames 10",
+)
+MARKERS = {"PyTorch": "s", "float": "o", "int8": "^"}
+
+Name = tuple[str, str]
+Points = dict[Name, tuple[float, list[float]]]
+"""The mIoU, and the frames per second in each run, by model and by how it runs."""
 
 
 @dataclass(frozen=True)
 class Choice:
-    """A way to predict; the slow ones are timed on fewer `frames` than they are scored on."""
+    """A way to predict. A graph in float is `scored` by the model that it equals, whose features are cached."""
 
-    model: Model
-    frames: int
+    model: cf.Model
+    scored: cf.Model
     teacher: KeyFrameTeacher | None = None
 
-    def score(self, clip: Drive, work: Path) -> dict[str, Any]:
-        merged, matrix = CLASSES.table(PREDICTED.name), ConfusionMatrix(len(CLASSES.classes))
-        frames = open_frames(clip.linked(work / "clip"))
-        for found, file in zip(segment(self.model, frames, "cpu", teacher=self.teacher), clip.labels, strict=True):
-            truth = CLASSES.table(CLASSES.name)[read_label(file.parent, file.name)]
-            matrix.update(torch.from_numpy(merged[found.labels]).long(), torch.from_numpy(truth).long())
-        return {"miou": 100 * matrix.miou()}
-
-    def speed(self, clip: Drive, work: Path) -> float:
-        frames = Drive(clip.frames[: self.frames]).linked(work / f"clip-{self.frames}")
-        request = Request(frames, self.model, work / "overlay.mp4", device="cpu", teacher=self.teacher)
-        summary = predict_video(request, progress=False)
-        return summary.frames / summary.seconds
+    def speed(self, clips: Sequence[Path], out: Path) -> float:
+        requests = (Request(clip, self.model, out, device="cpu", teacher=self.teacher) for clip in clips)
+        summaries = [predict_video(request, progress=False) for request in requests]
+        return sum(each.frames for each in summaries) / sum(each.seconds for each in summaries)
 
 
 def main(words: Sequence[str] | None = None) -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     add_arguments(parser)
+    parser.add_argument("--cases", nargs="+", choices=VIDEO_SETS, default=VIDEO_SETS)
+    parser.add_argument("--untimed", action="store_true", help="only export and score, which needs no idle machine")
     parser.add_argument("--figure", type=Path, help="draw the table into this file")
     options = parser.parse_args(words)
     keep_freed_memory()
-    drives, work = find_drives(options), options.work.absolute()
-    os.environ.setdefault(VARIABLE, str(work / "features"))
-    choices, clip, own = _choices(drives[DRIVE], work), drives[CLIP], work / "choices"
-    scores = {
-        name: kept(own / f"{' '.join(name)}.json", partial(choice.score, clip, own))["miou"]
-        for name, choice in choices.items()
-    }
-
-    def timed() -> dict[str, Any]:  # the first run also loads the graphs
-        runs = [[choice.speed(clip, own) for choice in choices.values()] for _ in range(RUNS + 1)]
-        return {"speeds": [*zip(*runs[1:], strict=True)]}
-
-    speeds = dict(zip(choices, kept(own / "speeds.json", timed)["speeds"], strict=True))
-    rows = [[*name, f"{scores[name]:.1f}", median_and_range(speeds[name], 1)] for name in choices]
-    print_table(["model", "how", "mIoU", "frames/s"], rows, 2)
+    os.environ.setdefault(VARIABLE, str(options.work.absolute() / "features"))
+    results = {case: _measure(VideoSet.named(case, options), options.untimed) for case in options.cases}
+    rows = []
+    for case, points in results.items():
+        for (model, how), (miou, speeds) in points.items():
+            ratios = [own / slow for own, slow in zip(speeds, points[EVERY_FRAME, how][1], strict=True)]
+            rows.append([case, model, how, f"{miou:.1f}", median_and_range(speeds, 1), median_and_range(ratios, 1)])
+    print_table(["set", "model", "how", "mIoU", "frames/s", f"times {EVERY_FRAME}"], rows, 3)
     if options.figure:
-        _draw(scores, speeds, options.figure)
+        _draw(results, options.figure)
     return 0
 
 
-def _choices(drive: Drive, work: Path) -> dict[tuple[str, str], Choice]:
-    frames = drive.first_half.linked(work / "frames" / DRIVE)
-    lite0, small = work / "adapted" / f"{DRIVE}-0", work / "choices" / "dinov2-small"
-    for out, options in ((lite0, []), (small, ["--student", "dinov2-small"])):
-        if not is_result(out):
-            adapt(frames, out, 0, options=options)
-    student = cf.load_model(lite0).with_steady(True)
-    choices = {("lite0", "PyTorch"): Choice(student, 20)}
-    for name, folder, count in (
-        ("lite0", lite0, 51),
-        ("DINOv2-small", small, 8),
-        ("teacher", lite0 / "models/teacher", 4),
-    ):
-        (graphs := work / "choices" / f"graphs of {name}").mkdir(parents=True, exist_ok=True)
-        for precision, file in exported(cf.load_model(folder), frames, graphs).items():
-            choices[name, precision] = Choice(load_exported(file).with_steady(True), count)
-    for interval in (25, 10):
-        teacher = key_frame_teacher(student, interval, "cpu")
-        choices["lite0 with key frames", f"every {interval}th"] = replace(
-            choices["lite0", "float"], teacher=teacher, frames=50
-        )
+def _measure(videos: VideoSet, untimed: bool) -> Points:
+    folder = videos.work / "choices" / videos.name
+    folder.mkdir(parents=True, exist_ok=True)
+    choices, scores = _choices(videos, folder), []
+    for (model, how), choice in choices.items():
+        file = folder / f"score of {model}{' in int8' * (how == 'int8')}.json"
+        scores.append(kept(file, partial(videos.score, choice.scored, choice.teacher))["miou"])
+    if untimed:
+        return {}
+    speeds = kept(folder / "speeds.json", partial(_timed, choices, videos, folder))["speeds"]
+    return dict(zip(choices, zip(scores, speeds, strict=True), strict=True))
+
+
+def _choices(videos: VideoSet, folder: Path) -> dict[Name, Choice]:
+    models, choices = {MEMORY: Student(videos, 0).model(DEFAULT)}, {}
+    if videos.is_street:
+        models[LITE] = cf.load_model(videos.adapted(0, LITE))
+    for name, model in models.items():
+        choices[name, "PyTorch"] = Choice(model, model)
+        for how, calibration in (("float", []), ("int8", videos.first_halves)):
+            if not (file := folder / f"{name} {how}.onnx").exists():
+                export(copy.deepcopy(model), "onnx", file, size=model.size, int8=calibration)
+            graph = load_exported(file)
+            choices[name, how] = Choice(graph, graph if calibration else model)
+    for how in MARKERS:
+        choice = choices[MEMORY, how]
+        choices[EVERY_FRAME, how] = Choice(choice.model.without_memory(), choice.scored.without_memory())
+    if videos.is_street:
+        choices[TAUGHT, "float"] = replace(choices[LITE, "float"], teacher=key_frame_teacher(models[LITE], 10, "cpu"))
     return choices
 
 
-def _draw(scores: Mapping[tuple[str, str], float], speeds: Mapping[tuple[str, str], list[float]], file: Path) -> None:
-    figure = Figure(figsize=(7.2, 3.6), dpi=120, layout="constrained")
-    axes = figure.subplots()
-    for model, color in zip(dict.fromkeys(model for model, _ in scores), PALETTE, strict=False):
-        names = [name for name in scores if name[0] == model]
-        x, y = [median(speeds[name]) for name in names], [scores[name] for name in names]
-        axes.plot(x, y, color=color, lw=1, alpha=0.25)
-        axes.plot(x, y, "o", color=color, label=model)
-        for name, *point in zip(names, x, y, strict=True):
-            axes.annotate(name[1], (point[0], point[1]), (0, 6), textcoords="offset points", ha="center", color=color)
-    axes.set(xscale="log", xlabel="frames per second of predict", ylabel="mIoU on unseen frames, %")
-    axes.set_xticks(ticks := [0.5, 1, 2, 5, 10, 20, 50], [f"{tick:g}" for tick in ticks])
-    axes.minorticks_off()
-    axes.margins(y=0.15)
-    axes.spines[["top", "right"]].set_visible(False)
-    figure.legend(loc="outside lower center", ncols=4, frameon=False)
+def _timed(choices: Mapping[Name, Choice], videos: VideoSet, folder: Path) -> dict[str, Any]:
+    frames, out = videos.frames.second_half, folder / "overlay.mp4"
+    two, few, every = (
+        replace(frames, pairs=sorted(frames.pairs)[:count]).as_videos(folder / f"{count} frames")
+        for count in (2, SLOW_FRAMES, len(frames.pairs))
+    )
+    for choice in choices.values():  # which loads the graphs
+        choice.speed(two, out)
+    runs = [
+        [choice.speed(few if model == EVERY_FRAME else every, out) for (model, _), choice in choices.items()]
+        for _ in range(RUNS)
+    ]
+    return {"speeds": [*zip(*runs, strict=True)]}
+
+
+def _draw(results: Mapping[str, Points], file: Path) -> None:
+    figure, colors = Figure(figsize=(9.6, 3.4), dpi=110, layout="constrained"), dict(zip(MODELS, PALETTE, strict=False))
+    for axes, (case, points) in zip(figure.subplots(1, len(results), squeeze=False)[0], results.items(), strict=True):
+        for (model, how), (miou, speeds) in points.items():
+            axes.plot(median(speeds), miou, MARKERS[how], color=colors[model], alpha=0.85)
+        scores = [miou for miou, _ in points.values()]
+        limits = min(min(scores) - 1, max(scores) - 7), max(scores) + 1
+        axes.set(title=case, xscale="log", xlabel="frames/s of predict", ylim=limits)
+        axes.set_xticks(ticks := [1, 2, 5, 10, 20, 40], [*map(str, ticks)])
+        axes.minorticks_off()
+        axes.spines[["top", "right"]].set_visible(False)
+    figure.supylabel("mIoU on unseen frames, %", size="medium")
+    for model, color in colors.items():
+        axes.plot([], [], lw=6, color=color, label=model)
+    for how, marker in MARKERS.items():
+        axes.plot([], [], marker, color="gray", label=how)
+    figure.legend(loc="outside lower center", ncols=7, frameon=False, handlelength=0.8, columnspacing=1.4)
     figure.savefig(file)
 
 

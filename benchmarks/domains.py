@@ -14,11 +14,12 @@ import os
 import random
 import shutil
 import sys
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 from typing import Any
+from unittest.mock import patch
 
 import numpy as np
 import torch
@@ -104,8 +105,6 @@ def main(words: Sequence[str] | None = None) -> int:
     options = parser.parse_args(words)
     sets, work = find_sets(options), options.work.absolute()
     os.environ.setdefault(VARIABLE, str(work / "features"))
-    # What the page of a result shows would take longer than the training, and changes no weight.
-    page.VIDEO_FRAMES = compare.MAX_HELD_OUT_FRAMES = compare.MAX_SOURCE_FRAMES = 1
     runs: Runs = {}
     before: Runs = {}
     for name in options.cases:
@@ -125,6 +124,18 @@ def main(words: Sequence[str] | None = None) -> int:
             write_sheet(work / "sheets" / f"{titles[0]}.png", scored, masks)
     print_tables(runs, before, sets)
     return 0
+
+
+@contextlib.contextmanager
+def student_alone() -> Iterator[None]:
+    """Let an adaptation skip what changes no weight of the student: its memory, most of its page, and its messages."""
+    with (
+        patch("crossfade.adaptation.adapt.with_memory", lambda student, *_: student),
+        patch.object(page, "VIDEO_FRAMES", 1),
+        patch.multiple(compare, MAX_HELD_OUT_FRAMES=1, MAX_SOURCE_FRAMES=1),
+        contextlib.redirect_stdout(io.StringIO()),
+    ):
+        yield
 
 
 def _names(classes: Sequence[str], variant: str, seed: int) -> list[str]:
@@ -151,7 +162,7 @@ def _adapted(
     target = sets[case.target]
     classes = _names(target.classes, variant, seed)
     source = case.source and sets[case.source].as_source(work / "sources" / case.source)
-    with contextlib.redirect_stdout(io.StringIO()):
+    with student_alone():
         frames = target.first_half.as_videos(work / "frames" / case.target)
         model = cf.adapt(
             frames, classes=classes, source=source, out=out, student=student, seed=seed, steps=STEPS.get(student)

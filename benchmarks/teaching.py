@@ -9,7 +9,6 @@ adaptation is repeated, and its student is scored on the second half.
 
 import argparse
 import contextlib
-import io
 import os
 import shutil
 import sys
@@ -31,7 +30,7 @@ from benchmarks.adapt import kept, spread
 from benchmarks.adapt_labels import MEANINGS
 from benchmarks.domain_sets import LabeledSet, add_arguments, find_sets
 from benchmarks.persons import answer_until
-from crossfade.adaptation import compare, page, teaching
+from crossfade.adaptation import teaching
 from crossfade.adaptation.config import AdaptConfig
 from crossfade.adaptation.layout import WORK
 from crossfade.adaptation.teaching import open_lesson
@@ -84,7 +83,7 @@ class Case:
         return cls(name, target, {"videos": videos, "classes": target.classes, "source": source}, score, work)
 
     def adapt(self, out: Path, seed: int) -> cf.Model:
-        with contextlib.redirect_stdout(io.StringIO()):
+        with domains.student_alone():
             return cf.adapt(out=out, force=True, seed=seed, **self.options).model
 
     def student(self, out: Path, seed: int) -> dict[str, Any]:
@@ -129,8 +128,6 @@ def main(words: Sequence[str] | None = None) -> int:
     parser.add_argument("--response", action="store_true", help="time the page's server, with the answers of a run")
     options = parser.parse_args(words)
     os.environ.setdefault(VARIABLE, str(options.work.absolute() / "features"))
-    # What the page of a result shows would take longer than the training, and changes no weight.
-    page.VIDEO_FRAMES = compare.MAX_HELD_OUT_FRAMES = compare.MAX_SOURCE_FRAMES = 1
     cases = [Case.named(name, options) for name in options.cases]
     if options.response:
         print_response(cases)

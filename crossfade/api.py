@@ -224,7 +224,8 @@ def predict(
     """Segment a video frame by frame, or one image; memory does not grow with the length of the video.
 
     Args:
-        model: from `load_model`; its network is moved to the device.
+        model: from `load_model`; its network is moved to the device. If it has a memory of key frames, like frames are
+            taken to be video: give `model.without_memory()` for the photos of a fixed camera.
         video: a video file, a folder of frames, a ROS bag ("drive.bag#/front/image_raw"), any iterable of frames,
             (H, W, 3) uint8 RGB or images of PIL, or a single such image. For live video, give a camera's number, the
             address of a stream, or "-" for standard input.

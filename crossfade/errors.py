@@ -20,6 +20,10 @@ class DownloadError(UserError):
     """A file that is fetched on first use could not be downloaded."""
 
 
+class NoVideoError(UserError):
+    """A training needs consecutive frames, and a domain has none."""
+
+
 @contextmanager
 def error_context(subject: str) -> Iterator[None]:
     """Put `subject`, such as "data set 'camvid'", in front of the message of every `UserError` inside the `with` block.
@@ -29,7 +33,8 @@ def error_context(subject: str) -> Iterator[None]:
     try:
         yield
     except UserError as error:
-        raise UserError(f"{subject}: {error}") from error
+        kind = NoVideoError if isinstance(error, NoVideoError) else UserError
+        raise kind(f"{subject}: {error}") from error
 
 
 def unknown_name(what: str, name: str, known: Iterable[str], extensible: bool = False) -> UserError:

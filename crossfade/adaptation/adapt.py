@@ -20,6 +20,7 @@ from crossfade.adaptation.forecast import Forecast
 from crossfade.adaptation.label_check import check_labels
 from crossfade.adaptation.layout import PAGE, VIDEO
 from crossfade.adaptation.layout import WORK as WORK
+from crossfade.adaptation.memory import with_memory
 from crossfade.adaptation.page import describe_teacher, show_teacher, write_before_after, write_first_look
 from crossfade.adaptation.result import is_result, replacing_result, write_result
 from crossfade.adaptation.start import DEFAULT_MODEL as DEFAULT_MODEL
@@ -178,10 +179,12 @@ def adapt_footage(
         with encoding_ahead(fitted, frames, answered, work.context(config)):
             trained = fit_student(first, frames, pseudo_labels, config, work)
 
-        forecast.announce("compare")
         before = start.model and replace(start.model, size=fitted_size(shape, start.model.size))
         description = describe_adapted(first, paths, pseudo_labels, config, work)
         after = replace(first, network=trained, size=config.size, description=description)
+        after = with_memory(after, frames, config, work)
+
+        forecast.announce("compare")
         findings, predictions = compare(before, after, fitted, frames, paths, config, work, answered)
         title = paths[0].name + (f" and {len(paths) - 1} more" if len(paths) > 1 else "")
         footage = read_json(frames.target.manifest.root / SELECTION)["sentences"] + located.sentences

@@ -74,10 +74,12 @@ def compare(
     """Compare two models with the teacher in the folder `fitted`; also return their predictions, for a review.
 
     Clips with a frame among `taught`, on which the teacher has learned from answers, are used only if no other is left.
+    A memory of key frames buys speed, which the findings do not weigh, so only the review sees what it predicts.
     """
-    models, device = [after] if before is None else [before, after], work.runtime.device
+    whole, device = [after] if before is None else [before, after], work.runtime.device
+    models = [model.without_memory() for model in whole]
     classes, domain, places = after.classes, frames.held_out, _compared_frames(frames.held_out, taught)
-    clips = [_frames_until(domain, place, models) for place in places]
+    clips = [_frames_until(domain, place, whole) for place in places]
     labels, reference, agreement, other_light = _segment(models, clips, device), None, None, None
     if (teacher := load_fitted(fitted, work.context(config))) is not None:
         reference = _reference(teacher, domain, places, labels[0])
@@ -102,6 +104,9 @@ def compare(
         source=_score_on_source(models, frames, config, work),
         shrunk=[] if before is None else _shrunk_classes(labels, reference, classes),
     )
+    if any(model.network.memory is not None for model in whole):
+        labels = _segment(whole, clips, device)
+        other = other if before is None else labels[0]
     moments = [moment_of(place, videos) for place in places]
     return findings, Predictions(
         models=(Reviewed("The adapted model", fingerprint(after)), name),
@@ -132,7 +137,7 @@ def _spread(clips: Sequence[Video], count: int, labeled: bool = False) -> list[P
 
 def _frames_until(domain: Domain, place: Place, models: Sequence[Model]) -> list[np.ndarray]:
     """Read a frame, after as many earlier ones as any of the models looks back."""
-    (clip, now), past = place, max(model.network.past for model in models)
+    (clip, now), past = place, max(model.network.context for model in models)
     return [domain.image(clip, k) for k in range(max(0, now - past), now + 1)]
 
 

@@ -16,7 +16,7 @@ from crossfade.adaptation.start import Start, is_default_model
 from crossfade.config.experiments import experiment_text
 from crossfade.config.presets import preset, read_presets
 from crossfade.config.schema import check_params
-from crossfade.config.students import FROZEN, STUDENTS
+from crossfade.config.students import FROZEN, MEMORY_RECIPE, STUDENTS
 from crossfade.data.dataset import fitted_size
 from crossfade.data.folders import existing_folder
 from crossfade.data.label_space import OWN, LabelSpace
@@ -28,6 +28,7 @@ from crossfade.errors import UserError, error_context
 from crossfade.io.files import expanded
 from crossfade.labels.classes.class_list import find_classes
 from crossfade.methods.frozen_head import FrozenHeadConfig
+from crossfade.methods.memory import TrainMemoryConfig
 from crossfade.methods.stcl import STCLConfig
 from crossfade.models.checkpoint_io import Model
 from crossfade.models.frame.base import FrameModel
@@ -67,7 +68,7 @@ TEACHER_PIXELS = 480 * 640, 512 * 1024
 """The smallest and the largest frames of the teacher: its patches are 16 pixels wide, and its time grows with the
 square of their number."""
 GPU_TEACHER, GPU_HEAD, GPU_TRAINING = (read_presets()["gpu"][part] for part in ("teacher", "head", "training"))
-GPU_FROZEN_HEAD = read_presets()["gpu"]["frozen_head"]
+GPU_FROZEN_HEAD, GPU_MEMORY = (read_presets()["gpu"][part] for part in ("frozen_head", "memory"))
 """The budget on a GPU."""
 
 Config = TypeVar("Config", bound=BaseModel)
@@ -86,6 +87,7 @@ class AdaptConfig:
         teacher: the options of the teacher, which writes the pseudo-labels.
         method, training: how the student learns.
         past: how many frames before the present one the source model reads.
+        memory: how a student on a frozen transformer then gets a memory of key frames.
     """
 
     label_space: LabelSpace
@@ -97,6 +99,7 @@ class AdaptConfig:
     method: STCLConfig | FrozenHeadConfig
     training: TrainingConfig
     past: int = 0
+    memory: TrainMemoryConfig | None = None
 
     @classmethod
     def of_recipe(cls, videos: Sequence[str]) -> Self:
@@ -148,6 +151,8 @@ class AdaptConfig:
             budget = GPU_FROZEN_HEAD if device.type == "cuda" else {}
             method = preset("recipes", STUDENTS[FROZEN].recipe)["method"] | budget
             method |= {} if start.is_new else TRAINED_HEAD
+            memory = preset("recipes", MEMORY_RECIPE)["method"] | (GPU_MEMORY if device.type == "cuda" else {})
+            config = replace(config, memory=TrainMemoryConfig(**memory))
             # A neighboring frame would cost the encoder as much as a new one, and teach less.
             return replace(config, method=FrozenHeadConfig(**method), teacher=updated(self.teacher, propagate=0))
         if start.is_new:

@@ -69,6 +69,11 @@ class Forecast:
         fit, passes = min(60 * minutes, training.steps * crops * PASSES_PER_CROP * forward), PASSES_PER_LABEL
         if isinstance(config.method, FrozenHeadConfig):
             fit, passes = read * forward / _speedup(Precision.fastest(device)) + SECONDS_FOR_HEAD, 0
+        if config.memory is not None:
+            fit += (
+                min(2 * config.memory.clips, kept / 2) * forward / _speedup(Precision.fastest(device))
+                + SECONDS_FOR_HEAD
+            )
         return cls(
             {
                 "select": 2 * frames * _decoding_seconds(videos[0]) + prepare,  # each video is read twice

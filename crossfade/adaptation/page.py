@@ -81,7 +81,8 @@ def write_before_after(video: Path, before: Model | None, after: Model, out: Pat
     models = {"result": after} if before is None else {"before": before, "after": after}
     counts = np.zeros((2, len(after.classes)), np.int64)
     rate = _shown_rate(open_frames(video, partly=True))
-    count = VIDEO_FRAMES if find_frozen_vit(after.network) is None else max(1, VIDEO_FRAMES // 2)  # it is slow
+    is_slow = any(find_frozen_vit(each.network) and each.network.memory is None for each in models.values())
+    count = max(1, VIDEO_FRAMES // 2) if is_slow else VIDEO_FRAMES
     streams = [_predictions(video, model.with_steady(True), device, count) for model in models.values()]
     if before is not None and can_run_in_threads(before.network):
         streams = [prefetched(stream, 1) for stream in streams]

@@ -102,7 +102,7 @@ class Start:
         """Return the model that the student's training starts from; `size` is its input size if it is a new one."""
         if self.student is None:
             assert self.model is not None
-            return self.model
+            return self.model.without_memory()  # which would not fit the head after its training
         space, student = self.space, STUDENTS[self.student]
         if not all(street_classes(space)):
             torch.manual_seed(seed)

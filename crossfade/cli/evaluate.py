@@ -6,7 +6,15 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import TYPE_CHECKING, Any
 
-from crossfade.cli.options import a_path, add_device, add_model_options, add_steady, read_model_folders, read_models
+from crossfade.cli.options import (
+    a_path,
+    add_device,
+    add_model_options,
+    add_no_memory,
+    add_steady,
+    read_model_folders,
+    read_models,
+)
 from crossfade.errors import UserError
 from crossfade.io.outputs import check_file, check_folder
 
@@ -25,6 +33,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--beside", metavar="MODEL", help="a second model to compare the first one with")
     add_model_options(parser)
     add_steady(parser)
+    add_no_memory(parser)
     parser.add_argument("--out", type=a_path, metavar="DIR", help="also write tables, pictures and a video")
     parser.add_argument("--json", type=a_path, metavar="FILE", help="also write all metrics")
     add_device(parser)
@@ -38,6 +47,8 @@ def main(options: argparse.Namespace) -> int:
         )
     if options.frames is None and (options.labels is not None or options.table is not None):
         raise UserError("--frames, --labels and --table belong together: a pair has its own labels")
+    if options.frames is None and options.no_memory:
+        raise UserError("--no-memory needs --frames: on a pair, evaluate the model of the recipe without the memory")
     if options.out is not None:
         check_folder(options.out)
     if options.json is not None:
@@ -83,6 +94,9 @@ def _evaluate_on_frames(options: argparse.Namespace, names: Sequence[str]) -> "t
 
     models = read_models(options, *names)
     found = find_labeled_frames(options.frames, options.labels, options.table, models)
+    for name, model in zip(names, models, strict=True):
+        if model.network.memory is not None:
+            print(f"{name} is evaluated with its memory of key frames, as it predicts; --no-memory turns that off")
     print("\n".join(found.sentences), end="\n\n", flush=True)
     return score_labeled(models, found, options.device, options.steady), found
 

@@ -69,6 +69,11 @@ def add_steady(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--no-steady", dest="steady", action="store_false", default=None, help=argparse.SUPPRESS)
 
 
+def add_no_memory(parser: argparse.ArgumentParser) -> None:
+    """Add --no-memory, which `read_models` applies."""
+    parser.add_argument("--no-memory", action="store_true", help="run a model with a memory in full on every frame")
+
+
 def add_model_options(
     parser: argparse.ArgumentParser, classes: str = "the names of your model's classes, in order"
 ) -> None:
@@ -124,7 +129,7 @@ def read_models(options: argparse.Namespace, *names: str | None) -> "list[Model]
         else:
             model = load_named_model(name, **given)
         print(understood(model, name), flush=True)
-        models.append(model)
+        models.append(model.without_memory() if vars(options).get("no_memory") else model)
     return models
 
 

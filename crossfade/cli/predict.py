@@ -5,7 +5,16 @@ import sys
 from contextlib import redirect_stdout
 from typing import TYPE_CHECKING
 
-from crossfade.cli.options import a_path, add_device, add_model_options, add_steady, at_least, one_of, read_models
+from crossfade.cli.options import (
+    a_path,
+    add_device,
+    add_model_options,
+    add_no_memory,
+    add_steady,
+    at_least,
+    one_of,
+    read_models,
+)
 from crossfade.data.video.addresses import PIPE, parse_input, parse_output, shown
 
 if TYPE_CHECKING:
@@ -42,6 +51,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         help="dis, farneback or none; default: dis if used",
     )
     add_steady(parser)
+    add_no_memory(parser)
     parser.add_argument(
         "--key-frames", type=at_least(1), metavar="N", help="also run an adapted model's teacher, on every N-th frame"
     )

@@ -83,6 +83,7 @@ ORACLE = """\
     network: lite0
     method: {name: supervised, domain: target}
 """
+MEMORY = "{name: dinov2_memory, preset: dinov2_memory, start: dinov2_head, network: dinov2_small}"
 TARGET_IMAGES_RANGE = (96, 200)
 """Minimum and maximum number of target images per split; large images get fewer, as their optical flow is slow."""
 LARGE_IMAGE_PIXELS = 480 * 640
@@ -153,6 +154,7 @@ class _DomainSummary(NamedTuple):
     examples: Sequence[Example]
     reader: LabelReader | None
     notes: Sequence[str]
+    has_videos: bool
 
 
 def own_experiment(source: Side, target: Side, classes: Path | None) -> tuple[str, Paths, list[str]]:
@@ -199,6 +201,7 @@ def plan_experiment(source: Side, target: Side, classes: Path | None) -> Experim
             min(TARGET_IMAGES_RANGE[1], TARGET_IMAGES_RANGE[1] * LARGE_IMAGE_PIXELS // (found.size[0] * found.size[1])),
         ),
         "scored": "" if "val" in found.splits else ", evaluate_on: test",
+        "continued": f"\n  - {MEMORY}" if found.has_videos else f"[]   # for frames of video: [{MEMORY}]",
         "oracle": ORACLE if found.reader else "",
         "classes": "\n".join(f"      - {_inline_yaml(entry)}" for entry in _entries(space)),
         "ignored": _inline_yaml(
@@ -302,11 +305,16 @@ def _inspect_domain(name: str, side: Side) -> _DomainSummary:
             )
             frames = [Example.of("first frame of a video", frame) for frame in firsts]
         if not labels:
-            return _DomainSummary(size, splits, frames, None, notes)
+            return _DomainSummary(size, splits, frames, None, notes, not files.images)
         labels = spread_evenly(labels, MAX_ORIENTATION_CHECKS)
         reader = LabelReader(labels, id_table(config))
         return _DomainSummary(
-            size, splits, read_examples(labels, reader, SAMPLED_LABELS), reader, [*notes, *reader.sentences()]
+            size,
+            splits,
+            read_examples(labels, reader, SAMPLED_LABELS),
+            reader,
+            [*notes, *reader.sentences()],
+            not files.images,
         )
 
 

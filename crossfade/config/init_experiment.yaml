@@ -68,7 +68,8 @@ recipes:
     network: lite0
     method: {name: self_training, teacher: {decay: 0.97}}
 $oracle
-continued: []          # recipes that start from the model of another recipe
+# Recipes that start from the model of another recipe. For video, `dinov2_memory` makes `dinov2_head` several times as fast.
+continued: $continued
 
 label_spaces:          # `crossfade labels own` shows them
   own:

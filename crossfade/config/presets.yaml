@@ -51,9 +51,14 @@ recipes:               # params.yaml adds the `network`
   dinov2_head:         # a head on a frozen transformer learns from the same pseudo-labels and the source, in seconds
     steady: true
     method: {name: frozen_head, teacher: {kind: pseudo_labels, name: dinov2}}
+  dinov2_memory:       # continues such a head: it runs on key frames, and a memory learns to segment the others
+    steady: true
+    temporal: {kind: memory}
+    method: {name: memory}
 
 gpu:                   # what `crossfade adapt` raises on a GPU; no stage of the pipeline reads it
   teacher: {frames: 300, source_frames: 400, size: [640, 848]}
   head: {source_steps: 2000, target_steps: 400}
   training: {steps: 1200, batch: 8}   # as many crops as in the longest training of docs/results.md
   frozen_head: {steps: 3000, frames: 600, source_frames: 400}
+  memory: {steps: 1200, clips: 96}

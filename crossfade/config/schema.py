@@ -374,7 +374,10 @@ def _add_start_models(raw: dict[str, Any], root: Path) -> None:
         if isinstance(section.get("start"), str) and "kind" not in section:
             with error_context(f"networks.{name}.start"):
                 model = read_description(model_path(section["start"], root))["model"]
-            raw["networks"][name] = {**model["frame"], "temporal": model.get("temporal", {"kind": "none"}), **section}
+            temporal = model.get("temporal", {"kind": "none"})
+            if temporal["kind"] == "memory":  # it would not fit the frame model after a training
+                temporal = {"kind": "none"}
+            raw["networks"][name] = {**model["frame"], "temporal": temporal, **section}
 
 
 def _find_label_spaces(params: Params, root: Path) -> None:
@@ -523,7 +526,8 @@ def _check_recipe(params: Params, where: str, recipe: Recipe) -> None:
     if recipe.train_labels is not None and (training.steps == 0 or not METHODS[recipe.method.name].trains):
         raise UserError(f"{where}.train_labels: this recipe has no training steps and uses no labels; remove it")
     before = params.networks[recipe.network].temporal if start is None else params.temporal_of(start)
-    if TEMPORAL_MODULES[kind].trained_by is not None and before.kind != kind and training.steps == 0:
+    has_no_steps = METHODS[recipe.method.name].trains and training.steps == 0
+    if TEMPORAL_MODULES[kind].trained_by is not None and before.kind != kind and has_no_steps:
         raise UserError(f"{where}.training.steps: 0 would leave the temporal module '{kind}' untrained; set it above 0")
 
 
@@ -548,6 +552,8 @@ def _check_trainable(where: str, method: str, kind: str) -> None:
     """Check that a method can train a network with a temporal module of that kind."""
     if TEMPORAL_MODULES[kind].light is not TemporalModule.light and not METHODS[method].trains_key_frames:
         raise UserError(f"{where}.method: {trains_no_key_frames(method)}")
+    if kind == "memory" and method != "memory":
+        raise UserError(f"{where}.start: a memory is added last; start from the recipe without it")
     if METHODS[method].single_frames and kind != "none":
         raise UserError(f"{where}.temporal: {reads_too_much(method)}")
     trained = [known for known, module in TEMPORAL_MODULES.items() if module.trained_by == method]

@@ -35,3 +35,5 @@ STUDENTS = {
     ),
 }
 """The students by the values of `--student`."""
+MEMORY_RECIPE = "dinov2_memory"
+"""The preset that adds a memory of key frames to the first of them."""

@@ -8,6 +8,7 @@ from pydantic import PositiveInt, model_validator
 
 from crossfade.data.dataset import Domain
 from crossfade.inference.averaging import ONCE, AnyStream, AveragedStream, AveragingConfig, WindowedStream
+from crossfade.inference.remembering import RememberingStream
 from crossfade.models.video_network import VideoNetwork
 from crossfade.validation import Section
 
@@ -37,6 +38,8 @@ class EvaluationConfig(Section):
 
     def stream(self, network: VideoNetwork) -> AnyStream:
         """Start inference on one video, with the configured sliding windows and test-time augmentation."""
+        if network.memory is not None and self.window is None and self.averaging == ONCE:
+            return RememberingStream(network.stream(), network.memory)
 
         def start() -> AnyStream:
             if self.window is None:

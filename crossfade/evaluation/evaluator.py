@@ -20,6 +20,7 @@ from crossfade.evaluation.result import Evaluation, SampleWriter
 from crossfade.evaluation.throughput import Speed, seconds_of_optical_flow, seconds_to_decode
 from crossfade.inference.averaging import AnyStream
 from crossfade.inference.enlarging import labels_at
+from crossfade.inference.remembering import RememberingStream
 from crossfade.inference.runner import frame_logits
 from crossfade.inference.steady import SteadyStream, are_neighbors
 from crossfade.io.files import read_json
@@ -147,14 +148,15 @@ def _predict_samples(
     """
     source, position = _optical_flow_source(domain), 0
     for video in domain.videos:
-        stream, *others = [scoring_of(domain).stream(network) for network in networks]
-        if steady:
-            stream = SteadyStream(stream)
+        inner, *others = [scoring_of(domain).stream(network) for network in networks]
+        stream = SteadyStream(inner) if steady else inner
         previous: Tensor | None = None
         frames = zip(frames_in_order(domain, video), _read_optical_flow(domain, video, source), strict=True)
         for k, (frame, (backward, forward)) in enumerate(frames):
-            if isinstance(stream, SteadyStream) and k and not are_neighbors(frame.time - video.frames[k - 1].time):
-                stream.forget()
+            if k and not are_neighbors(frame.time - video.frames[k - 1].time):
+                for each in (stream, inner, *others):
+                    if isinstance(each, SteadyStream | RememberingStream):
+                        each.forget()
             start = time.perf_counter()
             logits, prediction = _predict(stream, frame, domain, device)
             seconds = time.perf_counter() - start
@@ -167,7 +169,7 @@ def _predict_samples(
             sample = Sample(classes, prediction, label, logits, motion, video=name, index=k, time=frame.time)
             reference, shown = None, pictures.wants(position)
             # The reference network runs only on the frames that the visualizations depend on.
-            if others and (shown or (others[0].network.past > 0 and position <= pictures.last)):
+            if others and (shown or (others[0].network.context > 0 and position <= pictures.last)):
                 reference = _predict(others[0], frame, domain, device)[1][0].numpy()
             if shown:
                 image = (frame.frame[0].permute(1, 2, 0).numpy() * 255).round().astype(np.uint8)

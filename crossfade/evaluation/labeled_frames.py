@@ -76,9 +76,13 @@ class LabeledFrames:
             UserError: a frame or a label image cannot be read, or a label belongs to a frame that its video lacks.
         """
         memory = MAX_CONTEXT_FRAMES if model.network.past or model.steady or optical_flow else 0
+        finds_cuts = model.network.memory is not None  # else a fast pan would pass for cuts, and so for key frames
+        memory = model.network.context if finds_cuts else memory
         reader = self.reader or LabelReader([Label(path) for own in self.labels for path in own.values()], self.table)
         videos = tuple(
-            video for v in range(len(self.sources)) for video in self._write_videos(v, memory, reader, folder)
+            video
+            for v in range(len(self.sources))
+            for video in self._write_videos(v, memory, finds_cuts, reader, folder)
         )
         manifest, archives = Manifest("labeled frames", reader.labels, folder, videos), None
         if model.network.uses_optical_flow or optical_flow:
@@ -88,17 +92,17 @@ class LabeledFrames:
         size = fitted_size(self.sources[0].size, model.size)
         return Domain(manifest, archives, self.label_space, size, (SPLIT,))
 
-    def _write_videos(self, v: int, memory: int, reader: LabelReader, folder: Path) -> list[Video]:
+    def _write_videos(self, v: int, memory: int, finds_cuts: bool, reader: LabelReader, folder: Path) -> list[Video]:
         """Write the labeled frames of source `v` as videos, each frame preceded by up to `memory` earlier ones.
 
-        A gap or a scene cut begins a new video.
+        A gap begins a new video, and so does a scene cut, unless the model `finds_cuts` itself.
         """
         source, labels = self.sources[v], self.labels[v]
         videos: list[list[Frame]] = []
         last, before = -1, np.empty(0, np.float32)
         for k, seconds, image in source.picked({k - back for k in labels for back in range(memory + 1)}):
             small = np.asarray(cv2.resize(image, THUMBNAIL, interpolation=cv2.INTER_AREA), np.float32)
-            if not videos or k > last + 1 or np.abs(small - before).mean() > MIN_CUT_CHANGE:
+            if not videos or k > last + 1 or (not finds_cuts and np.abs(small - before).mean() > MIN_CUT_CHANGE):
                 videos.append([])
             name, label = f"{v:03d}-{k:06d}", None
             write_png(folder / f"{name}.png", image)

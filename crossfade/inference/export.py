@@ -23,6 +23,7 @@ from crossfade.inference.calibration import Samples, sample_videos
 from crossfade.inference.exported import VERSION, OnnxFrameModel
 from crossfade.inference.formats import FORMATS, TRACED, Format
 from crossfade.inference.graphs import Graph, Graphs, Run, plan_of
+from crossfade.inference.memory_graphs import OnnxMemory, memory_files, write_memory
 from crossfade.inference.quantize import quantize
 from crossfade.inference.quantize_tokens import quantize_by_token
 from crossfade.inference.resizing import resize_in_graph
@@ -105,8 +106,9 @@ def export(
     Args:
         model: the model; its network is moved to another memory layout.
         form: a key of `FORMATS`.
-        out: file of the graph (of `step`, where there are two); a `-start` graph and a .json file go beside it.
+        out: file of the graph (of `step`, where there are two); the others and a .json file go beside it.
         labels: whether the graph takes frames of any size and returns class ids of that size, instead of logits.
+            A memory of key frames, which needs logits, is then left out.
         size: (H, W), a fixed input size for the network. None: the model's size, or the one that `predict` uses for
             the first video of `int8`; an ONNX graph with `labels` chooses it for each frame where the network allows.
         int8: videos, or folders of videos or frames, on which to calibrate an int8 graph; none: the graph is float32.
@@ -124,8 +126,14 @@ def export(
     if plan_of(model.network).places:
         check_file(start)
         files["start"] = start
-    has_start = "start" in files or json.dumps(start.name) in _text_of(description)  # an earlier export's is removed
-    with replacing_files([description, start, out] if has_start else [description, out]) as staged:
+    whole, model = model.network, model.without_memory()
+    of_memory = [*memory_files(out).values()] if whole.memory is not None and not labels else []
+    for file in of_memory:
+        check_file(file)
+    graph_files = *files.values(), *of_memory
+    # Those of an earlier export are removed.
+    earlier = [file for file in (start, *memory_files(out).values()) if json.dumps(file.name) in _text_of(description)]
+    with replacing_files([*dict.fromkeys([description, *earlier, *graph_files[::-1]])]) as staged:
         temporary = {name: staged / file.name for name, file in files.items()}
         agreement, written = None, None
         if int8:
@@ -138,9 +146,14 @@ def export(
             written = _write_for_any_aspect(model, temporary)
         size = size or model.size
         graphs, frames, difference = written or _write_graphs(model.network, size, FORMATS[form], temporary, labels)
-        write_json(staged / description.name, _describe_export(model, form, size, graphs, temporary, bool(int8)))
+        described = _describe_export(model, form, size, graphs, temporary, bool(int8))
+        if of_memory:
+            described["memory"] = write_memory(
+                whole, size, TRACED if form == "onnx" else FORMATS[form], temporary["step"]
+            )
+        write_json(staged / description.name, described)
     keeps_aspect = graphs.graphs["step"].keeps_aspect
-    return Exported((*files.values(), description), frames, difference, size, keeps_aspect, agreement)
+    return Exported((*graph_files, description), frames, difference, size, keeps_aspect, agreement)
 
 
 def _check_output(form: str, out: Path) -> Path:
@@ -170,7 +183,7 @@ def _check_int8(model: Model, form: str) -> None:
     if form != "onnx":
         raise UserError("--int8 writes ONNX: give --out a name that ends in .onnx")
     if plan_of(model.network).places:
-        raise UserError("--int8 cannot quantize a network with a temporal module: leave out --int8")
+        raise UserError("--int8 cannot quantize a network with this temporal module: leave out --int8")
     require_packages("--int8", *ONNX_RUNTIME)
 
 
@@ -222,6 +235,9 @@ def runner_for(
             network.frame.runtime = runtime
         network.frame.at_once = at_once
         network.frame.load()
+        if isinstance(network.memory, OnnxMemory):
+            network.memory.runtime = network.frame.runtime
+            network.memory.load()
         return network
     on_cpu = next(network.parameters()).device.type == "cpu"
     if runtime in ("onnx", "openvino"):
@@ -264,6 +280,10 @@ def with_onnx_runtime(
     with TemporaryDirectory() as folder:
         files = {name: Path(folder, f"{name}.onnx") for name in ("step", "start")}
         graphs = _write_as_onnx(copy.deepcopy(network), size, files, traced_only=traced_only)[0]
+        if network.memory is not None:
+            memory = OnnxMemory(files["step"], write_memory(graphs.network, size, TRACED, files["step"]), runtime)
+            memory.load()  # while the files exist
+            graphs = replace(graphs, memory=memory)
         if (runtime, at_once) == ("onnx", 1):
             return graphs
         runs = {name: load_onnx(files[name], graph.inputs, runtime, at_once) for name, graph in graphs.graphs.items()}

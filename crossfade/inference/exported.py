@@ -1,5 +1,6 @@
 """Load an ONNX file that `crossfade export` wrote as a model, so that `predict` can run it, int8 included."""
 
+import logging
 from pathlib import Path
 from typing import Any, NoReturn, final
 
@@ -11,6 +12,7 @@ from torch import Tensor, nn
 from crossfade.data.input_size import InputSize, Resizing
 from crossfade.errors import UserError, first_line
 from crossfade.inference.graphs import Run
+from crossfade.inference.memory_graphs import OnnxMemory, memory_files
 from crossfade.inference.runtimes import int8_runtime, load_onnx
 from crossfade.io.files import read_json, sha256
 from crossfade.io.results import recover
@@ -21,6 +23,8 @@ from crossfade.models.video_network import VideoNetwork
 
 VERSION = 2
 """Version of the JSON file beside a graph; one without `version` has no checksums of its graphs."""
+
+_log = logging.getLogger(__name__)
 
 
 @final
@@ -146,10 +150,21 @@ def load_exported(file: Path) -> ExportedModel:
                 "frame to logits: export it without --labels, or give the model that it was exported from"
             )
         frame = OnnxFrameModel(file, found)
+        temporal = _load_memory(file, found.get("memory"), frame.runtime)
         size, colors = InputSize(Resizing(size=found["size"])), np.array(found["colors"], np.uint8)
     except (AttributeError, KeyError, TypeError, ValueError) as error:
         raise UserError(f"{described} is not the description of an exported graph: export the model again") from error
     frame.check_file()
-    network = VideoNetwork(frame, NoMemory()).eval()
+    network = VideoNetwork(frame, temporal).eval()
     description = {"graph": str(file), "steady": found.get("steady", False)}
     return ExportedModel(network, size, found.get("label_space", "own"), tuple(found["classes"]), colors, description)
+
+
+def _load_memory(file: Path, description: dict[str, Any] | None, runtime: str) -> OnnxMemory | NoMemory:
+    """Load the memory of key frames beside a graph, which also works without it."""
+    if description is None:
+        return NoMemory()
+    if missing := [each.name for each in memory_files(file).values() if not each.is_file()]:
+        _log.warning("%s runs on every frame, which is slow: put %s beside it", file, " and ".join(missing))
+        return NoMemory()
+    return OnnxMemory(file, description, runtime)

@@ -12,17 +12,17 @@ from typing import Any
 import torch
 
 from crossfade.errors import UserError
-from crossfade.inference.graphs import Graph, Run, Tensors
+from crossfade.inference.graphs import NamedGraph, Run, Tensors
 from crossfade.inference.portable import portable
 from crossfade.inference.runtimes import load_onnx, missing_packages
 
-Format = tuple[str, Callable[[Graph, Tensors], bytes], Callable[[Path, list[str]], Run | None]]
+Format = tuple[str, Callable[[NamedGraph, Tensors], bytes], Callable[[Path, list[str]], Run | None]]
 """The suffix of a format's files, the function that writes a graph, and the one that loads it."""
 
 _STDOUT = 1
 
 
-def _export_program(graph: Graph, arguments: Tensors) -> torch.export.ExportedProgram:
+def _export_program(graph: NamedGraph, arguments: Tensors) -> torch.export.ExportedProgram:
     """Export a graph with torch.export, for frames of any size if it returns class ids."""
     any_size = {2: torch.export.Dim.AUTO, 3: torch.export.Dim.AUTO} if graph.labeled else None
     program = torch.export.export(graph, arguments, dynamic_shapes=((any_size, *[None] * (len(arguments) - 1)),))
@@ -32,7 +32,7 @@ def _export_program(graph: Graph, arguments: Tensors) -> torch.export.ExportedPr
     return program
 
 
-def _write_torch(graph: Graph, arguments: Tensors) -> bytes:
+def _write_torch(graph: NamedGraph, arguments: Tensors) -> bytes:
     buffer = io.BytesIO()
     torch.export.save(_export_program(graph, arguments), buffer)
     return buffer.getvalue()
@@ -43,7 +43,7 @@ def _read_torch(file: Path, inputs: list[str]) -> Run:
     return run
 
 
-def _write_onnx(graph: Graph, arguments: Tensors) -> bytes:
+def _write_onnx(graph: NamedGraph, arguments: Tensors) -> bytes:
     if lacking := missing_packages("onnx", "onnxscript"):
         raise UserError(
             f"the format onnx needs {' and '.join(lacking)}, not installed here: run pip install onnx onnxscript "
@@ -65,7 +65,7 @@ def _write_onnx(graph: Graph, arguments: Tensors) -> bytes:
     return portable(content) if graph.labeled else content
 
 
-def _trace_onnx(graph: Graph, arguments: Tensors) -> bytes:
+def _trace_onnx(graph: NamedGraph, arguments: Tensors) -> bytes:
     """Write ONNX with torch's tracing exporter, which takes a seventh of the time but lacks some operations."""
     buffer: Any = io.BytesIO()
     any_size = {"frame": {2: "height", 3: "width"}, "labels": {1: "height", 2: "width"}} if graph.labeled else None

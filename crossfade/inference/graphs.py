@@ -4,6 +4,7 @@ A network without a temporal module is one graph. One with a temporal module is 
 of past frames is passed in and out as tensors.
 """
 
+from abc import ABC, abstractmethod
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import final
@@ -15,6 +16,7 @@ from torch import Tensor, nn
 from crossfade.errors import UserError
 from crossfade.inference.resizing import PlainAntialiasing, fitted_size_in_graph, resize_in_graph
 from crossfade.models.frame.base import best_classes
+from crossfade.models.temporal.base import KeyFrameMemory
 from crossfade.models.temporal.schedule import KeyFrames, SlidingMemory
 from crossfade.models.video_network import VideoNetwork
 from crossfade.optical_flow.field import OpticalFlow
@@ -83,8 +85,24 @@ def plan_of(network: VideoNetwork) -> Plan:
     return Plan(tuple(turns), 1, past)
 
 
+class NamedGraph(nn.Module, ABC):
+    """A module that can be written in any format. One that is `labeled` takes frames of any size."""
+
+    labeled: tuple[int, int] | None = None
+
+    @property
+    @abstractmethod
+    def inputs(self) -> list[str]:
+        """Names of the inputs, in order."""
+
+    @property
+    @abstractmethod
+    def outputs(self) -> list[str]:
+        """Names of the outputs, in order."""
+
+
 @final
-class Graph(nn.Module):
+class Graph(NamedGraph):
     """A stateless module for export that segments one frame, taking and returning the temporal state as tensors.
 
     Its inputs are the frame, the optical flow and its validity mask (if used), the indices of the memory entries to
@@ -185,6 +203,7 @@ class Graphs:
         runs: the same graphs, loaded into the runtime as functions; empty if the runtime is not installed.
         state: the state at the start of a video.
         runtime: a key of `crossfade.inference.runtimes.NAMES`.
+        memory: the network's memory of key frames in that runtime, if it has one.
     """
 
     network: VideoNetwork
@@ -193,6 +212,7 @@ class Graphs:
     runs: dict[str, Run]
     state: Tensors
     runtime: str = "onnx"
+    memory: KeyFrameMemory | None = None
 
     @property
     def align_corners(self) -> bool:

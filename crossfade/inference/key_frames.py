@@ -7,7 +7,7 @@ the normalized sum of votes: the student's probabilities, and those of the key f
 
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator
-from concurrent.futures import Executor, Future
+from concurrent.futures import Executor
 from dataclasses import dataclass, replace
 from typing import final
 
@@ -16,15 +16,13 @@ import torch
 from torch import Tensor
 
 from crossfade.inference.motion import Motion
+from crossfade.inference.scheduler import Key, Scheduler
 from crossfade.models.frame.base import upsample
-from crossfade.models.temporal.schedule import KeyFrames
 
 DECAY = 0.97
 """Factor by which the weight of a key frame shrinks with each frame of distance."""
 STUDENT_WEIGHT, STUDENT_WEIGHT_BOTH_WAYS = 0.5, 0.7
 """Weight of the student beside one key frame and beside two; a key frame starts with the weight 1."""
-MAX_DISTORTION = 0.75
-"""Share of a key frame's weight that may be lost to distortion before the next key frame starts early."""
 MAX_WAITING = 32
 """Number of frames that may wait for the next key frame, which bounds the memory for any interval."""
 
@@ -78,81 +76,40 @@ class Frame:
     is_key: bool = False
 
 
-@dataclass(frozen=True)
-class _Key:
-    """A key frame as seen from a frame that is `distance` frames away.
-
-    The motions are chained, and the probabilities are warped only once. They therefore do not blur on the way, and
-    need not be known before the end of it.
-    """
-
-    probabilities: Future[Tensor]
-    motion: Motion
-    distance: int = 0
-
-    def moved(self, step: Motion) -> "_Key":
-        """See the key frame from one frame further away, whose motion to the present one is `step`."""
-        return _Key(self.probabilities, step.then(self.motion), self.distance + 1)
-
-    def distortion(self) -> float:
-        return 1 - self.motion.trust * float(self.motion.likeness.mean())
-
-    def votes(self) -> Tensor:
-        weight = DECAY**self.distance * self.motion.trust * self.motion.likeness
-        return weight * self.motion.fetch(self.probabilities.result())
+def _votes(key: Key[Tensor]) -> Tensor:
+    weight = DECAY**key.distance * key.motion.trust * key.motion.likeness
+    return weight * key.motion.fetch(key.job.result())
 
 
 @final
 class Forward:
-    """Chooses the key frames of one video, and adds the votes of the latest one to each frame."""
+    """Adds the votes of the latest key frame to each frame of one video."""
 
     def __init__(
         self, teacher: KeyFrameTeacher, background: Executor | None = None, student_weight: float = STUDENT_WEIGHT
     ) -> None:
-        """With `background`, the teacher runs there and no frame waits for it; a key frame starts when it is free."""
-        self._teacher, self._background, self._student_weight = teacher, background, student_weight
-        self._schedule = KeyFrames(teacher.interval, threshold=MAX_DISTORTION)
-        self._keys: list[_Key] = []  # the latest one that is segmented, and the one that the teacher works on
-        self._job: Future[Tensor] | None = None
+        """`background` is as for `Scheduler`."""
+        self._teacher, self._student_weight = teacher, student_weight
+        self._scheduler = Scheduler[Tensor](teacher.interval, background)
 
     def __call__(self, frame: Frame) -> Frame:
         """Take the next frame from the student, and return it with all of its votes."""
-        step = frame.to_previous
-        keys = [] if step is None or step.trust == 0 else [key.moved(step) for key in self._keys]
-        is_key = self._is_free() and self._is_due(keys)
-        if is_key:
-            self._job = self._start(frame)
-            keys.append(_Key(self._job, Motion.still(frame.votes)))
-        done = sum(key.probabilities.done() for key in keys)  # they finish in order
-        self._keys = keys[max(done - 1, 0) :]
-        votes = self._student_weight * frame.votes
-        return replace(frame, votes=votes + self._keys[0].votes() if done else votes, is_key=is_key)
+        self._scheduler.advance(frame.to_previous)
+        if is_key := self._scheduler.is_due():
+            self._scheduler.start(lambda: self._teacher.probabilities(frame), Motion.still(frame.votes))
+        key, votes = self._scheduler.latest(), self._student_weight * frame.votes
+        return replace(frame, votes=votes if key is None else votes + _votes(key), is_key=is_key)
 
     def carry_back(self, waiting: Iterable[Frame], step: Motion | None) -> list[Frame]:
         """Add the votes of the key frame that was just taken to the frames before it; `step` leads from these to it."""
-        frames, key = list(waiting), self._keys[-1]
+        frames, key = list(waiting), self._scheduler.latest()
+        assert key is not None
         for k in reversed(range(len(frames))):
             if step is None or step.trust == 0:
                 break
             key, step = key.moved(step), frames[k].from_previous
-            frames[k] = replace(frames[k], votes=frames[k].votes + key.votes())
+            frames[k] = replace(frames[k], votes=frames[k].votes + _votes(key))
         return frames
-
-    def _is_free(self) -> bool:
-        if self._job is not None and self._job.done():
-            self._job.result()  # raises the teacher's error, even if a cut has made its result useless
-            self._job = None
-        return self._job is None
-
-    def _is_due(self, keys: list[_Key]) -> bool:
-        return not keys or not self._schedule.reads(keys[-1].distance, [0], lambda _: keys[-1].distortion())
-
-    def _start(self, frame: Frame) -> Future[Tensor]:
-        if self._background is not None:
-            return self._background.submit(self._teacher.probabilities, frame)
-        job = Future[Tensor]()
-        job.set_result(self._teacher.probabilities(frame))
-        return job
 
 
 def both_ways(frames: Iterable[Frame], teacher: KeyFrameTeacher) -> Iterator[Frame]:

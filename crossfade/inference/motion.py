@@ -53,8 +53,12 @@ class Motion:
 
     def then(self, further: "Motion") -> "Motion":
         """Continue the way with a motion that starts in the frame where this one ends."""
-        flow, likeness = self.fetch(torch.cat([further.flow, further.likeness], 1)).split([2, 1], 1)
+        flow, likeness = self.fetch(further.as_maps()).split([2, 1], 1)
         return Motion(self.flow + flow, self.likeness * likeness, self.trust * further.trust)
+
+    def as_maps(self) -> Tensor:
+        """Return the flow and then the likeness, (1, 3, h, w)."""
+        return torch.cat([self.flow, self.likeness], 1)
 
     def fetch(self, maps: Tensor) -> Tensor:
         """Warp maps (1, C, h, w) of the frame where the way ends to the frame where it starts."""
@@ -82,15 +86,25 @@ class MotionTracker:
 
         The grid is at least as fine as the logits, and motions are on their device.
         """
-        if frame.shape != self._shape:
-            height, width = (side // MAX_BLEND_STRIDE for side in frame.shape[-2:])
-            self.grid = max(logits.shape[-2], height), max(logits.shape[-1], width)
-            self._shape, self._frames = frame.shape, []
-        self._frames, self._device = [*self._frames[-1:], _resize_for_flow(frame)], logits.device
+        self.take(frame, (logits.shape[-2], logits.shape[-1]))
+        self._device = logits.device
         return upsample(logits.float(), self.grid, self._align_corners).softmax(1)
 
-    def to_previous(self) -> Motion | None:
-        """Estimate the motion from the latest frame to the one before; None for the first frame of a size."""
+    def take(self, frame: Tensor, least: Size = (1, 1)) -> None:
+        """Take the next frame alone; the grid has at `least` this size, and motions are on the frame's device."""
+        if frame.shape != self._shape:
+            height, width = (side // MAX_BLEND_STRIDE for side in frame.shape[-2:])
+            self.grid = max(least[0], height), max(least[1], width)
+            self._shape, self._frames = frame.shape, []
+        self._frames, self._device = [*self._frames[-1:], _resize_for_flow(frame)], frame.device
+
+    def to_previous(self, known: Motion | None = None) -> Motion | None:
+        """Estimate the motion from the latest frame to the one before; None for the first frame of a size.
+
+        It may be `known` from another tracker of the same frames.
+        """
+        if known is not None and known.flow.shape[-2:] == self.grid:
+            return known
         return self._between(*reversed(self._frames)) if len(self._frames) == 2 else None
 
     def from_previous(self) -> Motion | None:

@@ -30,7 +30,7 @@ from crossfade.inference.export import MIN_FRAMES_TO_TRACE
 from crossfade.inference.exported import ExportedModel
 from crossfade.inference.key_frames import KeyFrameTeacher
 from crossfade.inference.speed_advice import speed_advice
-from crossfade.inference.stream import Prediction, is_steady, segment, segment_live
+from crossfade.inference.stream import Prediction, is_steady, remembers, segment, segment_live
 from crossfade.io.files import write_png, writing
 from crossfade.io.outputs import check_folder, new_folder
 from crossfade.models.checkpoint_io import Model
@@ -135,7 +135,7 @@ def predict_video(request: Request, progress: bool = True) -> Summary:
     models = [model for model in (request.model, request.beside) if model is not None]
     how = (request.device, request.optical_flow, request.averaging, request.runtime)
     done, dropped, network_seconds, delays = 0, 0, 0.0, deque[float](maxlen=MAX_KEPT_DELAYS)
-    runtimes, key_frames = Counter[str](), 0
+    runtimes, key_frames, carried = Counter[str](), 0, 0
     with ExitStack() as stack:
         frames = stack.enter_context(open_video(request.video, request.drop_frames, request.reconnect))
         write = stack.enter_context(
@@ -169,6 +169,7 @@ def predict_video(request: Request, progress: bool = True) -> Summary:
                 write_png(folder / f"{name}.png", first.labels)
             done += 1
             key_frames += first.is_key
+            carried += first.is_carried
             runtimes[first.runtime] += 1
             network_seconds += first.seconds
             speed = f"{done / (time.perf_counter() - start):.1f} frames/s"
@@ -180,6 +181,14 @@ def predict_video(request: Request, progress: bool = True) -> Summary:
     runtime = runtimes.most_common(1)[0][0]
     if len(runtimes) > 1:
         notes.append(f"PyTorch segmented {runtimes['torch']} of the frames, whose shape the graph does not take")
+    if remembers(request.model, frames, request.averaging):
+        notes.append(
+            f"the full network segmented {done - carried} of the {done} frames, and its memory of these key frames "
+            "the others; --no-memory runs it on every frame"
+        )
+    elif request.model.network.memory is not None:
+        reason = "the low frame rate" if request.averaging == ONCE else "test-time augmentation"
+        notes.append(f"because of {reason}, the full network segmented every frame, without its memory")
     if request.teacher is not None:
         way = "forward" if isinstance(frames, LiveVideo) else "both ways"
         notes.append(

@@ -3,6 +3,7 @@
 import copy
 import threading
 import time
+from concurrent.futures import Executor
 from dataclasses import dataclass
 from typing import final
 
@@ -14,6 +15,8 @@ from crossfade.device import wait_for
 from crossfade.inference.averaging import ONCE, AnyStream, AveragedStream, AveragingConfig, Size
 from crossfade.inference.exported import OnnxFrameModel
 from crossfade.inference.graphs import Graphs
+from crossfade.inference.motion import Motion
+from crossfade.inference.remembering import RememberingStream
 from crossfade.models.video_network import VideoNetwork
 from crossfade.optical_flow.field import OpticalFlow
 
@@ -23,13 +26,18 @@ Inputs = tuple[np.ndarray, Tensor, OpticalFlow | None]
 
 @dataclass(frozen=True)
 class Output:
-    """What a network has made of a frame; `tensor` is its input, and the other names are as in `Prediction`."""
+    """What a network has made of a frame.
+
+    `tensor` is its input, `motion` what a memory has estimated for it, and the other names are as in `Prediction`.
+    """
 
     frame: np.ndarray
     tensor: Tensor
     logits: Tensor
     seconds: float
     runtime: str
+    is_carried: bool = False
+    motion: Motion | None = None
 
 
 @final
@@ -40,6 +48,7 @@ class Runner:
         network: in eval mode, on `device`; or its graphs.
         graph_size: the input size that the graphs take; None: that of the first frame. PyTorch takes other sizes.
         at_once: how many threads call it. More than one need a network without a temporal module.
+        background: where a network with a memory segments its key frames, if no frame is to wait for them.
     """
 
     def __init__(
@@ -49,9 +58,10 @@ class Runner:
         averaging: AveragingConfig,
         graph_size: Size | None = None,
         at_once: int = 1,
+        background: Executor | None = None,
     ) -> None:
         self._network, self._device, self._averaging, self._graph_size = network, device, averaging, graph_size
-        self.at_once = at_once
+        self.at_once, self._background = at_once, background
         self._streams: dict[int, tuple[Size, AnyStream, str]] = {}  # with size and runtime, for each of the threads
         self._copies: dict[int, VideoNetwork | Graphs] = {}
 
@@ -64,7 +74,10 @@ class Runner:
         (_, stream, runtime), start = self._streams[thread], time.perf_counter()
         logits = frame_logits(stream, tensor, optical_flow, self._device)
         wait_for(logits.device)
-        return Output(image, tensor, logits, (time.perf_counter() - start) / self.at_once, runtime)
+        seconds = (time.perf_counter() - start) / self.at_once
+        if isinstance(stream, RememberingStream):
+            return Output(image, tensor, logits, seconds, runtime, not stream.is_key, stream.motion)
+        return Output(image, tensor, logits, seconds, runtime)
 
     def _begin(self, size: Size) -> tuple[AnyStream, str]:
         """Return a stream that remembers no frame, and the name of its runtime."""
@@ -77,8 +90,11 @@ class Runner:
             if (thread := threading.get_ident()) not in self._copies:
                 self._copies[thread] = copy.deepcopy(network)  # its feature hooks may keep the state of a pass
             network = self._copies[thread]
-        stream = network.stream() if self._averaging == ONCE else AveragedStream(network.stream, self._averaging)
-        return stream, runtime
+        if self._averaging != ONCE:
+            return AveragedStream(network.stream, self._averaging), runtime
+        if network.memory is not None:
+            return RememberingStream(network.stream(), network.memory, self._background), runtime
+        return network.stream(), runtime
 
 
 @torch.inference_mode()

@@ -3,7 +3,6 @@
 from crossfade.inference.export import ONNX_RUNTIME
 from crossfade.inference.exported import OnnxFrameModel
 from crossfade.inference.runtimes import missing_packages, prefers_openvino
-from crossfade.models.temporal.base import NoMemory
 from crossfade.models.video_network import VideoNetwork
 
 
@@ -14,7 +13,7 @@ def speed_advice(network: VideoNetwork, has_teacher: bool = False) -> str | None
         if network.frame.is_int8 and "openvino" in lacking:
             return "OpenVINO runs int8 faster than ONNX Runtime: pip install openvino"
         return None
-    if has_teacher or not isinstance(network.temporal, NoMemory):
+    if has_teacher or network.past:
         lacking = missing_packages(*ONNX_RUNTIME)
         return f"ONNX Runtime is faster than PyTorch on a CPU: pip install {' '.join(lacking)}" if lacking else None
     install = f"`pip install {' '.join(lacking)}` and " if lacking else ""

@@ -57,10 +57,12 @@ class Smoother:
         return probabilities
 
 
-def steady_logits(frame: Tensor, logits: Tensor, tracker: MotionTracker, smoother: Smoother) -> Tensor:
+def steady_logits(
+    frame: Tensor, logits: Tensor, tracker: MotionTracker, smoother: Smoother, known: Motion | None = None
+) -> Tensor:
     """Smooth the logits of the next frame (1, 3, H, W); they pass unchanged where nothing is blended."""
     probabilities = tracker.add(frame, logits)
-    blended = smoother(probabilities, tracker.to_previous())
+    blended = smoother(probabilities, tracker.to_previous(known))
     return logits if blended is probabilities else as_logits(blended)
 
 

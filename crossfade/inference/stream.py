@@ -63,6 +63,7 @@ class Prediction:
         runtime: the runtime that ran the network: "torch", "onnx" or "openvino".
         position: the place of the frame in live video; None for other video.
         is_key: whether it is a key frame, on which a teacher has run or is running.
+        is_carried: whether a memory has segmented it from earlier frames, and the frame model has not seen it.
     """
 
     frame: np.ndarray
@@ -72,6 +73,7 @@ class Prediction:
     runtime: str = "torch"
     position: Position | None = None
     is_key: bool = False
+    is_carried: bool = False
 
 
 def segment(
@@ -101,6 +103,7 @@ def segment(
     Raises:
         UserError: there is no such device, or the runtime cannot run this network; raised before the first frame.
     """
+    model = model if remembers(model, frames, averaging) else model.without_memory()
     steady = is_steady(model, frames)
     shape, count = (frames.size, frames.count) if isinstance(frames, FrameSource) else (None, None)
     if shape is None and runtime not in (None, "torch"):  # a graph is exported for the size of the first frame
@@ -128,18 +131,20 @@ def segment_live(
     """Repeatedly segment the newest frame of live video with each model; other arguments as in `segment`.
 
     No frame is read before the network is free, because that would add latency. The `teacher` belongs to the first
-    model. It runs in a thread that no frame waits for, and its key frames are carried forward only.
+    model. It runs in a thread that no frame waits for, and its key frames are carried forward only. Nor does a
+    frame wait for the key frame of a memory, unless the video is a recording.
     """
+    models = [model if remembers(model, video, averaging) else model.without_memory() for model in models]
     how = (device, optical_flow, averaging, runtime, overlap and len(models) == 1)
     preparers: list[_Preparer] = []
     networks: list[Runner] = []
     labelers: list[_Labeler] = []
-    background = ThreadPoolExecutor(1, "teacher")  # its thread starts with the first key frame
+    background = ThreadPoolExecutor(len(models) + 1, "key frames")  # its threads start when they are needed
     for model, its_teacher in zip_longest(models, [teacher]):
-        network, between = _set_up(model, video.size, sys.maxsize, *how)
+        its_thread = background if _takes_threads(model) else None
+        network, between = _set_up(model, video.size, sys.maxsize, *how, its_thread if video.drops else None)
         preparers.append(_Preparer(model.size, between))
         networks.append(network)
-        its_thread = background if _takes_threads(model) else None
         labelers.append(_Labeler(model.network.align_corners, confidence, model.steady, its_teacher, its_thread))
 
     overlap = overlap and all(map(_takes_threads, models))
@@ -181,6 +186,7 @@ def _set_up(
     averaging: AveragingConfig,
     runtime: str | None,
     overlap: bool,
+    background: Executor | None = None,
 ) -> tuple[Runner, OpticalFlowBetween | None]:
     """Choose the device, the runtime and the estimator of optical flow for `count` frames of a `shape`, if known."""
     is_graph = isinstance(model.network.frame, OnnxFrameModel)
@@ -191,7 +197,9 @@ def _set_up(
     size, is_stateless = shape and fitted_size(shape, model.size), isinstance(network.temporal, NoMemory)
     at_once = most_workers() if overlap and is_stateless and can_run_in_threads(network) else 1
     computes = runner_for(network, size if averaging.scales == (1.0,) else None, count, runtime, at_once)
-    return Runner(computes, chosen, averaging, size, at_once), optical_flow_for(network, optical_flow, chosen)
+    return Runner(computes, chosen, averaging, size, at_once, background), optical_flow_for(
+        network, optical_flow, chosen
+    )
 
 
 def _takes_threads(model: Model) -> bool:
@@ -201,8 +209,17 @@ def _takes_threads(model: Model) -> bool:
 
 def is_steady(model: Model, frames: Iterable[np.ndarray] | LiveVideo) -> bool:
     """Tell whether temporal smoothing applies: the model enables it, and the frame rate is not known to be too low."""
+    return model.steady and _may_be_neighbors(frames)
+
+
+def remembers(model: Model, frames: Iterable[np.ndarray] | LiveVideo, averaging: AveragingConfig) -> bool:
+    """Tell whether a memory of key frames applies. Test-time augmentation asks for accuracy rather than speed."""
+    return model.network.memory is not None and averaging == ONCE and _may_be_neighbors(frames)
+
+
+def _may_be_neighbors(frames: Iterable[np.ndarray] | LiveVideo) -> bool:
     rate = frames.rate if isinstance(frames, FrameSource | LiveVideo) else None
-    return model.steady and (rate is None or are_neighbors(1 / rate))
+    return rate is None or are_neighbors(1 / rate)
 
 
 def stream(
@@ -280,7 +297,7 @@ class _Labeler:
         self._align_corners, self._confidence, self._teacher = align_corners, confidence, teacher
         self._forward = None if teacher is None else Forward(teacher, background)
         self._tracker, self._smoother = MotionTracker(align_corners), Smoother() if steady else None
-        self._waiting = deque[tuple[float, str]]()  # the seconds and the runtime of each frame that is without a result
+        self._waiting = deque[tuple[float, str, bool]]()  # what `_prediction` needs of each frame without a result
 
     def skip_blending(self) -> None:
         """Do not blend the next frame with the one before; whether a key frame still fits is told by the images."""
@@ -294,8 +311,8 @@ class _Labeler:
             return self._from_votes(self._forward(self._frame(output)))
         logits = output.logits
         if self._smoother is not None:
-            logits = steady_logits(output.tensor, logits, self._tracker, self._smoother)
-        return self._prediction(output.frame, logits, output.seconds, output.runtime)
+            logits = steady_logits(output.tensor, logits, self._tracker, self._smoother, output.motion)
+        return self._prediction(output.frame, logits, output.seconds, output.runtime, output.is_carried)
 
     def each(self, outputs: Iterable[Output]) -> Iterator[Prediction]:
         """Label all frames, each with the key frames before and after it."""
@@ -305,8 +322,10 @@ class _Labeler:
         return map(self._from_votes, both_ways(frames, self._teacher))
 
     def _frame(self, output: Output) -> Frame:
-        self._waiting.append((output.seconds, output.runtime))
-        return Frame(output.frame, self._tracker.add(output.tensor, output.logits), self._tracker.to_previous())
+        self._waiting.append((output.seconds, output.runtime, output.is_carried))
+        return Frame(
+            output.frame, self._tracker.add(output.tensor, output.logits), self._tracker.to_previous(output.motion)
+        )
 
     def _from_votes(self, frame: Frame) -> Prediction:
         probabilities = frame.votes / frame.votes.sum(1, keepdim=True)
@@ -315,11 +334,11 @@ class _Labeler:
         found = self._prediction(frame.image, as_logits(probabilities), *self._waiting.popleft())
         return replace(found, is_key=frame.is_key)
 
-    def _prediction(self, image: np.ndarray, logits: Tensor, seconds: float, runtime: str) -> Prediction:
+    def _prediction(self, image: np.ndarray, logits: Tensor, seconds: float, runtime: str, carried: bool) -> Prediction:
         full = (image.shape[0], image.shape[1])
         labels = labels_at(logits, full, self._align_corners)[0].to("cpu", torch.uint8).numpy()
         confidence = confidence_at(logits, full, self._align_corners)[0].cpu().numpy() if self._confidence else None
-        return Prediction(image, labels, confidence, seconds, runtime)
+        return Prediction(image, labels, confidence, seconds, runtime, is_carried=carried)
 
 
 def optical_flow_for(network: VideoNetwork, name: str | None, device: torch.device | str) -> OpticalFlowBetween | None:

@@ -25,6 +25,7 @@ _CLASSES = {
     "quadmix": "quadmix.QuadMix",
     "etc": "etc.ETC",
     "davss": "davss.TrainDAVSS",
+    "memory": "memory.TrainMemory",
 }
 
 METHODS = load_classes(__name__, _CLASSES, Method)  # type: ignore[type-abstract]

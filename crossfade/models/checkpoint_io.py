@@ -84,6 +84,15 @@ class Model:
         """Return the model with temporal smoothing on or off, or unchanged for None; the network is not copied."""
         return self if steady is None else replace(self, description=self.description | {"steady": steady})
 
+    def without_memory(self) -> "Model":
+        """Return the model with its frame model on every frame, if it has a memory of key frames; nothing is copied."""
+        if self.network.memory is None:
+            return self
+        description = dict(self.description)
+        if "model" in description:  # an exported graph has none
+            description["model"] = description["model"] | {"temporal": {"kind": "none"}}
+        return replace(self, network=self.network.without_memory(), description=description)
+
 
 def save_model(
     folder: Path,

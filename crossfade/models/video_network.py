@@ -9,7 +9,7 @@ import torch
 from torch import Tensor, nn
 
 from crossfade.models.frame.base import Edits, FrameModel, FrameOutput, upsample
-from crossfade.models.temporal.base import Reading, Slot, TemporalModule
+from crossfade.models.temporal.base import KeyFrameMemory, NoMemory, Reading, Slot, TemporalModule
 from crossfade.optical_flow.field import OpticalFlow
 
 
@@ -49,6 +49,20 @@ class VideoNetwork(nn.Module):
     def past(self) -> int:
         """Number of frames before the newest one that a clip has to hold."""
         return self.temporal.schedule.past
+
+    @property
+    def memory(self) -> KeyFrameMemory | None:
+        """The temporal module, if it is a memory of key frames."""
+        return self.temporal if isinstance(self.temporal, KeyFrameMemory) else None
+
+    def without_memory(self) -> "VideoNetwork":
+        """Return the network without a memory of key frames; its frame model is not copied."""
+        return self if self.memory is None else VideoNetwork(self.frame, NoMemory()).train(self.training)
+
+    @property
+    def context(self) -> int:
+        """Number of frames before a frame with which it is segmented like an average one of a video."""
+        return self.past if self.memory is None else self.memory.interval // 2
 
     @property
     def uses_optical_flow(self) -> bool:

@@ -7,7 +7,7 @@ from pathlib import Path
 from crossfade.config.schema import Continued, Params, Recipe
 from crossfade.data.checks import count_classes
 from crossfade.data.dataset import Domain
-from crossfade.errors import DownloadError, UserError, unknown_name
+from crossfade.errors import DownloadError, NoVideoError, UserError, unknown_name
 from crossfade.io.environment import is_on
 from crossfade.io.files import atomic_folder, write_json
 from crossfade.methods import build_method
@@ -114,7 +114,7 @@ def adapt(
 ) -> Path:
     """Adapt a pretrained network, or the model of another recipe, to a pair's target; return the model folder.
 
-    A recipe that needs labels which the target does not have is left out: its model folder then contains only
+    A recipe that needs labels or video which the target lacks is left out: its model folder then contains only
     left_out.json, with the reason. With CROSSFADE_DIAGNOSE=on the pseudo-labels are compared with the ground-truth
     labels during the training (see `crossfade.training.diagnosis`).
     """
@@ -124,7 +124,7 @@ def adapt(
         runtime = replace(runtime, monitor=PseudoLabelMonitor(pair.labeled_target))
     try:
         return train_run(Run.adaptation(pair, params, recipe_name, seed), runtime, keep)
-    except LeftOutError as reason:
+    except (LeftOutError, NoVideoError) as reason:
         return _leave_out(workspace.model(pair_name, recipe_name, seed), str(reason), runtime)
 
 

@@ -169,7 +169,7 @@ def fingerprint(model: Model) -> str:
 
 def last_labels(model: Model, frames: Sequence[np.ndarray], device: str | None) -> np.ndarray:
     """Segment the last of some consecutive frames; only a model with a temporal module uses the earlier ones."""
-    *_, last = segment(model.with_steady(False), frames[-1 - model.network.past :], device)
+    *_, last = segment(model.with_steady(False), frames[-1 - model.network.context :], device)
     return last.labels
 
 

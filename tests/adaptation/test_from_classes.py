@@ -144,6 +144,17 @@ def test_a_frozen_student_is_adapted_further_as_a_source_model(video):
     assert "the source model" in Path("further/.work/labels/labels.json").read_text()
 
 
+def test_video_gives_the_student_a_memory_once_and_photos_give_none(video, caplog):
+    before = Path("adapted/.work/memory/inputs.json").stat().st_mtime_ns
+    assert cf.adapt(video, classes=CLASSES, out="adapted", device="cpu", steps=4).model.config.temporal.kind == "memory"
+    assert Path("adapted/.work/memory/inputs.json").stat().st_mtime_ns == before
+    Path("photos").mkdir()
+    for k, photo in enumerate(np.random.default_rng(0).integers(0, 255, (12, 18, 24, 3), np.uint8)):
+        cv2.imwrite(f"photos/{k:02d}.png", cv2.resize(photo, (96, 72)))
+    assert cf.adapt("photos", classes=CLASSES, out="adapted", device="cpu", steps=4).model.network.memory is None
+    assert "taken to be photos" in caplog.text
+
+
 def test_photos_of_many_sizes_are_footage(video, capsys):
     Path("photos").mkdir()
     for k, frame in enumerate(result.frame for result in cf.predict(cf.load_model("adapted"), video)):

@@ -36,7 +36,7 @@ EXPERIMENTS = ["street", *(name for name in experiment_names() if parse(experime
 
 def trained_recipes(params: Params) -> list[str]:
     """The recipes that have a loss and can train a toy network."""
-    others = ("adabn", "temporal_only", "frozen_head")
+    others = ("adabn", "temporal_only", "frozen_head", "memory")
     return [name for name in params.recipe_names if params.recipe(name).method.name not in others]
 
 

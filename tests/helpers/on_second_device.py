@@ -52,7 +52,7 @@ def recipes():
     """Return the temporal module, the method's options and the training's options of every case, by name."""
     temporal = {"stcl": "fusion", "tps": "fusion", "da_vsn": "fusion", "davss": "davss"}
     cases = {name: (temporal.get(name, "none"), method_config({"name": name}), {}) for name in METHODS}
-    del cases["frozen_head"]  # which needs a transformer, and runs in `from_classes`
+    del cases["frozen_head"], cases["memory"]  # which need a transformer, and run in `from_classes`
     cases["temporal_only"] = "residual", cases["temporal_only"][1], {}
     for experiment, module in (("footage", "none"), ("viper_cityscapes_dinov2", "fusion")):
         method = check_params(experiment_text(experiment)).recipes["dinov2_stcl"].method

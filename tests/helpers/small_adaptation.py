@@ -12,7 +12,7 @@ from crossfade.adaptation import compare, config, page, start, steps
 from crossfade.config.experiments import experiment_text
 from crossfade.config.load import parse
 from crossfade.config.presets import preset
-from crossfade.config.students import FROZEN, LITE, STUDENTS
+from crossfade.config.students import FROZEN, LITE, MEMORY_RECIPE, STUDENTS
 from crossfade.data.video.writer import FAST_CODEC, VideoWriter
 from crossfade.datasets.street import towns
 from crossfade.pipeline.named_models import load_named_model
@@ -42,6 +42,8 @@ def small_experiment(name):
 
 
 def small_preset(section, name):
+    if name == MEMORY_RECIPE:
+        return preset(section, name) | {"method": {"steps": 2, "clips": 2}}
     return preset(section, name) | ({"encoder": TEACHER["encoder"]} if section == "teachers" else {})
 
 

@@ -15,7 +15,6 @@ import torch
 from helpers.toy_video import COLORS, SPACE, reader
 
 import crossfade as cf
-from benchmarks import key_frame_teacher as benchmark
 from crossfade.adaptation.adapt import WORK
 from crossfade.adaptation.layout import MODELS
 from crossfade.cli.main import main
@@ -260,24 +259,3 @@ def test_mistakes_are_explained_before_the_first_frame(result, tmp_path):
     ]:
         with pytest.raises(UserError, match=message):
             cf.predict(given, [], key_frames=interval)
-
-
-def test_the_benchmark_scores_what_predict_gives(tmp_path, monkeypatch):
-    frames, truth = panning(11)
-    files = [(tmp_path / f"{k}.png", tmp_path / f"{k}-label.png") for k in range(11)]
-    for (image, label), frame, labels in zip(files, frames, truth, strict=True):
-        write_png(image, frame)
-        write_png(label, labels.astype(np.uint8))
-    teacher, model = oracle(frames, truth, 5), clueless()
-    clip = benchmark.Clip(files, model, teacher.logits, tmp_path / "logits")
-    predicted = segment(model.with_steady(True), frames, "cpu", teacher=teacher)
-    scored = benchmark.SHIPPED["both ways, steady"](clip, clip.shifted(0), 5)
-    for found, frame in zip(predicted, scored, strict=True):
-        assert np.array_equal(found.labels, benchmark.labels_at(benchmark.as_logits(frame.votes), SIZE, False)[0])
-    assert keys([*benchmark.forward(clip, clip.shifted(2), 5)][2:]) == [3, 8]
-    monkeypatch.setattr(benchmark, "STEPS", 2)
-    for way in (benchmark.WARPING | benchmark.RULES).values():
-        found = benchmark.score([clip], way, 5, 0)
-        assert found["passes"] == 3
-        assert found["miou"] > 80
-    assert keys(benchmark.late(clip, clip.frames, 5)) == [0, 10]

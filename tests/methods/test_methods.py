@@ -23,7 +23,8 @@ REFUSES |= {("davss", kind) for kind in TEMPORAL_KINDS if kind != "davss"}
 REFUSES |= {("quadmix", kind) for kind in ("fusion", "tmanet", "dtern")}
 STEPS = 12
 """In which the loss of every method decreases, if all of them read and change one batch in the same way."""
-FOR_ANY_NETWORK = [name for name in METHODS if name not in ("frozen_head", "temporal_only")]  # see their own files
+FOR_ANY_NETWORK = [name for name in METHODS if name not in ("frozen_head", "memory", "temporal_only")]
+"""The others need a frozen transformer, and have files of their own."""
 TRAINED = [name for name in FOR_ANY_NETWORK if METHODS[name].trains]
 
 

@@ -65,7 +65,7 @@ def test_streaming_equals_unrolling(kind):
                 torch.testing.assert_close(streamed, network.unroll(frames[:, : t + 1], optical_flow).logits)
 
 
-@pytest.mark.parametrize("kind", [kind for kind in TEMPORAL_MODULES if kind != "none"])
+@pytest.mark.parametrize("kind", [kind for kind in TEMPORAL_MODULES if kind not in ("none", "memory")])
 def test_previous_frames_change_the_result(kind):
     network = network_of(kind)
     frames, optical_flow = clip(network.past + 1)

@@ -62,8 +62,8 @@ class MergedClasses(FrameModel):
     def decode(self, features: dict[int, Tensor]) -> FrameOutput:
         """Apply the inner model's head, and merge its logits into the new classes."""
         output = self.inner.decode(features)
-        aux = None if output.aux is None else self._merge(output.aux)
-        return FrameOutput(self._merge(output.logits), output.features, output.embedding, aux)
+        aux = None if output.aux is None else self.merge(output.aux)
+        return FrameOutput(self.merge(output.logits), output.features, output.embedding, aux)
 
     def parameter_groups(self) -> dict[str, list[nn.Parameter]]:
         """Return the inner model's parameters, split into the optimizer groups "encoder" and "head"."""
@@ -77,7 +77,7 @@ class MergedClasses(FrameModel):
         """Build a new copy of the inner model's encoder with its ImageNet weights; None if there are none."""
         return self.inner.published_encoder()
 
-    def _merge(self, logits: Tensor) -> Tensor:
+    def merge(self, logits: Tensor) -> Tensor:
         """Compute logits whose softmax is the sum of the probabilities of the merged classes."""
         never = torch.full_like(logits[:, 0], UNKNOWN_CLASS_LOGIT)
         return torch.stack([logits[:, list(ids)].logsumexp(1) if ids else never for ids in self.merged], 1)

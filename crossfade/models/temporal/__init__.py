@@ -15,6 +15,7 @@ _CLASSES = {
     "tmanet": "tmanet.TMANet",
     "dtern": "dtern.DTERN",
     "davss": "davss.DAVSS",
+    "memory": "memory.module.Memory",
     "residual": "residual.Residual",
 }
 

@@ -1,6 +1,7 @@
 """Interface of temporal modules: how a video network uses the frames before the current one."""
 
 from abc import ABC, abstractmethod
+from collections.abc import Sequence
 from dataclasses import dataclass, field
 from typing import ClassVar, final
 
@@ -117,3 +118,42 @@ class NoMemory(TemporalModule):
     def read(self, output: FrameOutput, slots: list[Slot]) -> Reading:
         """Return the frame's own logits."""
         return Reading(output.logits)
+
+
+class KeyFrameMemory(TemporalModule):
+    """A module with which the frame model runs on key frames only, which depend on what the video shows.
+
+    `crossfade.inference.remembering` chooses them. To a clip, and to `VideoNetwork.stream`, every frame is a key frame.
+    Frames are (1, 3, H, W) RGB in [0, 1].
+
+    Attributes:
+        interval: the largest number of frames from one key frame to the next.
+    """
+
+    def __init__(self, interval: int) -> None:
+        super().__init__()
+        self.schedule, self.interval = SlidingMemory(()), interval
+
+    def encode(self, output: FrameOutput) -> Slot:
+        """Return an empty slot; the state is that of `remember`."""
+        return {}
+
+    def read(self, output: FrameOutput, slots: list[Slot]) -> Reading:
+        """Return the key frame's own logits."""
+        return Reading(output.logits)
+
+    @abstractmethod
+    def shapes(self, size: Sequence[int]) -> dict[str, tuple[int, ...]]:
+        """Name the tensors of the state for frames of (H, W), with their shapes; they are zero before a key frame."""
+
+    @abstractmethod
+    def remember(self, frame: Tensor, logits: Tensor, *state: Tensor) -> Sequence[Tensor]:
+        """Return the state with a further key frame, for which the frame model has given `logits`."""
+
+    @abstractmethod
+    def recall(self, frame: Tensor, motion: Tensor, *state: Tensor) -> Sequence[Tensor]:
+        """Return the logits (1, K, h, w) of a later frame, and its novelty (1,), which is about 0 to 1.
+
+        `motion` (1, 3, H // 4, W // 4) is the optical flow to the latest key frame, as x and y in its own pixels, and
+        how well the colors agree along the way, from 0 to 1.
+        """

@@ -1,0 +1,119 @@
+"""Sets of clips in which every frame is labeled: models are adapted to the first halves, and scored on the second."""
+
+import argparse
+import contextlib
+from collections.abc import Iterator
+from dataclasses import dataclass
+from functools import cached_property
+from itertools import groupby, pairwise
+from pathlib import Path
+from typing import Any, NamedTuple, Self
+from unittest.mock import patch
+
+import numpy as np
+import torch
+from torch import Tensor
+
+import crossfade as cf
+from benchmarks.domain_sets import LabeledSet, find_sets
+from benchmarks.domains import STEPS, student_alone
+from benchmarks.drives import CLASSES, CLIP, PREDICTED
+from crossfade.adaptation.result import is_result
+from crossfade.config.students import FROZEN
+from crossfade.data.clip import IGNORE
+from crossfade.data.images import read_image, read_label
+from crossfade.inference.key_frames import KeyFrameTeacher
+from crossfade.inference.stream import estimated_optical_flow, segment
+from crossfade.metrics.confusion import ConfusionMatrix
+from crossfade.metrics.temporal_consistency import count_agreement
+from crossfade.models.frame.frozen_vit import FrozenViT
+from crossfade.optical_flow.config import OpticalFlowConfig
+from crossfade.optical_flow.field import OpticalFlow
+from crossfade.teachers.encoded import find_frozen_vit
+from crossfade.teachers.features import FeatureCache
+
+STREET = "camvid"
+VIDEO_SETS = ("xiph", "cctv", "davis", STREET)
+
+
+class Scored(NamedTuple):
+    """The second half of a clip. `flows` lead back from each later frame; they are Farnebäck's, which no model uses."""
+
+    images: list[np.ndarray]
+    labels: list[Tensor]
+    flows: list[OpticalFlow]
+
+
+@dataclass(frozen=True)
+class VideoSet:
+    """CamVid's clip starts from the street models, and the others from the names of their classes."""
+
+    name: str
+    frames: LabeledSet
+    work: Path
+
+    @classmethod
+    def named(cls, name: str, options: argparse.Namespace) -> Self:
+        return cls(name, find_sets(options)[CLIP if name == STREET else name], options.work.absolute())
+
+    @property
+    def is_street(self) -> bool:
+        return self.name == STREET
+
+    @property
+    def first_halves(self) -> list[Path]:
+        return self.frames.first_half.as_videos(self.work / "frames" / self.name)
+
+    def adapted(self, seed: int, student: str = FROZEN) -> Path:
+        """Return the result of `crossfade adapt`, under the name that `benchmarks.domains` gives it."""
+        out = self.work / "adapted" / f"{self.name}-{'given' if student == FROZEN else student}-{seed}"
+        if not is_result(out):
+            classes, steps = None if self.is_street else self.frames.classes, STEPS.get(student)
+            with student_alone():
+                cf.adapt(
+                    self.first_halves, classes=classes, out=out, student=student, seed=seed, steps=steps, force=True
+                )
+        return out
+
+    @cached_property
+    def scored(self) -> list[Scored]:
+        between, clips = estimated_optical_flow(OpticalFlowConfig(estimator="farneback"), "cpu"), []
+        for _, (*pairs,) in groupby(sorted(self.frames.second_half.pairs), lambda pair: pair[0].parent):
+            images = [read_image(image.parent, image.name) for image, _ in pairs]
+            labels = [torch.tensor(read_label(label.parent, label.name)) for _, label in pairs]
+            labels = [each.masked_fill(each >= len(self.frames.classes), IGNORE) for each in labels]
+            clips.append(Scored(images, labels, [between(now, before) for before, now in pairwise(images)]))
+        return clips
+
+    def score(self, model: cf.Model, teacher: KeyFrameTeacher | None = None) -> dict[str, Any]:
+        """mIoU and TC over the classes that the labels show, and the frames that the full network saw, in percent."""
+        accuracy, consistency = (ConfusionMatrix(len(self.frames.classes)) for _ in range(2))
+        table, carried = CLASSES.table(PREDICTED.name) if self.is_street else np.arange(256), []
+        with _cached_features(model, self.work):
+            for clip in self.scored:
+                found = [*segment(model.with_steady(True), clip.images, "cpu", teacher=teacher)]
+                carried += [each.is_carried for each in found]
+                ids = [torch.from_numpy(table[each.labels]).long() for each in found]
+                for predicted, truth in zip(ids, clip.labels, strict=True):
+                    accuracy.update(predicted, truth.long())
+                for (before, now), flow in zip(pairwise(ids), clip.flows, strict=True):
+                    count_agreement(consistency, "masked", now[None], before[None], flow)
+        shown = accuracy.counts.sum(1) > 0
+        miou, tc = (100 * float(matrix.iou()[shown].nanmean()) for matrix in (accuracy, consistency))
+        return {"miou": miou, "tc": tc, "key_frames": 100 * (1 - sum(carried) / len(carried))}
+
+
+@contextlib.contextmanager
+def _cached_features(model: cf.Model, work: Path) -> Iterator[None]:
+    """Let a frozen transformer read each frame once for all rows and seeds, in float32 as it runs."""
+    if (vit := find_frozen_vit(model.network)) is None:
+        yield
+        return
+    cache = FeatureCache(vit, work / "features")
+
+    def encode(frame: Tensor, edits: None = None) -> dict[int, Tensor]:
+        image = (255 * frame[0]).round().byte().permute(1, 2, 0).contiguous().numpy()
+        return {vit.stride: cache.derived("", image, lambda: FrozenViT.encode(vit, frame)[vit.stride][0])[None].float()}
+
+    with patch.object(vit, "encode", encode):
+        yield

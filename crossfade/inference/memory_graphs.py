@@ -1,0 +1,121 @@
+"""Export a memory of key frames as two graphs, `remember` and `recall`, and run these in its place.
+
+The frame model's own graph stays as it is without a memory, so a program may use that one alone, on every frame.
+"""
+
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+from typing import Any, final
+
+import torch
+from torch import Tensor
+
+from crossfade.errors import UserError
+from crossfade.inference.formats import Format
+from crossfade.inference.graphs import NamedGraph, Run, Tensors
+from crossfade.inference.runtimes import load_onnx
+from crossfade.inference.scheduler import MAX_DISTORTION, MAX_NOVELTY
+from crossfade.io.files import sha256
+from crossfade.models.temporal.base import KeyFrameMemory
+from crossfade.models.video_network import VideoNetwork
+
+GRAPHS = ("remember", "recall")
+TOLERANCE = 1e-2
+"""Largest accepted difference from the module, relative to the largest value; a sharp softmax magnifies rounding."""
+
+
+@final
+class MemoryGraph(NamedGraph):
+    """One of `GRAPHS`."""
+
+    def __init__(self, memory: KeyFrameMemory, name: str, state: Sequence[str]) -> None:
+        super().__init__()
+        self.memory, self.remembers, self.state = memory, name == "remember", state
+
+    @property
+    def inputs(self) -> list[str]:
+        """See NamedGraph."""
+        return ["frame", "logits" if self.remembers else "motion", *(f"state_{name}" for name in self.state)]
+
+    @property
+    def outputs(self) -> list[str]:
+        """See NamedGraph."""
+        return [f"next_{name}" for name in self.state] if self.remembers else ["logits", "novelty"]
+
+    def forward(self, *given: Tensor) -> Tensors:
+        """Call the memory."""
+        return tuple((self.memory.remember if self.remembers else self.memory.recall)(*given))
+
+
+def memory_files(out: Path) -> dict[str, Path]:
+    """Name the files of a memory's graphs, beside that of the frame model."""
+    return {name: out.with_name(f"{out.stem}-{name}{out.suffix}") for name in GRAPHS}
+
+
+@torch.no_grad()
+def write_memory(network: VideoNetwork, size: tuple[int, int], form: Format, out: Path) -> dict[str, Any]:
+    """Write the `memory_files` of `out`, and return their description; raises UserError if they are not exact."""
+    (_, write, read), memory, generator = form, network.memory, torch.Generator().manual_seed(0)
+    assert memory is not None
+    memory.to(memory_format=torch.contiguous_format)  # type: ignore[call-overload]
+    shapes, frame, described = memory.shapes(size), torch.rand(1, 3, *size, generator=generator), {}
+    logits, motion = network.frame(frame).logits, torch.rand(1, 3, size[0] // 4, size[1] // 4, generator=generator)
+    state = memory.remember(frame.flip(3), logits, *map(torch.zeros, shapes.values()))
+    for (name, file), given in zip(memory_files(out).items(), (logits, motion), strict=True):
+        graph = MemoryGraph(memory, name, [*shapes]).eval()
+        arguments = tuple(each.contiguous() for each in (frame, given, *state))
+        file.write_bytes(write(graph, arguments))
+        if (run := read(file, graph.inputs)) and not all(map(_agree, run(*arguments), graph(*arguments))):
+            raise UserError(f"the graph '{name}' differs from the model's memory: try another format")
+        described[name] = {"file": file.name, "sha256": sha256(file), "inputs": graph.inputs, "outputs": graph.outputs}
+    return {
+        "graphs": described,
+        "state": {name: list(shape) for name, shape in shapes.items()},
+        "interval": memory.interval,
+        "max_distortion": MAX_DISTORTION,
+        "max_novelty": MAX_NOVELTY,
+    }
+
+
+def _agree(found: Tensor, expected: Tensor) -> bool:
+    return bool((found - expected).abs().max() <= TOLERANCE * expected.abs().max().clamp(min=1))
+
+
+@final
+class OnnxMemory(KeyFrameMemory):
+    """A memory that runs in ONNX graphs on the CPU, for frames of one size."""
+
+    def __init__(self, out: Path, description: Mapping[str, Any], runtime: str) -> None:
+        """Take what `write_memory` has returned for `out`; `runtime` is "onnx" or "openvino"."""
+        super().__init__(int(description["interval"]))
+        self.runtime, self._files = runtime, memory_files(out)
+        self._runs: dict[str, dict[str, Run]] = {}
+        self._inputs = {name: list(description["graphs"][name]["inputs"]) for name in GRAPHS}
+        names = (name.removeprefix("state_") for name in self._inputs["recall"][2:])
+        self._shapes = {name: tuple(description["state"][name]) for name in names}
+        for name, file in self._files.items():
+            if description["graphs"][name].get("sha256") not in (None, sha256(file)):
+                raise UserError(f"{file} is not of the same export as {out}: export the model again, or copy all files")
+
+    def load(self) -> dict[str, Run]:
+        """Load the graphs into the runtime, unless that has been done."""
+        if self.runtime not in self._runs:
+            self._runs[self.runtime] = {
+                name: load_onnx(file, self._inputs[name], self.runtime) for name, file in self._files.items()
+            }
+        return self._runs[self.runtime]
+
+    def shapes(self, size: Sequence[int]) -> dict[str, tuple[int, ...]]:
+        """See KeyFrameMemory."""
+        return self._shapes
+
+    def remember(self, frame: Tensor, logits: Tensor, *state: Tensor) -> Sequence[Tensor]:
+        """See KeyFrameMemory."""
+        return self._run("remember", frame, logits, *state)
+
+    def recall(self, frame: Tensor, motion: Tensor, *state: Tensor) -> Sequence[Tensor]:
+        """See KeyFrameMemory."""
+        return self._run("recall", frame, motion, *state)
+
+    def _run(self, name: str, *given: Tensor) -> list[Tensor]:
+        return [found.to(given[0].device) for found in self.load()[name](*(each.cpu() for each in given))]

@@ -1,0 +1,128 @@
+"""The temporal module `memory`: the light branch's own classes and those that are carried, weighed for each cell."""
+
+from collections.abc import Sequence
+from typing import Annotated, Literal, final
+
+import torch
+import torch.nn.functional as F
+from pydantic import PositiveInt
+from torch import Tensor, nn
+
+from crossfade.models.config import Arguments, AsTuple
+from crossfade.models.frame.base import FrameModel, upsample
+from crossfade.models.temporal.base import KeyFrameMemory
+from crossfade.models.temporal.memory.carriers import (
+    CARRIERS,
+    EMBEDDING,
+    Carrier,
+    Cells,
+    Grid,
+    KeyFrame,
+    Vote,
+    positions,
+    rows_of,
+    sampled,
+)
+from crossfade.models.temporal.memory.light_branch import CHANNELS, LightBranch, grid_of
+
+
+class MemoryConfig(Arguments):
+    """Arguments of `Memory`.
+
+    Attributes:
+        carriers: what brings the classes of key frames to the others: optical flow (davss), attention to the last two
+            (tmanet), and exemplars of all (dtern).
+        interval: the largest number of frames from one key frame to the next.
+    """
+
+    carriers: Annotated[tuple[Literal["davss", "tmanet", "dtern"], ...], AsTuple] = ("davss", "tmanet", "dtern")
+    interval: PositiveInt = 16
+
+
+@final
+class Memory(KeyFrameMemory):
+    """Segments the frames between key frames. All that is trained reads each cell by itself, and so trains quickly."""
+
+    config_class = MemoryConfig
+    trained_by = "memory"
+    untrained_arguments = frozenset({"interval"})
+
+    def __init__(self, config: MemoryConfig, frame: FrameModel, num_classes: int) -> None:
+        super().__init__(config.interval)
+        self.num_classes, self.branch = num_classes, LightBranch()
+        self.projection = nn.Linear(CHANNELS, EMBEDDING)
+        self.classifier = _perceptron(CHANNELS, 64, num_classes)
+        self._carriers: dict[str, Carrier] = {name: CARRIERS[name]() for name in config.carriers}
+        self.carriers = nn.ModuleDict(self._carriers)
+        cues = {name: carrier.cues for name, carrier in self._carriers.items()} | {"own": 1}
+        self.gates = nn.ModuleDict({name: _perceptron(count + 2, 16, 1) for name, count in cues.items()})
+        self.sharpness = nn.Parameter(torch.ones(1))
+
+    def shapes(self, size: Sequence[int]) -> dict[str, tuple[int, ...]]:
+        """See KeyFrameMemory."""
+        grid = grid_of(size)
+        seen = tuple(sampled(torch.empty(1, CHANNELS, *grid)).shape)
+        return {name: (1, *each.shape(grid, self.num_classes)) for name, each in self._carriers.items()} | {
+            "seen": seen
+        }
+
+    def remember(self, frame: Tensor, logits: Tensor, *state: Tensor) -> Sequence[Tensor]:
+        """See KeyFrameMemory."""
+        features = self.branch(frame)
+        probabilities = upsample(logits, grid_of(frame.shape[-2:])).softmax(1)
+        seen = F.normalize(sampled(F.avg_pool2d(features, 3, 1, 1)), dim=2)
+        return *self.store(features, probabilities, state[:-1]), seen
+
+    def recall(self, frame: Tensor, motion: Tensor, *state: Tensor) -> Sequence[Tensor]:
+        """See KeyFrameMemory."""
+        features, grid = self.branch(frame), grid_of(frame.shape[-2:])
+        maps = features, positions(grid, frame.device), on_grid(motion, grid)
+        logits, _ = self.classify(self.cells(*map(rows_of, maps), grid=grid), state[:-1])
+        return logits.transpose(1, 2).reshape(1, -1, *grid), _novelty(features, state[-1])
+
+    def embed(self, features: Tensor) -> Tensor:
+        """Map the light features (B, N, C) of cells to the unit vectors by which they are matched."""
+        return F.normalize(self.projection(features), dim=2)
+
+    def store(self, features: Tensor, probabilities: Tensor, states: Sequence[Tensor]) -> list[Tensor]:
+        """Add a key frame's maps (B, C, h, w) to the state of each carrier."""
+        key = KeyFrame(features, probabilities, self.embed(sampled(features)))
+        return [carrier.store(key, state) for carrier, state in zip(self._carriers.values(), states, strict=True)]
+
+    def cells(self, features: Tensor, places: Tensor, motion: Tensor, *, grid: Grid) -> Cells:
+        """Describe cells by their rows (B, N, C); they follow the optical flow only if that is one of the carriers."""
+        origin = places + motion[..., :2] if "davss" in self._carriers else places
+        return Cells(features, self.embed(features), origin, motion, grid)
+
+    def classify(self, cells: Cells, states: Sequence[Tensor]) -> tuple[Tensor, Tensor]:
+        """Return the logits (B, N, K) of cells, and those of the light branch alone."""
+        own = self.classifier(cells.features)
+        zero = torch.zeros_like(own[..., :1])
+        votes = [("own", Vote(own.softmax(2), zero, zero))]
+        for (name, carrier), state in zip(self._carriers.items(), states, strict=True):
+            votes += [(name, vote) for vote in carrier.votes(cells, state)]
+        stacked = torch.stack([vote.probabilities for _, vote in votes], 2)
+        mean, weights = F.normalize(stacked.sum(2), 1, dim=2), []
+        for name, (probabilities, cues, weight) in votes:
+            confidence, agreement = ((probabilities * each).sum(2, keepdim=True) for each in (probabilities, mean))
+            learned = self.gates[name](torch.cat([cues, confidence, agreement], 2).detach())
+            weights.append((weight + learned).masked_fill(confidence == 0, -1e4))
+        mixed = (torch.cat(weights, 2).softmax(2)[..., None] * stacked).sum(2)
+        return self.sharpness * (mixed + 1e-4).log(), own
+
+
+def on_grid(motion: Tensor, grid: Grid) -> Tensor:
+    """Resize a motion (B, 3, h', w'), as `KeyFrameMemory.recall` takes it, to a grid."""
+    scale = motion.new_tensor([grid[1] / int(motion.shape[3]), grid[0] / int(motion.shape[2]), 1.0])
+    return upsample(motion, grid) * scale[:, None, None]
+
+
+def _novelty(features: Tensor, seen: Tensor) -> Tensor:
+    """Find the square of 64 pixels that is least like anything in the latest key frame, and return 1 - its cosine."""
+    coarse = F.avg_pool2d(features, 3, 4, 1)
+    best = (F.normalize(rows_of(coarse), dim=2) @ seen.transpose(1, 2)).amax(2).reshape(1, 1, *coarse.shape[-2:])
+    return F.avg_pool2d(1 - best, 2, 1, 1).flatten(1).amax(1)
+
+
+def _perceptron(inputs: int, hidden: int, outputs: int) -> nn.Sequential:
+    return nn.Sequential(nn.Linear(inputs, hidden), nn.ReLU(), nn.Linear(hidden, outputs))
