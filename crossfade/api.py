@@ -16,6 +16,7 @@ from PIL import Image
 from torch import nn
 
 from crossfade.data.dataset import Domain
+from crossfade.data.rest import rest_class
 from crossfade.data.video.addresses import parse_input, parse_output
 from crossfade.data.video.live import DEFAULT_RECONNECT_SECONDS, LiveVideo
 from crossfade.datasets import DATASETS
@@ -25,7 +26,9 @@ from crossfade.evaluation import evaluator
 from crossfade.evaluation.result import Evaluation
 from crossfade.inference.averaging import AveragingConfig
 from crossfade.inference.key_frames import KeyFrameTeacher
-from crossfade.inference.predict import check_not_input, open_video, overlay_writer
+from crossfade.inference.outputs.base import Segmented
+from crossfade.inference.outputs.overlay import overlay_writer
+from crossfade.inference.predict import check_not_input, open_video
 from crossfade.inference.stream import segment, segment_live
 from crossfade.io.files import expanded
 from crossfade.methods import METHODS, build_method
@@ -90,6 +93,7 @@ class PredictedFrame:
         confidence: (H, W) float32 in [0, 1], the probability that the network assigns to that class.
         index: the number of the frame in the video, from 0.
         dropped: how many frames of live video were dropped since the previous result.
+        classes: the names of the model's classes.
     """
 
     frame: np.ndarray
@@ -97,6 +101,21 @@ class PredictedFrame:
     confidence: np.ndarray
     index: int = 0
     dropped: int = 0
+    classes: tuple[str, ...] = ()
+
+    def detections(self) -> dict[str, Any]:
+        """Return the arguments of `supervision.Detections`: a mask for each class that is seen, except a background."""
+        rest = rest_class(self.classes)
+        ids = np.array([k for k in np.unique(self.labels) if k != rest], int)
+        masks = self.labels == ids[:, None, None]
+        spans = [[np.flatnonzero(mask.any(axis))[[0, -1]] for axis in (0, 1)] for mask in masks]
+        return {
+            "xyxy": np.array([np.transpose(each) for each in spans], np.float32).reshape(-1, 4),
+            "mask": masks,
+            "confidence": np.array([self.confidence[mask].mean() for mask in masks], np.float32),
+            "class_id": ids,
+            "data": {"class_name": np.array(self.classes)[ids]},
+        }
 
     def __iter__(self) -> Iterator["PredictedFrame"]:
         """Yield this result once, so that the result for one image can be iterated over like those for a video."""
@@ -236,8 +255,8 @@ def predict(
         steady: blend the probabilities of neighboring frames along optical flow, which lessens flicker; one image,
             unrelated frames and the first one after a cut are not smoothed. None: as `model.steady` says.
         runtime: "torch", or on a CPU "onnx" or "openvino"; None: as `crossfade predict` chooses.
-        out: also write the overlay, to an mp4, to the address of a stream, or to "-". The mp4 of a video that is not
-            live appears when the last result has been taken.
+        out: also write the overlay, to an mp4, a picture, a folder, the address of a stream, or "-". That of a video
+            that is not live appears when the last result has been taken.
         drop_frames: whether live video skips the frames that arrive while you or the network are busy; None: yes,
             unless it is a recording.
         reconnect: seconds during which a broken stream is opened again.
@@ -300,10 +319,10 @@ def _predict_frames(
             predictions = segment(model, frames, *how, confidence=True, teacher=teacher)
         for k, found in enumerate(stack.enter_context(closing(predictions))):
             if write is not None:
-                write([found])
+                write(Segmented.of([found], frames, k))
             assert found.confidence is not None
             place = (k, 0) if found.position is None else (found.position.index, found.position.dropped)
-            yield PredictedFrame(found.frame, found.labels, found.confidence, *place)
+            yield PredictedFrame(found.frame, found.labels, found.confidence, *place, model.classes)
 
 
 def _validate_frames(video: Iterable[np.ndarray | Image.Image]) -> Iterator[np.ndarray]:

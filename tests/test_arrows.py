@@ -46,7 +46,7 @@ ALLOWED = {
     "models": _DATA,
     "inference": _PARTS,
     "teachers": {*_PARTS, "inference"},
-    "methods": {*_DATA, "losses", "models", "teachers"},
+    "methods": {"inference", *_DATA, "losses", "models", "teachers"},
     "pretrained": {*_DATA, "labels", "models"},
     "config.copies": set(),
     "config.students": set(),

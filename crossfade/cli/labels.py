@@ -7,7 +7,10 @@ from pathlib import Path
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     """Declare the options of `crossfade labels`."""
     parser.add_argument(
-        "name", nargs="?", metavar="NAME", help="a label space, or a file of classes; without it, all are listed"
+        "name",
+        nargs="?",
+        metavar="NAME",
+        help="a label space, a model folder or a class list; without it, all are listed",
     )
 
 
@@ -20,12 +23,15 @@ def main(options: argparse.Namespace) -> int:
 
     from crossfade.config.load import FILE
     from crossfade.data.label_space import IGNORE, OWN, label_space_names
-    from crossfade.labels.classes.class_list import CLASS_LIST_SUFFIXES, ClassList, find_label_space
+    from crossfade.labels.classes.class_list import CLASS_LIST_SUFFIXES, ClassList, find_classes, find_label_space
 
     console = Console()
     if options.name is None:
         console.print("\n".join(label_space_names()), highlight=False)
         return 0
+    if options.name not in label_space_names() and (folder := Path(options.name)).is_dir():
+        described = folder / "model.json"
+        options.name = str(described if described.is_file() else find_classes(folder) or options.name)
     own: dict[str, ClassList] = {}
     if (
         options.name not in label_space_names()

@@ -27,8 +27,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "video",
         type=parse_input,
         metavar="VIDEO",
-        help="a video file, a folder of frames, a ROS bag (BAG#TOPIC), a camera's number, a stream such as rtsp://…, "
-        "or - for standard input",
+        help="a video, a photo, a folder of frames, a ROS bag (BAG#TOPIC), a camera's number, a stream such as "
+        "rtsp://…, or - for standard input",
     )
     parser.add_argument(
         "--model", default="street-lite0", help="a folder, name, repository or .onnx file; default: street-lite0"
@@ -36,14 +36,16 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "--out",
         type=parse_output,
-        required=True,
-        metavar="OUT.mp4",
-        help="the video to write; or a stream such as udp://…, or - for standard output",
+        metavar="OUT",
+        help="the overlay: an .mp4, a picture, a folder, a stream such as udp://…, or - for standard output",
     )
     parser.add_argument(
         "--beside", metavar="MODEL", help="a second model, shown in the lower right half of a split screen"
     )
-    parser.add_argument("--labels", type=a_path, metavar="DIR", help="also write class ids, a PNG per frame")
+    parser.add_argument("--masks", type=a_path, metavar="DIR", help="write colored PNGs, and their class list")
+    parser.add_argument("--labels", type=a_path, metavar="DIR", help="write gray PNGs of class ids")
+    parser.add_argument("--areas", type=a_path, metavar="CSV", help="write each class's share of each frame")
+    parser.add_argument("--coco", type=a_path, metavar="DIR", help="write a data set in COCO's format")
     parser.add_argument(
         "--optical-flow",
         type=one_of("dis", "farneback", "none"),
@@ -116,6 +118,9 @@ def _request(options: argparse.Namespace) -> "Request":
         model=model.with_steady(options.steady),
         out=options.out,
         labels=options.labels,
+        masks=options.masks,
+        areas=options.areas,
+        coco=options.coco,
         optical_flow=options.optical_flow,
         device=options.device,
         rate=options.rate,
@@ -147,7 +152,9 @@ def _print_summary(request: "Request", summary: "Summary") -> None:
         )
     for note in summary.notes:
         print(f"note: {note}", file=sys.stderr)
-    out = "standard output" if request.out == PIPE else shown(str(request.out))
-    print(f"overlay: {out}" + (f"; labels: {request.labels}" if request.labels else ""))
+    places = {name: "standard output" if out == PIPE else shown(str(out)) for name, out in request.outputs.items()}
+    print("; ".join(f"{name}: {place}" for name, place in places.items()))
     if request.model.label_space in label_space_names():
         print(f"what its colors mean: crossfade labels {request.model.label_space}")
+    else:
+        print(f"classes: {', '.join(f'{k} {name}' for k, name in enumerate(request.model.classes))}")

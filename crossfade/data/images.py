@@ -10,6 +10,7 @@ import os
 import threading
 import zipfile
 from collections.abc import Iterator
+from contextlib import contextmanager
 from functools import lru_cache
 from pathlib import Path
 from typing import Literal
@@ -19,6 +20,7 @@ import numpy as np
 from kornia_rs.io import ImageDecoder
 from PIL import Image
 
+from crossfade.data import tiff
 from crossfade.data.folders import files_with_suffix
 from crossfade.data.orientation import UPRIGHT, is_sideways, orientation_of
 from crossfade.data.spacing import spread_evenly
@@ -33,6 +35,7 @@ LabelForm = Literal["ids", "palette", "red"]
 REDUCED_READ_FLAGS = {2: cv2.IMREAD_REDUCED_COLOR_2, 4: cv2.IMREAD_REDUCED_COLOR_4, 8: cv2.IMREAD_REDUCED_COLOR_8}
 JPEG = ("JPEG", "MPO")
 """Pillow's names of JPEG files; the second kind has a preview behind the image."""
+IMAGE_SUFFIXES = {".png", ".jpg", ".jpeg", ".bmp", ".tif", ".tiff", ".webp"}
 RANGE_SAMPLE_IMAGES = 64
 """Number of images of a folder from which the range of its 16-bit values is determined."""
 
@@ -65,6 +68,9 @@ def read_image(root: Path, ref: str, shrink: int = 1) -> np.ndarray:
                 return pixels
         flag = REDUCED_READ_FLAGS.get(shrink, cv2.IMREAD_COLOR)
         return cv2.cvtColor(_decode(root / ref, data, flag), cv2.COLOR_BGR2RGB)
+    if tiff.is_plain_rgb(header):
+        with _reading(root / ref):
+            return np.array(header.convert("RGB"))
     image = _to_8_bits(root, ref, _decode_any_depth(root / ref, data))
     return cv2.cvtColor(image, cv2.COLOR_GRAY2RGB if image.ndim == 2 else cv2.COLOR_BGR2RGB)
 
@@ -74,31 +80,36 @@ def image_size(path: Path) -> tuple[int, int]:
     if _is_hdf5(path):
         height, width, _ = read_image(path.parent, path.name).shape
         return height, width
-    try:
-        with Image.open(path) as image, path.open("rb") as file:
-            file.seek(-min(8, path.stat().st_size), os.SEEK_END)
-            if not file.read().endswith((b"IEND\xaeB`\x82", b"\xff\xd9")):  # where most PNGs and JPEGs end
-                _check_complete(path, path.read_bytes())
-            sideways = image.format != "TIFF" and is_sideways(orientation_of(image))  # Pillow turns a TIFF itself
-            return (image.width, image.height) if sideways else (image.height, image.width)
-    except (OSError, SyntaxError, ValueError) as error:
-        raise _undecodable_error(path) from error
+    with _reading(path), Image.open(path) as image, path.open("rb") as file:
+        tiff.check_layout(path, image)
+        file.seek(-min(8, path.stat().st_size), os.SEEK_END)
+        if not file.read().endswith((b"IEND\xaeB`\x82", b"\xff\xd9")):  # where most PNGs and JPEGs end
+            _check_complete(path, path.read_bytes())
+        sideways = image.format != "TIFF" and is_sideways(orientation_of(image))  # Pillow turns a TIFF itself
+        return (image.width, image.height) if sideways else (image.height, image.width)
+
+
+def is_photo(path: Path) -> bool:
+    """Tell whether a path is an image file that is no animation; raises UserError if it is damaged or too large."""
+    if path.suffix.lower() not in IMAGE_SUFFIXES or not path.is_file():
+        return False
+    with _reading(path), Image.open(path) as image:
+        return image.format in (*JPEG, "TIFF") or not getattr(image, "is_animated", False)
 
 
 def image_orientation(path: Path) -> int:
     """Return the EXIF orientation by which `read_image` turns an image, 1 to 8."""
     if _is_hdf5(path):
         return UPRIGHT
-    try:
-        with Image.open(path) as image:
-            return orientation_of(image)
-    except (OSError, SyntaxError, ValueError) as error:
-        raise _undecodable_error(path) from error
+    with _reading(path), Image.open(path) as image:
+        return orientation_of(image)
 
 
 def image_range(path: Path) -> ValueRange | None:
     """Return the range of values that `read_image` converts to 0 … 255; None for an image of 8 bits."""
-    is_deep = not _is_hdf5(path) and _decode_any_depth(path, _read_bytes(path.parent, path.name)).dtype != np.uint8
+    if _is_hdf5(path) or tiff.is_plain_rgb(_read_header(path, data := _read_bytes(path.parent, path.name))):
+        return None
+    is_deep = _decode_any_depth(path, data).dtype != np.uint8
     return _range_of_folder(path.parent, path.suffix.lower()) if is_deep else None
 
 
@@ -226,10 +237,22 @@ def _red_channel(path: Path, data: bytes) -> np.ndarray:
 def _read_header(path: Path, data: bytes) -> Image.Image:
     """Read an image's format, size and mode without decoding its pixels; UserError if it is truncated or too large."""
     _check_complete(path, data)
+    with _reading(path):
+        header = Image.open(io.BytesIO(data))
+    tiff.check_layout(path, header)
+    return header
+
+
+@contextmanager
+def _reading(path: Path) -> Iterator[None]:
+    """Turn the errors of Pillow into a UserError."""
     try:
-        return Image.open(io.BytesIO(data))
+        yield
     except Image.DecompressionBombError as error:
-        raise UserError(f"{path} is too large to be a frame ({error}): replace it, or make it smaller") from error
+        raise UserError(
+            f"{path} is too large to be a frame, with over {2 * (Image.MAX_IMAGE_PIXELS or 0) / 1e6:.0f} megapixels: "
+            "make it smaller, or cut it into tiles, as `gdal_retile -ps 1024 1024 -targetDir tiles FILE` does"
+        ) from error
     except (OSError, SyntaxError, ValueError) as error:
         raise _undecodable_error(path) from error
 
@@ -293,7 +316,8 @@ def _range_of_folder(folder: Path, suffix: str) -> ValueRange | None:
 
 
 def _undecodable_error(path: Path) -> UserError:
-    return UserError(f"{path} is not an image that can be decoded: replace it")
+    way_out = f", or if it is a map, {tiff.ADVICE}" if path.suffix.lower() in tiff.SUFFIXES else ""
+    return UserError(f"{path} is not an image that can be decoded: replace it{way_out}")
 
 
 def _check_complete(path: Path, data: bytes) -> None:

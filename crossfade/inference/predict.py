@@ -1,4 +1,4 @@
-"""Segment a video with a trained model and write an overlay video and label images (`crossfade predict`)."""
+"""Segment a video with a trained model, and write what was asked for (`crossfade predict`)."""
 
 import signal
 import statistics
@@ -6,47 +6,44 @@ import sys
 import threading
 import time
 from collections import Counter, deque
-from collections.abc import Callable, Iterable, Iterator, Sequence
-from contextlib import ExitStack, closing, contextmanager
+from collections.abc import Iterable, Iterator, Sequence
+from contextlib import AbstractContextManager, ExitStack, closing, contextmanager
 from dataclasses import dataclass, field
-from itertools import count, zip_longest
+from itertools import permutations, zip_longest
 from pathlib import Path
 
-import numpy as np
-
-from crossfade import visualization
-from crossfade.data.dataset import MAX_STRETCH, STRETCHED, stretch
+from crossfade.data.dataset import MAX_STRETCH, STRETCHED, fitted_size, stretch
+from crossfade.data.images import is_photo
 from crossfade.data.input_size import InputSize
 from crossfade.data.video.live import DEFAULT_RECONNECT_SECONDS, LiveVideo
-from crossfade.data.video.live_writer import LiveFileWriter, StreamWriter
-from crossfade.data.video.reader import DEFAULT_FRAME_RATE, FrameSource, open_frames
-from crossfade.data.video.sizes import letterboxed
+from crossfade.data.video.reader import FolderFrames, FrameSource, open_frames
 from crossfade.data.video.tracks import file_of
-from crossfade.data.video.writer import BROWSER_CODEC, FAST_CODEC, LOWEST_RATE, VideoWriter
 from crossfade.device import device_name
 from crossfade.errors import UserError
 from crossfade.inference.averaging import ONCE, AveragingConfig
 from crossfade.inference.export import MIN_FRAMES_TO_TRACE
 from crossfade.inference.exported import ExportedModel
 from crossfade.inference.key_frames import KeyFrameTeacher
+from crossfade.inference.outputs.areas import area_writer
+from crossfade.inference.outputs.base import Segmented, Write
+from crossfade.inference.outputs.coco import coco_writer
+from crossfade.inference.outputs.masks import label_writer, mask_writer
+from crossfade.inference.outputs.overlay import FOLDER_RATE as FOLDER_RATE
+from crossfade.inference.outputs.overlay import overlay_writer
 from crossfade.inference.speed_advice import speed_advice
 from crossfade.inference.stream import Prediction, is_steady, remembers, segment, segment_live
-from crossfade.io.files import write_png, writing
-from crossfade.io.outputs import check_folder, new_folder
 from crossfade.models.checkpoint_io import Model
 from crossfade.progress import ProgressBar
 from crossfade.threads import prefetched
 
-FOLDER_RATE = 12.0
-"""Frames per second of the overlay video of a folder of images."""
+MAX_SHRINKING = 5.0
+"""The factor by which the sides of a photo may shrink for the network without a note."""
 
 MAX_DRIFT_SECONDS = 0.2
 """Seconds by which frames of the overlay may be shown earlier or later without a note."""
 
 MAX_KEPT_DELAYS = 10_000
 """Number of most recent frames whose delay is kept."""
-
-Video = FrameSource | LiveVideo | Iterable[np.ndarray]
 
 
 @dataclass(frozen=True)
@@ -55,7 +52,7 @@ class Request:
 
     Attributes:
         video: the Path of a video as `open_frames` takes it, or a str that names live video; see `LiveVideo`.
-        out: the Path of the overlay video, which ends in .mp4, or a str that names a stream; see `StreamWriter`.
+        out: the overlay: the Path of an .mp4, a picture or a folder, or a str that names a stream; see `StreamWriter`.
         labels: a folder for one PNG of class ids for each frame; None: write none.
         optical_flow: "dis", "farneback" or "none"; None: "dis" where the network uses optical flow.
         device: a torch device; None: a GPU if there is one.
@@ -67,14 +64,15 @@ class Request:
         runtime: the runtime that runs the network; see `runner_for`.
         drop_frames, reconnect: as in `LiveVideo`.
         teacher: segments key frames for the first model; see `segment` and `segment_live`.
+        masks, areas, coco: a folder of PNGs with a palette, a table, and a data set; see `crossfade.inference.outputs`.
 
     Raises:
-        UserError: an output is the video itself or lies inside the other one.
+        UserError: there is no output, or one is the video itself or lies inside another.
     """
 
     video: Path | str = field(repr=False)  # addresses may hold passwords
     model: Model
-    out: Path | str = field(repr=False)
+    out: Path | str | None = field(default=None, repr=False)
     labels: Path | None = None
     optical_flow: str | None = None
     device: str | None = None
@@ -86,15 +84,35 @@ class Request:
     drop_frames: bool | None = None
     reconnect: float = DEFAULT_RECONNECT_SECONDS
     teacher: KeyFrameTeacher | None = field(default=None, repr=False)
+    masks: Path | None = None
+    areas: Path | None = None
+    coco: Path | None = None
 
     def __post_init__(self) -> None:
-        if isinstance(self.out, str):
-            if self.browser:
-                raise UserError("--browser applies only to files, because a stream is always H.264: leave it out")
-            return
-        check_not_input(self.out, self.video)
-        if self.labels is not None and self.labels.resolve() in (self.out.resolve(), *self.out.resolve().parents):
-            raise UserError(f"{self.out} is the folder for the labels, or inside it: choose separate paths for the two")
+        if not self.outputs:
+            raise UserError("say what to write: --out for an overlay, or --masks, --areas, --coco or --labels")
+        if isinstance(self.out, str) and self.browser:
+            raise UserError("--browser applies only to files, because a stream is always H.264: leave it out")
+        if isinstance(self.out, Path):
+            check_not_input(self.out, self.video)
+        paths = [(name, path) for name, path in self.outputs.items() if isinstance(path, Path)]
+        for (_, inner), (name, outer) in permutations(paths, 2):
+            if inner.resolve().is_relative_to(outer.resolve()):
+                raise UserError(
+                    f"{inner} is the folder for the {name}, or inside it: choose separate paths for the two"
+                )
+
+    @property
+    def outputs(self) -> dict[str, Path | str]:
+        """What is written, and where."""
+        named = {
+            "overlay": self.out,
+            "labels": self.labels,
+            "masks": self.masks,
+            "areas": self.areas,
+            "COCO": self.coco,
+        }
+        return {name: place for name, place in named.items() if place is not None}
 
 
 @dataclass(frozen=True)
@@ -123,7 +141,7 @@ class Summary:
 
 
 def predict_video(request: Request, progress: bool = True) -> Summary:
-    """Segment a video, and write the overlay and the labels.
+    """Segment a video, and write the outputs.
 
     For a file or a folder, these are complete at the end or not written at all. For live video they grow while it runs
     and are always kept, and Ctrl-C or a request to terminate ends the video instead of raising an exception.
@@ -138,10 +156,7 @@ def predict_video(request: Request, progress: bool = True) -> Summary:
     runtimes, key_frames, carried = Counter[str](), 0, 0
     with ExitStack() as stack:
         frames = stack.enter_context(open_video(request.video, request.drop_frames, request.reconnect))
-        write = stack.enter_context(
-            overlay_writer(request.out, frames, models, request.rate, request.browser, request.reconnect)
-        )
-        folder = None if request.labels is None else stack.enter_context(_label_folder(request.labels, frames))
+        writers = [*map(stack.enter_context, _writers(request, frames, models))]
         found: Iterable[tuple[Prediction, ...]]
         if isinstance(frames, LiveVideo):
             live = segment_live(models, frames, *how, teacher=request.teacher, overlap=True)
@@ -159,14 +174,12 @@ def predict_video(request: Request, progress: bool = True) -> Summary:
             print(f"note: {advice}", file=sys.stderr)
         bar = stack.enter_context(ProgressBar("predict", total, shown=progress))
         for predictions in found:
-            write(predictions)
+            for write in writers:
+                write(Segmented.of(predictions, frames, done))
             first, position = predictions[0], predictions[0].position
             if position is not None:
                 dropped += position.dropped
                 delays.append(time.monotonic() - position.received)
-            if folder is not None:
-                name = frames.name(done if position is None else position.index)
-                write_png(folder / f"{name}.png", first.labels)
             done += 1
             key_frames += first.is_key
             carried += first.is_carried
@@ -218,74 +231,23 @@ def open_video(video: Path | str, drop_frames: bool | None, reconnect: float) ->
         raise UserError(
             f"only frames of live video can be dropped, and {video} is a file or folder: leave out --drop-frames"
         )
+    elif is_photo(video):
+        yield FolderFrames(video.parent, [video])
     else:
         yield open_frames(video, own_sizes=True)
 
 
-@contextmanager
-def overlay_writer(
-    out: Path | str,
-    video: Video,
-    models: Sequence[Model],
-    rate: float | None = None,
-    browser: bool = False,
-    reconnect: float = DEFAULT_RECONNECT_SECONDS,
-) -> Iterator[Callable[[Sequence[Prediction]], None]]:
-    """Yield a function that takes the predictions of one or two models for a frame, and writes their overlay.
-
-    Frames of live video keep their times unless a `rate` is given. All are fitted into the `size` of the video, or into
-    that of its first frame. The arguments are those of `Request`.
-    """
-    is_live, keeps_times = isinstance(video, LiveVideo), rate is None
-    if rate is None:
-        stated = video.rate if isinstance(video, FrameSource | LiveVideo) else None
-        rate = stated or (DEFAULT_FRAME_RATE if is_live else FOLDER_RATE)
-        if rate < LOWEST_RATE:
-            raise UserError(
-                f"the video shows a frame every {1 / rate:.0f} s, too low a frame rate for an mp4: add --rate 10"
-            )
-    writer: StreamWriter | LiveFileWriter | VideoWriter
-    if isinstance(out, str):
-        writer = StreamWriter(out, rate, reconnect, paced=not (isinstance(video, LiveVideo) and video.drops))
-    else:
-        writer = (LiveFileWriter if is_live else VideoWriter)(out, rate, BROWSER_CODEC if browser else FAST_CODEC)
-    numbers, size = count(), video.size if isinstance(video, FrameSource | LiveVideo) else None
-
-    def write(found: Sequence[Prediction]) -> None:
-        nonlocal size
-        shown = [
-            visualization.overlay(p.frame, p.labels, m.colors, classes=m.classes)
-            for p, m in zip(found, models, strict=True)
-        ]
-        image, position = shown[0] if len(shown) == 1 else visualization.split_diagonally(*shown), found[0].position
-        size = size or (image.shape[0], image.shape[1])
-        image = letterboxed(image, size)
-        if isinstance(writer, VideoWriter):
-            writer.add(image)
-        elif position is None:
-            writer.add(image, next(numbers) / rate)
-        else:
-            writer.add(image, position.seconds if keeps_times else position.index / rate)
-
-    with writer:
-        yield write
-
-
-@contextmanager
-def _label_folder(path: Path, video: FrameSource | LiveVideo) -> Iterator[Path]:
-    """Yield the folder in which to write label images.
-
-    For live video it is `path` itself, so that labels can be used at once. Otherwise it is a temporary folder that
-    becomes `path` at the end.
-    """
-    if isinstance(video, LiveVideo):
-        check_folder(path)
-        with writing(path):
-            path.mkdir(exist_ok=True)
-        yield path
-    else:
-        with new_folder(path) as folder:
-            yield folder
+def _writers(
+    request: Request, video: FrameSource | LiveVideo, models: Sequence[Model]
+) -> Iterator[AbstractContextManager[Write]]:
+    if request.out is not None:
+        yield overlay_writer(request.out, video, models, request.rate, request.browser, request.reconnect)
+    if request.labels is not None:
+        is_single = isinstance(video, FolderFrames) and Path(request.video).is_file()
+        yield label_writer(request.labels, video, "000000" if is_single else None)  # as for any file
+    for out, writer in ((request.masks, mask_writer), (request.areas, area_writer), (request.coco, coco_writer)):
+        if out is not None:
+            yield writer(out, video, request.model)
 
 
 @contextmanager
@@ -355,7 +317,15 @@ def _notes(request: Request, frames: FrameSource | LiveVideo, rate: float) -> It
             f"the model was made for frames of {width} by {height} pixels, and these have {columns} by {rows}: adapt "
             "it to them for better results"
         )
-    if isinstance(frames, LiveVideo):
+    if (
+        isinstance(frames, FolderFrames)
+        and rows > MAX_SHRINKING * (read := fitted_size(frames.size, request.model.size))[0]
+    ):
+        yield (
+            f"these pictures of {columns} by {rows} pixels are segmented at {read[1]} by {read[0]}: for small things, "
+            "give a larger --size, or cut them into tiles"
+        )
+    if isinstance(frames, LiveVideo) or request.out is None:
         return
     if rate == frames.rate and frames.drift > MAX_DRIFT_SECONDS:
         yield (

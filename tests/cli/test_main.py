@@ -69,7 +69,7 @@ def test_typing_errors_name_the_nearest_valid_word(capsys):
     seed = error(capsys, "train", "--pair", "street", "--recipe", "stcl", "--seed=-1")
     assert "--seed: '-1' is not a whole number" in seed
     assert "did you mean 'onnx'?" in error(capsys, "export", "m", "--out", "o", "--format", "onx")
-    assert "required: --out" in error(capsys, "predict", "a.mp4")
+    assert "required: --out" in error(capsys, "export", "tiny-random")
 
 
 def test_options_may_stand_between_arguments(monkeypatch):

@@ -13,11 +13,10 @@ from pathlib import Path
 from typing import NamedTuple
 
 from crossfade.data.folders import files_with_suffix, is_hidden
+from crossfade.data.images import IMAGE_SUFFIXES as IMAGE_SUFFIXES
 from crossfade.errors import UserError
 from crossfade.labels.pictures.content import content_of, masks_among
 from crossfade.labels.pictures.pass_names import names_photos, pair_passes
-
-IMAGE_SUFFIXES = {".png", ".jpg", ".jpeg", ".bmp", ".tif", ".tiff", ".webp"}
 
 _NO_PHOTO = re.compile(
     r"(masks?|labels?|label(train)?ids|(train)?ids|annot\w*|seg\w*|gt(fine|coarse)?|instance\w*|depth\w*|disp\w*|flow|"

@@ -18,7 +18,7 @@ from av.video.frame import VideoFrame
 from av.video.stream import VideoStream
 
 from crossfade.data.folders import files_with_suffix
-from crossfade.data.images import image_range, image_size, read_image
+from crossfade.data.images import image_range, image_size, is_photo, read_image
 from crossfade.data.spacing import evenly_spaced
 from crossfade.data.video.addresses import is_address, shown
 from crossfade.data.video.conversion import RgbConverter, gray_bits, orientation, upright_size
@@ -137,6 +137,8 @@ class FolderFrames(FrameSource):
                         frame = np.asarray(cv2.resize(frame, self.size[::-1], interpolation=cv2.INTER_AREA), np.uint8)
                     substitute = "the last frame that could be read"
                 except UserError as error:
+                    if len(self.files) == 1:
+                        raise
                     _log.warning("%s; %s is used instead", error, substitute)
                 yield k, None, frame
 
@@ -271,6 +273,8 @@ def open_frames(path: Path, partly: bool = False, resize: bool = False, own_size
         head = _head(file)
         if head.startswith(b"PK\3\4") or head[257:262] == b"ustar":  # FFmpeg would play all JPEGs in it, in any order
             raise UserError(f"{file} is an archive: unpack it, and give a video or a folder of frames")
+        if is_photo(file):
+            image_size(file)  # refuses one that is too large, which FFmpeg would decode
         source = (_open_bag if bag_kind(head) else FileFrames)(path, partly, own_sizes)
     elif file.is_dir():
         has_images = bool(files_with_suffix(file, IMAGE_SUFFIXES))

@@ -20,6 +20,9 @@ MIN_REWIND_SECONDS = 0.5
 LONGEST_PAUSE = 3600.0
 """Seconds by which a frame may be later than the one before; more means that the recorder's clock was set."""
 
+KEPT_TIMES = 1000
+"""The number of frames whose times are remembered, which is far more than are read ahead."""
+
 Stored = TypeVar("Stored")
 """A frame before it is converted to RGB."""
 
@@ -71,6 +74,10 @@ class FrameSource(ABC):
     def name(self, index: int) -> str:
         """Return a unique file name, without suffix, for what is made from frame `index`, counted from 0."""
 
+    def seconds(self, index: int) -> float | None:
+        """Return the time of one of the latest `KEPT_TIMES` frames that were read; None if frames have no times."""
+        return None
+
 
 class Clock:
     """Converts the time stamps of successive frames to times that begin at 0 and increase, as FFmpeg's player does.
@@ -106,6 +113,7 @@ class TimedFrames(FrameSource, Generic[Stored]):
         self._path, self._partly, self._own_sizes = path, partly, own_sizes
         self._damage: str | None = None
         self._is_read = self._has_other_size = False
+        self._times: dict[int, float] = {}
 
     @abstractmethod
     def _stamped(self) -> Iterator[tuple[Stored, float | None]]:
@@ -163,13 +171,17 @@ class TimedFrames(FrameSource, Generic[Stored]):
         """Return the frame's number."""
         return f"{index:06d}"
 
+    def seconds(self, index: int) -> float | None:
+        """See `FrameSource.seconds`."""
+        return self._times[index % KEPT_TIMES]
+
     def _timed(self) -> Iterator[tuple[Stored, float]]:
         """Yield each frame with its time in seconds, from 0 on."""
         self._is_read = True
         clock = Clock(self.rate)
         done, seconds = 0, 0.0
         for frame, stamp in self._stamped():
-            seconds = clock.seconds(stamp)
+            seconds = self._times[done % KEPT_TIMES] = clock.seconds(stamp)
             self.drift = max(self.drift, abs(seconds - done / self.rate) if self.rate else 0.0)
             done += 1
             yield frame, seconds

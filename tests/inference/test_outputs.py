@@ -1,0 +1,122 @@
+"""What `crossfade predict` writes is read by viewers, by pycocotools, by supervision and by crossfade itself."""
+
+import csv
+from dataclasses import replace
+from pathlib import Path
+
+import numpy as np
+import pytest
+import supervision as sv
+from helpers.toy_video import COLORS, reader
+from PIL import Image
+from pycocotools import mask as coco_masks
+from pycocotools.coco import COCO
+
+import crossfade as cf
+from crossfade.cli.main import main
+from crossfade.data.video.writer import VideoWriter
+from crossfade.errors import UserError
+from crossfade.inference.outputs.coco import regions_of
+from crossfade.inference.predict import Request, predict_video
+from crossfade.io.files import read_json, write_png
+from crossfade.models.checkpoint_io import Model
+
+pytestmark = pytest.mark.filterwarnings("ignore::DeprecationWarning:pycocotools")
+
+IDS = np.zeros((200, 300), np.uint8)
+IDS[20:120, 30:130], IDS[50:70, 60:90], IDS[10:90, 200:] = 1, 2, 2
+PHOTOS = {"=reef": IDS, "empty": 0 * IDS}
+MODEL = Model(reader(), IDS.shape, "own", ("background", "рыба", "sea, deep", "rov"), COLORS, {})
+
+
+@pytest.fixture(autouse=True)
+def photos(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    noise = np.random.default_rng(0).integers(0, 16, (*IDS.shape, 3), np.uint8)
+    for name, ids in PHOTOS.items():
+        write_png(Path("photos", f"{name}.png"), COLORS[ids] ^ noise)
+
+
+def predict(video="photos", model=MODEL, **outputs):
+    paths = {name: Path(out) for name, out in outputs.items()}
+    return predict_video(Request(Path(video), model, device="cpu", **paths), progress=False)
+
+
+def test_masks_have_ids_and_colors_and_their_photos_names():
+    predict("photos/=reef.png", masks="masks", labels="ids")
+    with Image.open("masks/=reef.png") as mask, Image.open("ids/000000.png") as gray:
+        assert np.array_equal([np.array(mask), np.array(gray)], [IDS, IDS])
+        assert np.array_equal(mask.convert("RGB"), COLORS[IDS])
+
+
+def test_crossfade_reads_its_own_masks(capsys):
+    assert main(["predict", "photos", "--model", "tiny-random", "--masks", "masks"]) == 0
+    assert main(["evaluate", "tiny-random", "--frames", "photos", "--labels", "masks", "--json", "scores.json"]) == 0
+    assert read_json(Path("scores.json"))["pixel_accuracy"] > 0.98
+    capsys.readouterr()
+    assert main(["labels", "masks"]) == 0
+    assert "bicyclist" in capsys.readouterr().out
+
+
+def test_a_photo_gives_a_picture_with_a_legend_of_what_it_shows():
+    predict("photos/=reef.png", out="seen.png")
+    predict(out="seen")
+    assert sorted(file.name for file in Path("seen").iterdir()) == ["=reef.jpg", "empty.jpg"]
+    edge = np.array(Image.open("seen.png"))[-15:]
+    assert [(edge == color).all(2).sum() > 50 for color in COLORS] == [False, True, True, False]
+
+
+def test_areas_are_listed_by_photo_or_by_time():
+    with VideoWriter(Path("dive.mp4"), 4.0) as writer:
+        for _ in range(3):
+            writer.add(COLORS[IDS])
+    predict(areas="photos.csv")
+    predict("dive.mp4", areas="dive.csv")
+    photos, dive = ([*csv.reader(Path(f"{name}.csv").read_text("utf-8").splitlines())] for name in ("photos", "dive"))
+    assert photos[0] == ["frame", "seconds", "pixels", *MODEL.classes]
+    assert photos[1] == ["'=reef", "", "60000", "0.7", "0.156667", "0.143333", "0"]
+    assert [row[1] for row in dive[1:]] == ["0.000", "0.250", "0.500"]
+
+
+def test_coco_is_read_by_pycocotools_and_supervision():
+    predict(coco="coco")
+    coco = COCO("coco/annotations.json")
+    assert np.array_equal(sum(each["category_id"] * coco.annToMask(each) for each in coco.imgToAnns[1]), IDS)
+    data = sv.DetectionDataset.from_coco("coco/images", "coco/annotations.json", True, mask_rasterizer="pycocotools")
+    (_, _, found), (_, _, nothing) = data
+    assert (data.classes, len(found), len(nothing)) == ([*MODEL.classes[1:]], 3, 0)
+    assert (np.asarray(found.mask).any(0) == (IDS > 0)).all()
+
+
+@pytest.mark.parametrize("share", [0.3, 0.6, 1.0])
+def test_any_mask_is_described_exactly(share):
+    mask = np.random.default_rng(0).random((30, 40)) < share
+    shapes = (coco_masks.frPyObjects(region["segmentation"], 30, 40) for region in regions_of(mask))
+    assert np.array_equal(sum(coco_masks.decode(shape).reshape(30, 40) for shape in shapes), mask)
+
+
+def test_a_prediction_goes_into_supervision():
+    found, nothing = (sv.Detections(**each.detections()) for each in cf.predict(MODEL, "photos", device="cpu"))
+    assert (found["class_name"].tolist(), found.area.tolist(), len(nothing)) == (["рыба", "sea, deep"], [9400, 8600], 0)
+    assert np.array_equal(found.xyxy, sv.mask_to_xyxy(found.mask))
+
+
+def test_photos_that_shrink_much_get_a_note():
+    assert "are segmented at 48 by 32" in predict(model=replace(MODEL, size=(32, 48)), masks="masks").notes[0]
+
+
+@pytest.mark.parametrize(
+    "outputs, message",
+    [
+        ({}, "say what to write"),
+        ({"out": "one.png", "masks": "masks"}, "there are several frames"),
+        ({"out": "photos"}, "is the input"),
+        ({"masks": "photos"}, "not an empty folder"),
+        ({"areas": "photos/empty.png"}, "must end in .csv"),
+        ({"coco": "out", "areas": "out/areas.csv"}, "inside it"),
+    ],
+)
+def test_a_mistake_leaves_nothing_behind(outputs, message):
+    with pytest.raises(UserError, match=message):
+        predict(**outputs)
+    assert [*Path().iterdir()] == [Path("photos")]
