@@ -8,6 +8,9 @@ from torch import Tensor
 
 from crossfade.models.frame.base import best_classes, upsample
 
+MAX_PIXELS = 1 << 18
+"""So many pixels are interpolated at once, which bounds the memory for a large photo."""
+
 
 @torch.inference_mode()
 def labels_at(logits: Tensor, size: tuple[int, int], align_corners: bool) -> Tensor:
@@ -32,18 +35,19 @@ def _upsampled_argmax(maps: Tensor, size: tuple[int, int], align_corners: bool) 
     first, stride = best[:-1, :-1], best.shape[1]
     agreed = (first == best[1:, :-1]) & (first == best[:-1, 1:]) & (first == best[1:, 1:])
     labels = np.where(agreed, first, np.int16(-1)).take(left, 1).take(top, 0).ravel()
-    places = np.flatnonzero(labels < 0)
-    row, column = np.divmod(places, size[1])
-    corner, y, x = (top * stride)[row] + left[column], down[row], right[column]
-    corners = np.stack((corner, corner + 1, corner + stride, corner + stride + 1), 1)
-    shares = np.stack(((1 - y) * (1 - x), (1 - y) * x, y * (1 - x), y * x), 1)
-    mixed = F.embedding_bag(
-        torch.from_numpy(corners),
-        torch.from_numpy(cv2.transpose(maps.flatten(1).numpy())),
-        per_sample_weights=torch.from_numpy(shares),
-        mode="sum",
-    )
-    if len(places):
+    borders, cells = np.flatnonzero(labels < 0), torch.from_numpy(cv2.transpose(maps.flatten(1).numpy()))
+    for first_place in range(0, len(borders), MAX_PIXELS):
+        places = borders[first_place : first_place + MAX_PIXELS]
+        row, column = np.divmod(places, size[1])
+        corner, y, x = (top * stride)[row] + left[column], down[row], right[column]
+        corners = np.stack((corner, corner + 1, corner + stride, corner + stride + 1), 1)
+        shares = np.stack(((1 - y) * (1 - x), (1 - y) * x, y * (1 - x), y * x), 1)
+        mixed = F.embedding_bag(
+            torch.from_numpy(corners),
+            cells,
+            per_sample_weights=torch.from_numpy(shares),
+            mode="sum",
+        )
         labels[places] = _argmax(cv2.transpose(mixed.numpy()))
     return torch.from_numpy(labels.astype(np.int64)).view(size)
 
