@@ -9,7 +9,7 @@ from helpers.versioned_results import MEASURES, is_same, measure, stored
 from crossfade import versions
 from crossfade.config.presets import read_presets, with_presets
 
-PRESET_HASHES = {1: "bc1bc1b63fbee46f", 2: "b11dd5ba063a7932"}
+PRESET_HASHES = {1: "bc1bc1b63fbee46f", 2: "dd74a537c87767eb"}
 """The hash of the resolved presets for each value that PRESETS has had."""
 
 

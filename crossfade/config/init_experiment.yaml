@@ -68,7 +68,7 @@ recipes:
     network: lite0
     method: {name: self_training, teacher: {decay: 0.97}}
 $oracle
-# Recipes that start from the model of another recipe. For video, `dinov2_memory` makes `dinov2_head` several times as fast.
+# Recipes that start from the model of another recipe. For video, `dinov2_memory` runs `dinov2_head` on key frames only.
 continued: $continued
 
 label_spaces:          # `crossfade labels own` shows them

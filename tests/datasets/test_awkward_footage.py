@@ -158,8 +158,8 @@ def test_what_an_overlay_does_not_show_as_the_video_is_noted(tmp_path):
     steady, phone = open_frames(source), open_frames(path)
     assert all(len([*video]) > 20 for video in (steady, phone))
     model = SimpleNamespace(network=SimpleNamespace(uses_optical_flow=False), size=steady.size, steady=False)
-    assert not [*_notes(SimpleNamespace(model=model, beside=None), steady, steady.rate)]
-    varies, wide = _notes(SimpleNamespace(model=model, beside=None), phone, phone.rate)
+    assert not [*_notes(SimpleNamespace(model=model, beside=None, out="a.mp4"), steady, steady.rate)]
+    varies, wide = _notes(SimpleNamespace(model=model, beside=None, out="a.mp4"), phone, phone.rate)
     assert re.search(r"up to [01]\.\d s earlier or later", varies)
     assert "shown 1.33 times as wide" in wide
 

@@ -66,7 +66,7 @@ def test_labels_are_the_same_also_across_a_change_of_shape(runtime, fusion, two_
 
 def test_the_workers_of_a_slow_network_take_live_frames_in_turn(two_threads):
     class Camera:
-        size = SIZE
+        size, drops = SIZE, True
 
         def __iter__(self):
             for k, frame in enumerate(frames(8)):
