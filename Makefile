@@ -8,10 +8,14 @@ BIN := .venv/bin
 export PATH := $(CURDIR)/$(BIN):$(PATH)
 READY := .venv/ready
 SHIPPED := crossfade/models/shipped
+LOWEST := .venv/lowest
+# What calls the libraries most: the readers, an adaptation from names, and the exports.
+LOWEST_TESTS := tests/data/test_video*.py tests/data/test_images.py tests/data/test_maps.py tests/labels/test_label_arrays.py \
+  tests/datasets/test_photos.py tests/adaptation/test_from_classes.py tests/inference/test_deploy.py tests/inference/test_remembering.py
 REPORT := artifacts/reports/street
 
 .DEFAULT_GOAL := help
-.PHONY: help install demo camvid quick test weights crash cluster golden lint docs model bench ui clean repository
+.PHONY: help install demo camvid quick test weights lowest crash cluster golden lint docs model bench ui clean repository
 
 help:   ## list the targets
 	@sed -n 's/^\([a-z]*\):[^#]*##/\1/p' Makefile | awk '{ name = $$1; $$1 = ""; printf "make %-8s%s\n", name, $$0 }'
@@ -38,6 +42,12 @@ test: $(READY)   ## check style and types, run the tests
 
 weights: $(READY)   ## download DINOv2-small, SigLIP 2 and SAM 2.1 (1.8 GB), without which the tests of the gain in mIoU are skipped
 	PYTHONPATH=tests python -m helpers.weights
+
+lowest: $(READY)   ## test the library with the lowest versions that pyproject.toml allows, in an environment of its own
+	uv venv --quiet --clear --python $(BIN)/python $(LOWEST)
+	uv pip install --quiet --python $(LOWEST) $(TORCH:%=--torch-backend %) --resolution lowest-direct \
+	  -e '.[openvino,renders,ros,smp]' 'pytest>=8' 'pytest-timeout>=2.3' 'pytest-xdist>=3.6' 'tifffile>=2024.8'
+	OMP_NUM_THREADS=1 $(LOWEST)/bin/pytest $(LOWEST_TESTS)
 
 crash: $(READY)   ## kill and damage whatever writes and reads, at every point, for an hour or two
 	CRASH=whole OMP_NUM_THREADS=1 pytest -n 2 --timeout 0 tests/crash

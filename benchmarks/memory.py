@@ -24,9 +24,9 @@ import crossfade as cf
 from benchmarks.adapt import kept, spread
 from benchmarks.domain_sets import add_arguments
 from benchmarks.drives import print_table
-from benchmarks.video_sets import VIDEO_SETS, VideoSet
+from benchmarks.video_sets import STREET, VIDEO_SETS, VideoSet
 from crossfade.adaptation.config import AdaptConfig
-from crossfade.adaptation.footage import FOOTAGE
+from crossfade.adaptation.footage import FOOTAGE, video_number
 from crossfade.adaptation.layout import WORK
 from crossfade.adaptation.memory import with_new_memory
 from crossfade.adaptation.start import Start
@@ -97,7 +97,7 @@ class Student:
         return cf.load_model(self.videos.adapted(self.seed)).without_memory()
 
     def trained(self, name: str) -> cf.Model:
-        row, file = ROWS[name], self.videos.work / "memory" / f"{self.videos.name}-{name}-{self.seed}.safetensors"
+        row, file = ROWS[name], self.videos.memories / f"{self.videos.name}-{name}-{self.seed}.safetensors"
         model = with_new_memory(self.head, TemporalModuleConfig(kind="memory", **row.module), self.seed)
         if not file.is_file():
             self._train(model, row)
@@ -113,7 +113,10 @@ class Student:
             space, work = Start.of(self.head, {}, None, None).space, self.videos.adapted(self.seed) / WORK
 
         def domain(name: str) -> Domain:
-            return Domain(Manifest.load(work / name), None, space, model.size, ("train",))
+            clips = Manifest.load(work / name)
+            if self.videos.other_scenes:
+                clips = replace(clips, videos=tuple(clip for clip in clips.videos if video_number(clip) % 2 == 0))
+            return Domain(clips, None, space, model.size, ("train",))
 
         method = TrainMemory(TrainMemoryConfig(**row.method), model.network, model.classes)
         domains = Domains(domain("source") if method.config.mixed else None, domain(FOOTAGE))
@@ -138,13 +141,15 @@ def main(words: Sequence[str] | None = None) -> int:
     parser.add_argument("--cases", nargs="+", choices=VIDEO_SETS, default=VIDEO_SETS)
     parser.add_argument("--rows", nargs="+", choices=NAMES, default=NAMES)
     parser.add_argument("--seeds", nargs="+", type=int, default=[0, 1, 2])
+    parser.add_argument("--other-scenes", action="store_true", help="score clips that the memory has not learned from")
     options = parser.parse_args(words)
+    options.cases = [case for case in options.cases if case != STREET or not options.other_scenes]  # it has one clip
     os.environ.setdefault(VARIABLE, str(options.work.absolute() / "features"))
     runs: dict[str, dict[str, list[Any]]] = {name: {case: [] for case in options.cases} for name in options.rows}
-    for videos in (VideoSet.named(case, options) for case in options.cases):
+    for videos in (replace(VideoSet.named(case, options), other_scenes=options.other_scenes) for case in options.cases):
         for student in (Student(videos, seed) for seed in options.seeds):
             for name in (name for name in options.rows if name != "stcl" or videos.is_street):  # no other has a source
-                file = videos.work / "memory" / f"{videos.name}-{name}-{student.seed}.json"
+                file = videos.memories / f"{videos.name}-{name}-{student.seed}.json"
                 runs[name][videos.name].append(kept(file, partial(student.score, name)))
     for key, title in (("miou", "mIoU"), ("tc", "TC"), ("key_frames", "key frames, %")):
         rows = [

@@ -46,11 +46,15 @@ class Scored(NamedTuple):
 
 @dataclass(frozen=True)
 class VideoSet:
-    """CamVid's clip starts from the street models, and the others from the names of their classes."""
+    """CamVid's clip starts from the street models, and the others from the names of their classes.
+
+    With `other_scenes`, every second clip is scored, and a memory learns from the others.
+    """
 
     name: str
     frames: LabeledSet
     work: Path
+    other_scenes: bool = False
 
     @classmethod
     def named(cls, name: str, options: argparse.Namespace) -> Self:
@@ -59,6 +63,10 @@ class VideoSet:
     @property
     def is_street(self) -> bool:
         return self.name == STREET
+
+    @property
+    def memories(self) -> Path:
+        return self.work / ("memory of other scenes" if self.other_scenes else "memory")
 
     @property
     def first_halves(self) -> list[Path]:
@@ -83,7 +91,7 @@ class VideoSet:
             labels = [torch.tensor(read_label(label.parent, label.name)) for _, label in pairs]
             labels = [each.masked_fill(each >= len(self.frames.classes), IGNORE) for each in labels]
             clips.append(Scored(images, labels, [between(now, before) for before, now in pairwise(images)]))
-        return clips
+        return clips[1::2] if self.other_scenes else clips
 
     def score(self, model: cf.Model, teacher: KeyFrameTeacher | None = None) -> dict[str, Any]:
         """mIoU and TC over the classes that the labels show, and the frames that the full network saw, in percent."""

@@ -245,7 +245,7 @@ def predict(
     Args:
         model: from `load_model`; its network is moved to the device. If it has a memory of key frames, like frames are
             taken to be video: give `model.without_memory()` for the photos of a fixed camera.
-        video: a video file, a folder of frames, a ROS bag ("drive.bag#/front/image_raw"), any iterable of frames,
+        video: a file, a folder, a pattern, a ROS bag ("drive.bag#/front/image_raw"), any iterable of frames,
             (H, W, 3) uint8 RGB or images of PIL, or a single such image. For live video, give a camera's number, the
             address of a stream, or "-" for standard input.
         optical_flow: "dis", "farneback" or "none"; None: "dis" where the network uses optical flow.
@@ -308,7 +308,7 @@ def _predict_frames(
         frames = (
             _validate_frames(video)
             if source is None
-            else stack.enter_context(open_video(source, drop_frames, reconnect))
+            else stack.enter_context(open_video(source, drop_frames, reconnect, out=target))
         )
         write = None
         if target is not None:

@@ -31,6 +31,7 @@ from crossfade.adaptation.write import describe_adapted, write_models, write_tea
 from crossfade.data.dataset import fitted_size
 from crossfade.data.folders import is_hidden
 from crossfade.data.video.addresses import is_address
+from crossfade.data.video.sizes import usual_shape
 from crossfade.datasets.footage.files import open_videos
 from crossfade.datasets.footage.index import SELECTION
 from crossfade.device import choose_device
@@ -109,7 +110,7 @@ def adapt_footage(
     learns from them. An earlier result in `out` stays until the new one is complete.
 
     Args:
-        videos: files, patterns, folders of videos or folders of frames; they need no labels.
+        videos: videos, photos, folders or patterns; they need no labels.
         out: the model folder, new or empty, or one of an earlier call, which is then resumed or updated.
         minutes: limit of the time of the training steps.
         seed: determines everything random.
@@ -143,7 +144,7 @@ def adapt_footage(
     )
     patterns = [video if is_address(str(video)) else str(expanded(video).absolute()) for video in videos]
     opened, _ = open_videos(patterns)
-    paths, shape = [*opened], next(iter(opened.values())).size
+    paths, shape = [*opened], usual_shape(each.size for each in opened.values())
 
     device, has_model = choose_device(runtime.device), start.model is not None
     config = AdaptConfig.of_recipe(patterns).on_device(device).for_start(start, device).for_frames(shape)
@@ -191,7 +192,7 @@ def adapt_footage(
         taught = describe_teacher(pseudo_labels.summary, config, has_model)
         used = learned(points, frames.target.manifest, pseudo_labels.summary)
         with replacing_result(out) as new:
-            shown = write_before_after(paths[0], before, after, new / VIDEO, runtime.device)
+            shown = write_before_after(paths[0], before, after, new / VIDEO, runtime.device, paths[1:])
             loaded = write_models(new, before, after, start.given, work)
             write_teacher(new, fitted)
             report = write_result(

@@ -27,7 +27,7 @@ _log = logging.getLogger(__name__)
 
 def with_memory(student: Model, frames: Frames, config: AdaptConfig, work: Work) -> Model:
     """Return a trained student with a memory, or as it is if it is of another kind or the frames are photos."""
-    if (options := config.memory) is None:
+    if (options := config.memory) is None or all(len(clip.frames) == 1 for clip in frames.target.videos):
         return student
     temporal = TemporalModuleConfig.model_validate(preset("recipes", MEMORY_RECIPE)["temporal"])
     folder, model = work.folder / "memory", with_new_memory(student, temporal, work.seed)

@@ -15,8 +15,11 @@ from crossfade import visualization
 from crossfade.adaptation.config import AdaptConfig
 from crossfade.adaptation.flicker import Flicker
 from crossfade.adaptation.steps import PseudoLabels
+from crossfade.data.images import is_photo
 from crossfade.data.rest import rest_class
+from crossfade.data.video.joined import JoinedFrames
 from crossfade.data.video.reader import FrameSource, open_frames
+from crossfade.data.video.sizes import letterboxed
 from crossfade.data.video.writer import BROWSER_CODEC, VideoWriter
 from crossfade.inference.predict import FOLDER_RATE
 from crossfade.inference.stream import Prediction, segment
@@ -67,23 +70,32 @@ class BeforeAfter:
 
 def write_first_look(videos: Sequence[Path], model: Model, out: Path, device: str | None) -> None:
     """Write a picture of the first frame of each video with its segmentation by the model that training starts from."""
-    first = [next(_predictions(video, model, device, 1)) for video in videos]
+    first = [next(_predictions(open_frames(video, partly=True), model, device, 1)) for video in videos]
     painted = [visualization.overlay(p.frame, p.labels, model.colors, classes=model.classes) for p in first]
     write_png(out, visualization.strip(painted, [video.name for video in videos], height=240))
     _log.warning("first look, before the adaptation: %s", out)
 
 
-def write_before_after(video: Path, before: Model | None, after: Model, out: Path, device: str | None) -> BeforeAfter:
+def write_before_after(
+    video: Path, before: Model | None, after: Model, out: Path, device: str | None, more: Sequence[Path] = ()
+) -> BeforeAfter:
     """Write the beginning of a video beside its segmentation before the adaptation, if there is any, and after it.
 
     Both models get temporal smoothing, whatever their own settings are, because it alone can halve the flicker.
+    A single photo is followed by those among `more`.
     """
     models = {"result": after} if before is None else {"before": before, "after": after}
     counts = np.zeros((2, len(after.classes)), np.int64)
-    rate = _shown_rate(open_frames(video, partly=True))
+    photos = [video, *filter(is_photo, more[:VIDEO_FRAMES])] if is_photo(video) else []
+
+    def opened() -> FrameSource:
+        return JoinedFrames({each: open_frames(each) for each in photos}) if photos else open_frames(video, partly=True)
+
+    source = opened()
+    rate = _shown_rate(source)
     is_slow = any(find_frozen_vit(each.network) and each.network.memory is None for each in models.values())
     count = max(1, VIDEO_FRAMES // 2) if is_slow else VIDEO_FRAMES
-    streams = [_predictions(video, model.with_steady(True), device, count) for model in models.values()]
+    streams = [_predictions(opened(), model.with_steady(True), device, count) for model in models.values()]
     if before is not None and can_run_in_threads(before.network):
         streams = [prefetched(stream, 1) for stream in streams]
     differing: dict[int, tuple[float, PictureRow]] = {}
@@ -92,9 +104,12 @@ def write_before_after(video: Path, before: Model | None, after: Model, out: Pat
         for k, found in enumerate(zip(*streams, strict=True)):
             frame, labels = found[0].frame, [each.labels for each in found]
             painted = [visualization.overlay(frame, ids, after.colors, classes=after.classes) for ids in labels]
-            panels = dict(zip(("video", *models), (frame, *painted), strict=True))
+            panels = dict(
+                zip(("video", *models), (letterboxed(each, source.size) for each in (frame, *painted)), strict=True)
+            )
             writer.add(visualization.strip([*panels.values()], [*panels], height=240))
-            flicker.add(frame, labels)
+            if frame.shape[:2] == source.size:
+                flicker.add(frame, labels)
             counts[-len(models) :] += [np.bincount(ids.ravel(), minlength=counts.shape[1]) for ids in labels]
             share = 1.0 if before is None else float((labels[0] != labels[1]).mean())
             if share > differing.get(part := k * SHOWN_FRAMES // count, (0.0, None))[0]:
@@ -114,9 +129,9 @@ def write_before_after(video: Path, before: Model | None, after: Model, out: Pat
     )
 
 
-def _predictions(video: Path, model: Model, device: str | None, count: int) -> Iterator[Prediction]:
+def _predictions(source: FrameSource, model: Model, device: str | None, count: int) -> Iterator[Prediction]:
     """Segment the first `count` frames that are shown of a video."""
-    source = open_frames(video, partly=True)
+    model = model.without_memory().with_steady(False) if source.are_photos else model
     return segment(model, (frame for _, _, frame in islice(source.sampled(_shown_rate(source)), count)), device)
 
 

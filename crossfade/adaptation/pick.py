@@ -23,6 +23,7 @@ from crossfade.adaptation.layout import WORK
 from crossfade.adaptation.without_checksums import data_set_seems_whole, labels_seem_whole, teacher_seems_whole
 from crossfade.data.dataset import Domain, Place, frame_to_tensor
 from crossfade.data.folders import is_hidden
+from crossfade.data.images import is_photo
 from crossfade.data.label_space import IGNORE, OWN, LabelSpace, label_space_names, load_label_space, usual_colors
 from crossfade.data.manifest import Manifest
 from crossfade.data.manifest_io import read_about
@@ -272,7 +273,7 @@ def _name(video: Path, source: FrameSource, index: int, videos: Sequence[Path]) 
     paths = {path: name_of(path).parts for path in videos}
     parts, others = paths.pop(video), paths.values()
     depth = next((n for n in range(1, len(parts)) if all(other[-n:] != parts[-n:] for other in others)), 1)
-    return "_".join([*parts[-depth:], source.name(index)])
+    return "_".join(parts[-depth:] if is_photo(video) else [*parts[-depth:], source.name(index)])
 
 
 def _enlarged(label: NDArray[np.uint8], size: tuple[int, int]) -> NDArray[np.uint8]:

@@ -142,6 +142,8 @@ def select_frames(config: AdaptConfig, work: Work) -> Frames:
     has_labels = config.footage.train_labels is not None
     if has_labels and not count_classes(footage, clips.splits, config.label_space).any():
         raise UserError("no pixel in the folder of --labels has one of the classes: save PNGs of its class ids")
+    if config.past and all(len(clip.frames) == 1 for clip in clips.videos):
+        raise UserError("the model reads several frames, and these are photos: give video, or choose a --student")
     source = None
     if config.source is not None:
         inputs = {"options": options_of(config.source)}

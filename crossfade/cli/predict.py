@@ -27,9 +27,10 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "video",
         type=parse_input,
         metavar="VIDEO",
-        help="a video, a photo, a folder of frames, a ROS bag (BAG#TOPIC), a camera's number, a stream such as "
+        help="a video, a photo, a folder, a pattern, a ROS bag (BAG#TOPIC), a camera's number, a stream such as "
         "rtsp://…, or - for standard input",
     )
+    parser.add_argument("more", type=a_path, nargs="*", default=[], metavar="MORE", help="further files or folders")
     parser.add_argument(
         "--model", default="street-lite0", help="a folder, name, repository or .onnx file; default: street-lite0"
     )
@@ -115,6 +116,7 @@ def _request(options: argparse.Namespace) -> "Request":
     model, beside = read_models(options, options.model, options.beside)
     return Request(
         video=options.video,
+        more=options.more,
         model=model.with_steady(options.steady),
         out=options.out,
         labels=options.labels,

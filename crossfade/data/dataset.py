@@ -99,6 +99,12 @@ class Domain:
         """Return a copy of the domain with the input size (H, W); pre-resized shards of another size are dropped."""
         return self if size == self.size else replace(self, size=size, shards=None)
 
+    def undistorted(self, video: Video) -> "Domain":
+        """Return the domain at a size that suits a video of another shape, such as an upright photo."""
+        if isinstance(self.size, InputSize) or stretch(video.size, self.size) <= STRETCHED:
+            return self
+        return self.at(fitted_size(video.size, self.size))
+
     def without_shards(self) -> "Domain":
         """Return a copy of the domain that reads the original files instead of the pre-resized copies (shards)."""
         return replace(self, shards=None)

@@ -8,6 +8,7 @@ import io
 import logging
 import os
 import threading
+import warnings
 import zipfile
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -18,7 +19,7 @@ from typing import Literal
 import cv2
 import numpy as np
 from kornia_rs.io import ImageDecoder
-from PIL import Image
+from PIL import ExifTags, Image, ImageOps
 
 from crossfade.data import tiff
 from crossfade.data.folders import files_with_suffix
@@ -35,11 +36,16 @@ LabelForm = Literal["ids", "palette", "red"]
 REDUCED_READ_FLAGS = {2: cv2.IMREAD_REDUCED_COLOR_2, 4: cv2.IMREAD_REDUCED_COLOR_4, 8: cv2.IMREAD_REDUCED_COLOR_8}
 JPEG = ("JPEG", "MPO")
 """Pillow's names of JPEG files; the second kind has a preview behind the image."""
-IMAGE_SUFFIXES = {".png", ".jpg", ".jpeg", ".bmp", ".tif", ".tiff", ".webp"}
+IMAGE_SUFFIXES = {".png", ".jpg", ".jpeg", ".bmp", ".tif", ".tiff", ".webp", ".avif", ".jfif"}
+HEIC_SUFFIXES = {".heic", ".heif"}
+"""Photos that Pillow and OpenCV have no decoder for."""
 RANGE_SAMPLE_IMAGES = 64
 """Number of images of a folder from which the range of its 16-bit values is determined."""
 
 _log = logging.getLogger(__name__)
+
+# Pillow warns from half of the size on at which it refuses a picture, and phones take such photos.
+warnings.filterwarnings("ignore", category=Image.DecompressionBombWarning)
 
 
 def split_ref(ref: str) -> tuple[str, str | None]:
@@ -68,6 +74,9 @@ def read_image(root: Path, ref: str, shrink: int = 1) -> np.ndarray:
                 return pixels
         flag = REDUCED_READ_FLAGS.get(shrink, cv2.IMREAD_COLOR)
         return cv2.cvtColor(_decode(root / ref, data, flag), cv2.COLOR_BGR2RGB)
+    if header.format == "AVIF":  # which only some builds of OpenCV read
+        with _reading(root / ref):
+            return np.array(ImageOps.exif_transpose(header).convert("RGB"))
     if tiff.is_plain_rgb(header):
         with _reading(root / ref):
             return np.array(header.convert("RGB"))
@@ -97,6 +106,15 @@ def is_photo(path: Path) -> bool:
         return image.format in (*JPEG, "TIFF") or not getattr(image, "is_animated", False)
 
 
+def time_taken(path: Path) -> str | None:
+    """Return the second at which a camera took a photo, as its EXIF says; None without that."""
+    if _is_hdf5(path):
+        return None
+    with _reading(path), Image.open(path) as image:
+        tags = image.getexif().get_ifd(ExifTags.IFD.Exif) if "exif" in image.info else {}
+    return tags.get(ExifTags.Base.DateTimeOriginal)
+
+
 def image_orientation(path: Path) -> int:
     """Return the EXIF orientation by which `read_image` turns an image, 1 to 8."""
     if _is_hdf5(path):
@@ -107,7 +125,10 @@ def image_orientation(path: Path) -> int:
 
 def image_range(path: Path) -> ValueRange | None:
     """Return the range of values that `read_image` converts to 0 … 255; None for an image of 8 bits."""
-    if _is_hdf5(path) or tiff.is_plain_rgb(_read_header(path, data := _read_bytes(path.parent, path.name))):
+    if _is_hdf5(path):
+        return None
+    header = _read_header(path, data := _read_bytes(path.parent, path.name))
+    if header.format in (*JPEG, "AVIF") or tiff.is_plain_rgb(header):
         return None
     is_deep = _decode_any_depth(path, data).dtype != np.uint8
     return _range_of_folder(path.parent, path.suffix.lower()) if is_deep else None

@@ -10,9 +10,10 @@ import numpy as np
 import torch
 from torch import Tensor
 
-from crossfade.data.dataset import Domain, VideoFrame, frames_in_order
+from crossfade.data.dataset import STRETCHED, Domain, VideoFrame, fitted_size, frames_in_order, stretch
 from crossfade.data.manifest import Video
 from crossfade.data.spacing import spread_evenly
+from crossfade.data.video.sizes import usual_shape
 from crossfade.device import device_name
 from crossfade.errors import UserError
 from crossfade.evaluation.config import scoring_of
@@ -140,14 +141,17 @@ def _sample_writer(domain: Domain, options: Options, with_reference: bool) -> Sa
 
 
 def _predict_samples(
-    networks: Sequence[VideoNetwork], domain: Domain, pictures: SampleWriter, device: torch.device | str, steady: bool
+    networks: Sequence[VideoNetwork], whole: Domain, pictures: SampleWriter, device: torch.device | str, steady: bool
 ) -> Iterator[tuple[Sample, float]]:
     """Run the networks over every video; a second network is needed only for the visualizations.
 
     Yields the metrics' input for each frame, and the first network's inference time in seconds.
     """
-    source, position = _optical_flow_source(domain), 0
-    for video in domain.videos:
+    source, position = _optical_flow_source(whole), 0
+    usual = usual_shape([video.size for video in whole.videos] or [whole.size])
+    for video in whole.videos:
+        # A photo of another shape is scored as `predict` segments it.
+        domain = whole.at(fitted_size(video.size, whole.size)) if stretch(video.size, usual) > STRETCHED else whole
         inner, *others = [scoring_of(domain).stream(network) for network in networks]
         stream = SteadyStream(inner) if steady else inner
         previous: Tensor | None = None

@@ -7,12 +7,13 @@ from pathlib import Path
 import cv2
 import numpy as np
 
-from crossfade.data.dataset import STRETCHED, Domain, fitted_size, stretch
+from crossfade.data.dataset import Domain, fitted_size
 from crossfade.data.estimate_optical_flow import estimate_data_set
 from crossfade.data.label_space import IGNORE, OWN, LabelSpace
 from crossfade.data.manifest import Frame, Manifest, Video
 from crossfade.data.spacing import spread_evenly
 from crossfade.data.video.reader import FrameSource
+from crossfade.data.video.sizes import usual_shape
 from crossfade.datasets.footage.survey import MIN_CUT_CHANGE, THUMBNAIL
 from crossfade.datasets.frames_with_labels import open_labeled
 from crossfade.errors import UserError
@@ -89,7 +90,7 @@ class LabeledFrames:
             manifest, archives = manifest.save(folder), folder / "optical_flow"
             config = OpticalFlowConfig(estimator=optical_flow or "dis", spans=(1,))
             estimate_data_set(manifest, config, archives, device=device)
-        size = fitted_size(self.sources[0].size, model.size)
+        size = fitted_size(usual_shape(video.size for video in videos), model.size)
         return Domain(manifest, archives, self.label_space, size, (SPLIT,))
 
     def _write_videos(self, v: int, memory: int, finds_cuts: bool, reader: LabelReader, folder: Path) -> list[Video]:
@@ -99,16 +100,19 @@ class LabeledFrames:
         """
         source, labels = self.sources[v], self.labels[v]
         videos: list[list[Frame]] = []
+        sizes: list[tuple[int, int]] = []
         last, before = -1, np.empty(0, np.float32)
         for k, seconds, image in source.picked({k - back for k in labels for back in range(memory + 1)}):
             small = np.asarray(cv2.resize(image, THUMBNAIL, interpolation=cv2.INTER_AREA), np.float32)
-            if not videos or k > last + 1 or (not finds_cuts and np.abs(small - before).mean() > MIN_CUT_CHANGE):
+            follows = bool(videos) and k == last + 1 and not source.are_photos and source.size_of(k) == sizes[-1]
+            if not follows or (not finds_cuts and np.abs(small - before).mean() > MIN_CUT_CHANGE):
                 videos.append([])
+                sizes.append(source.size_of(k))
             name, label = f"{v:03d}-{k:06d}", None
             write_png(folder / f"{name}.png", image)
             if k in labels:
                 label = f"{name}-label.png"
-                ids = reader.read(labels[k], source.size)
+                ids = reader.read(labels[k], sizes[-1])
                 self.label_space.map(np.unique(ids), reader.labels, str(labels[k]))  # an error names the user's file
                 write_png(folder / label, ids)
             videos[-1].append(Frame(f"{name}.png", label, k / FOLDER_RATE if seconds is None else seconds))
@@ -117,7 +121,10 @@ class LabeledFrames:
             raise UserError(
                 f"{labels[max(labels)]} labels frame {max(labels)}, which its video does not have: rename it"
             )
-        return [Video(Path(frames[0].image).stem, SPLIT, source.size, tuple(frames)) for frames in videos]
+        return [
+            Video(Path(frames[0].image).stem, SPLIT, size, tuple(frames))
+            for frames, size in zip(videos, sizes, strict=True)
+        ]
 
 
 def find_labeled_frames(
@@ -166,9 +173,6 @@ def find_labeled_frames(
         if table is None and not reader.exports:
             raise UserError(f"{problem}: {MAPPING_ADVICE}")
         said.append(f"warning: {problem}")
-    first = opened.sources[0].size
-    if any(stretch(source.size, first) > STRETCHED for source in opened.sources):
-        said.append(f"warning: all frames are resized like the first ones ({first[1]}x{first[0]}), which distorts some")
     said.append(f"scored in the {len(space.classes)} classes of '{space.name}'")
     if lacking := [
         name for name, k in zip(models[0].classes, classes_in(space, models[0]), strict=True) if k == IGNORE

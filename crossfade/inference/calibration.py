@@ -10,6 +10,7 @@ import numpy as np
 from crossfade.data.dataset import fitted_size, resize_frame
 from crossfade.data.spacing import spread_evenly
 from crossfade.data.video.reader import FrameSource
+from crossfade.data.video.sizes import usual_shape
 from crossfade.errors import UserError
 
 SAMPLED_FRAMES = 32
@@ -40,15 +41,15 @@ def sample_videos(videos: Sequence[Path], nominal: tuple[int, int], size: tuple[
     from crossfade.datasets.footage.files import open_videos  # so that `predict` loads no data set
 
     sources, notes = open_videos([str(video) for video in videos])
-    size = size or fitted_size(next(iter(sources.values())).size, nominal)
+    size = size or fitted_size(usual_shape(each.size for each in sources.values()), nominal)
     images: list[np.ndarray] = []
-    for k, (path, source) in enumerate(sources.items()):
+    for k, (path, source) in enumerate(spread_evenly([*sources.items()], SAMPLED_FRAMES)):
         sampled = _spread_frames(source, max(2, SAMPLED_FRAMES // len(sources)), size)
         shown = [image for image in sampled if image.std((0, 1)).max() >= MIN_CONTRAST]
         if len(shown) < len(sampled):
             notes.append(f"left out {len(sampled) - len(shown)} of {len(sampled)} frames of {path}, which are blank")
         images += shown[::-1] if k % 2 else shown  # or the calibration would get the earlier frame of every video
-        notes += source.notes if path not in videos or path.is_dir() else []  # a named file has logged its own
+        notes += source.unsaid_notes()
     for note in notes:
         _log.warning("%s", note)
     if len(images) < 2:

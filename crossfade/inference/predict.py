@@ -13,10 +13,9 @@ from itertools import permutations, zip_longest
 from pathlib import Path
 
 from crossfade.data.dataset import MAX_STRETCH, STRETCHED, fitted_size, stretch
-from crossfade.data.images import is_photo
 from crossfade.data.input_size import InputSize
 from crossfade.data.video.live import DEFAULT_RECONNECT_SECONDS, LiveVideo
-from crossfade.data.video.reader import FolderFrames, FrameSource, open_frames
+from crossfade.data.video.reader import FolderFrames, FrameSource
 from crossfade.data.video.tracks import file_of
 from crossfade.device import device_name
 from crossfade.errors import UserError
@@ -51,7 +50,7 @@ class Request:
     """Input, output and options of a prediction.
 
     Attributes:
-        video: the Path of a video as `open_frames` takes it, or a str that names live video; see `LiveVideo`.
+        video: the Path of a video, a photo, a folder or a pattern, or a str that names live video; see `LiveVideo`.
         out: the overlay: the Path of an .mp4, a picture or a folder, or a str that names a stream; see `StreamWriter`.
         labels: a folder for one PNG of class ids for each frame; None: write none.
         optical_flow: "dis", "farneback" or "none"; None: "dis" where the network uses optical flow.
@@ -65,6 +64,7 @@ class Request:
         drop_frames, reconnect: as in `LiveVideo`.
         teacher: segments key frames for the first model; see `segment` and `segment_live`.
         masks, areas, coco: a folder of PNGs with a palette, a table, and a data set; see `crossfade.inference.outputs`.
+        more: further inputs, which follow `video`.
 
     Raises:
         UserError: there is no output, or one is the video itself or lies inside another.
@@ -87,14 +87,18 @@ class Request:
     masks: Path | None = None
     areas: Path | None = None
     coco: Path | None = None
+    more: Sequence[Path] = ()
 
     def __post_init__(self) -> None:
         if not self.outputs:
             raise UserError("say what to write: --out for an overlay, or --masks, --areas, --coco or --labels")
+        if isinstance(self.video, str) and self.more:
+            raise UserError("live video cannot be followed by other inputs: give it alone")
         if isinstance(self.out, str) and self.browser:
             raise UserError("--browser applies only to files, because a stream is always H.264: leave it out")
         if isinstance(self.out, Path):
-            check_not_input(self.out, self.video)
+            for video in (self.video, *self.more):
+                check_not_input(self.out, video)
         paths = [(name, path) for name, path in self.outputs.items() if isinstance(path, Path)]
         for (_, inner), (name, outer) in permutations(paths, 2):
             if inner.resolve().is_relative_to(outer.resolve()):
@@ -155,7 +159,9 @@ def predict_video(request: Request, progress: bool = True) -> Summary:
     done, dropped, network_seconds, delays = 0, 0, 0.0, deque[float](maxlen=MAX_KEPT_DELAYS)
     runtimes, key_frames, carried = Counter[str](), 0, 0
     with ExitStack() as stack:
-        frames = stack.enter_context(open_video(request.video, request.drop_frames, request.reconnect))
+        frames = stack.enter_context(
+            open_video(request.video, request.drop_frames, request.reconnect, request.more, request.out)
+        )
         writers = [*map(stack.enter_context, _writers(request, frames, models))]
         found: Iterable[tuple[Prediction, ...]]
         if isinstance(frames, LiveVideo):
@@ -199,8 +205,8 @@ def predict_video(request: Request, progress: bool = True) -> Summary:
             f"the full network segmented {done - carried} of the {done} frames, and its memory of these key frames "
             "the others; --no-memory runs it on every frame"
         )
-    elif request.model.network.memory is not None:
-        reason = "the low frame rate" if request.averaging == ONCE else "test-time augmentation"
+    elif request.model.network.memory is not None and done > 1:
+        reason = "the time between these pictures" if request.averaging == ONCE else "test-time augmentation"
         notes.append(f"because of {reason}, the full network segmented every frame, without its memory")
     if request.teacher is not None:
         way = "forward" if isinstance(frames, LiveVideo) else "both ways"
@@ -222,8 +228,16 @@ def check_not_input(out: Path, video: object) -> None:
 
 
 @contextmanager
-def open_video(video: Path | str, drop_frames: bool | None, reconnect: float) -> Iterator[FrameSource | LiveVideo]:
-    """Open a file or folder (a Path), or live video (a str); the other arguments are those of `LiveVideo`."""
+def open_video(
+    video: Path | str,
+    drop_frames: bool | None,
+    reconnect: float,
+    more: Sequence[Path] = (),
+    out: Path | str | None = None,
+) -> Iterator[FrameSource | LiveVideo]:
+    """Open files and folders (a Path), or live video (a str); the arguments are those of `Request`."""
+    from crossfade.datasets.footage.files import open_as_one  # which imports every kind of data set
+
     if isinstance(video, str):
         with LiveVideo(video, drop_frames, reconnect) as live:
             yield live
@@ -231,10 +245,8 @@ def open_video(video: Path | str, drop_frames: bool | None, reconnect: float) ->
         raise UserError(
             f"only frames of live video can be dropped, and {video} is a file or folder: leave out --drop-frames"
         )
-    elif is_photo(video):
-        yield FolderFrames(video.parent, [video])
     else:
-        yield open_frames(video, own_sizes=True)
+        yield open_as_one([*map(str, (video, *more))], [out] if isinstance(out, Path) else [])
 
 
 def _writers(
@@ -243,7 +255,7 @@ def _writers(
     if request.out is not None:
         yield overlay_writer(request.out, video, models, request.rate, request.browser, request.reconnect)
     if request.labels is not None:
-        is_single = isinstance(video, FolderFrames) and Path(request.video).is_file()
+        is_single = isinstance(video, FolderFrames) and Path(request.video).is_file() and not request.more
         yield label_writer(request.labels, video, "000000" if is_single else None)  # as for any file
     for out, writer in ((request.masks, mask_writer), (request.areas, area_writer), (request.coco, coco_writer)):
         if out is not None:
@@ -301,7 +313,7 @@ def _notes(request: Request, frames: FrameSource | LiveVideo, rate: float) -> It
                 f"{name} uses temporal smoothing: the predictions of neighboring frames are blended along optical "
                 "flow; --no-steady turns that off"
             )
-        elif model is not None and model.steady:
+        elif model is not None and model.steady and frames.rate is not None:
             yield f"{name} runs without temporal smoothing, because the frames of this video are too far apart in time"
     if request.model.network.uses_optical_flow and request.optical_flow == "none":
         yield "this model uses optical flow between frames; without it, results differ from those of its evaluation"
@@ -317,10 +329,7 @@ def _notes(request: Request, frames: FrameSource | LiveVideo, rate: float) -> It
             f"the model was made for frames of {width} by {height} pixels, and these have {columns} by {rows}: adapt "
             "it to them for better results"
         )
-    if (
-        isinstance(frames, FolderFrames)
-        and rows > MAX_SHRINKING * (read := fitted_size(frames.size, request.model.size))[0]
-    ):
+    if frames.rate is None and rows > MAX_SHRINKING * (read := fitted_size(frames.size, request.model.size))[0]:
         yield (
             f"these pictures of {columns} by {rows} pixels are segmented at {read[1]} by {read[0]}: for small things, "
             "give a larger --size, or cut them into tiles"

@@ -218,6 +218,8 @@ def remembers(model: Model, frames: Iterable[np.ndarray] | LiveVideo, averaging:
 
 
 def _may_be_neighbors(frames: Iterable[np.ndarray] | LiveVideo) -> bool:
+    if isinstance(frames, FrameSource) and frames.are_photos:
+        return False
     rate = frames.rate if isinstance(frames, FrameSource | LiveVideo) else None
     return rate is None or are_neighbors(1 / rate)
 

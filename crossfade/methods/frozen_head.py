@@ -8,7 +8,6 @@ import math
 from collections.abc import Iterable, Sequence
 from itertools import islice
 from pathlib import Path
-from tempfile import TemporaryDirectory
 from typing import ClassVar, Literal, final
 
 import numpy as np
@@ -102,12 +101,11 @@ class FrozenHead(Method):
         config, model = self.config, frozen_vit(self.network.eval())
         sides = {"target": (target, config.frames, 1.0), "source": (source, config.source_frames, config.source_weight)}
         labeled, shares, precision = [], [], Precision.fastest(model.mean.device)
-        with TemporaryDirectory() as folder:
-            features = FeatureCache(model, self.cache or Path(folder), precision)
-            for name, (clips, count, share) in sides.items():
-                if clips is not None:
-                    labeled.append(_patches(_distinct_frames(clips, count), features, name))
-                    shares.append(1.0 if target is None else share)
+        features = FeatureCache(model, self.cache, precision)
+        for name, (clips, count, share) in sides.items():
+            if clips is not None:
+                labeled.append(_patches(_distinct_frames(clips, count), features, name))
+                shares.append(1.0 if target is None else share)
         model.normalize.requires_grad_(False)  # its gradient would cost as much as all others, and add nothing
         head = HeadConfig(source_steps=config.steps, batch=BATCH, lr=config.lr, class_balance=config.class_power)
         is_new = not config.keep_statistics

@@ -6,7 +6,6 @@ so the training takes seconds.
 
 from collections.abc import Iterable, Sequence
 from pathlib import Path
-from tempfile import TemporaryDirectory
 from typing import ClassVar, Literal, final
 
 import torch
@@ -133,15 +132,14 @@ class TrainMemory(Method):
         model, targets = frozen_vit(self.network), []
         images = [shot.frames[k].permute(1, 2, 0).contiguous().cpu().numpy() for shot in shots for k in (0, -1)]
         grid, device = grid_of(images[0].shape), model.mean.device
-        with TemporaryDirectory() as folder:
-            cache = FeatureCache(model, self.cache or Path(folder), Precision.fastest(device))
-            cache.check_room("memory", [cache.entry(image.shape, image.copy) for image in images])
-            with ProgressBar("memory: key frames", len(images)) as bar:
-                for features in parallel_map(cache.of, images, device.type == "cpu"):
-                    output = self.network.frame.decode({model.stride: features[None].to(device, torch.float32)})
-                    embedding = F.normalize(upsample(output.embedding, grid)).half()
-                    targets.append(Target(upsample(output.logits, grid).softmax(1), embedding))
-                    bar.advance()
+        cache = FeatureCache(model, self.cache, Precision.fastest(device))
+        cache.check_room("memory", [cache.entry(image.shape, image.copy) for image in images])
+        with ProgressBar("memory: key frames", len(images)) as bar:
+            for features in parallel_map(cache.of, images, device.type == "cpu"):
+                output = self.network.frame.decode({model.stride: features[None].to(device, torch.float32)})
+                embedding = F.normalize(upsample(output.embedding, grid)).half()
+                targets.append(Target(upsample(output.logits, grid).softmax(1), embedding))
+                bar.advance()
         return [targets[k : k + 2] for k in range(0, len(targets), 2)]
 
     def fit(self, ends: Sequence[End], size: Sequence[int]) -> None:

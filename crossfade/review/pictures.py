@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 
-from crossfade.data.thumbnails import same_picture, thumbnail
+from crossfade.data.thumbnails import same_picture, thumbnail, to_text
 from crossfade.data.video.identity import find_video
 from crossfade.data.video.moments import Moment, read_clips
 from crossfade.datasets.footage.index import shrink
@@ -15,6 +15,7 @@ from crossfade.errors import UserError
 from crossfade.io.files import DAMAGED_ZIP, jpeg_bytes, write_zip
 from crossfade.progress import ProgressBar
 from crossfade.review.predictions import Predictions
+from crossfade.teachers.answers.frames import Seen, search_videos
 
 CACHE = ".clips.zip"
 MAX_STILL_HEIGHT, MAX_CLIP_HEIGHT = 1440, 540
@@ -63,7 +64,20 @@ def present_moments(predictions: Predictions, folder: Path) -> list[Moment]:
     for k, (video, _) in enumerate(predictions.moments):
         if video not in paths:
             paths[video] = str(find_video(Path(video), predictions.contents.get(video), folder, partial(shows, k)))
-    return [Moment(paths[video], seconds) for video, seconds in predictions.moments]
+    moments = [Moment(paths[video], seconds) for video, seconds in predictions.moments]
+    shifted = {
+        k: Seen(*moment, to_text(predictions.thumbnails[k]))
+        for k, moment in enumerate(moments)
+        if Path(moment.video).is_dir() and not shows(k, Path(moment.video))
+    }
+    # The time of a photo is its position in the folder, which changes when others come or go.
+    folders = sorted({Path(seen.video) for seen in shifted.values()})
+    found = search_videos(folders, shifted.values()) if shifted else {}
+    for k, seen in shifted.items():
+        if seen in found:
+            now = found[seen][1][-1]
+            moments[k] = Moment(now.video, now.seconds or 0.0)
+    return moments
 
 
 def _unpack(read: Callable[[str], bytes], name: str) -> list[Pictures]:

@@ -14,7 +14,7 @@ from crossfade.data.extra_source import Parts
 from crossfade.models.checkpoint_io import Model
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
 from crossfade.models.frame import FrameModelConfig
-from crossfade.models.frame.base import FrameModel
+from crossfade.models.frame.base import FrameModel, upsample
 from crossfade.models.frame.frozen_vit import FrozenViT
 from crossfade.models.frame.merged_classes import ClassMerging, MergedClasses
 from crossfade.models.video_network import VideoNetwork
@@ -61,12 +61,17 @@ class EncodedNetwork:
         return self.network.frame
 
     def image(self, domain: Domain, place: Place) -> NDArray[np.uint8]:
-        """Read a frame (H, W, 3) at the size of the network."""
-        return self._fitted(domain).image(*place)
+        """Read a frame (H, W, 3) with the pixels of the network's input, in its own shape."""
+        return self._fitted(domain).undistorted(place[0]).image(*place)
+
+    def on_grid(self, maps: Tensor, domain: Domain) -> Tensor:
+        """Stretch what was computed for the patches (C, h, w) of a frame to the grid that its whole domain shares."""
+        grid = self.features.shape(self._fitted(domain).size)[1:]
+        return maps if maps.shape[1:] == grid else upsample(maps[None].float(), grid)[0].to(maps.dtype)
 
     def embed(self, domain: Domain, place: Place) -> Tensor:
         """Return the features (C, h, w) of a frame, on the CPU."""
-        return self.features.of(self.image(domain, place))
+        return self.on_grid(self.features.of(self.image(domain, place)), domain)
 
     @torch.no_grad()
     def logits(self, features: Tensor) -> Tensor:
@@ -81,8 +86,8 @@ class EncodedNetwork:
     def each(
         self, function: Callable[[NDArray[np.uint8]], Tensor], domain: Domain, places: Sequence[Place], title: str
     ) -> Iterator[Tensor]:
-        """Yield a thread-safe function of some frames, with a progress bar."""
-        return self.map(lambda place: function(self.image(domain, place)), places, title)
+        """Yield the maps (C, h, w) that a thread-safe function gives for some frames, with a progress bar."""
+        return self.map(lambda place: self.on_grid(function(self.image(domain, place)), domain), places, title)
 
     def patches(self, domain: Domain, places: Sequence[Place], name: str) -> Patches:
         """Collect the patches of some frames of a domain, with their labels where there are any."""
@@ -95,7 +100,7 @@ class EncodedNetwork:
         whole = self.caches_whole(domain, places)
 
         def patches_of(k: int) -> Tensor:
-            return self._features_at(self.image(domain, places[k]), chosen[k].features.flatten(), whole)
+            return self._features_at(domain, places[k], chosen[k].features.flatten(), whole)
 
         features = torch.cat([*self.map(patches_of, range(len(places)), f"features of the {name}")])
         return Patches(features, torch.cat([each.labels for each in chosen]))
@@ -137,12 +142,16 @@ class EncodedNetwork:
             self.network.frame = MergedClasses(inner, merging).eval()
             self.config = self.config.model_copy(update={"merging": merging})
 
-    def _features_at(self, image: NDArray[np.uint8], positions: Tensor, cache_whole: bool) -> Tensor:
+    def _features_at(self, domain: Domain, place: Place, positions: Tensor, cache_whole: bool) -> Tensor:
         """Return the features (N, C) of a frame's patches at some positions (N,), which count row by row."""
         if cache_whole:
-            return self.features.of(image).flatten(1).T[positions]
-        key = f"patches {positions.tolist()}"
-        return self.features.derived(key, image, lambda: self.features.once(image).flatten(1).T[positions])
+            return self.embed(domain, place).flatten(1).T[positions]
+        image = self.image(domain, place)
+        return self.features.derived(
+            f"patches {positions.tolist()}",
+            image,
+            lambda: self.on_grid(self.features.once(image), domain).flatten(1).T[positions],
+        )
 
     def map(self, function: Callable[[Item], Tensor], items: Sequence[Item], title: str) -> Iterator[Tensor]:
         """Yield a thread-safe function of some items, with a progress bar."""

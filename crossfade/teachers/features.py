@@ -64,9 +64,13 @@ class FeatureCache:
     The folder may be removed at any time, and damaged files in it are computed again. Several threads may use it.
     """
 
-    def __init__(self, model: FrozenViT, folder: Path, precision: Precision | None = None) -> None:
-        """Use the encoder of `model` on its device, in float32 by default; `CROSSFADE_FEATURES` replaces `folder`."""
-        self.model, self.folder = model, expanded(os.environ.get(VARIABLE) or folder)
+    def __init__(self, model: FrozenViT, folder: Path | None, precision: Precision | None = None) -> None:
+        """Use the encoder of `model` on its device, in float32 by default.
+
+        `CROSSFADE_FEATURES` replaces `folder`. Without either, nothing is kept.
+        """
+        place = os.environ.get(VARIABLE) or folder
+        self.model, self.folder = model, None if place is None else expanded(place)
         self.precision = precision or Precision()
         self._key = f"{module_hash(model.encoder)} {self.precision}".encode()
         self._lock = threading.Lock()  # so that the encoder is converted only once
@@ -81,11 +85,13 @@ class FeatureCache:
 
     def once(self, image: NDArray[np.uint8]) -> Tensor:
         """Return the same as `of`, but do not add it to the cache."""
-        cached = _read(self._file("", image))
+        cached = None if self.folder is None else _read(self._file("", image))
         return _stored_form(self._encode(image)) if cached is None else cached
 
     def derived(self, key: str, image: NDArray[np.uint8], compute: Callable[[], Tensor]) -> Tensor:
         """Cache what is computed from a frame and its features; `key` names all else that determines it."""
+        if self.folder is None:
+            return _stored_form(compute())
         file = self._file(key, image)
         if (cached := _read(file)) is not None:
             return cached
@@ -109,6 +115,8 @@ class FeatureCache:
         Raises:
             UserError: the disk has no room for those that are not cached yet.
         """
+        if self.folder is None:
+            return
         existing = next(folder for folder in (self.folder, *self.folder.absolute().parents) if folder.exists())
         total, free = sum(entry.size for entry in entries), shutil.disk_usage(existing).free
         # Looking an entry up reads its frame, which is not worth the time while there is room for all.
@@ -127,6 +135,7 @@ class FeatureCache:
         return unknown + sum(size for file, size in files.items() if not file.is_file())
 
     def _file(self, key: str, image: NDArray[np.uint8]) -> Path:
+        assert self.folder is not None
         digest = hashlib.sha256(self._key + key.encode() + repr(image.shape).encode() + image.tobytes())
         return self.folder / f"{digest.hexdigest()[:32]}.npz"
 

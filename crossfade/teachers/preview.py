@@ -56,13 +56,17 @@ def _frames(labeled: Domain, places: Sequence[Place]) -> np.ndarray:
     """Paint the labels over gray frames, whose own colors would mix with those of the classes."""
     space, painted = labeled.label_space, []
     for place in places:
-        gray = cv2.cvtColor(cv2.cvtColor(labeled.image(*place), cv2.COLOR_RGB2GRAY), cv2.COLOR_GRAY2RGB)
-        painted.append(visualization.overlay(gray, labeled.label_of(*place), space.overlay_colors, 0.6, space.classes))
-    return visualization.strip(painted, [f"{video.name}, frame {k}" for video, k in places], HEIGHT)
+        own = labeled.undistorted(place[0])
+        gray = cv2.cvtColor(cv2.cvtColor(own.image(*place), cv2.COLOR_RGB2GRAY), cv2.COLOR_GRAY2RGB)
+        painted.append(visualization.overlay(gray, own.label_of(*place), space.overlay_colors, 0.6, space.classes))
+    return visualization.strip(
+        painted, [video.name + f", frame {k}" * (len(video.frames) > 1) for video, k in places], HEIGHT
+    )
 
 
 def _largest_area(labeled: Domain, place: Place, k: int) -> np.ndarray:
     """Cut out the largest connected area of class `k` in a frame."""
+    labeled = labeled.undistorted(place[0])
     _, areas, boxes, _ = cv2.connectedComponentsWithStats((labeled.label_of(*place) == k).astype(np.uint8))
     return visualization.cut_out(labeled.image(*place), areas == 1 + boxes[1:, cv2.CC_STAT_AREA].argmax())
 

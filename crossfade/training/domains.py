@@ -4,7 +4,7 @@ from typing import NamedTuple, Protocol
 
 from crossfade.data.clip import ClipNeeds
 from crossfade.data.dataset import ClipDataset, Clips, Domain, JoinedClips
-from crossfade.errors import UserError
+from crossfade.errors import NoVideoError, UserError
 from crossfade.methods.base import Method
 from crossfade.methods.components.self_training_method import SelfTrainingMethod
 
@@ -100,7 +100,7 @@ def check_spans(domain: Domain, needs: ClipNeeds) -> None:
     """
     name = domain.manifest.data_set
     if len(needs.offsets) > 1 and all(len(video.frames) == 1 for video in domain.videos):
-        raise UserError(
+        raise NoVideoError(
             f"this recipe needs {len(needs.offsets)} consecutive frames, and '{name}' has single images: choose a "
             "method and a network that take single frames, such as quadmix, or a data set of videos"
         )

@@ -1,7 +1,9 @@
 """The cameras in ROS bags and MCAP files, and the choice of one camera among several."""
 
+import errno
 import tracemalloc
 from pathlib import Path
+from unittest.mock import Mock
 
 import cv2
 import numpy as np
@@ -189,3 +191,32 @@ def test_the_four_further_bytes_of_realsense_are_left_out_and_others_are_refused
     assert numbers(open_frames(tmp_path / "4.bag")) == [7]
     with pytest.raises(UserError, match="is not of the standard type"):
         open_frames(tmp_path / "5.bag")
+
+
+@pytest.mark.parametrize("kind", ["ros1 in mcap", "unindexed mcap"])
+def test_the_mcap_file_of_a_killed_recorder_is_read_as_far_as_it_goes(kind, tmp_path):
+    file = write_bag(tmp_path / "a.mcap", {"/front": FRONT}, kind)
+    whole, expected = file.read_bytes(), numbers(open_frames(file))
+    for end in range(len(whole) // 2, len(whole) // 2 + 400, 19):
+        file.write_bytes(whole[:end])
+        source = open_frames(file, partly=True)
+        assert 1 < source.count < len(expected)
+        assert numbers(source) == expected[: source.count]
+        assert source.notes[0] == f"{file} is truncated"
+
+
+def test_a_compressed_bag_is_unpacked_once_and_a_full_disk_is_named(tmp_path, monkeypatch):
+    first, second = (write_bag(tmp_path / name, {"/front": FRONT}, "sqlite3", packed="FILE") for name in "ab")
+    expected = numbers(open_frames(first))
+    monkeypatch.setattr("shutil.copyfileobj", Mock(side_effect=OSError(errno.ENOSPC, "No space left on device")))
+    assert numbers(open_frames(first)) == expected
+    assert len(expected) == len(FRONT)
+    with pytest.raises(UserError, match=r"No space left .* TMPDIR"):
+        open_frames(second)
+
+
+def test_a_file_of_compressed_messages_points_to_its_folder(tmp_path):
+    bag = write_bag(tmp_path / "a", {"/front": FRONT}, "sqlite3", packed="MESSAGE")
+    assert len(numbers(open_frames(bag))) == len(FRONT)
+    with pytest.raises(UserError, match="give the folder of its bag"):
+        open_frames(bag / "a.db3")

@@ -95,7 +95,7 @@ def _types(is_ros1):
     return get_typestore(Stores.ROS1_NOETIC if is_ros1 else Stores.ROS2_HUMBLE)
 
 
-def write_bag(path, topics, kind="ros1", taken=lambda k: 1.7e9 + k / 10, recorded=lambda k: 1.8e9 + k / 7):
+def write_bag(path, topics, kind="ros1", taken=lambda k: 1.7e9 + k / 10, recorded=lambda k: 1.8e9 + k / 7, packed=None):
     """Write {topic: fields of its messages}; the two functions give the seconds of message k.
 
     `kind` is "ros1"; "sqlite3" or "mcap" for the folder of a ROS 2 bag; or "ros1 in mcap" or "unindexed mcap".
@@ -127,7 +127,10 @@ def write_bag(path, topics, kind="ros1", taken=lambda k: 1.7e9 + k / 10, recorde
             mcap.finish()
         return path
     plugin = None if is_ros1 else rosbag2.StoragePlugin[kind.upper()]
-    with rosbag1.Writer(path) if is_ros1 else rosbag2.Writer(path, version=8, storage_plugin=plugin) as writer:
+    writer = rosbag1.Writer(path) if is_ros1 else rosbag2.Writer(path, version=8, storage_plugin=plugin)
+    if packed:
+        writer.set_compression(rosbag2.CompressionMode[packed], rosbag2.CompressionFormat.ZSTD)
+    with writer:
         connections = {name: writer.add_connection(name, kinds[name], typestore=store) for name in topics}
         for name, time, data in messages():
             writer.write(connections[name], time, data)

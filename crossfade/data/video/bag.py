@@ -45,7 +45,9 @@ class BagFrames(TimedFrames[Any]):
     def __init__(self, path: Path, partly: bool = False, own_sizes: bool = False) -> None:
         super().__init__(path, partly, own_sizes)
         self._file, wanted = split_track(path)
-        with open_bag(self._file) as bag:
+        with open_bag(self._file, partly) as bag:
+            if bag.is_cut:
+                self._report_damage(f"{self._file} is truncated")
             self._name = _choose_topic(self._file, bag.topics, wanted)
             self._topic = bag.topics[self._name]
             self.count = self._topic.messages
@@ -118,7 +120,7 @@ class BagFrames(TimedFrames[Any]):
     def _stamped(self) -> Iterator[tuple[Any, float | None]]:
         self._previous = None
         try:
-            with open_bag(self._file) as bag:
+            with open_bag(self._file, self._partly) as bag:
                 for times, message in self._messages(bag):
                     yield message, self._time(times) / NANOSECONDS
         except DamagedBagError:

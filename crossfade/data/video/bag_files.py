@@ -4,21 +4,28 @@
 written, so single ones are read with `mcap`.
 """
 
+import os
+import struct
 from abc import ABC, abstractmethod
 from collections import Counter
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from functools import cache
 from pathlib import Path
 from typing import Any, BinaryIO, NamedTuple, final
 
-from mcap.reader import SeekingReader
+from mcap.exceptions import EndOfFile
+from mcap.reader import NonSeekingReader, SeekingReader
+from mcap.stream_reader import CRCValidationError
+from mcap.writer import MCAP0_MAGIC
 from rosbags import rosbag1, rosbag2
 from rosbags.serde import SerdeError
 from rosbags.typesys import Stores, get_typestore
 from rosbags.typesys.store import Typestore
+from zstandard import ZstdError
 
-from crossfade.data.video.tracks import bag_kind
+from crossfade.data.video.bag_compression import METADATA, compression_mode, unpacked
+from crossfade.data.video.tracks import bag_kind, is_bag_folder
 from crossfade.errors import UserError, first_line
 
 _REPAIRS = {"ros1": "rosbag reindex", "mcap": "mcap recover"}
@@ -59,11 +66,13 @@ class Bag(ABC):
     Attributes:
         topics: those that have messages, by name.
         start, end: nanoseconds at which its first and its last message were recorded.
+        is_cut: whether its end is missing, as after a recorder was killed.
     """
 
     topics: dict[str, Topic]
     start: int
     end: int
+    is_cut = False
 
     @abstractmethod
     def messages(self, topic: str, start: int | None = None) -> Iterator[tuple[int, bytes]]:
@@ -87,9 +96,12 @@ class _RosBag(Bag):
 
 @final
 class _Mcap(Bag):
-    def __init__(self, file: BinaryIO) -> None:
-        self._reader = SeekingReader(file, validate_crcs=True)
-        summary = self._reader.get_summary()
+    def __init__(self, file: BinaryIO, partly: bool) -> None:
+        file.seek(-len(MCAP0_MAGIC), os.SEEK_END)
+        self.is_cut = partly and file.read() != MCAP0_MAGIC
+        file.seek(0)
+        self._file, self._reader = file, SeekingReader(file, validate_crcs=True)
+        summary = None if self.is_cut else self._reader.get_summary()
         self._is_indexed = bool(summary and summary.chunk_indexes)  # without an index, sorting would load all messages
         if summary and summary.statistics and summary.statistics.channel_message_counts and summary.schemas:
             schemas, channels, statistics = summary.schemas, summary.channels, summary.statistics
@@ -97,7 +109,7 @@ class _Mcap(Bag):
             self.start, self.end = statistics.message_start_time, statistics.message_end_time
         else:
             schemas, channels, counts, self.start, self.end = {}, {}, Counter(), 2**64, 0
-            for schema, channel, message in self._reader.iter_messages(log_time_order=self._is_indexed):
+            for schema, channel, message in self._read(None, None):
                 schemas |= {schema.id: schema} if schema else {}
                 channels[channel.id] = channel
                 counts[channel.id] += 1
@@ -111,8 +123,15 @@ class _Mcap(Bag):
             )
 
     def messages(self, topic: str, start: int | None = None) -> Iterator[tuple[int, bytes]]:
-        found = self._reader.iter_messages([topic], log_time_order=self._is_indexed, starting_at=start)
-        return ((message.log_time, message.data) for _, _, message in found)
+        return ((message.log_time, message.data) for _, _, message in self._read([topic], start))
+
+    def _read(self, topics: list[str] | None, start: int | None) -> Iterator[tuple[Any, Any, Any]]:
+        if not self.is_cut:
+            yield from self._reader.iter_messages(topics, log_time_order=self._is_indexed, starting_at=start)
+            return
+        self._file.seek(0)
+        with suppress(EndOfFile, struct.error, CRCValidationError, ZstdError):  # the last record, which is incomplete
+            yield from NonSeekingReader(self._file, True).iter_messages(topics, log_time_order=False, starting_at=start)
 
 
 class DamagedBagError(UserError):
@@ -120,18 +139,25 @@ class DamagedBagError(UserError):
 
 
 @contextmanager
-def open_bag(path: Path) -> Iterator[Bag]:
-    """Open a file or the folder of a ROS 2 bag; any failure within the block becomes a `DamagedBagError`."""
+def open_bag(path: Path, partly: bool = False) -> Iterator[Bag]:
+    """Open a file or the folder of a ROS 2 bag; any failure within the block becomes a `DamagedBagError`.
+
+    With `partly`, an MCAP file without its end is read as far as it goes.
+    """
     kind = None
     try:
         if path.is_file():
+            if is_bag_folder(path.parent) and compression_mode(path.parent) == "message":
+                raise UserError(f"the messages in {path} are compressed: give the folder of its bag, {path.parent}")
             with path.open("rb") as file:
                 kind = bag_kind(file.read(16))
                 if kind == "mcap":
-                    file.seek(0)
-                    yield _Mcap(file)
+                    yield _Mcap(file, partly)
                     return
-        with (rosbag1.Reader if kind == "ros1" else rosbag2.Reader)(path) as reader:
+        copy = None
+        if path.is_dir() and compression_mode(path) == "file":
+            copy = unpacked(path.absolute(), (path / METADATA).stat().st_mtime_ns)
+        with (rosbag1.Reader if kind == "ros1" else rosbag2.Reader)(Path(copy.name) if copy else path) as reader:
             yield _RosBag(reader)
     except (UserError, MemoryError):
         raise

@@ -14,8 +14,11 @@ from typing import NamedTuple
 
 from crossfade.data.folders import files_with_suffix, is_hidden
 from crossfade.data.images import IMAGE_SUFFIXES as IMAGE_SUFFIXES
+from crossfade.data.images import read_image
+from crossfade.data.spacing import spread_evenly
 from crossfade.errors import UserError
-from crossfade.labels.pictures.content import content_of, masks_among
+from crossfade.labels.pictures.content import content_of, is_jpeg, masks_among
+from crossfade.labels.pictures.likeness import Likeness, Thumbnails
 from crossfade.labels.pictures.pass_names import names_photos, pair_passes
 
 _NO_PHOTO = re.compile(
@@ -24,6 +27,8 @@ _NO_PHOTO = re.compile(
     re.IGNORECASE,
 )
 """Words in the names of images that are not photos."""
+COMPARED_PAIRS = 3
+"""On so many frames it is checked whether the pictures of one kind show the same as the photos."""
 
 
 class _Kind(NamedTuple):
@@ -35,17 +40,21 @@ class _Kind(NamedTuple):
 
     def rank(self) -> tuple[int, bool, bool]:
         """Return a sort key that puts the likeliest photo first: a plain name, then "color", then "depth" or "mask"."""
-        words = [word for word in re.split(r"[\W_]+", f"{self.head} {self.tail}") if word]
-        unlike = any(map(_NO_PHOTO.fullmatch, words)) or self.tail.lower() == "_l"  # CamVid's labels
-        colored = any(re.fullmatch("colou?rs?", word, re.IGNORECASE) for word in words)
+        words = f"{self.head} {self.tail}"
+        unlike = names_no_photo(words) or (self.tail.lower(), self.suffix) == ("_l", ".png")  # CamVid's labels
+        colored = any(re.fullmatch("colou?rs?", word, re.IGNORECASE) for word in re.split(r"[\W_]+", words))
         return (2 if unlike else int(colored), self.tail != "", self.suffix not in (".jpg", ".jpeg"))
+
+
+def names_no_photo(name: str) -> bool:
+    """Tell whether a name has a word such as "mask" or "depth"."""
+    return any(map(_NO_PHOTO.fullmatch, re.split(r"[\W_]+", name)))
 
 
 def frame_files(folder: Path) -> tuple[list[Path], list[Path]]:
     """Return the frames of a folder, and the other images of the same frames; hidden files are ignored.
 
-    Frames are in natural order (frame2 before frame10), or by time (0.95 before 1.0). UserError if there are several
-    pictures of the same frames, and their names do not tell which are the photos.
+    Frames are in natural order (frame2 before frame10), or by time (0.95 before 1.0).
     """
     files = files_with_suffix(folder, IMAGE_SUFFIXES)
     if not files and (inner := photo_folder(folder)):
@@ -66,15 +75,11 @@ def frame_files(folder: Path) -> tuple[list[Path], list[Path]]:
         {kind for kinds in kinds_of.values() if len(kinds) > 1 for kind in kinds}, key=lambda kind: (kind.rank(), kind)
     )
     for kind in rivals[1:]:
-        repeats = shown[kind].keys() <= shown[rivals[0]].keys()
-        if repeats and kind.rank() == rivals[0].rank():
-            frame = min(shown[kind])
-            raise UserError(
-                f"the folder {folder} has several pictures of the same frames, such as {shown[rivals[0]][frame].name} "
-                f"and {shown[kind][frame].name}: move those that do not belong to the video elsewhere"
-            )
-        if repeats or kind.rank()[0]:
+        both = [(file, shown[rivals[0]][frame]) for frame, file in shown[kind].items() if frame in shown[rivals[0]]]
+        if kind.rank()[0] == 2:
             others.update(shown[kind].values())
+        elif all(_is_view(*pair) for pair in spread_evenly(both, COMPARED_PAIRS)):
+            others.update(file for file, _ in both)
     others |= masks_among([file for file in files if file not in others])  # whatever they are called
     return in_order([file for file in files if file not in others]), sorted(others)
 
@@ -84,6 +89,17 @@ def photo_folder(folder: Path) -> Path | None:
     named = [each for each in _folders(folder) if names_photos(each.name.lower())]
     found = [each for each in named if files_with_suffix(each, IMAGE_SUFFIXES)]
     return found[0] if len(found) == 1 else None
+
+
+def _is_view(file: Path, photo: Path) -> bool:
+    """Tell whether a picture is a mask or a copy of a photo, and no photo of its own with a similar name."""
+    if not is_jpeg(file) and content_of(file) != "photo":
+        return True
+    try:
+        one, other = (Thumbnails(read_image(each.parent, each.name)).of() for each in (file, photo))
+    except UserError:  # the reader of the frames reports it
+        return False
+    return Likeness.of(one, other).is_copy
 
 
 def _folders(folder: Path) -> list[Path]:

@@ -18,7 +18,7 @@ from av.video.frame import VideoFrame
 from av.video.stream import VideoStream
 
 from crossfade.data.folders import files_with_suffix
-from crossfade.data.images import image_range, image_size, is_photo, read_image
+from crossfade.data.images import HEIC_SUFFIXES, image_range, image_size, is_photo, read_image, time_taken
 from crossfade.data.spacing import evenly_spaced
 from crossfade.data.video.addresses import is_address, shown
 from crossfade.data.video.conversion import RgbConverter, gray_bits, orientation, upright_size
@@ -33,7 +33,7 @@ from crossfade.data.video.decoding import (
     stated_rate,
 )
 from crossfade.data.video.folder import IMAGE_SUFFIXES, frame_files
-from crossfade.data.video.sizes import size_note, usual_size
+from crossfade.data.video.sizes import usual_size
 from crossfade.data.video.source import DEFAULT_FRAME_RATE, FrameSource, TimedFrames
 from crossfade.data.video.tracks import bag_kind, bags_in, is_bag_folder, split_track
 from crossfade.errors import UserError
@@ -69,7 +69,6 @@ class FolderFrames(FrameSource):
         self, folder: Path, chosen: Sequence[Path] = (), resize: bool = False, own_sizes: bool = False
     ) -> None:
         super().__init__()
-        self._own_sizes = own_sizes
         files, others = (list(chosen), []) if chosen else frame_files(folder)
         if not files:
             raise UserError(
@@ -86,11 +85,10 @@ class FolderFrames(FrameSource):
             raise UserError(damaged[0])
         self.size = Counter(sizes.values()).most_common(1)[0][0]
         odd = [file for file, size in sizes.items() if size != self.size]
-        if own_sizes and odd:
-            self.notes.append(size_note(folder, self.size, sizes[odd[0]], own_sizes))
-            sizes, odd = dict.fromkeys(sizes, self.size), []
-        if resize and len(odd) > MAX_ODD_SIZE_SHARE * len(files):
-            self.notes.append(f"resized {len(odd)} pictures to {self.size[1]}x{self.size[0]}, first {odd[0]}")
+        self._sizes = sizes if own_sizes else {}
+        if own_sizes or (resize and len(odd) > MAX_ODD_SIZE_SHARE * len(files)):
+            if not own_sizes:
+                self.notes.append(f"resized {len(odd)} pictures to {self.size[1]}x{self.size[0]}, first {odd[0]}")
             sizes, odd = dict.fromkeys(sizes, self.size), []
         if len(odd) > MAX_ODD_SIZE_SHARE * len(files):
             height, width = sizes[odd[0]]
@@ -113,6 +111,13 @@ class FolderFrames(FrameSource):
                 self.notes.append(f"the frames in {folder} have more than 8 bits: {band}")
         self.rate, self.count = None, len(self.files)
         self._stems = Counter(file.stem for file in self.files)
+        # A camera that takes several pictures in a second films.
+        times = {*map(time_taken, first := self.files[:3])} - {None}
+        self.are_photos = len(first) in (1, len(times))
+
+    def size_of(self, index: int) -> tuple[int, int]:
+        """See `FrameSource.size_of`."""
+        return self._sizes.get(self.files[index], self.size)
 
     def __iter__(self) -> Iterator[np.ndarray]:
         for _, _, frame in self.picked(range(len(self.files))):
@@ -133,13 +138,13 @@ class FolderFrames(FrameSource):
             if 0 <= k < len(self.files):
                 try:
                     frame = read_image(self._folder, self.files[k].name)
-                    if frame.shape[:2] != self.size and not self._own_sizes:
-                        frame = np.asarray(cv2.resize(frame, self.size[::-1], interpolation=cv2.INTER_AREA), np.uint8)
                     substitute = "the last frame that could be read"
                 except UserError as error:
                     if len(self.files) == 1:
                         raise
                     _log.warning("%s; %s is used instead", error, substitute)
+                if frame.shape[:2] != (size := self.size_of(k)):
+                    frame = np.asarray(cv2.resize(frame, size[::-1], interpolation=cv2.INTER_AREA), np.uint8)
                 yield k, None, frame
 
     def name(self, index: int) -> str:
@@ -255,14 +260,14 @@ class FileFrames(TimedFrames[VideoFrame]):
 
 
 def open_frames(path: Path, partly: bool = False, resize: bool = False, own_sizes: bool = False) -> FrameSource:
-    """Open a video file, a folder of images or a ROS bag.
+    """Open a video file, a photo, a folder of images or a ROS bag.
 
     Args:
         path: the file or folder, which may be followed by a track, as in "drive.bag#/front/image_raw" or "a.mp4#1".
         partly: read a damaged video as far as it goes, and leave it to the caller to show `notes`. Otherwise damage is
             an error, and the notes are logged as warnings.
-        resize: read a folder whose images have many sizes at the most frequent one. `partly` does so, too.
-        own_sizes: yield every frame at its own size, and not at `size`.
+        resize: read a folder whose images have many sizes at the most frequent one.
+        own_sizes: yield every frame at its own size, and not at `size`. `partly` does so for a folder.
 
     Raises:
         UserError: there is no video at `path`, or it is damaged.
@@ -273,9 +278,12 @@ def open_frames(path: Path, partly: bool = False, resize: bool = False, own_size
         head = _head(file)
         if head.startswith(b"PK\3\4") or head[257:262] == b"ustar":  # FFmpeg would play all JPEGs in it, in any order
             raise UserError(f"{file} is an archive: unpack it, and give a video or a folder of frames")
+        if file.suffix.lower() in HEIC_SUFFIXES:  # FFmpeg would give one of its tiles
+            raise UserError(f"{file} is a HEIC photo, which crossfade cannot read: convert it to JPEG")
         if is_photo(file):
-            image_size(file)  # refuses one that is too large, which FFmpeg would decode
-        source = (_open_bag if bag_kind(head) else FileFrames)(path, partly, own_sizes)
+            source = FolderFrames(file.parent, [file])
+        else:
+            source = (_open_bag if bag_kind(head) else FileFrames)(path, partly, own_sizes)
     elif file.is_dir():
         has_images = bool(files_with_suffix(file, IMAGE_SUFFIXES))
         if is_bag_folder(file) and (track is not None or not has_images):
@@ -285,7 +293,7 @@ def open_frames(path: Path, partly: bool = False, resize: bool = False, own_size
         elif track is not None:
             raise UserError(f"{file} is a folder, and has no track or topic: leave out #{track}")
         else:
-            source = FolderFrames(path, resize=resize or partly, own_sizes=own_sizes)
+            source = FolderFrames(path, resize=resize, own_sizes=own_sizes or (partly and not resize))
     elif file.exists():
         raise UserError(f"{file} is neither a file nor a folder: save the video in a file first")
     elif is_address(address := str(path).replace(":/", "://", 1)):  # a Path drops the second slash
@@ -295,7 +303,7 @@ def open_frames(path: Path, partly: bool = False, resize: bool = False, own_size
         )
     else:
         raise UserError(f"{path} does not exist, or is a broken link: give a video file (mp4) or a folder of frames")
-    for note in [] if partly else source.notes:
+    for note in [] if partly else source.unsaid_notes():
         _log.warning("%s", note)
     return source
 

@@ -23,6 +23,14 @@ def usual_size(sizes: Iterable[Size]) -> Size:
     return max(counts, key=lambda size: (counts[size], size[0] * size[1]))
 
 
+def usual_shape(sizes: Iterable[Size]) -> Size:
+    """Return the first size that is upright if most are, and otherwise the first that is not."""
+    upright: dict[bool, list[Size]] = {}
+    for size in sizes:
+        upright.setdefault(size[0] > size[1], []).append(size)
+    return max(upright.values(), key=len)[0]
+
+
 def shrunk(image: np.ndarray, size: Size) -> np.ndarray:
     """Shrink an (H, W, 3) uint8 image to `size` by area averaging if FFmpeg is faster at it, and else return it.
 

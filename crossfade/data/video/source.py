@@ -40,6 +40,7 @@ class FrameSource(ABC):
         notes: sentences for the user about frames that are missing, left out or converted.
         drift: largest distance, in seconds and over the frames read so far, between a frame's time and the time that a
             constant `rate` would give it.
+        are_photos: whether each picture is known to stand alone, however alike they are.
     """
 
     rate: float | None
@@ -47,9 +48,17 @@ class FrameSource(ABC):
     size: tuple[int, int]
     pixel_width = 1.0
     drift = 0.0
+    are_photos = False
 
     def __init__(self) -> None:
         self.notes: list[str] = []
+        self._said: set[str] = set()
+
+    def unsaid_notes(self) -> list[str]:
+        """Return the notes that no earlier call has returned."""
+        notes = [note for note in self.notes if note not in self._said]
+        self._said.update(notes)
+        return notes
 
     @abstractmethod
     def __iter__(self) -> Iterator[np.ndarray]:
@@ -73,6 +82,10 @@ class FrameSource(ABC):
     @abstractmethod
     def name(self, index: int) -> str:
         """Return a unique file name, without suffix, for what is made from frame `index`, counted from 0."""
+
+    def size_of(self, index: int) -> tuple[int, int]:
+        """Return the (H, W) of a frame, as far as that is known without reading it."""
+        return self.size
 
     def seconds(self, index: int) -> float | None:
         """Return the time of one of the latest `KEPT_TIMES` frames that were read; None if frames have no times."""
@@ -133,6 +146,7 @@ class TimedFrames(FrameSource, Generic[Stored]):
             self.notes.append(sentence)
             if self._is_read and not self._partly:
                 _log.warning("%s", sentence)
+                self._said.add(sentence)
 
     def _report_damage(self, damage: str) -> None:
         """Raise a UserError, unless the recording is read partly: then the latest damage is the first note."""

@@ -35,8 +35,8 @@ class FootageConfig(BaseModel):
     """Configuration of footage: which videos are read, and which clips of them are kept.
 
     Attributes:
-        videos: a pattern ("drives/*.mp4"), one video, a folder of videos or of frames, or a list of these. What a
-            pattern or a folder contains is read in order of name.
+        videos: a pattern ("drives/*.mp4"), a video, a photo, a folder, or a list of these. What a pattern or a folder
+            contains, at any depth, is read in order of name. A photo is a clip of one frame.
         found: a fingerprint of the video files, taken when `videos` was set; it is recorded only so that DVC detects
             changed files.
         rate: frames per second within a clip (of a folder of frames: the rate at which it was recorded).

@@ -1,51 +1,86 @@
-"""Finds the files of the user's footage."""
+"""Finds and opens the user's videos and photos, for every command that reads them."""
 
 import hashlib
+import logging
 import re
 from collections import defaultdict
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
 from crossfade.data.folders import files_with_suffix, is_hidden, real_path
+from crossfade.data.images import HEIC_SUFFIXES
 from crossfade.data.video.addresses import is_address, shown
-from crossfade.data.video.folder import IMAGE_SUFFIXES, frame_files, photo_folder
-from crossfade.data.video.reader import VIDEO_SUFFIXES, FrameSource, open_frames
-from crossfade.data.video.tracks import BAG_SUFFIXES, bags_in, file_of, split_pattern, split_track, with_track
+from crossfade.data.video.contents import Contents
+from crossfade.data.video.folder import IMAGE_SUFFIXES, frame_files
+from crossfade.data.video.joined import JoinedFrames
+from crossfade.data.video.reader import VIDEO_SUFFIXES, FolderFrames, FrameSource, open_frames
+from crossfade.data.video.tracks import BAG_SUFFIXES, file_of, is_bag_folder, split_pattern, split_track, with_track
 from crossfade.datasets.footage.config import FootageConfig, input_paths
 from crossfade.errors import UserError
 from crossfade.io.files import expanded
 
+_log = logging.getLogger(__name__)
+
 
 def find_videos(patterns: Sequence[str]) -> list[Path]:
-    """List the videos and frame folders that the patterns match, each once; raises UserError if one matches nothing."""
-    found: dict[Path, Path] = {}
-    for path in (path for pattern in patterns for path in _expand_pattern(pattern)):
-        found.setdefault(real_path(path), path)
-    return list(found.values())
+    """List the videos, folders of pictures and single photos that the patterns match, each once.
+
+    Raises:
+        UserError: a pattern matches nothing.
+    """
+    return _find(patterns)[0]
 
 
-def open_videos(patterns: Sequence[str], most: int | None = None) -> tuple[dict[Path, FrameSource], list[str]]:
+def left_out(patterns: Sequence[str]) -> dict[str, list[Path]]:
+    """List the entries of the given folders that are not read, as {kind of entry: paths}."""
+    return _find(patterns)[1]
+
+
+def open_videos(
+    patterns: Sequence[str], most: int | None = None, own_sizes: bool = False
+) -> tuple[dict[Path, FrameSource], list[str]]:
     """Open up to `most` of the videos that the patterns match, skipping those that cannot be read.
 
-    Returns {path: frame source} and a note for each skipped video; a damaged video yields its readable frames. Raises a
-    UserError if a pattern matches nothing, an explicitly named video is damaged, or no video can be read.
+    Returns {path: frame source} and notes on all that was left out; a damaged video yields its readable frames. Raises
+    a UserError if a pattern matches nothing, an explicitly named video is damaged, or no video can be read.
     """
     named = {real_path(with_track(*split_track(expanded(pattern)))) for pattern in patterns}
+    paths, unread = _find(patterns)
     found: dict[Path, FrameSource] = {}
-    errors: list[UserError] = []
-    for path in find_videos(patterns):
+    errors: dict[Path, UserError] = {}
+    for path in paths:
         if len(found) == most:
             break
+        is_named = real_path(path) in named and not _is_picture(path)  # photos are named by a shell's pattern
         try:
-            found[path] = open_frames(path, partly=real_path(path) not in named or path.is_dir())
+            found[path] = open_frames(path, partly=not is_named or path.is_dir(), own_sizes=own_sizes)
         except UserError as error:
-            if real_path(path) in named:
+            if is_named:
                 raise
-            errors.append(error)
+            errors[path] = error
     if not found:
-        raise errors[0]
-    return found, [f"left out a video: {error}" for error in errors]
+        raise errors[paths[0]]
+    notes = [f"left out a {'photo' if _is_picture(path) else 'video'}: {error}" for path, error in errors.items()]
+    return found, notes + _describe(unread)
+
+
+def open_as_one(patterns: Sequence[str], outputs: Collection[Path] = ()) -> FrameSource:
+    """Open all that the patterns match as one video whose frames have their own sizes, and log the notes.
+
+    `outputs` are about to be written, so those of an earlier run are not read. Errors are as in `open_videos`.
+    """
+    sources, notes = open_videos(patterns, own_sizes=True)
+    written = {*map(real_path, outputs)}
+    if earlier := [path for path in sources if real_path(path) in written]:
+        sources = {path: source for path, source in sources.items() if path not in earlier}
+        if not sources or not all(isinstance(source, FolderFrames) for source in sources.values()):
+            raise UserError(f"{earlier[0]} is part of the input: choose another output")
+    for note in (*notes, *(note for source in sources.values() for note in source.unsaid_notes())):
+        _log.warning("%s", note)
+    first = next(iter(sources.values()))
+    is_whole = isinstance(first, FolderFrames) or any(_is_recording(expanded(pattern)) for pattern in patterns)
+    return first if len(sources) == 1 and is_whole else JoinedFrames(sources)
 
 
 def listing(raw: Mapping[str, Any]) -> str:
@@ -59,49 +94,76 @@ def listing(raw: Mapping[str, Any]) -> str:
     return f"{len(paths)} videos, {hashlib.sha256(repr(known).encode()).hexdigest()[:12]}"
 
 
-def left_out(patterns: Sequence[str]) -> dict[str, list[Path]]:
-    """List the entries of the given folders that are not read, as {kind of entry: paths}."""
-    found: dict[str, list[Path]] = defaultdict(list)
-    for folder in (path for path in map(expanded, patterns) if path.is_dir()):
-        videos = _videos_in(folder)
-        if videos == [folder]:  # a ROS 2 bag
-            continue
-        read, others = (videos, []) if videos else frame_files(folder)
-        for path in sorted({*folder.iterdir()} - {*read, *others} - {file.parent for file in (*read, *others)}):
-            unknown = "folders within the named one" if path.is_dir() else "files that are not known as videos"
-            found["hidden files" if is_hidden(path.name) else unknown].append(path)
-    return found
+def _is_picture(path: Path) -> bool:
+    return path.suffix.lower() in IMAGE_SUFFIXES | HEIC_SUFFIXES and not path.is_dir()
 
 
-def _videos_in(folder: Path) -> list[Path]:
-    """List the videos in a folder. Bags count only where there are no videos or frames, which may be made from them."""
-    videos = files_with_suffix(folder, VIDEO_SUFFIXES)
-    return videos if videos or files_with_suffix(folder, IMAGE_SUFFIXES) else bags_in(folder)
+def _is_recording(path: Path) -> bool:
+    return file_of(path).is_file() or is_bag_folder(file_of(path))
 
 
-def _expand_pattern(pattern: str) -> list[Path]:
-    """List the videos that one pattern matches, in order; a folder without videos counts as a folder of frames.
+def _describe(unread: Mapping[str, Sequence[Path]]) -> list[str]:
+    """Return a note for each kind of entries that are left out."""
 
-    A track at the end of the pattern applies to each of them.
-    """
+    def singular(kind: str) -> str:
+        words = {"files": "file", "folders": "folder", "are": "is", "them": "it"}
+        return " ".join(words.get(word, word) for word in kind.split()).replace("as videos", "as a video")
+
+    return [
+        f"left out {len(paths)} {singular(kind) if len(paths) == 1 else kind}, first {paths[0]}"
+        for kind, paths in unread.items()
+    ]
+
+
+def _find(patterns: Sequence[str]) -> tuple[list[Path], dict[str, list[Path]]]:
+    """Return what `find_videos` and `left_out` do."""
+    found: list[Path] = []
+    unread: dict[str, list[Path]] = defaultdict(list)
+    for pattern in patterns:
+        known = len(found)
+        for path, track in _matches(pattern):
+            contents = Contents(path) if path.is_dir() else None
+            found += [with_track(video, track) for video in ([path] if contents is None else contents.videos)]
+            for kind, entries in contents.left_out.items() if contents else ():
+                unread[kind] += entries
+        if len(found) == known:
+            raise UserError(
+                f"the folder {path} contains neither videos ({', '.join(sorted(VIDEO_SUFFIXES))}) nor frames "
+                f"({', '.join(sorted(IMAGE_SUFFIXES))}): {'; '.join(['name another folder', *_describe(unread)])}"
+            )
+    distinct: dict[Path, Path] = {}
+    for path in _with_whole_folders(found):
+        distinct.setdefault(real_path(path), path)
+    return [*distinct.values()], {kind: [*dict.fromkeys(paths)] for kind, paths in unread.items()}
+
+
+def _with_whole_folders(paths: Sequence[Path]) -> list[Path]:
+    """Replace pictures by their folder where that holds no other footage, since they may be the frames of a video."""
+    named: dict[Path, set[Path]] = defaultdict(set)
+    for path in paths:
+        if path.suffix.lower() in IMAGE_SUFFIXES:
+            named[path.parent].add(path)
+
+    def is_whole(folder: Path, files: set[Path]) -> bool:
+        return len(files) > 1 and files >= {*frame_files(folder)[0]} and Contents(folder).videos == [folder]
+
+    given = {*paths}
+    replaced = {file for folder, files in named.items() if folder in given or is_whole(folder, files) for file in files}
+    return [path.parent if path in replaced else path for path in paths]
+
+
+def _matches(pattern: str) -> list[tuple[Path, str | None]]:
+    """List the files and folders that one pattern matches, in order, each with the track at its end."""
     path, track = split_track(expanded(pattern))
     if not path.exists() and is_address(address := re.sub(":/+", "://", pattern, count=1)):  # a Path drops a slash
         raise UserError(f"{shown(address)} is a stream, and a file is needed here: record it first")
-    if path.is_dir():
-        videos = _videos_in(path)
-        if not videos and not files_with_suffix(path, IMAGE_SUFFIXES) and not photo_folder(path):
-            raise UserError(
-                f"the folder {path} contains neither videos ({', '.join(sorted(VIDEO_SUFFIXES))}) nor frames "
-                f"({', '.join(sorted(IMAGE_SUFFIXES))}): name another folder, or the files themselves"
-            )
-        return [with_track(video, track) for video in videos or [path]]
     if path.exists():
-        return [with_track(path, track)]
+        return [(path, track)]
     files, track = split_pattern(path)
-    found = _glob(path) or [with_track(file, track) for file in _glob(files)]
+    found = [(file, None) for file in _glob(path)] or [(file, track) for file in _glob(files)]
     if not found:
-        raise UserError(f"there is nothing at {pattern}: give videos, a pattern in quotes, or a folder of frames")
-    return found
+        raise UserError(f"there is nothing at {pattern}: give videos, photos, a folder, or a pattern in quotes")
+    return [*found]
 
 
 def _glob(path: Path) -> list[Path]:

@@ -16,11 +16,12 @@ from types import MappingProxyType
 import cv2
 import numpy as np
 
+from crossfade.data.images import is_photo
 from crossfade.data.manifest import UNLABELED, Frame, Manifest, Video
 from crossfade.data.spacing import evenly_spaced, spread_evenly
 from crossfade.data.video.reader import FrameSource
 from crossfade.datasets.footage.config import FootageConfig, input_paths
-from crossfade.datasets.footage.files import left_out, open_videos
+from crossfade.datasets.footage.files import open_videos
 from crossfade.datasets.footage.labels import (
     MIN_CLIP_FRAMES,
     IdTable,
@@ -68,8 +69,6 @@ def prepare(config: FootageConfig, folder: Path, workers: int = 1) -> Manifest:
     """
     footage, sentences = open_videos(config.patterns)
     sources = [*footage.values()]
-    unread = left_out(config.patterns).items()
-    sentences += [_describe_unread(kind, members) for kind, members in unread]
     # The duration is known only for files that state their frame count.
     seconds = sum((s.count or 0) / (s.rate or config.rate) for s in sources) or None
     with ProgressBar(f"scanning {folder.name}", seconds, "percent") as bar:
@@ -100,11 +99,8 @@ def prepare(config: FootageConfig, folder: Path, workers: int = 1) -> Manifest:
                 kept.append(video)
                 bar.advance()
     known = sum(frame.label is not None for clip in labeled for frame in clip.video.frames)
-    usable, sampled = sum(s.count for s in found), sum(len(s.times) for s in surveys)
-    videos, clips = counted(len(sources), "video"), counted(len(found), "clip")
     summary = (
-        f"read {sampled} frames of {videos}, found {clips} ({usable} frames), kept "
-        f"{len(selected)} of them ({splits.count('val')} for validation)"
+        f"{_describe_found(surveys, found)}, kept {len(selected)} of them ({splits.count('val')} for validation)"
         + (f", and {counted(len(labeled), 'clip')} around {counted(known, 'labeled frame')}" if labeled else "")
     )
     used = {stretch.video for stretch in selected} | {clip.source for clip in labeled}
@@ -115,12 +111,16 @@ def prepare(config: FootageConfig, folder: Path, workers: int = 1) -> Manifest:
     return Manifest(folder.name, ids, folder, tuple(kept)).save(folder)
 
 
-def _describe_unread(kind: str, paths: Sequence[Path]) -> str:
-    """Return a note for the user that lists the skipped `paths` of a folder; `kind` is a plural noun for them."""
-    if len(paths) == 1:
-        kind = kind.replace("files", "file").replace("folders", "folder").replace(" are ", " is ")
-        kind = kind.replace("videos", "a video")
-    return f"left out {len(paths)} {kind}, first {paths[0]}"
+def _describe_found(surveys: Sequence[Survey], found: Sequence[Stretch]) -> str:
+    photos = sum(stretch.count == 1 for stretch in found)
+    if photos == len(found):
+        return f"found {counted(photos, 'photo')}"
+    usable, sampled = sum(s.count for s in found) - photos, sum(len(s.times) for s in surveys) - photos
+    videos = sum(s.new_scene is None or not s.new_scene[1:].all() for s in surveys)
+    return (
+        f"read {sampled} frames of {counted(videos, 'video')}, found {counted(len(found) - photos, 'clip')} "
+        f"({usable} frames)" + (f" and {counted(photos, 'photo')}" if photos else "")
+    )
 
 
 def _describe_unused(paths: Sequence[Path], used: set[int], with_clips: set[int], config: FootageConfig) -> list[str]:
@@ -130,7 +130,8 @@ def _describe_unused(paths: Sequence[Path], used: set[int], with_clips: set[int]
         f"beyond the limit of {config.clips} clips": with_clips - used,
     }
     return [
-        f"left out {counted(len(videos), 'video')} {reason}, first {paths[min(videos)]}"
+        f"left out {counted(len(videos), 'photo' if is_photo(paths[min(videos)]) else 'video')} {reason}, "
+        f"first {paths[min(videos)]}"
         for reason, videos in reasons.items()
         if videos
     ]
@@ -177,6 +178,8 @@ def _too_short_error(config: FootageConfig, surveys: Sequence[Survey], least: in
     first, *others = config.patterns
     footage = first + (f" and {len(others)} more" if others else "")
     longest = max(len(survey.times) for survey in surveys)
+    if longest == 1:
+        return UserError(f"{footage} is too little: give at least {counted(least, 'photo')} without labels, or a video")
     return UserError(
         f"{footage} is too short: {least * MIN_CLIP_FRAMES} frames without a cut are needed at {config.rate:g} "
         f"frames a second, and the longest video has {longest}: add footage"
@@ -190,7 +193,11 @@ def _write_stretches(
     pending = iter(wanted)
     current = next(pending, None)
     images: list[np.ndarray] = []
-    for k, (_, _, frame) in enumerate(source.sampled(config.rate)):
+    frames: Iterator[tuple[int, np.ndarray]] = enumerate(frame for _, _, frame in source.sampled(config.rate))
+    if source.rate is None:  # of a folder, only the files that are kept are opened
+        needed = [stretch.first + k for stretch, _ in wanted for k in range(stretch.count)]
+        frames = ((k, frame) for k, _, frame in source.picked(needed))
+    for k, frame in frames:
         if current is None:
             return
         stretch, split = current
@@ -232,7 +239,7 @@ def _write_labeled_clips(
             size = (images[0].shape[1], images[0].shape[0])
             resized = {
                 indices.index(k): cv2.resize(label, size, interpolation=cv2.INTER_NEAREST_EXACT)
-                for k, label in read_labels(plan, reader, source.size).items()
+                for k, label in read_labels(plan, reader, source.size_of(indices[0])).items()
             }
             name, split = f"{v:03d}-labeled-{indices[0]:06d}", splits.get(id(plan), "train")
             kept.append(Labeled(v, _write_clip(folder, split, name, images, np.array(times), resized)))
@@ -259,8 +266,11 @@ def _plan_labeled(
         check_apart(known, taken)
         cuts += [(plan.indices[0] - 1, plan.indices[-1] + 1) for plan in taken]
         own = plan_clips(v, known, step, config.clip_frames, cuts)
+        single = sorted(known.keys() - {k for plan in own for k in plan.labels})
+        if sources[v].rate is None:
+            own, single = [*own, *(LabeledClip(v, (k,), {k: known[k]}) for k in single)], []
         plans += own
-        alone += [known[k] for k in sorted(known.keys() - {k for plan in own for k in plan.labels})]
+        alone += [known[k] for k in single]
     if alone:
         print(
             f"left out {counted(len(alone), 'labeled frame')}, first {alone[0]}: so close to a cut, "
@@ -296,4 +306,4 @@ def shrink(frame: np.ndarray, height: int) -> np.ndarray:
     return cv2.resize(frame, (round(frame.shape[1] * height / frame.shape[0]), height), interpolation=cv2.INTER_AREA)
 
 
-FOOTAGE = DatasetSpec(config=FootageConfig, prepare=prepare, inputs=input_paths, version=4, check_classes=check_classes)
+FOOTAGE = DatasetSpec(config=FootageConfig, prepare=prepare, inputs=input_paths, version=5, check_classes=check_classes)

@@ -2,6 +2,7 @@
 
 from collections.abc import Callable
 from dataclasses import dataclass
+from statistics import median
 
 import cv2
 import numpy as np
@@ -15,6 +16,12 @@ THUMBNAIL = (64, 36)
 
 MIN_CUT_CHANGE = 15.0
 """Smallest mean change of a thumbnail, in gray levels, that counts as a cut."""
+
+MIN_CORRELATION = 0.4
+"""The median correlation of successive thumbnails below which a folder holds photos. Sets of photos have up to 0.2, and
+a drive at one frame a second has 0.7."""
+MIN_SHOT_FRAMES = 6
+"""The pictures of a folder that it takes for a clip to train on and one to hold out."""
 
 STILL_CLIPS = 3
 """The clips of a shot in which nothing moves; it is a scene to learn from, but more of it would add little."""
@@ -33,12 +40,14 @@ class Survey:
             the value of the second.
         motion: (n,) the maximum of `change` and the largest local change divided by `LOCAL_CHANGE_DIVISOR`. With a
             fixed camera, a distant car may be all that moves, which the mean over the frame does not show.
+        new_scene: for a folder, (n,) bool: the pictures that are known not to continue the one before.
     """
 
     indices: np.ndarray
     times: np.ndarray
     change: np.ndarray
     motion: np.ndarray
+    new_scene: np.ndarray | None = None
 
 
 @dataclass(frozen=True)
@@ -59,6 +68,7 @@ def survey_video(source: FrameSource, rate: float, progress: Callable[[float], N
     times: list[float] = []
     change: list[float] = []
     spots: list[float] = []
+    correlations: list[float] = []
     before: np.ndarray | None = None
     for index, seconds, frame in source.sampled(rate):
         small = cv2.resize(cv2.cvtColor(frame, cv2.COLOR_RGB2GRAY), THUMBNAIL, interpolation=cv2.INTER_AREA)
@@ -66,6 +76,8 @@ def survey_video(source: FrameSource, rate: float, progress: Callable[[float], N
         difference = np.zeros_like(now) if before is None else now - before
         change.append(float(np.abs(difference).mean()))
         spots.append(float(np.abs(cv2.blur(difference, (3, 3))).max()))
+        if before is not None and source.rate is None and min(now.std(), before.std()) > 1:
+            correlations.append(float(np.corrcoef(now.ravel(), before.ravel())[0, 1]))
         progress(seconds - times[-1] if times else 0.0)
         indices.append(index)
         times.append(seconds)
@@ -73,23 +85,35 @@ def survey_video(source: FrameSource, rate: float, progress: Callable[[float], N
     if len(change) > 1:
         change[0], spots[0] = change[1], spots[1]  # the first frame has nothing to be compared with
     motion = np.maximum(change, np.array(spots) / LOCAL_CHANGE_DIVISOR)
-    return Survey(np.array(indices), np.array(times), np.array(change), motion)
+    new_scene = None
+    if source.rate is None:
+        are_photos = (
+            source.are_photos or len(indices) < MIN_SHOT_FRAMES or median(correlations or [1]) < MIN_CORRELATION
+        )
+        new_scene = np.array([k > 0 and (are_photos or source.size_of(k) != source.size_of(k - 1)) for k in indices])
+    return Survey(np.array(indices), np.array(times), np.array(change), motion, new_scene)
 
 
 def find_stretches(video: int, survey: Survey, config: FootageConfig) -> list[Stretch]:
-    """Divide a video into clips of `clip_frames` frames without a cut: those with motion, or a few of a still shot."""
+    """Divide a video into clips of `clip_frames` frames without a cut: those with motion, or a few of a still shot.
+
+    A photo is a clip of one frame, and so is each picture of a folder whose shot is too short for a clip.
+    """
     # With the median, one repeated frame does not end a clip.
     moving = _running_median(survey.motion, round(config.rate) | 1) >= config.still
-    length, starts = config.clip_frames, []
+    length, found = config.clip_frames, []
 
     def clips_of(frames: np.ndarray) -> list[int]:
         return list(frames[::length][: len(frames) // length].tolist())
 
     for shot in np.split(np.arange(len(moving)), np.flatnonzero(shot_starts(survey, config))):
+        if survey.new_scene is not None and len(shot) < min(length, MIN_SHOT_FRAMES):
+            found += [Stretch(video, k, 1) for k in shot.tolist()]
+            continue
         parts = np.split(shot, 1 + np.flatnonzero(np.diff(moving[shot])))
         with_motion = [start for part in parts if moving[part].all() for start in clips_of(part)]
-        starts += with_motion or spread_evenly(clips_of(shot), STILL_CLIPS)
-    return [Stretch(video, start, length) for start in starts]
+        found += [Stretch(video, start, length) for start in with_motion or spread_evenly(clips_of(shot), STILL_CLIPS)]
+    return found
 
 
 def shot_starts(survey: Survey, config: FootageConfig) -> np.ndarray:
@@ -99,7 +123,7 @@ def shot_starts(survey: Survey, config: FootageConfig) -> np.ndarray:
     steps = np.diff(survey.times, prepend=survey.times[:1])
     usual = max(1.0 / config.rate, float(np.median(steps[1:])) if len(steps) > 1 else 0.0)
     gap = steps > 2.0 * usual + 1e-6
-    return np.asarray(sudden | gap)
+    return np.asarray(sudden | gap | (survey.new_scene is not None and survey.new_scene))
 
 
 def _running_median(values: np.ndarray, width: int) -> np.ndarray:

@@ -27,6 +27,7 @@ def coco_writer(out: Path, video: Video, model: Model) -> Iterator[Write]:
 
     def write(frame: Segmented) -> None:
         (height, width), name = frame.labels.shape, f"{frame.name}.jpg"
+        (folder / IMAGES / name).parent.mkdir(parents=True, exist_ok=True)
         (folder / IMAGES / name).write_bytes(jpeg_bytes(frame.predictions[0].frame))
         images.append({"id": len(images) + 1, "file_name": name, "width": width, "height": height})
         present = np.bincount(frame.labels.ravel(), minlength=len(model.classes))

@@ -29,7 +29,7 @@ MAX_SERIES = 16
 
 def is_jpeg(path: Path | str) -> bool:
     """Return whether a file has a JPEG suffix; that format is lossy and therefore cannot store labels."""
-    return str(path).lower().endswith((".jpg", ".jpeg"))
+    return str(path).lower().endswith((".jpg", ".jpeg", ".jfif"))
 
 
 def content_of(file: Path | IO[bytes]) -> Content:

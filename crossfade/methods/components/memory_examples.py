@@ -72,7 +72,7 @@ def continuous_shots(batches: Iterable[Clip], count: int) -> list[Shot]:
     found: dict[str, Shot | None] = {}
     clips = (each for batch in batches for each in zip(batch.names, batch.frames, strict=True))
     for name, frames in islice(clips, TRIED_CLIPS * count):
-        if name not in found:
+        if name not in found and not frames[0].equal(frames[-1]):  # the clip of a photo repeats it
             found[name] = Shot.of((255 * frames).round().byte())
         if sum(shot is not None for shot in found.values()) == count:
             break

@@ -36,7 +36,8 @@ class Looks:
         return F.normalize(self._features(place) - self._center, dim=0)
 
     def _features(self, place: Place) -> Tensor:
-        return self._network.features.once(self._network.image(self._domain, place)).chunk(BLOCKS)[-1].float()
+        features = self._network.features.once(self._network.image(self._domain, place))
+        return self._network.on_grid(features.chunk(BLOCKS)[-1].float(), self._domain)
 
 
 @final

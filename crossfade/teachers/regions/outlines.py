@@ -42,8 +42,8 @@ class Outlines:
 
     def find(self, domain: Domain, places: Sequence[Place], name: str) -> None:
         """Cache the regions of some frames, several at a time."""
-        if (finder := self.finder) is not None:
-            list(self.network.each(lambda image: finder.regions(image).areas, domain, places, f"regions of the {name}"))
+        if self.finder is not None:
+            list(self.network.map(lambda place: self.regions(domain, place).areas, places, f"regions of the {name}"))
 
     def regions(self, domain: Domain, place: Place) -> Regions:
         """Return the regions of a frame."""
