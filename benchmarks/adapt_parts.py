@@ -29,7 +29,9 @@ from benchmarks.drives import (
     scores,
     steadiness,
 )
-from crossfade.adaptation.config import DEFAULT_MODEL, NO_SOURCE, AdaptConfig, updated
+from crossfade.adaptation.config import DEFAULT_MODEL, updated
+from crossfade.adaptation.settings import NO_SOURCE, Given, resolve
+from crossfade.adaptation.start import Start
 from crossfade.adaptation.steps import Work, fit_student, label, select_frames, teach
 from crossfade.cli.command import run
 from crossfade.methods.components.ema_teacher import update_ema
@@ -71,17 +73,15 @@ def main(words: Sequence[str] | None = None) -> int:
 
 def _student(name: str, drives: Mapping[str, Drive], work: Path) -> dict[str, Any]:
     """The scores of a student; of the whole recipe also without the interpolation, and those of the source model."""
-    config, start = (
-        AdaptConfig.of_recipe([str(drives[CLIP].first_half.linked(work / "frames" / CLIP))]),
-        cf.load_model(DEFAULT_MODEL),
-    )
+    start, video = cf.load_model(DEFAULT_MODEL), drives[CLIP].first_half.linked(work / "frames" / CLIP)
+    source = NO_SOURCE if name == "no_source" else None
+    config = resolve(Given([str(video)], Start.of(start, {}, None, source), start.size, source=source))
     share = config.method.guards.start_share
     config = replace(
-        config.for_model(start),
+        config,
         teacher=updated(config.teacher, frames=KEY_FRAMES, **STUDENTS[name]),
         method=updated(config.method, guards={"start_share": 0.0}),
     )
-    config = config.with_data(NO_SOURCE if name == "no_source" else None, labels=None)
     place = Work(work / "parts" / name, 0, Runtime(device="cpu", track=False))
     frames = select_frames(config, place)
     labels = label(teach(frames, config, place), start, frames, config, place)

@@ -9,7 +9,7 @@ from collections.abc import Generator, Iterable, Iterator, Sequence
 from contextlib import ExitStack, closing
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Generic, TypeVar, final, overload
+from typing import TYPE_CHECKING, Any, Generic, TypedDict, TypeVar, Unpack, final, overload
 
 import numpy as np
 from PIL import Image
@@ -385,17 +385,40 @@ class AdaptedModel(Generic[AnyModel]):
     report: "Adapted"
 
 
-@overload
-def adapt(model: AnyModel, videos: Videos, *, out: str | Path, **options: Any) -> AdaptedModel[AnyModel]: ...
+class _AdaptOptions(TypedDict, total=False):
+    minutes: float
+    classes: Sequence[str] | Path | None
+    size: tuple[int, int] | None
+    mean: Sequence[float] | None
+    std: Sequence[float] | None
+    processor: Any
+    bgr: bool | None
+    output: int | str | Sequence[int | str] | None
+    activation: str | None
+    seed: int
+    device: str | None
+    force: bool
+    steps: int | None
+    teacher: str | TeacherOptions | None
+    source: str | Path | None
+    labels: str | Path | None
+    table: str | Path | None
+    student: str | None
 
 
 @overload
 def adapt(
-    model: Videos | None = None, videos: Videos | None = None, *, out: str | Path, **options: Any
+    model: AnyModel, videos: Videos, *, out: str | Path, **options: Unpack[_AdaptOptions]
+) -> AdaptedModel[AnyModel]: ...
+
+
+@overload
+def adapt(
+    model: Videos | None = None, videos: Videos | None = None, *, out: str | Path, **options: Unpack[_AdaptOptions]
 ) -> AdaptedModel[Model]: ...
 
 
-def adapt(  # type: ignore[misc]  # the overloads do not repeat the options
+def adapt(
     model: Model | nn.Module | Videos | None = None,
     videos: Videos | None = None,
     *,

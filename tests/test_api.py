@@ -5,6 +5,7 @@ import inspect
 import runpy
 import subprocess
 import sys
+import typing
 from pathlib import Path
 
 import numpy as np
@@ -179,3 +180,10 @@ def test_waiting_threads_leave_their_cores_to_others_unless_the_user_wants_it_ot
     code = "import crossfade, os; print(os.environ['OMP_WAIT_POLICY'])"
     done = subprocess.run([sys.executable, "-c", code], env=chosen, capture_output=True, text=True, check=True)
     assert done.stdout == f"{found}\n"
+
+
+def test_an_editor_sees_every_option_of_adapt():
+    hints = typing.get_type_hints(crossfade.adapt)
+    options = {name: kind for name, kind in hints.items() if name not in ("model", "videos", "out", "return")}
+    shown = [typing.get_args(each.__annotations__["options"])[0] for each in typing.get_overloads(crossfade.adapt)]
+    assert [*map(typing.get_type_hints, shown)] == [options] * 2

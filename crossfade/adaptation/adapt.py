@@ -15,7 +15,7 @@ from typing import Any
 from crossfade.adaptation.answered import answers_with_pictures, learned, locate_answers
 from crossfade.adaptation.arguments import record_arguments
 from crossfade.adaptation.compare import compare, encoding_ahead
-from crossfade.adaptation.config import RECIPE, AdaptConfig
+from crossfade.adaptation.config import RECIPE
 from crossfade.adaptation.forecast import Forecast
 from crossfade.adaptation.label_check import check_labels
 from crossfade.adaptation.layout import PAGE, VIDEO
@@ -23,6 +23,8 @@ from crossfade.adaptation.layout import WORK as WORK
 from crossfade.adaptation.memory import with_memory
 from crossfade.adaptation.page import describe_teacher, show_teacher, write_before_after, write_first_look
 from crossfade.adaptation.result import is_result, replacing_result, write_result
+from crossfade.adaptation.settings import DEFAULT_MINUTES as DEFAULT_MINUTES
+from crossfade.adaptation.settings import SETTINGS, Given, resolve, with_final_steps, write_settings
 from crossfade.adaptation.start import DEFAULT_MODEL as DEFAULT_MODEL
 from crossfade.adaptation.start import Start
 from crossfade.adaptation.steps import Work, fit_student, label, select_frames, steps_within, teach
@@ -47,8 +49,6 @@ from crossfade.training.config import Runtime
 
 RECIPES = (RECIPE,)
 """The key of `Adapted.verdicts`, unless the student is a head on a frozen transformer."""
-DEFAULT_MINUTES = 3.0
-"""Minutes for which the recipe's number of steps is meant; in more of them, a training has more steps."""
 
 
 @dataclass(frozen=True)
@@ -146,14 +146,15 @@ def adapt_footage(
     opened, _ = open_videos(patterns)
     paths, shape = [*opened], usual_shape(each.size for each in opened.values())
 
-    device, has_model = choose_device(runtime.device), start.model is not None
-    config = AdaptConfig.of_recipe(patterns).on_device(device).for_start(start, device).for_frames(shape)
-    config = config.with_data(source, labels, table, has_model).with_teacher(teacher, out / WORK / "converted")
-    config = config.lengthened(minutes / DEFAULT_MINUTES if steps is None else steps / config.steps)
-    config = config.with_steps(steps or config.steps)
+    has_model, on_gpu = start.model is not None, choose_device(runtime.device).type == "cuda"
+    given = Given(
+        patterns, start, shape, on_gpu, source, labels, table, teacher, minutes, steps, out / WORK / "converted"
+    )
+    config = resolve(given)
     config.check_teachable(has_model)
     runtime = replace(runtime, track="MLFLOW_TRACKING_URI" in os.environ)  # else a database would appear beside `out`
-    work, first = Work(out / WORK, seed, runtime, workers), start.first_weights(config.size, seed)
+    work = Work(out / WORK, seed, runtime, workers)
+    first = start.first_weights(config.size, seed)
     with locked(out):
         answers = answers_with_pictures(out)
         check_labels(config, start.model, out / SHEET)
@@ -173,8 +174,7 @@ def adapt_footage(
         fitted = teach(frames, config, work, [*points.values()], start.model)
         pseudo_labels = label(fitted, start.model, frames, config, work)
         show_teacher(pseudo_labels, out)
-        config = config.with_steps(steps or steps_within(minutes, first, frames, pseudo_labels, config, work))
-        config = config.for_length()
+        config = with_final_steps(config, steps or steps_within(minutes, first, frames, pseudo_labels, config, work))
 
         answered = [point.place for point in points.values()]
         with encoding_ahead(fitted, frames, answered, work.context(config)):
@@ -195,6 +195,7 @@ def adapt_footage(
             shown = write_before_after(paths[0], before, after, new / VIDEO, runtime.device, paths[1:])
             loaded = write_models(new, before, after, start.given, work)
             write_teacher(new, fitted)
+            write_settings(new / SETTINGS, config)
             report = write_result(
                 out, new, findings, predictions, shown, title, footage, taught, force, pseudo_labels, used
             )

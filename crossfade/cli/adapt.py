@@ -84,6 +84,7 @@ def main(options: argparse.Namespace) -> int:
 def print_result(result: "Adapted") -> None:
     """Print how the adapted model compares, which model the folder holds, and what to do next."""
     from crossfade.adaptation.report import Report
+    from crossfade.adaptation.settings import SETTINGS
 
     findings = Report.read(result.model).findings
     for line in columns([("percent", *findings.header), *findings.rows()]):
@@ -91,6 +92,7 @@ def print_result(result: "Adapted") -> None:
     print(result.summary)
     print(f"model:         {result.model}")
     print(f"report:        {result.page}")
+    print(f"settings:      {result.model / SETTINGS}")
     print(f"check it:      crossfade review {quote(str(result.model))}")
     print(f"correct it:    crossfade review {quote(str(result.model))} --teach")
     print(f"use it:        crossfade predict VIDEO --model {quote(str(result.model))} --out overlay.mp4")

@@ -12,7 +12,7 @@ teachers:
     frames: 40         # number of target frames to pseudo-label, chosen for diversity
     refine: {edges: 5, start_weight: 0.25, surfaces_only: true}
     propagate: 2       # warp each pseudo-label to this many frames before and after, by optical flow
-  dinov2_names:        # for any classes: it also reads their names, and the source model has no say in its labels
+  dinov2_names: &any_classes   # for any classes: it also reads their names, and the source model has no say in its labels
     preset: dinov2
     encoder: dinov2    # the small one, whose features the student reuses; the base model if the towns join
     names: siglip2-base
@@ -56,9 +56,35 @@ recipes:               # params.yaml adds the `network`
     temporal: {kind: memory}
     method: {name: memory}
 
-gpu:                   # what `crossfade adapt` raises on a GPU; no stage of the pipeline reads it
-  teacher: {frames: 300, source_frames: 400, size: [640, 848]}
-  head: {source_steps: 2000, target_steps: 400}
-  training: {steps: 1200, batch: 8}   # as many crops as in the longest training of docs/results.md
-  frozen_head: {steps: 3000, frames: 600, source_frames: 400}
-  memory: {steps: 1200, clips: 96}
+# What `crossfade adapt` changes in the recipe of the experiment `footage`; no stage reads this section. Those that apply
+# override each other in this order, and a result's settings.yaml names them. `stcl` and `head` are the methods of the
+# two students, and `towns` is the rendered source.
+adapt:
+  any_classes:         # there is no source model for streets
+    teacher: *any_classes
+  street_with_names:   # there is one, but the towns are not its source
+    teacher: {names: siglip2-base}
+  frozen_student:      # a neighboring frame would cost its encoder as much as a new one, and teach less
+    teacher: {propagate: 0}
+  trained_head:        # it has learned from many frames before
+    head: {lr: 3.0e-4, keep_statistics: true}
+  target_alone:        # there are no labels to mix in
+    head: {source_weight: 0.0}
+  new_student:         # a new lite0 has no source model to stay close to
+    stcl: {guards: {start_share: 0.0}, batch_norm: {statistics: target, student: batch}}
+    training: {optimizer: {lr: 1.0e-3, frozen_stride: 4}}
+  other_model:         # the faster head was chosen for street-lite0 alone
+    training: {optimizer: {head_multiplier: 1.0}}
+  transformer:
+    training: {optimizer: {encoder_multiplier: 0.1}}
+  other_library:       # such a model has more to learn than one of crossfade's
+    training: {steps: 800}
+  gpu:
+    footage: {clips: 600}
+    towns: {splits: {train: {videos: 400}}}
+    teacher: {frames: 300, source_frames: 400, size: [640, 848], head: {source_steps: 2000, target_steps: 400}}
+    training: {steps: 1200, batch: 8}   # as many crops as in the longest training that was measured on a CPU
+    head: {steps: 3000, frames: 600, source_frames: 400}
+    memory: {steps: 1200, clips: 96}
+  long:                # from 1,200 steps on, the towns keep a student from forgetting
+    stcl: {guards: {start_share: 0.25}}

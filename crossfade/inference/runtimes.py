@@ -1,6 +1,6 @@
 """Runtimes that run an ONNX graph on the CPU: ONNX Runtime and OpenVINO.
 
-Both are optional, and are imported when they are needed. `crossfade/__init__.py` turns their telemetry off.
+Both are imported when they are needed. `crossfade/__init__.py` turns their telemetry off.
 """
 
 import importlib.util

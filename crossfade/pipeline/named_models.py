@@ -132,7 +132,7 @@ def _find(name: str | Path, workspace: Workspace) -> Path | None:
     if path.name.startswith("seed-") and not any("/" in known for known in names):
         raise UserError(
             f"no model has been trained in {workspace.root.resolve()}, so there is no '{name}': change to a project "
-            "that has run (make demo or crossfade run), or name the folder of a model"
+            "that has run (crossfade run), or name the folder of a model"
         )
     raise unknown_name("model (neither a folder nor a name that `crossfade models` lists)", str(name), names)
 

@@ -19,7 +19,6 @@ from crossfade.data.clip import IGNORE
 from crossfade.data.dataset import Place
 from crossfade.data.extra_source import ExtraSource
 from crossfade.data.rest import rest_class
-from crossfade.errors import UserError
 from crossfade.models.checkpoint_io import load_model
 from crossfade.models.shipped import model_path
 from crossfade.teachers.base import Log, TeacherContext, TeacherData
@@ -28,6 +27,7 @@ from crossfade.teachers.first_labels import Labeled, Voting
 from crossfade.teachers.head import MAX_PATCHES, Patches, confident, last_block, self_train, supervise
 from crossfade.teachers.names import Trust
 from crossfade.teachers.phrases import class_phrases
+from crossfade.teachers.plan import plan_teaching
 from crossfade.teachers.reading import NameReader
 from crossfade.teachers.regions.outlines import Outlines
 from crossfade.teachers.regions.sam import RegionFinder
@@ -51,7 +51,7 @@ class Fitting:
 
     Attributes:
         sources: the labeled data that it uses.
-        named: the ids of the classes whose names it reads.
+        plan: what teaches each class.
         network: the encoder and the head.
         outlines: its regions, after `train`.
         notes, unclaimed: see `FirstLabels`.
@@ -83,26 +83,26 @@ class Fitting:
         """Train the head, and return what it has learned each class from."""
         config, root, network = self.config, self.context.root, self.network
         # The downloads come first, because they may fail. An extra source teaches its own classes without halos.
-        regions = config.regions if self.sources.extra is None or self.named else None
+        regions = config.regions if self.sources.extra is None or self.plan.named else None
         self.outlines = Outlines(network, None if regions is None else RegionFinder(regions, root, network.features))
-        reader = NameReader(str(config.names), root, self.context.label_space, network) if self.named else None
+        reader = NameReader(str(config.names), root, self.context.label_space, network) if self.plan.named else None
         self.phrases = self.phrases if reader is None else reader.phrases
         labeled = self._labeled()
         self._check_room(labeled, reader)
-        patches = {name: network.patches(domain, places, name) for name, domain, places in labeled}
+        patches = [network.patches(domain, places, name) for name, domain, places in labeled]
         self.outlines.find(self.data.target, self.data.frames, "target")
         for each in labeled[-1:]:  # labeled frames of the target tell more than the source does
             self.outlines.find(each.domain, each.tested, each.name)
             self.outlines = self.outlines.tested_on_labels(each.domain, each.tested)
         trust = None
-        if config.names is not None and (self.sources.extra is None or self.named):
-            trust = self._learn_by_names(labeled, [*patches.values()], reader)
+        if config.names is not None and (self.sources.extra is None or self.plan.named):
+            trust = self._learn_by_names(labeled, patches, reader)
         else:
             self._self_train(patches)
         if regions is not None:
-            self._learn_outlines([*patches.values()])
+            self._learn_outlines(patches)
         if trust is not None:
-            network.forget([k for k in self.named - self._taught if not trust.alone[k]])
+            network.forget([k for k in self.plan.named - self.plan.taught if not trust.alone[k]])
         return self._learned_from(trust)
 
     @property
@@ -114,7 +114,7 @@ class Fitting:
         labels = "without labels" if data.labeled_target is None else "with the labels of a few frames"
         return {
             **({"source": f"{' and '.join(sources)}, with labels"} if sources else {}),
-            **({"class_names": f"read by {config.names}"} if self.named else {}),
+            **({"class_names": f"read by {config.names}"} if self.plan.named else {}),
             "target": f"{data.target.manifest.data_set}, {labels}",
             "initial_weights": f"encoder: {self._encoder(extra)}; head: {self._head_of(extra) or 'random'}",
             "seed": self.seed,
@@ -139,23 +139,11 @@ class Fitting:
         """Choose the labeled frames and the names, with or without an extra source, and build a head for them."""
         config, classes = self.config, self.context.label_space.classes
         self.sources = sources = Sources.of(self.data, config.source_frames, extra)
-        labeled = sources.shown | {k for k, ids in enumerate(sources.parts) if ids}
-        self._asks_model = not labeled and self.data.source_model is not None and config.names is not None
-        self._taught = frozenset(range(len(classes))) if self._asks_model else labeled
-        self.named = frozenset(k for k, phrases in enumerate(self.phrases) if phrases)
-        if extra is not None:  # its variety teaches better than names do
-            self.named -= self._taught
-        if self.data.source_model is not None:  # which labels the other classes better than their names would
-            self.named &= self._taught
-        if config.names and not (self._taught or self.named):  # all is the rest, until answers say otherwise
-            self._taught = frozenset({rest_class(classes) or 0})
-        if not (self._taught or self.named):
-            raise UserError(
-                f"the teacher has no labeled frames to learn the classes {', '.join(classes[:5])} from: give it a "
-                "labeled source or some labeled frames of the target, or let it read the class names (`names`)"
-            )
+        in_extra_source = frozenset(k for k, ids in enumerate(sources.parts) if ids)
+        readable = frozenset(k for k, phrases in enumerate(self.phrases) if phrases) if config.names else None
+        self.plan = plan_teaching(classes, sources.shown, in_extra_source, readable, self.data.source_model is not None)
         torch.manual_seed(self.seed)
-        head, wanted = self._head_of(extra), self._taught | self.named
+        head, wanted = self._head_of(extra), self.plan.taught | self.plan.named
         start = None if head is None else load_model(model_path(head, self.context.root))
         outputs = 0 if extra is None else extra.classes
         built = build_network(self._encoder(extra), config.pretrained, sources.parts, outputs, wanted, start)
@@ -170,7 +158,7 @@ class Fitting:
         return extra.heads.get(self._encoder(extra)) if extra and config.street_head and config.pretrained else None
 
     def _labeled(self) -> list[Labeled]:
-        """List the labeled domains."""
+        """List the labeled domains; that of the target comes last."""
         data, context, extra, count = self.data, self.context, self.sources.extra, self.config.towns
         found = [] if data.source is None else [Labeled("source", data.source, self.sources.source)]
         if extra is not None and count:
@@ -190,28 +178,29 @@ class Fitting:
             entries += [entry for each in labeled[:1] for entry in network.entries(each.domain, each.tested, *helpers)]
         network.features.check_room("teacher", entries)
 
-    def _self_train(self, labeled: dict[str, Patches]) -> None:
+    def _self_train(self, labeled: list[Patches]) -> None:
         """Train the head on the labeled patches, unless it knows every class already, and adapt it to the target."""
         frame, config, parts = self.network.frame, self.config.head, self.sources.parts
         target = self.network.patches(self.data.target, self.data.frames, "target")
         if self._is_new or any(not parts[k] for k in self.sources.shown):
-            supervise(frame, [*labeled.values()], config, self._is_new, self.log)
-        source = [patches for name, patches in labeled.items() if name != "labeled frames"]
-        few = [patches for name, patches in labeled.items() if name == "labeled frames"]
-        self_train(frame, {"source": source, "labeled_target": few}, target, config, self.log)
+            supervise(frame, labeled, config, self._is_new, self.log)
+        sources = len(labeled) - (self.data.labeled_target is not None)
+        self_train(frame, {"source": labeled[:sources], "labeled_target": labeled[sources:]}, target, config, self.log)
 
     def _learn_by_names(self, labeled: Sequence[Labeled], patches: list[Patches], reader: NameReader | None) -> Trust:
         """Label the target by a first head and the names, and train the final head on that and the labeled patches."""
         target, places = self.data.target, self.data.frames
         head = {name: part for name, part in frozen_vit(self.network.network).named_children() if name != "encoder"}
         untrained = copy.deepcopy(head)
-        learned, shown = self._first_predictions(patches), self._mask(self._taught)
-        if self._taught:
+        learned, shown = self._first_predictions(patches), self._mask(self.plan.taught)
+        if self.plan.taught:
             self.outlines = self.outlines.tested_on(learned, target, places)
         if patches and self.sources.extra is None:
             ids = torch.cat([each.labels[:, 0, 0] for each in patches])
             shown &= ids.bincount(minlength=IGNORE)[: len(shown)] >= MIN_PATCHES
-        first = Voting(target, places, self.outlines, reader).labels(learned, labeled, shown, self._mask(self.named))
+        first = Voting(target, places, self.outlines, reader).labels(
+            learned, labeled, shown, self._mask(self.plan.named)
+        )
         self.notes, self.unclaimed = first.notes, first.unclaimed
         if self._is_new:  # a head of an extra source goes on, because it knows far more frames than these
             for name, part in head.items():
@@ -251,9 +240,11 @@ class Fitting:
 
         def predict(place: Place, features: Tensor) -> Tensor:
             logits = network.logits(visible(features, 0)).cpu()
-            if self._asks_model and model is not None:  # pooled on the CPU, since Apple's GPU needs sizes that divide
+            if (
+                self.plan.asks_model and model is not None
+            ):  # pooled on the CPU, since Apple's GPU needs sizes that divide
                 return F.adaptive_avg_pool2d(model.predict(target, place).cpu(), (logits.shape[1], logits.shape[2]))
-            return logits.softmax(0) if self._taught else torch.zeros_like(logits)
+            return logits.softmax(0) if self.plan.taught else torch.zeros_like(logits)
 
         encoded = network.each(network.features.of, target, self.data.frames, "features of the target")
         return torch.stack([predict(*frame) for frame in zip(self.data.frames, encoded, strict=True)])
@@ -266,12 +257,12 @@ class Fitting:
         sources, found = self.sources, {}
         rest = rest_class(self.context.label_space.classes)
         for k, name in enumerate(self.context.label_space.classes):
-            parts = ["the source model"] if self._asks_model else []
+            parts = ["the source model"] if self.plan.asks_model else []
             parts += ["rendered towns" if k in sources.rendered else "your labels"] if k in sources.shown else []
             parts += [sources.extra.title] if sources.extra and sources.parts[k] else []
             passed = trust is not None and bool(trust.helping[k] or trust.alone[k])
             text = " and ".join([*dict.fromkeys(parts), *(["its name"] if passed else [])]) or "nothing"
-            if k in self.named and not passed:
+            if k in self.plan.named and not passed:
                 text += "" if k == rest else " (its name does not help)"
             elif self.config.names and not self.phrases[k]:
                 text += " (its name says nothing)"

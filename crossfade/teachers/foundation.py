@@ -135,7 +135,7 @@ class FoundationTeacher(Teacher):
         trained, size = fitting.network, fitted_size(data.target.size, config.size)
         save_head(folder, trained.network, trained.config, _as_drawn(context), size, **notes)
         Understood(
-            words={context.label_space.classes[k]: fitting.phrases[k] for k in sorted(fitting.named)},
+            words={context.label_space.classes[k]: fitting.phrases[k] for k in sorted(fitting.plan.named)},
             notes=tuple(fitting.notes),
             given=dict(context.label_space.phrases),
             without_outline=None if fitting.outlines.finder is None else tuple(sorted(fitting.outlines.lacking)),

@@ -22,6 +22,7 @@ from crossfade.adaptation.compare import judge
 from crossfade.adaptation.config import AdaptConfig
 from crossfade.adaptation.page import write_before_after
 from crossfade.adaptation.report import Findings, Report
+from crossfade.adaptation.settings import Given, resolve
 from crossfade.adaptation.start import Start
 from crossfade.adaptation.verdict import Verdict
 from crossfade.cli.main import main
@@ -216,30 +217,6 @@ def test_training_takes_at_most_the_given_minutes(out, place, capsys, caplog):
     assert json.loads((out / ".work/student/inputs.json").read_text())["inputs"]["training"]["steps"] == 1
 
 
-def test_more_minutes_bring_more_steps_and_more_labeled_frames():
-    config = AdaptConfig.of_recipe(["drive.mp4"])
-    assert config.lengthened(0.5) == config
-    longer = config.lengthened(4.0)
-    assert (longer.training.steps, longer.teacher.frames) == (4 * config.training.steps, 2 * config.teacher.frames)
-
-
-def test_a_long_training_with_rendered_towns_keeps_less_of_the_source_model():
-    config = AdaptConfig.of_recipe(["drive.mp4"])
-    longer = config.with_steps(1200)
-    shares = [each.for_length().method.guards.start_share for each in (config, longer, replace(longer, source=None))]
-    assert shares == [0.5, 0.25, 0.5]
-
-
-def test_a_gpu_gets_the_same_teacher_and_more_of_everything():
-    config = AdaptConfig.of_recipe(["drive.mp4"])
-    assert config.on_device(torch.device("cpu")) == config
-    large = config.on_device(torch.device("cuda:1")).for_model(cf.load_model("street-lite0"))
-    assert (large.teacher.encoder, large.teacher.smaller.encoder) == ("dinov2-base", "dinov2-small")
-    assert large.footage.clips * large.footage.clip_frames > large.teacher.frames >= 200
-    assert large.source.splits["train"].videos == large.teacher.source_frames
-    assert large.training.steps >= 4 * config.training.steps
-
-
 def test_labeled_frames_reach_teacher_and_student(out, monkeypatch):
     Path("labels").mkdir()
     cv2.imwrite("labels/drive_5.png", np.full((72, 96), 13, np.uint8))
@@ -309,12 +286,6 @@ def test_every_step_is_announced_with_less_time_left(out, caplog):
     assert left[0] > left[-1] > 0
 
 
-def test_a_given_size_holds_for_the_bundled_model_too():
-    recipe, model = AdaptConfig.of_recipe(["drive.mp4"]), cf.load_model("street-lite0")
-    assert recipe.for_model(model).size == (480, 640)
-    assert recipe.for_model(cf.load_model("street-lite0", size=(240, 320))).size == (240, 320)
-
-
 def test_a_stream_is_refused_without_its_password(out, capsys):
     assert main(["adapt", "rtsp://ann:secret@127.0.0.1/live?token=secret", "--out", "other"]) != 0
     error = capsys.readouterr().err
@@ -347,29 +318,11 @@ def test_the_source_model_gives_its_classes_and_its_size(out, monkeypatch):
     shorten_resnet(monkeypatch, 1)
     network = VideoNetworkConfig(frame=FrameModelConfig(kind="deeplab_v2", pretrained=False), temporal="fusion")
     save_model(Path("mine"), build_video_network(network, 11), network, space, size)
-    config = AdaptConfig.of_recipe(["drive.mp4"]).for_start(Start.of("mine", {}, None, None), torch.device("cpu"))
+    config = resolve(Given(["drive.mp4"], Start.of("mine", {}, None, None), size))
     assert (config.label_space, config.size, config.training.crop) == (space, size, (36, 48))
     assert config.training.optimizer.frozen_stride == 4  # the experiment has 8, which this network does not have
     repeated(out, "--model", "mine", "--steps", "2")
     assert (load_model(out).classes, load_model(out).config.temporal.kind) == (space.classes, "fusion")
-
-
-@pytest.mark.parametrize(
-    ("size", "read"), [((240, 320), (480, 640)), ((512, 768), (512, 768)), ((1024, 2048), (512, 1024))]
-)
-def test_the_teacher_reads_frames_neither_too_small_nor_too_large(size, read):
-    model = replace(cf.load_model("tiny-random"), size=size)
-    assert AdaptConfig.of_recipe(["drive.mp4"]).for_model(model).teacher.size == read
-
-
-def test_models_that_cannot_be_adapted_are_refused():
-    """The sentences name no recipe of a params.yaml that this command does not have."""
-    keys = VideoNetworkConfig(frame=FrameModelConfig(kind="deeplab", pretrained=False), temporal="davss")
-    frozen = VideoNetworkConfig(frame=FrameModelConfig(kind="frozen_vit", encoder="test_vit", pretrained=False))
-    for config, message in ((keys, "from key frames, which cannot be adapted"), (frozen, "name it by --teacher")):
-        model = replace(cf.load_model("tiny-random"), network=build_video_network(config, 11))
-        with pytest.raises(UserError, match=message):
-            AdaptConfig.of_recipe(["drive.mp4"]).for_model(model)
 
 
 def test_footage_is_refused_before_a_town_is_rendered(out, tmp_path, capsys):

@@ -8,16 +8,20 @@ import cv2
 import numpy as np
 import pytest
 from helpers.small_adaptation import make_small, write_pan
+from helpers.toy_photos import UPRIGHT, write_photos
 from torch import nn
 
 import crossfade as cf
 from crossfade.adaptation.report import Report
 from crossfade.adaptation.result import compared_folders, take_review
 from crossfade.cli.main import main
+from crossfade.data.dataset import fitted_size
 from crossfade.errors import UserError
 from crossfade.models.weight_files import module_hash
+from crossfade.review.pictures import read_pictures
 from crossfade.review.predictions import PREDICTIONS, Predictions
 from crossfade.review.session import Review
+from crossfade.teachers.regions.sam import RegionFinder
 
 CLASSES = ["water", "reef = coral, rock", "<b>fish</b>: a small fish"]
 NAMES = ("water", "reef", "<b>fish</b>")
@@ -144,7 +148,7 @@ def test_a_frozen_student_is_adapted_further_as_a_source_model(video):
     assert "the source model" in Path("further/.work/labels/labels.json").read_text()
 
 
-def test_video_gives_the_student_a_memory_once_and_photos_give_none(video, caplog):
+def test_video_gives_the_student_a_memory_once_and_photos_give_none(video):
     before = Path("adapted/.work/memory/inputs.json").stat().st_mtime_ns
     assert cf.adapt(video, classes=CLASSES, out="adapted", device="cpu", steps=4).model.config.temporal.kind == "memory"
     assert Path("adapted/.work/memory/inputs.json").stat().st_mtime_ns == before
@@ -152,7 +156,6 @@ def test_video_gives_the_student_a_memory_once_and_photos_give_none(video, caplo
     for k, photo in enumerate(np.random.default_rng(0).integers(0, 255, (12, 18, 24, 3), np.uint8)):
         cv2.imwrite(f"photos/{k:02d}.png", cv2.resize(photo, (96, 72)))
     assert cf.adapt("photos", classes=CLASSES, out="adapted", device="cpu", steps=4).model.network.memory is None
-    assert "taken to be photos" in caplog.text
 
 
 def test_photos_of_many_sizes_are_footage(video, capsys):
@@ -160,7 +163,7 @@ def test_photos_of_many_sizes_are_footage(video, capsys):
     for k, frame in enumerate(result.frame for result in cf.predict(cf.load_model("adapted"), video)):
         cv2.imwrite(f"photos/{k:02d}.png", frame[: 60 if k % 3 == 0 else None])
     assert main(["adapt", "photos", "--classes", *CLASSES, *OPTIONS]) == 0
-    assert "resized 12 pictures to 96x72" in capsys.readouterr().out
+    assert "found 36 photos, kept 36" in capsys.readouterr().out
 
 
 @pytest.mark.parametrize(
@@ -175,3 +178,18 @@ def test_mistakes_are_refused_before_anything_is_written(video, options, message
     with pytest.raises(UserError, match=message):
         cf.adapt(video, out="refused", **options)
     assert not Path("refused").exists()
+
+
+@pytest.mark.parametrize("given", ["photos", "photos/[0-4].jpg"])
+def test_photos_are_learned_from_reviewed_and_picked_in_their_own_shapes(given, video, monkeypatch):
+    write_photos("photos", [f"{k}.jpg" for k in range(6)], upright=[0, 2])
+    shapes, regions = set(), RegionFinder.regions
+    monkeypatch.setattr(RegionFinder, "regions", lambda self, image: shapes.add(image.shape) or regions(self, image))
+    model = cf.adapt(given, classes=CLASSES, out="of_photos", device="cpu", steps=4).model
+    assert shapes == {(48, 64, 3), (*fitted_size(UPRIGHT, (48, 64)), 3)}
+    assert (model.size, model.network.memory) == ((48, 64), None)
+    assert main(["pick", "of_photos", "--frames", "3", "--out", "picked"]) == 0
+    assert len({file.stem for file in Path("picked").rglob("[0-4].*")}) == 3
+    Path("photos/0.jpg").unlink()  # which moves the others up
+    (shown,) = read_pictures(Predictions.load(Path("of_photos", PREDICTIONS)), Path("of_photos"))
+    assert shown.index == (4 if given == "photos" else 0)

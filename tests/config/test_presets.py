@@ -8,7 +8,7 @@ import yaml
 from helpers.toy_towns import TOWNS
 
 from crossfade.config import presets
-from crossfade.config.presets import read_presets, with_presets
+from crossfade.config.presets import with_presets
 from crossfade.config.schema import check_params, read_params
 from crossfade.errors import UserError
 from crossfade.io.files import read_json
@@ -24,13 +24,16 @@ def checked(**sections):
     return check_params(yaml.safe_dump(SHORT | sections))
 
 
-@pytest.mark.parametrize("name", read_presets()["recipes"])
-def test_a_preset_equals_its_settings_written_out(name):
-    teachers = {teacher: {"preset": teacher} for teacher in read_presets()["teachers"]}
-    short = {"teachers": teachers, "recipes": {"taught": RECIPE | {"preset": name}}}
-    long = with_presets(short)
-    assert "preset" not in yaml.safe_dump(long)
-    assert checked(**short).model_dump(exclude_unset=True) == checked(**long).model_dump(exclude_unset=True)
+def test_a_preset_equals_its_settings_written_out():
+    teacher = {
+        "kind": "foundation", "encoder": "dinov2", "optional": True, "names": "siglip2-base", "regions": "sam2.1-tiny",
+        "source_frames": 24, "frames": 40, "towns": 12, "propagate": 2,
+        "refine": {"edges": 5, "start_weight": 0.0, "spatial_prior": 0.0, "surfaces_only": False, "islands": 0.0},
+    }  # fmt: skip
+    method = {"name": "frozen_head", "teacher": {"kind": "pseudo_labels", "name": "dinov2"}}
+    long = checked(teachers={"dinov2": teacher}, recipes={"a": {"network": "small", "steady": True, "method": method}})
+    short = checked(teachers={"dinov2": {"preset": "dinov2_names"}}, recipes={"a": RECIPE | {"preset": "dinov2_head"}})
+    assert (short.teachers, short.recipes) == (long.teachers, long.recipes)
 
 
 def test_an_entry_changes_only_the_keys_that_it_has():

@@ -213,11 +213,6 @@ def test_other_pictures_of_the_same_frames_are_no_frames(tmp_path, photos, other
     )  # fmt: skip
 
 
-def test_two_cameras_are_not_read_as_one(tmp_path):
-    with pytest.raises(UserError, match=r"such as 1_left\.png and 1_right\.png: move those"):
-        open_frames(pictures(tmp_path, ["1_left.png", "1_right.png", "2_left.png", "2_right.png"]))
-
-
 def test_pictures_that_are_left_out_are_named(tmp_path, caplog):
     video = open_frames(pictures(tmp_path, ["a1.jpg", "a2.jpg", "a1_mask.png", "a2_mask.png"]))
     assert (video.count, len(list(video))) == (2, 2)

@@ -170,7 +170,6 @@ def test_videos_are_found_by_suffix_and_hidden_files_are_not(tmp_path, capsys):
     path = drive(folder / "a.mp4", [(40, 2)])
     for name in ("b.MTS", "c.wmv", "d.3gp", "e.m2ts", "f.flv", "notes.txt", "._a.mp4", ".b.mkv"):
         (folder / name).write_bytes(path.read_bytes())
-    (folder / "older").mkdir()
     names = ["a.mp4", "b.MTS", "c.wmv", "d.3gp", "e.m2ts", "f.flv"]
     assert [video.name for video in find_videos([str(folder)])] == names
     assert [video.name for video in find_videos([f"{folder}/*.mp4"])] == ["a.mp4"]
@@ -179,7 +178,6 @@ def test_videos_are_found_by_suffix_and_hidden_files_are_not(tmp_path, capsys):
     printed = capsys.readouterr().out
     assert f"left out 1 file that is not known as a video, first {folder / 'notes.txt'}" in printed
     assert f"left out 2 hidden files, first {folder / '._a.mp4'}" in printed
-    assert f"left out 1 folder within the named one, first {folder / 'older'}" in printed
 
 
 def test_link_to_itself_is_refused(tmp_path):

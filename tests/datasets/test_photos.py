@@ -146,5 +146,5 @@ def test_evaluate_scores_what_predict_writes(given):
     write_photos("in", TRIP, upright=[0])
     write_model("model")
     assert main(["predict", given, "--model", "model", "--masks", "masks", "--quiet"]) == 0
-    assert main(["evaluate", "model", "--frames", given, "--labels", "masks", "--out", "scores"]) == 0
-    assert read_json(Path("scores/metrics.json"))["miou"] > 0.99
+    assert main(["evaluate", "model", "--frames", given, "--labels", "masks", "--json", "scores.json"]) == 0
+    assert read_json(Path("scores.json"))["miou"] > 0.99

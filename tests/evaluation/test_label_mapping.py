@@ -8,8 +8,9 @@ import pytest
 import torch
 
 import crossfade as cf
-from crossfade.adaptation.config import AdaptConfig
 from crossfade.adaptation.label_check import check_labels
+from crossfade.adaptation.settings import Given, resolve
+from crossfade.adaptation.start import Start
 from crossfade.cli.main import main
 from crossfade.data.label_space import load_label_space
 from crossfade.errors import UserError
@@ -21,6 +22,11 @@ from crossfade.pipeline.evaluate import score_labeled
 CITY = load_label_space("cityscapes19")
 SHOWN = [CITY.classes.index(name) for name in ("road", "sidewalk", "building", "sky", "vegetation")]
 STRIPES = np.repeat(np.arange(5), (24, 8, 20, 6, 6))[:, None].repeat(64, 1)
+
+
+def settings(model, source, labels, table=None):
+    start = Start.of(model, {}, None, None)
+    return resolve(Given([str(Path("frames").absolute())], start, model.size, False, source, labels, table))
 
 
 def perfect(names=CITY.classes, colors=CITY.colors):
@@ -140,8 +146,8 @@ def test_adapt_refuses_ids_that_are_not_the_models(capsys):
     def check(ids, table=None):
         for k in range(2):
             write_png(Path(f"labels/{k}.png"), np.array(ids, np.uint8)[STRIPES])
-        config = AdaptConfig.of_recipe([str(Path("frames").absolute())]).for_model(model := perfect())
-        check_labels(config.with_data("none", Path("labels"), table), model, Path("sheet.png"))
+        model = perfect()
+        check_labels(settings(model, "none", Path("labels"), table), model, Path("sheet.png"))
         return capsys.readouterr().out
 
     assert "--labels: assumed: the labels use the model's ids" in check(SHOWN)
@@ -157,8 +163,8 @@ def test_contradictions_of_an_export_are_warned_of(capsys):
         corners = {name: [[0, own[0]], [64, own[0]], [64, own[-1]], [0, own[-1]]] for name, own in rows.items()}
         shapes = [{"label": name, "points": np.array(points).tolist()} for name, points in corners.items()]
         Path("0.json").write_text(json.dumps({"shapes": shapes, "imagePath": "0.png"}))
-        config = AdaptConfig.of_recipe([str(Path("frames").absolute())]).for_model(model := perfect())
-        check_labels(config.with_data("none", Path("0.json")), model, Path("sheet.png"))
+        model = perfect()
+        check_labels(settings(model, "none", Path("0.json")), model, Path("sheet.png"))
         return capsys.readouterr().out, "\n".join(
             find_labeled_frames(["frames"], Path("0.json"), None, [model]).sentences
         )
@@ -176,8 +182,7 @@ def test_a_simulators_large_ids_need_no_table(capsys):
     shares = "road (38%), sidewalk (12%), building (31%), sky (14%), vegetation (5%)"
     model = perfect()
     assert shares in "\n".join(find_labeled_frames(["frames"], None, None, [model]).sentences)
-    config = AdaptConfig.of_recipe([str(Path("frames").absolute())]).for_model(model)
-    check_labels(config.with_data(Path("frames"), Path("frames")), model, Path("sheet.png"))
+    check_labels(settings(model, Path("frames"), Path("frames")), model, Path("sheet.png"))
     assert capsys.readouterr().out.count(shares) == 2
     listed = read_classes(Path("frames/semantic_segmentation_labels_0.json"))
     assert [entry.name for entry in listed.classes] == [CITY.classes[k] for k in SHOWN]

@@ -8,10 +8,10 @@ import yaml
 from helpers.tiny_sam import tiny_sam
 from helpers.tiny_siglip import tiny_siglip
 
-from crossfade.adaptation import compare, config, page, start, steps
+from crossfade.adaptation import compare, config, page, settings, start, steps
 from crossfade.config.experiments import experiment_text
 from crossfade.config.load import parse
-from crossfade.config.presets import preset
+from crossfade.config.presets import merged, preset, read_presets
 from crossfade.config.students import FROZEN, LITE, MEMORY_RECIPE, STUDENTS
 from crossfade.data.video.writer import FAST_CODEC, VideoWriter
 from crossfade.datasets.street import towns
@@ -44,7 +44,12 @@ def small_experiment(name):
 def small_preset(section, name):
     if name == MEMORY_RECIPE:
         return preset(section, name) | {"method": {"steps": 2, "clips": 2}}
-    return preset(section, name) | ({"encoder": TEACHER["encoder"]} if section == "teachers" else {})
+    return preset(section, name)
+
+
+def small_presets():
+    small = {"any_classes": {"teacher": {"encoder": TEACHER["encoder"]}}, "other_library": {"training": {"steps": 4}}}
+    return merged(read_presets(), {"adapt": small})
 
 
 def small_model(name, **given):
@@ -56,13 +61,13 @@ def small_model(name, **given):
 def make_small(patch):
     """Until the patch ends, adaptations are small."""
     patch.setattr(config, "experiment_text", small_experiment)
-    patch.setattr(config, "OWN_MODEL_STEPS", 4)
-    patch.setattr(config, "TEACHER_PIXELS", (48 * 64, 96 * 128))
+    patch.setattr(settings, "read_presets", small_presets)
+    patch.setattr(settings, "TEACHER_PIXELS", (48 * 64, 96 * 128))
     patch.setattr(compare, "MAX_HELD_OUT_FRAMES", 3)
     patch.setattr(start, "load_named_model", small_model)
     patch.setattr(steps, "TIMED_STEPS", 2)
     patch.setattr(towns, "SIZE", (48, 64))
-    patch.setattr(config, "preset", small_preset)
+    patch.setattr(settings, "preset", small_preset)
     patch.setattr(Helper, "folder", lambda self, name, root: tiny_siglip() if self.option == "names" else tiny_sam())
     patch.setattr(sources, "MIN_RESEMBLANCE", -1.0)  # random features say nothing about the scene
     for name, encoder in ((FROZEN, "test_vit"), (LITE, "test_efficientnet")):

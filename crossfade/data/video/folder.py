@@ -76,10 +76,9 @@ def frame_files(folder: Path) -> tuple[list[Path], list[Path]]:
     )
     for kind in rivals[1:]:
         both = [(file, shown[rivals[0]][frame]) for frame, file in shown[kind].items() if frame in shown[rivals[0]]]
-        if kind.rank()[0] == 2:
+        repeats = len(both) == len(shown[kind])
+        if kind.rank()[0] == 2 or (repeats and all(_is_view(*pair) for pair in spread_evenly(both, COMPARED_PAIRS))):
             others.update(shown[kind].values())
-        elif all(_is_view(*pair) for pair in spread_evenly(both, COMPARED_PAIRS)):
-            others.update(file for file, _ in both)
     others |= masks_among([file for file in files if file not in others])  # whatever they are called
     return in_order([file for file in files if file not in others]), sorted(others)
 
@@ -93,7 +92,7 @@ def photo_folder(folder: Path) -> Path | None:
 
 def _is_view(file: Path, photo: Path) -> bool:
     """Tell whether a picture is a mask or a copy of a photo, and no photo of its own with a similar name."""
-    if not is_jpeg(file) and content_of(file) != "photo":
+    if not is_jpeg(file) and content_of(file) != "photo" and content_of(photo) != "mask":
         return True
     try:
         one, other = (Thumbnails(read_image(each.parent, each.name)).of() for each in (file, photo))

@@ -159,11 +159,10 @@ def _matches(pattern: str) -> list[tuple[Path, str | None]]:
         raise UserError(f"{shown(address)} is a stream, and a file is needed here: record it first")
     if path.exists():
         return [(path, track)]
-    files, track = split_pattern(path)
-    found = [(file, None) for file in _glob(path)] or [(file, track) for file in _glob(files)]
-    if not found:
-        raise UserError(f"there is nothing at {pattern}: give videos, photos, a folder, or a pattern in quotes")
-    return [*found]
+    for files, its_track in ((path, None), split_pattern(path)):
+        if found := _glob(files):
+            return [(file, its_track) for file in found]
+    raise UserError(f"there is nothing at {pattern}: give videos, photos, a folder, or a pattern in quotes")
 
 
 def _glob(path: Path) -> list[Path]:

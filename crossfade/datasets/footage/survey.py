@@ -2,7 +2,6 @@
 
 from collections.abc import Callable
 from dataclasses import dataclass
-from statistics import median
 
 import cv2
 import numpy as np
@@ -10,6 +9,7 @@ import numpy as np
 from crossfade.data.spacing import spread_evenly
 from crossfade.data.video.reader import FrameSource
 from crossfade.datasets.footage.config import FootageConfig
+from crossfade.datasets.footage.labels import MIN_CLIP_FRAMES
 
 THUMBNAIL = (64, 36)
 """Width and height at which frames are compared, pixels."""
@@ -17,11 +17,9 @@ THUMBNAIL = (64, 36)
 MIN_CUT_CHANGE = 15.0
 """Smallest mean change of a thumbnail, in gray levels, that counts as a cut."""
 
-MIN_CORRELATION = 0.4
-"""The median correlation of successive thumbnails below which a folder holds photos. Sets of photos have up to 0.2, and
-a drive at one frame a second has 0.7."""
-MIN_SHOT_FRAMES = 6
-"""The pictures of a folder that it takes for a clip to train on and one to hold out."""
+MIN_CORRELATION, MAX_UNRELATED = 0.4, 0.3
+"""A folder holds photos if more than this fraction of its thumbnails have a lower correlation with the one before.
+Photos have about 0.1, and a drive at one frame a second has 0.7."""
 
 STILL_CLIPS = 3
 """The clips of a shot in which nothing moves; it is a scene to learn from, but more of it would add little."""
@@ -87,9 +85,8 @@ def survey_video(source: FrameSource, rate: float, progress: Callable[[float], N
     motion = np.maximum(change, np.array(spots) / LOCAL_CHANGE_DIVISOR)
     new_scene = None
     if source.rate is None:
-        are_photos = (
-            source.are_photos or len(indices) < MIN_SHOT_FRAMES or median(correlations or [1]) < MIN_CORRELATION
-        )
+        are_few = len(indices) < 2 * MIN_CLIP_FRAMES  # for a clip to train on, and one to hold out
+        are_photos = source.are_photos or are_few or np.quantile(correlations or [1], MAX_UNRELATED) < MIN_CORRELATION
         new_scene = np.array([k > 0 and (are_photos or source.size_of(k) != source.size_of(k - 1)) for k in indices])
     return Survey(np.array(indices), np.array(times), np.array(change), motion, new_scene)
 
@@ -97,17 +94,18 @@ def survey_video(source: FrameSource, rate: float, progress: Callable[[float], N
 def find_stretches(video: int, survey: Survey, config: FootageConfig) -> list[Stretch]:
     """Divide a video into clips of `clip_frames` frames without a cut: those with motion, or a few of a still shot.
 
-    A photo is a clip of one frame, and so is each picture of a folder whose shot is too short for a clip.
+    A photo is a clip of one frame.
     """
     # With the median, one repeated frame does not end a clip.
     moving = _running_median(survey.motion, round(config.rate) | 1) >= config.still
     length, found = config.clip_frames, []
+    has_photos = survey.new_scene is not None and (len(moving) == 1 or survey.new_scene.any())
 
     def clips_of(frames: np.ndarray) -> list[int]:
         return list(frames[::length][: len(frames) // length].tolist())
 
     for shot in np.split(np.arange(len(moving)), np.flatnonzero(shot_starts(survey, config))):
-        if survey.new_scene is not None and len(shot) < min(length, MIN_SHOT_FRAMES):
+        if has_photos and len(shot) < min(length, 2 * MIN_CLIP_FRAMES):
             found += [Stretch(video, k, 1) for k in shot.tolist()]
             continue
         parts = np.split(shot, 1 + np.flatnonzero(np.diff(moving[shot])))

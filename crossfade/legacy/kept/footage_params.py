@@ -8,8 +8,9 @@ from typing import Any
 import yaml
 from torch import nn
 
-from crossfade.adaptation.config import EXPERIMENT, PAIR, TEACHER_PIXELS, frozen_stride
-from crossfade.adaptation.config import MAX_CROP_PIXELS as LARGEST_CROP
+from crossfade.adaptation.config import EXPERIMENT, PAIR
+from crossfade.adaptation.settings import MAX_CROP_PIXELS as LARGEST_CROP
+from crossfade.adaptation.settings import TEACHER_PIXELS, frozen_stride
 from crossfade.config.experiments import experiment_text
 from crossfade.config.load import parse
 from crossfade.config.schema import Params, check_params

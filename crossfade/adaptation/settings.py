@@ -1,0 +1,284 @@
+"""Resolve the settings of `crossfade adapt`, in three layers of which each overrides the one before:
+
+1. the recipe of the experiment `footage`,
+2. the presets that apply, from the section `adapt` of config/presets.yaml,
+3. what is computed from the model, the frames and the user's options.
+"""
+
+import copy
+import math
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, replace
+from functools import reduce
+from pathlib import Path
+from typing import Any
+
+import yaml
+from pydantic import BaseModel
+from torch import nn
+
+from crossfade.adaptation.config import AdaptConfig, updated
+from crossfade.adaptation.start import Start, is_default_model
+from crossfade.config.presets import KEY, merged, preset, read_presets
+from crossfade.config.students import FROZEN, MEMORY_RECIPE, STUDENTS
+from crossfade.data.dataset import fitted_size
+from crossfade.data.folders import existing_folder
+from crossfade.data.label_space import OWN
+from crossfade.datasets.folder.config import OwnFolderConfig
+from crossfade.datasets.footage.config import FootageConfig, FootageLabels
+from crossfade.datasets.street.dataset import StreetConfig
+from crossfade.datasets.street.towns import TOWNS, street_classes
+from crossfade.errors import UserError, error_context
+from crossfade.io.files import atomic_path, expanded
+from crossfade.labels.classes.class_list import find_classes
+from crossfade.methods.frozen_head import FrozenHeadConfig
+from crossfade.methods.memory import TrainMemoryConfig
+from crossfade.methods.stcl import STCLConfig
+from crossfade.models.checkpoint_io import Model
+from crossfade.models.frame.base import FrameModel
+from crossfade.models.frame.frozen_vit import FrozenViT
+from crossfade.models.frame.third_party import OwnModel
+from crossfade.models.temporal.schedule import KeyFrames
+from crossfade.pipeline.named_models import model_folder
+from crossfade.teachers.config import TeacherOptions
+from crossfade.teachers.encoded import ENCODERS
+from crossfade.teachers.foundation import FoundationOptions
+from crossfade.teachers.model import ModelOptions
+from crossfade.training.config import TrainingConfig
+
+SETTINGS = "settings.yaml"
+"""The file of a result that shows them."""
+NO_SOURCE = "none"
+"""What `--source` takes for a training without any source."""
+DEFAULT_MINUTES = 3.0
+"""Minutes for which the recipe's number of steps is meant; in more of them, a training has more steps."""
+LONG_STEPS = 1200
+"""The steps from which the preset `long` applies."""
+MAX_CROP_PIXELS = 384 * 768
+"""Pixels of the crops that a network for larger frames trains on."""
+TEACHER_PIXELS = 480 * 640, 512 * 1024
+"""The smallest and the largest frames of the teacher: its patches are 16 pixels wide, and its time grows with the
+square of their number."""
+SOURCE_FRAMES_PER_TARGET = 25
+"""So many frames of the user's source are indexed for each frame that the teacher labels."""
+
+Values = dict[str, Any]
+
+
+@dataclass(frozen=True)
+class Given:
+    """What decides the settings. The attributes that are not listed are the arguments of `adapt_footage`.
+
+    Attributes:
+        shape: (H, W) of the frames.
+        copies: the folder into which a teacher of another library is converted.
+    """
+
+    videos: Sequence[str]
+    start: Start
+    shape: tuple[int, int]
+    on_gpu: bool = False
+    source: str | Path | None = None
+    labels: Path | None = None
+    table: str | None = None
+    teacher: str | TeacherOptions | None = None
+    minutes: float = DEFAULT_MINUTES
+    steps: int | None = None
+    copies: Path = Path()
+
+    @property
+    def fine_tuned(self) -> Model | None:
+        """The source model, if STCL trains a copy of it."""
+        return self.start.given if self.start.student is None and not self.start.is_frozen else None
+
+    @property
+    def mixes_towns(self) -> bool:
+        """Whether rendered towns are the source. They would label a class that they lack, such as a lane, as road."""
+        return self.source is None and self.start.model is not None and all(street_classes(self.start.space))
+
+
+def applying_presets(given: Given) -> list[str]:
+    """Name the presets that apply, in the order in which they override each other."""
+    start, model = given.start, given.fine_tuned
+    frame = None if model is None or is_default_model(model) else model.network.frame
+    is_street = start.model is not None and TOWNS.fits(start.space)
+    has_labels = given.mixes_towns or given.source not in (None, NO_SOURCE) or given.labels is not None
+    applies = {
+        "any_classes": not given.mixes_towns and not is_street,
+        "street_with_names": not given.mixes_towns and is_street,
+        "frozen_student": start.is_frozen,
+        "trained_head": start.is_frozen and not start.is_new,
+        "target_alone": start.is_frozen and not has_labels,
+        "new_student": start.is_new and not start.is_frozen,
+        "other_model": frame is not None,
+        "transformer": frame is not None and any(isinstance(layer, nn.LayerNorm) for layer in frame.modules()),
+        "other_library": isinstance(frame, OwnModel),
+        "gpu": given.on_gpu,
+    }
+    return [name for name, holds in applies.items() if holds]
+
+
+def resolve(given: Given) -> AdaptConfig:
+    """Return the settings; raises a UserError if the source model cannot be adapted, or an option is wrong."""
+    start, recipe, names = given.start, AdaptConfig.of_recipe(given.videos), applying_presets(given)
+    values = reduce(merged, map(read_presets()["adapt"].__getitem__, names), _values_of(recipe))
+    values["teacher"].pop(KEY, None)
+    if "street_with_names" in names:  # the teacher renders the towns that are otherwise the source
+        values["teacher"]["towns"] = values["teacher"]["source_frames"]
+    values = merged(values, _for_model(given, values))
+    values = merged(values, _for_shape(given.shape, values))
+
+    teacher = _teacher(given, FoundationOptions(**values["teacher"]))
+    config = AdaptConfig(
+        label_space=start.space,
+        size=values["size"],
+        footage=FootageConfig(**values["footage"], **_train_labels(given)),
+        optical_flow=recipe.optical_flow,
+        source=_source(given, values),
+        teacher=teacher,
+        method=FrozenHeadConfig(**values["head"]) if start.is_frozen else STCLConfig(**values["stcl"]),
+        training=TrainingConfig(**values["training"]),
+        past=0 if given.fine_tuned is None else given.fine_tuned.network.past,
+        memory=TrainMemoryConfig(**values["memory"]) if start.is_frozen else None,
+        presets=tuple(names),
+    )
+    # A longer training gets more pseudo-labels too.
+    factor = max(1.0, given.minutes / DEFAULT_MINUTES if given.steps is None else given.steps / config.steps)
+    config = replace(config, teacher=updated(teacher, frames=round(teacher.frames * factor**0.5)))
+    return config.with_steps(given.steps or round(config.steps * factor))
+
+
+def with_final_steps(config: AdaptConfig, steps: int) -> AdaptConfig:
+    """Set the steps that fit into the time, which only a trial tells, and the one preset that depends on them."""
+    config, method = config.with_steps(steps), config.method
+    interpolates = isinstance(method, STCLConfig) and method.guards.start_share > 0
+    if not interpolates or not isinstance(config.source, StreetConfig) or steps < LONG_STEPS:
+        return config
+    method = STCLConfig(**merged(method.model_dump(exclude_unset=True), read_presets()["adapt"]["long"]["stcl"]))
+    return replace(config, method=method, presets=(*config.presets, "long"))
+
+
+def write_settings(file: Path, config: AdaptConfig) -> None:
+    """Write every value that the steps read, with the keys of params.yaml."""
+    parts = {name: part.model_dump(mode="json") for name, part in vars(config).items() if isinstance(part, BaseModel)}
+    if isinstance(config.method, FrozenHeadConfig):  # which has its own steps and learning rate
+        del parts["training"]
+    shown = {"recipe": config.recipe, "presets": [*config.presets], "size": [*config.size], **parts}
+    text = yaml.safe_dump(shown, sort_keys=False, default_flow_style=None, allow_unicode=True, width=120)
+    with atomic_path(file) as temporary:
+        temporary.write_text(f"# What crossfade adapt has used. Editing it changes nothing.\n{text}", encoding="utf-8")
+
+
+def _values_of(recipe: AdaptConfig) -> Values:
+    """Return the settings that the presets override, for both kinds of student."""
+    assert recipe.source is not None
+    parts = {
+        "footage": recipe.footage,
+        "towns": recipe.source,
+        "teacher": recipe.teacher,
+        "stcl": recipe.method,
+        "training": recipe.training,
+    }
+    values: Values = {name: part.model_dump(exclude_unset=True) for name, part in parts.items()}
+    head, memory = (preset("recipes", name)["method"] for name in (STUDENTS[FROZEN].recipe, MEMORY_RECIPE))
+    return values | {"size": recipe.size, "head": head, "memory": memory}
+
+
+def _for_model(given: Given, values: Mapping[str, Any]) -> Values:
+    """Compute the sizes, and what else follows from the layers of a source model."""
+    start, model = given.start, given.fine_tuned
+    if model is None:
+        return {"size": start.given.size if start.student is None and start.given else start.size or values["size"]}
+    _check_trainable(model)
+    # A network with a temporal module reads no single images.
+    towns: Values = {"splits": {"train": {"frames": 2 if model.network.past else 1}}}
+    if is_default_model(model):
+        is_resized = "size" in model.description.get("origins", {})  # by --size, which holds for the student too
+        return {"size": model.size if is_resized else values["size"], "towns": towns}
+    pixels, wanted = math.prod(model.size), math.prod(FoundationOptions(**values["teacher"]).size)
+    cropped = min(0.75, (MAX_CROP_PIXELS / pixels) ** 0.5)
+    least, most = ((max(wanted, limit) / pixels) ** 0.5 for limit in TEACHER_PIXELS)
+    enlarged = min(4.0, most, max(1.0, least))
+    return {
+        "size": model.size,
+        "footage": {"height": max(model.size[0], FootageConfig(**values["footage"]).height)},
+        "towns": towns | {"size": min(model.size, values["towns"]["size"], key=math.prod)},
+        "teacher": {"size": [round(side * enlarged) for side in model.size]},
+        # Published score fusion does not check its optical flow.
+        "stcl": {"mixing": {"check_origin": getattr(model.network.temporal, "validity", True)}},
+        "training": {
+            "crop": tuple(int(side * cropped) for side in model.size),
+            "optimizer": {"frozen_stride": frozen_stride(model.network.frame)},
+        },
+    }
+
+
+def _for_shape(shape: tuple[int, int], values: Mapping[str, Any]) -> Values:
+    """Fit all sizes to the aspect ratio of frames (H, W)."""
+    size = fitted_size(shape, values["size"])
+    crop = map(min, fitted_size(shape, values["training"]["crop"]), size)
+    towns = fitted_size(shape, tuple(values["towns"]["size"]))
+    return {"size": size, "towns": {"size": towns}, "training": {"crop": [*crop]}}
+
+
+def _check_trainable(model: Model) -> None:
+    if any(isinstance(part, FrozenViT) for part in model.network.frame.modules()):
+        raise UserError(
+            "this model has a frozen transformer inside another network, and cannot be adapted: use it as it is, "
+            "name it by --teacher, or choose another --student"
+        )
+    if isinstance(model.network.temporal.schedule, KeyFrames):
+        raise UserError(
+            "the model segments most frames from key frames, which cannot be adapted: adapt a model without a "
+            "temporal module"
+        )
+
+
+def _train_labels(given: Given) -> Values:
+    if given.labels is None:
+        return {}
+    place = expanded(given.labels).absolute()  # a folder, or the file of an export
+    return {"train_labels": FootageLabels(folder=place, table=_table(given.table, place))}
+
+
+def _source(given: Given, values: Mapping[str, Any]) -> StreetConfig | OwnFolderConfig | None:
+    table = given.table if given.labels is None else None
+    if given.source is None or given.source == NO_SOURCE:
+        if table is not None:
+            raise UserError("--table says what the ids of your labels mean: name them by --labels or --source")
+        return StreetConfig(**values["towns"]) if given.mixes_towns else None
+    root = existing_folder(Path(given.source), "--source").absolute()
+    frames = SOURCE_FRAMES_PER_TARGET * values["teacher"]["frames"]
+    return OwnFolderConfig(root=root, table=_table(table, root), splits={"train": 1.0}, frames=frames)
+
+
+def _table(table: str | None, labels: Path) -> str:
+    """Choose the label mapping: the given one, a class list beside the labels, or else the ids of the classes."""
+    if not table:
+        return str(find_classes(labels) or OWN)
+    return str(expanded(table).absolute()) if Path(table).suffix else table
+
+
+def _teacher(given: Given, default: FoundationOptions) -> TeacherOptions:
+    """Choose the teacher by the short name of an encoder, the name or folder of a model, or its options."""
+    if not isinstance(name := given.teacher, str):
+        return name or default
+    if name in ENCODERS:
+        return updated(default, encoder=name, optional=False)
+    with error_context(f"--teacher, if it is none of {', '.join(ENCODERS)}"):
+        folder = model_folder(name, copies=given.copies).absolute()
+    return ModelOptions(folder=str(folder), frames=default.frames, refine=default.refine, propagate=default.propagate)
+
+
+def frozen_stride(frame: FrameModel) -> int:
+    """Find the stride (8 or 4) up to which the encoder's first layers can be frozen; 0 if they cannot."""
+    frame = copy.deepcopy(frame)
+    for stride in (8, 4):
+        frame.requires_grad_(True)
+        try:
+            frame.freeze(stride)
+        except UserError:
+            continue
+        if any(parameter.requires_grad for parameter in frame.parameter_groups()["encoder"]):
+            return stride
+    return 0

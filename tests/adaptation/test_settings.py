@@ -1,0 +1,77 @@
+"""The settings of `crossfade adapt` for each kind of start."""
+
+from dataclasses import replace
+
+import pytest
+import yaml
+
+import crossfade as cf
+from crossfade.adaptation.settings import Given, resolve, with_final_steps, write_settings
+from crossfade.adaptation.start import Start
+from crossfade.errors import UserError
+from crossfade.models.factory import VideoNetworkConfig, build_video_network
+from crossfade.models.frame import FrameModelConfig
+
+
+def settings(model=None, student=None, classes=None, size=None, **options):
+    start = Start.of(model, {"classes": classes, "size": size}, student, None)
+    return resolve(Given(["drive.mp4"], start, start.given.size if start.given else (480, 640), **options))
+
+
+@pytest.mark.parametrize(
+    ("options", "presets"),
+    [
+        ({}, []),
+        ({"source": "none", "on_gpu": True}, ["street_with_names", "gpu"]),
+        ({"student": "dinov2-small"}, ["frozen_student", "trained_head"]),
+        ({"classes": ["reef", "fish"]}, ["any_classes", "frozen_student", "target_alone"]),
+        ({"classes": ["reef", "fish"], "student": "lite0"}, ["any_classes", "new_student"]),
+        ({"model": "tiny-random"}, ["other_model"]),
+    ],
+)
+def test_the_file_names_the_presets_and_shows_defaults_too(options, presets, tmp_path):
+    write_settings(tmp_path / "settings.yaml", settings(**options))
+    shown = yaml.safe_load((tmp_path / "settings.yaml").read_text())
+    assert shown["presets"] == presets
+    assert shown["teacher"]["regions"] == ("sam2.1-tiny" if "any_classes" in presets else None)
+
+
+def test_more_minutes_bring_more_steps_and_more_labeled_frames():
+    found = [settings(minutes=minutes) for minutes in (1, 3, 12)]
+    assert [(each.steps, each.teacher.frames) for each in found] == [(300, 40), (300, 40), (1200, 80)]
+
+
+def test_a_long_training_with_rendered_towns_keeps_less_of_the_source_model():
+    found = map(with_final_steps, (settings(), settings(), settings(source="none")), (300, 1200, 1200))
+    assert [each.method.guards.start_share for each in found] == [0.5, 0.25, 0.5]
+
+
+def test_a_gpu_gets_the_same_teacher_and_more_of_everything():
+    large = settings(on_gpu=True)
+    assert (large.teacher.encoder, large.teacher.smaller.encoder) == ("dinov2-base", "dinov2-small")
+    assert large.footage.clips > large.teacher.frames >= 200
+    assert large.source.splits["train"].videos == large.teacher.source_frames
+    assert large.training.steps >= 4 * settings().training.steps
+
+
+def test_a_given_size_holds_for_the_bundled_model_too():
+    assert (settings().size, settings(size=(240, 320)).size) == ((480, 640), (240, 320))
+
+
+@pytest.mark.parametrize(
+    ("size", "read"), [((240, 320), (480, 640)), ((512, 768), (512, 768)), ((1024, 2048), (512, 1024))]
+)
+def test_the_teacher_reads_frames_neither_too_small_nor_too_large(size, read):
+    assert settings(replace(cf.load_model("tiny-random"), size=size)).teacher.size == read
+
+
+def test_models_that_cannot_be_adapted_are_refused():
+    """The sentences name no recipe of a params.yaml that this command does not have."""
+    keys = VideoNetworkConfig(frame=FrameModelConfig(kind="deeplab", pretrained=False), temporal="davss")
+    frozen = VideoNetworkConfig(frame=FrameModelConfig(kind="frozen_vit", encoder="test_vit", pretrained=False))
+    model = cf.load_model("tiny-random")
+    with pytest.raises(UserError, match="from key frames, which cannot be adapted"):
+        settings(replace(model, network=build_video_network(keys, 11)))
+    model.network.frame.add_module("inside", build_video_network(frozen, 11).frame)
+    with pytest.raises(UserError, match="name it by --teacher"):
+        settings(model)
