@@ -12,7 +12,8 @@ LOWEST := .venv/lowest
 # What calls the libraries most: the readers, an adaptation from names, and the exports.
 LOWEST_TESTS := tests/data/test_video*.py tests/data/test_images.py tests/data/test_maps.py tests/labels/test_label_arrays.py \
   tests/datasets/test_photos.py tests/adaptation/test_from_classes.py tests/inference/test_deploy.py tests/inference/test_remembering.py
-REPORT := artifacts/reports/street
+# The project whose runs `make ui` shows: this folder, unless only the demo has any.
+PROJECT = $(dir $(firstword $(wildcard mlflow.db demo/project/mlflow.db) .))
 
 .DEFAULT_GOAL := help
 .PHONY: help install demo camvid quick test weights lowest crash cluster golden lint docs model bench ui clean repository
@@ -22,13 +23,10 @@ help:   ## list the targets
 
 install: $(READY)   ## create the environment in .venv; without a GPU, make install TORCH=cpu takes far less disk
 
-demo: repository $(READY)   ## run the whole graph on the built-in domain pair, then print the comparison
-	@cmp -s params.yaml crossfade/config/experiments/street.yaml || crossfade use street
-	@nice python -m stages.preview & crossfade run compare@street --expect benchmarks/demo.csv && wait
-	@cat $(REPORT)/comparison.txt 2>/dev/null || python -m stages.show
-	@echo "Open $(REPORT)/index.html (curves: make ui), then try a video of yours: $(BIN)/crossfade adapt VIDEO --out adapted"
+demo: $(READY)   ## adapt from a rendered simulator to rendered footage, in demo/project; ends with a table and a video
+	@python -m demo.run demo/project
 
-camvid: repository $(READY)   ## run the same graph on real video: make camvid CAMVID=path/to/SegNet/CamVid
+camvid: repository $(READY)   ## run the pipeline on real video: make camvid CAMVID=path/to/SegNet/CamVid
 	crossfade use street_camvid camvid="$$CAMVID" && crossfade run compare@street_camvid && python -m stages.show
 
 quick: PYTEST_OPTIONS = --quick
@@ -75,12 +73,12 @@ model: $(READY)   ## train the models that come with crossfade again, for seven 
 	crossfade use street_model_dinov2_base && crossfade train --pair street_model_dinov2_base --recipe source_only
 	crossfade export artifacts/pretrained/street_model_dinov2_base/seed-0/dinov2 --format head --out $(SHIPPED)/street-dinov2-base
 
-bench: $(READY)   ## run every benchmark, print one table
+bench: $(READY)   ## run the benchmarks that need no data, print one table
 	python -m benchmarks.run
 
 ui: $(READY)   ## serve MLflow's comparison of all runs at http://127.0.0.1:5000
-	@MLFLOW_TRACKING_URI=sqlite:///mlflow.db python -m crossfade.tracking.relocation
-	MLFLOW_SERVER_ENABLE_JOB_EXECUTION=false MLFLOW_DISABLE_TELEMETRY=true python -m mlflow ui --backend-store-uri sqlite:///mlflow.db
+	@cd $(PROJECT) && MLFLOW_TRACKING_URI=sqlite:///mlflow.db python -m crossfade.tracking.relocation
+	cd $(PROJECT) && MLFLOW_SERVER_ENABLE_JOB_EXECUTION=false MLFLOW_DISABLE_TELEMETRY=true python -m mlflow ui --backend-store-uri sqlite:///mlflow.db
 
 clean:   ## delete everything the pipeline generated and its cache; your data stay
 	rm -rf artifacts .dvc/cache .dvc/tmp mlflow.db mlartifacts .prefect

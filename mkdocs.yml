@@ -1,5 +1,5 @@
 site_name: crossfade
-site_description: Unsupervised domain adaptation for video semantic segmentation, from synthetic to real driving video.
+site_description: Unsupervised domain adaptation for video semantic segmentation, from synthetic to real video.
 docs_dir: docs
 site_dir: site
 use_directory_urls: false   # the pages open from the file system too
@@ -60,40 +60,45 @@ validation:
 
 nav:
   - Home: index.md
-  - Walkthroughs:
+  - Get started:
+      - Install: install.md
       - From videos to a model: own-footage.md
       - From a simulator to a table: simulator-to-table.md
-      - Thirty runs on a cluster: thirty-runs.md
-  - Data and models:
-      - Data:
-          - Your own data: own-data.md
-          - Learn from a few labels: few-labels.md
-          - Data sets: data-sets.md
-      - Models:
-          - Load a model: use-a-model.md
+      - Thirty runs on a cluster: clusters.md
+  - How to:
+      - Check and improve a model:
           - Did it help?: verdict.md
+          - Learn from a few labels: few-labels.md
+      - Use a model:
           - Predict and deploy: deploy.md
-          - Speed: speed.md
+          - Load a model: use-a-model.md
+      - Run experiments:
+          - Your own data: own-data.md
+          - Published data sets: data-sets.md
+          - Bundled experiments: experiments.md
+          - params.yaml: params.md
+          - Compare runs: compare.md
+          - Extend: extend.md
+      - Machines:
+          - GPUs: gpu.md
+          - Kubernetes and servers: servers.md
+          - Failures and resuming: reliability.md
+  - Results:
+      - Accuracy: results.md
+      - Speed: speed.md
   - Methods:
-      - The recipe: recipe.md
+      - The default recipe: recipe.md
       - All methods: methods/index.md
       - STCL: methods/stcl.md
       - Self-training and teachers: methods/self-training.md
       - Video networks: methods/video-networks.md
-      - Extend: extend.md
-  - Experiments:
-      - Bundled experiments: experiments.md
-      - params.yaml: params.md
-      - Compare runs: compare.md
-      - Results: results.md
-  - Machines:
-      - GPUs: gpu.md
-      - Clusters and servers: clusters.md
-      - Failures and resuming: reliability.md
   - Reference:
       - Concepts and files: reference/concepts.md
       - Command line: reference/command-line.md
+      - Formats and unusual files: reference/formats.md
+      - Keys of params.yaml: reference/params.md
       - Environment variables: environment.md
+      - Changelog: changelog.md
       - Options:
           - Experiments: reference/training.md
           - Data sets: reference/datasets.md
@@ -105,4 +110,7 @@ nav:
           - Base classes: reference/extensions.md
           - Losses: reference/losses.md
           - Metrics: reference/metrics.md
-  - Contributing: contributing.md
+  - Development:
+      - Contributing: contributing.md
+      - Benchmarks: benchmarks.md
+      - What the tests cover: tests.md

@@ -130,18 +130,12 @@ def _growth(video: Path) -> None:
 
 
 def _adapt(videos: Sequence[Path], checkout: Path, options: Sequence[str] = (), keep: Path | None = None) -> Usage:
-    """Run `crossfade adapt` of a checkout in an empty folder, and measure it."""
-    command = [
-        sys.executable,
-        "-u",
-        "-m",
-        "crossfade.cli.main",
-        "adapt",
-        *map(str, videos),
-        "--out",
-        "adapted",
-        *options,
-    ]
+    return measured(["adapt", *map(str, videos), "--out", "adapted", *options], checkout, keep)
+
+
+def measured(words: Sequence[str], checkout: Path, keep: Path | None = None) -> Usage:
+    """Run a command of a checkout in an empty folder; `keep` gets a copy of its folder `adapted`."""
+    command = [sys.executable, "-u", "-m", "crossfade.cli.main", *words]
     variables = os.environ | {"PYTHONPATH": str(checkout)}
     with TemporaryDirectory() as folder:
         began = time.perf_counter()
@@ -152,7 +146,7 @@ def _adapt(videos: Sequence[Path], checkout: Path, options: Sequence[str] = (), 
             print(f"{time.perf_counter() - began:6.1f} s  {line}", end="", flush=True)
         _, status, usage = os.wait4(process.pid, 0)
         if status != 0:
-            raise SystemExit(f"benchmark: crossfade adapt of {checkout} failed, see above")
+            raise SystemExit(f"benchmark: crossfade {words[0]} of {checkout} failed, see above")
         seconds = time.perf_counter() - began
         if keep is not None:
             shutil.copytree(Path(folder) / "adapted", keep, dirs_exist_ok=True)

@@ -135,13 +135,15 @@ def _timed(choices: Mapping[Name, Choice], videos: VideoSet, folder: Path) -> di
 
 def _draw(results: Mapping[str, Points], file: Path) -> None:
     figure, colors = Figure(figsize=(9.6, 3.4), dpi=110, layout="constrained"), dict(zip(MODELS, PALETTE, strict=False))
+    fastest = max(max(speeds) for points in results.values() for _, speeds in points.values())
     for axes, (case, points) in zip(figure.subplots(1, len(results), squeeze=False)[0], results.items(), strict=True):
         for (model, how), (miou, speeds) in points.items():
             axes.plot(median(speeds), miou, MARKERS[how], color=colors[model], alpha=0.85)
         scores = [miou for miou, _ in points.values()]
         limits = min(min(scores) - 1, max(scores) - 7), max(scores) + 1
         axes.set(title=case, xscale="log", xlabel="frames/s of predict", ylim=limits)
-        axes.set_xticks(ticks := [1, 2, 5, 10, 20, 40], [*map(str, ticks)])
+        axes.set_xlim(0.7, 1.5 * fastest)
+        axes.set_xticks(ticks := [1, 2, 5, 10, 20], [*map(str, ticks)])
         axes.minorticks_off()
         axes.spines[["top", "right"]].set_visible(False)
     figure.supylabel("mIoU on unseen frames, %", size="medium")

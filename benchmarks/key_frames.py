@@ -17,7 +17,6 @@ from typing import Any
 import torch
 
 from benchmarks.measure import Cost, compared, cost
-from benchmarks.networks import SIZE
 from crossfade.data.dataset import Domain
 from crossfade.device import choose_device
 from crossfade.errors import UserError
@@ -32,6 +31,7 @@ from crossfade.models.video_network import VideoNetwork
 from crossfade.pipeline.domain_pair import DomainPair
 from crossfade.pipeline.workspace import Workspace
 
+SIZE = (192, 256)
 INTERVALS = (1, 2, 5, 10)
 WIDTH = 0.25
 """Width of DAVSS's light networks; lite0 is itself small."""

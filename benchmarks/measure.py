@@ -79,17 +79,6 @@ def median_and_range(values: Sequence[float], digits: int = 2) -> str:
     return f"{statistics.median(values):.{digits}f} ({min(values):.{digits}f} to {max(values):.{digits}f})"
 
 
-def in_turns(*works: Callable[[], object], times: int) -> list[float]:
-    """Median seconds of functions that are called in turn, so that a machine whose speed drifts slows all alike."""
-    taken: list[list[float]] = [[] for _ in works]
-    for _ in range(times + 1):
-        for work, seconds in zip(works, taken, strict=True):
-            start = time.perf_counter()
-            work()
-            seconds.append(time.perf_counter() - start)
-    return [statistics.median(seconds[1:]) for seconds in taken]  # without the warm-up calls
-
-
 def _measured(sender, threads, prepare, arguments, times) -> None:  # type: ignore[no-untyped-def]
     work = prepare(*arguments)
     if "torch" in sys.modules:

@@ -13,7 +13,7 @@ import os
 import platform
 from pathlib import Path
 
-MODULES = ("street", "data", "optical_flow", "networks", "key_frames", "live", "training", "orchestration")
+MODULES = ("data", "key_frames", "live")
 
 
 def main() -> None:

@@ -8,7 +8,15 @@ from typing import Any
 
 PROJECT = Path(__file__).parents[1]
 COMMAND_LINE = "<!-- command line -->"
-FILE = re.compile(r"<!-- (\w+\.md) -->")
+FILE = re.compile(r"<!-- ([\w/]+\.md) -->")
+PAGES = {
+    "CONTRIBUTING.md": "contributing.md",
+    "CHANGELOG.md": "changelog.md",
+    "benchmarks/README.md": "benchmarks.md",
+    "deploy/README.md": "servers.md",
+    "tests/README.md": "tests.md",
+}
+"""Files outside of docs/, and the pages that show them."""
 OUTSIDE = re.compile(r"\[([^\]]+)\]\((?:LICENSE|CITATION\.cff)\)")
 
 gc.set_threshold(50_000)  # the search for cyclic garbage would slow the build down
@@ -19,14 +27,15 @@ def on_page_markdown(markdown: str, page: Any, **_: Any) -> str:
     reference = page.file.src_uri.startswith("reference/")
     page.meta["search"] = {"boost": 0.3 if reference else 2}  # explanations before signatures
     markdown = FILE.sub(lambda mark: _as_page((PROJECT / mark[1]).read_text("utf-8")), markdown)
-    markdown = markdown.replace("](../CONTRIBUTING.md", "](contributing.md")
+    for file, name in PAGES.items():
+        markdown = markdown.replace(f"../{file}", name).replace(f"]({file}", f"]({name}")
     return markdown.replace(COMMAND_LINE, _command_line()) if COMMAND_LINE in markdown else markdown
 
 
 def _as_page(text: str) -> str:
     """A file of the project as a page of docs/: its links lead to pages, and files that are no pages are only named."""
     text = OUTSIDE.sub(r"\1", text)
-    return text.replace("](docs/", "](").replace("](CONTRIBUTING.md", "](contributing.md")
+    return text.replace("](docs/", "](").replace("](../docs/", "](")
 
 
 def on_post_page(output: str, **_: Any) -> str:

@@ -1,14 +1,13 @@
-"""Make the pictures of the manual in docs/images. They show only rendered data and crossfade's own pages.
+"""Make the pictures of the manual in docs/images.
 
 python docs/pictures.py                   the diagrams of the pipeline and of STCL's mixing
-python docs/pictures.py project FOLDER    frames and predictions of the project in docs/simulator-to-table.md
-python docs/pictures.py animation FOLDER  the README's animation, with the models of the same project
-python docs/pictures.py report FOLDER     the report of the same project
+python docs/pictures.py demo FOLDER       both domains, the README's animation and the report, from the demo's project
+python docs/pictures.py highway FOLDER    the README's frame of drive.mp4, for the adaptation in docs/own-footage.md
 python docs/pictures.py adapted FOLDER    the page of the adaptation in docs/own-footage.md
 python docs/pictures.py review FOLDER     the page of a review for that adaptation
-python docs/pictures.py teach FOLDER      the page of `review --teach`, for an adaptation to the rendered fruit
-python docs/pictures.py mlflow URL        MLflow's comparison for the same project, while `mlflow ui` serves it
-python docs/pictures.py prefect URL       Prefect's page of the latest flow run, for docs/thirty-runs.md
+python docs/pictures.py teach FOLDER      the page of `review --teach`, for the same adaptation
+python docs/pictures.py mlflow URL        MLflow's comparison for the demo, while `mlflow ui` serves it
+python docs/pictures.py prefect URL       Prefect's page of the latest flow run, for docs/clusters.md
 """
 
 import html
@@ -180,53 +179,40 @@ def draw_diagrams() -> None:
     draw_mixing()
 
 
-def draw_project(folder: str) -> None:
-    """Draw both domains of a finished project, and its predictions before and after adaptation."""
+def draw_demo(folder: str) -> None:
+    """Draw both domains of the demo's project, animate its video, and take a screenshot of its report."""
     import crossfade as cf
+    from crossfade.data.video.reader import open_frames
     from crossfade.visualization import colorize
 
-    workspace = cf.Workspace(Path(folder))
-    pair = cf.DomainPair.open(workspace, "own")
+    pair = cf.DomainPair.open(cf.Workspace(Path(folder)), "belt")
     assert pair.source is not None
-    colors, first = pair.label_space.colors, pair.source.videos[0]
+    colors, video = pair.label_space.colors, pair.source.videos[0]
     domains = {
-        "simulator (rendered)": pair.source.image(first, 0),
-        "its labels": colorize(pair.source.label_of(first, 0), colors),
-        "footage (rendered), without labels": pair.target.image(pair.target.videos[0], 0),
+        "simulator (rendered)": pair.source.image(video, 0),
+        "its labels": colorize(pair.source.label_of(video, 0), colors),
+        "footage (rendered)": pair.target.image(pair.target.videos[0], 0),
     }
-    save_grid([domains], "stand-ins.jpg")
-    models = {name: cf.load_model(workspace.model("own", name, 0)) for name in ("source_only", "dinov2_stcl")}
-    rows = []
-    for video in pair.evaluation.videos[:2]:
-        frame = pair.evaluation.image(video, 0)
-        row = {"held-out frame (rendered)": frame}
-        row |= {name: colorize(next(iter(cf.predict(model, [frame]))).labels, colors) for name, model in models.items()}
-        rows.append(row | {"ground truth": colorize(pair.evaluation.label_of(video, 0), colors)})
-    save_grid(rows, "before-after.jpg")
-
-
-def draw_animation(folder: str) -> None:
-    """Animate the video beside a finished project, which no training has seen, before and after the adaptation."""
-    import crossfade as cf
-    from crossfade.visualization import overlay
-
-    workspace, video = cf.Workspace(Path(folder)), Path(folder).resolve().with_name("belt.mp4")
-    titles = {"source_only": "trained in the simulator", "dinov2_stcl": "adapted, without labels"}
-    columns = {}
-    for recipe, title in titles.items():
-        model = cf.load_model(workspace.model("own", recipe, 0))
-        results = [*cf.predict(model, video, steady=True)]
-        columns["footage"] = [result.frame for result in results]
-        columns[title] = [overlay(result.frame, result.labels, model.colors, 0.8) for result in results]
-    first, *rest = (grid([dict(zip(columns, row, strict=True))]) for row in zip(*columns.values(), strict=True))
+    save_grid([domains], "belt-domains.jpg")
+    first, *rest = map(Image.fromarray, open_frames(Path(folder, "before_after.mp4")))
     first.save(IMAGES / "belt.webp", save_all=True, append_images=rest, duration=83, loop=0, quality=55, method=6)
-
-
-def shoot_report(folder: str) -> None:
-    """Take a screenshot of the top of a finished project's report."""
     with browser_page(1200, 900) as page:
-        page.goto(Path(folder, "artifacts/reports/own/index.html").resolve().as_uri())
+        page.goto(Path(folder, "artifacts/reports/belt/index.html").resolve().as_uri())
         save_screenshot(page, "report.png")
+
+
+def draw_highway(folder: str) -> None:
+    """Draw the last frame of the video beside an adaptation, which is held out of training, with both models."""
+    import crossfade as cf
+    from crossfade.data.video.reader import open_frames
+    from crossfade.visualization import fit, overlay
+
+    *_, frame = open_frames(Path(folder).resolve().with_name("drive.mp4"))
+    row = {"real footage": frame}
+    for which, title in (("source", "trained on rendered towns"), ("adapted", "adapted, without labels")):
+        model = cf.load_model(Path(folder, "models", which))
+        row[title] = overlay(frame, cf.predict(model, Image.fromarray(frame)).labels, model.colors)
+    save_grid([{title: fit(image, 270) for title, image in row.items()}], "highway.jpg")
 
 
 def shoot_adaptation(folder: str) -> None:
@@ -265,8 +251,8 @@ def _shoot_server(server: "PageServer", name: str, width: int) -> None:
 
 
 def shoot_mlflow(url: str) -> None:
-    """Take a screenshot of the charts that compare the runs of the experiment `own`."""
-    found = _request(f"{url}/api/2.0/mlflow/experiments/get-by-name?experiment_name=own")
+    """Take a screenshot of the charts that compare the runs of the experiment `belt`."""
+    found = _request(f"{url}/api/2.0/mlflow/experiments/get-by-name?experiment_name=belt")
     experiment = found["experiment"]["experiment_id"]
     with browser_page(1400, 760) as page:
         view = urllib.parse.urlencode({"orderByKey": "metrics.`eval/miou`", "compareRunsMode": "CHART"})
@@ -319,12 +305,11 @@ def save_screenshot(page: "Page", name: str) -> None:
 
 if __name__ == "__main__":
     commands = {
-        "project": draw_project,
-        "report": shoot_report,
+        "demo": draw_demo,
+        "highway": draw_highway,
         "adapted": shoot_adaptation,
         "review": shoot_review,
         "teach": shoot_lesson,
-        "animation": draw_animation,
         "mlflow": shoot_mlflow,
         "prefect": shoot_prefect,
     }

@@ -1,4 +1,4 @@
-# Ten recipes with three seeds each: the params.yaml of docs/thirty-runs.md, for the data of render_stand_ins.py.
+# Ten recipes with three seeds each: the params.yaml of docs/clusters.md, for the data of render_belt.py.
 #
 # The frames are small and the trainings short, so that two CPU cores can finish all of them.
 

@@ -1,7 +1,4 @@
-"""Segment a rendered clip with the small model that comes with crossfade: ``python -m stages.preview``.
-
-`make demo` begins with it, so that there is something to look at while the models of the demo are trained.
-"""
+"""Segment a rendered clip with the small model that comes with crossfade: ``python -m stages.preview``."""
 
 from pathlib import Path
 from tempfile import TemporaryDirectory

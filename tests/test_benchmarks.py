@@ -1,4 +1,4 @@
-"""The measurement of time and memory, and both forms of an STCL step that are compared."""
+"""The measurement of time and memory, and the tables of some benchmarks."""
 
 from dataclasses import replace
 from functools import partialmethod
@@ -11,9 +11,9 @@ from helpers.measured import allocating, failing
 from helpers.toy_towns import SELF_TRAINING, TOWNS
 from torchvision.models.optical_flow import RAFT
 
-from benchmarks import gpu, panel, systems, training
+from benchmarks import gpu, systems
 from benchmarks.boundary_iou import boundary_counts
-from benchmarks.measure import cost, in_turns
+from benchmarks.measure import cost
 from crossfade.config.schema import read_params
 from crossfade.models.checkpoint_io import load_model
 from crossfade.pipeline.train import train_recipe
@@ -27,23 +27,9 @@ def test_peak_memory_is_that_of_the_calls_alone():
     assert 0 < measured.seconds < 5
 
 
-def test_functions_take_turns():
-    called = []
-    assert len(in_turns(lambda: called.append("a"), lambda: called.append("b"), times=2)) == 2
-    assert called == ["a", "b"] * 3
-
-
 def test_a_failure_in_the_process_ends_the_benchmark():
     with pytest.raises(SystemExit, match=r"failing\(\) failed, see above"):
         cost(failing)
-
-
-def test_both_forms_of_an_stcl_step_run(monkeypatch):
-    monkeypatch.setattr(training, "SIZE", (64, 96))
-    training._step("stcl", "fusion")()
-    training._shipped("stcl")()
-    assert training.STREET.recipe("stcl").method.clips_every == training.CYCLE
-    training._published_stcl(training.DEFAULT)()  # checks itself that the unused maps are there
 
 
 def test_the_table_of_a_gpu_is_filled_on_a_cpu_too(capsys, monkeypatch):
@@ -62,14 +48,6 @@ def test_the_table_of_a_gpu_leaves_out_what_does_not_fit(capsys, monkeypatch):
     monkeypatch.setattr(gpu, "rendered_domain", lambda folder, look, scale: None)
     assert gpu.main(["--toy", "--device", "cpu", "--minutes", "0"]) == 0
     assert "not measured within 0 minutes: lite0, live video of 192x128; " in capsys.readouterr().out
-
-
-def test_the_panel_continues_its_table_and_names_the_worst_case(tmp_path):
-    table = tmp_path / "panel.csv"
-    for pair, miou in (("a", "52.0"), ("b", "49.0")):
-        row = {"pair": pair, "recipe": "r", "seed": "0", "miou_start": "50.0", "miou": miou}
-        panel.append(table, row | {"worst_class": "pole", "worst_change": "-4.00"})
-    assert panel.summary(panel.read(table)).splitlines()[-1] == "| r | 2 | +0.5 | -1.0 (b) | -4.0 (pole, a) |"
 
 
 def test_another_share_of_the_source_model_gives_the_weights_of_a_training_with_that_share(tmp_path, capsys):

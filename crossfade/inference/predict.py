@@ -246,7 +246,7 @@ def open_video(
             f"only frames of live video can be dropped, and {video} is a file or folder: leave out --drop-frames"
         )
     else:
-        yield open_as_one([*map(str, (video, *more))], [out] if isinstance(out, Path) else [])
+        yield open_as_one([*map(str, (video, *more))], out if isinstance(out, Path) else None)
 
 
 def _writers(

@@ -5,11 +5,11 @@ import cv2
 import numpy as np
 import pytest
 
-from benchmarks.optical_flow_score import score_against_truth
 from crossfade.data.estimate_optical_flow import estimate_data_set, neighbors
 from crossfade.data.manifest import Frame, Manifest, Video
 from crossfade.errors import UserError
 from crossfade.io.files import read_json
+from crossfade.legacy.kept.optical_flow_score import score_against_truth
 from crossfade.optical_flow.archive import OpticalFlowArchive, OpticalFlowWriter
 from crossfade.optical_flow.config import OpticalFlowConfig
 
@@ -176,7 +176,7 @@ def test_no_truth(manifest: Manifest, tmp_path: Path) -> None:
     blind = replace(manifest, videos=tuple(replace(video, truth=None) for video in manifest.videos))
     with pytest.raises(UserError, match="no exact optical flow: choose"):
         estimate_data_set(blind, OpticalFlowConfig(estimator="exact"), tmp_path / "optical_flow")
-    with pytest.raises(UserError, match="no exact optical flow to score against"):
+    with pytest.raises(UserError, match="no ground-truth optical flow to score against"):
         score_against_truth(blind, tmp_path / "optical_flow")
 
 

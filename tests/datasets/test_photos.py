@@ -13,6 +13,7 @@ from crossfade.data.video.reader import open_frames
 from crossfade.datasets.footage.config import FootageConfig, FootageLabels
 from crossfade.datasets.footage.files import find_videos, open_as_one
 from crossfade.datasets.footage.index import prepare
+from crossfade.datasets.frames_with_labels import open_footage
 from crossfade.errors import UserError
 from crossfade.io.files import read_json, write_png
 
@@ -25,6 +26,8 @@ LAYOUTS = {
     "named": ["coral.jpg", "coral_head.jpg", "fish.jpg", "fish_school.png", "sea.png", "sea_color.png"],
     "newer": ["a.jpg", "b.avif", "c.AVIF", "d.jfif"],
     "verdicts": ["normal/a.png", "defect/b.png"],
+    "places": [f"{place}/{k}.jpg" for place in ("Segovia", "depth_10m", "normal", "normal/day2") for k in "01"],
+    "cameras": ["photos/0.jpg", "photos/more/0.jpg", "drone/0.jpg", "drone/day2/0.jpg"],
 }
 MASK = np.indices(WIDE)[0].astype(np.uint8) // 40
 
@@ -95,16 +98,16 @@ def test_results_and_a_circle_of_links_in_the_folder_are_no_input():
     write_photos("in", [*TRIP, "adapted/teacher_preview.jpg"])
     Path("in/adapted/.work").mkdir()
     Path("in/again").symlink_to(".")
-    for out in ("in/seen", "in/seen.mp4", "in/seen.mp4"):
-        assert main(["predict", "in", "--model", "tiny-random", "--out", out, "--quiet"]) == 0
+    for out in ("--out=in/seen", "--coco=in/coco", "--out=in/first.mp4", "--out=in/seen.mp4", "--out=in/seen.mp4"):
+        assert main(["predict", "in", "--model", "tiny-random", out, "--quiet"]) == 0
     assert open_frames(Path("in/seen.mp4")).count == len(TRIP)
 
 
 def test_a_video_of_the_input_folder_is_not_overwritten():
-    for name in "ab":
-        write_video(f"in/{name}.mp4", pan(0, 2))
+    write_photos("in", TRIP)
+    write_video("in/a.mp4", pan(0, 2))
     with pytest.raises(UserError, match=r"a\.mp4 is part of the input"):
-        open_as_one(["in"], [Path("in/a.mp4")])
+        open_as_one(["in"], Path("in/a.mp4"))
 
 
 def test_a_smaller_copy_is_no_photo_of_its_own():
@@ -148,3 +151,25 @@ def test_evaluate_scores_what_predict_writes(given):
     assert main(["predict", given, "--model", "model", "--masks", "masks", "--quiet"]) == 0
     assert main(["evaluate", "model", "--frames", given, "--labels", "masks", "--json", "scores.json"]) == 0
     assert read_json(Path("scores.json"))["miou"] > 0.99
+
+
+@pytest.mark.parametrize("given", [["in"], ["in/train", "in/train_masks"], ["in/**"], ["in/**/*.jpg"]])
+def test_masks_and_hidden_pictures_are_left_out_however_they_are_reached(given):
+    files = write_photos("in/train", TRIP)
+    write_photos("in/.thumbnails", TRIP)
+    Path("in/train_masks").mkdir()
+    for file in files:
+        Image.fromarray(255 * MASK).save(f"in/train_masks/{file.stem}_mask.jpg")
+    assert open_as_one(given).files == files
+
+
+def test_labels_find_photos_and_the_frames_of_a_video_beside_them():
+    write_photos("in", TRIP)
+    write_video("in/clip.mp4", pan(0, 8))
+    for name in ("IMG_1", "IMG_2_mask", "clip/000001"):
+        write_png(Path(f"labels/{name}.png"), MASK)
+    found = open_footage(["in"], FootageLabels(folder=Path("labels"), table="camvid11")).by_source
+    assert [{k: file.stem for k, file in each.items()} for each in found] == [
+        {1: "000001"},
+        {1: "IMG_1", 2: "IMG_2_mask"},
+    ]

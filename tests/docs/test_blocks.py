@@ -33,12 +33,10 @@ NEEDS = {
     "crossfade promote": "registered models: tests/adaptation/test_promote.py",
     "pytest": "the clone, in which these tests run anyway",
     "crossfade init mine": "labeled images: tests/config/test_init_experiment.py",
-    "crossfade init ../walk": "the stand-ins: tests/docs/test_programs.py",
+    "crossfade init ../walk": "the rendered belt: tests/docs/test_programs.py",
     "crossfade import-weights": "a published checkpoint: tests/pretrained/test_import_weights.py",
     "cp": "a clone of crossfade next to the project",
-    "dvc dag": "a terminal",
     "dvc exp": "minutes",
-    "dvc metrics": "results of all recipes",
     "dvc push": "a remote",
     "dvc remote": "a remote",
     "dvc repro": "minutes: tests/test_smallest.py",
@@ -51,7 +49,7 @@ NEEDS = {
     "pip install": "a package index",
     "prefect": "a server: tests/flows/test_deployment.py",
     "python -m benchmarks": "minutes: tests/test_benchmarks.py",
-    "python examples/render_stand_ins.py": "seconds: tests/docs/test_programs.py",
+    "python examples/render_belt.py": "seconds: tests/docs/test_programs.py",
     "python examples/render_drive.py": "half a minute: tests/docs/test_programs.py",
     "ray": "a cluster: tests/cluster/test_ray.py",
     "sbatch": "Slurm: tests/cluster/test_slurm.py",
@@ -74,7 +72,7 @@ def project(tmp_path_factory) -> Path:
     recipes = PARAMS["recipes"] | {"stcl": {"network": "tiny", "method": METHOD}}
     (folder / "params.yaml").write_text(yaml.safe_dump(PARAMS | {"recipes": recipes}, sort_keys=False))
     (folder / "drives").mkdir()
-    for name in ("drive.mp4", "belt.mp4", "hard.mp4", "drives/1.mp4"):
+    for name in ("drive.mp4", "belt.mp4", "dive.mp4", "drives/1.mp4"):
         with VideoWriter(folder / name, 8.0) as writer:
             for _ in range(3):
                 writer.add(np.indices(SIZE, np.uint8)[[0, 1, 0]].transpose(1, 2, 0).copy())
@@ -110,7 +108,9 @@ def run(words: list[str], project: Path) -> None:
         assert verb != "train" or options.recipe in params.recipe_names
     else:
         small = ["tiny-random" if "/seed-" in word and "street/" not in word else word for word in arguments]
-        small = ["tiny-random" if word in ("adapted", "imported/tmanet", "street-lite0") else word for word in small]
+        small = [
+            "tiny-random" if word in ("adapted", "reefs", "imported/tmanet", "street-lite0") else word for word in small
+        ]
         small = [str(project / word.strip("/")) if word.startswith("/") else word for word in small]
         assert main([verb, *small]) == 0
 

@@ -6,6 +6,7 @@ import re
 import subprocess
 import sys
 from pathlib import Path
+from unittest.mock import Mock
 
 import matplotlib
 import numpy as np
@@ -17,6 +18,7 @@ from safetensors.numpy import load_file
 from crossfade.cli.main import main
 from crossfade.config.schema import check_params, read_params
 from crossfade.data.video.reader import open_frames
+from crossfade.errors import DownloadError
 
 EXPECTED = {"use-a-model": r"0\.\d+$", "verdict": r"Verdict\(answer='no clear difference'"}
 """The beginning of what the Python of each page prints last."""
@@ -66,18 +68,18 @@ def test_the_method_of_the_manual_trains(tmp_path):
     assert any((before[name] != after[name]).any() for name in before if name.endswith("weight"))
 
 
-def test_the_thirty_runs_are_a_valid_experiment_for_the_stand_ins(monkeypatch):
+def test_the_thirty_runs_are_a_valid_experiment_for_the_belt(monkeypatch):
     monkeypatch.syspath_prepend(EXAMPLES)
     params = check_params((EXAMPLES / "thirty_runs.yaml").read_text())
-    assert params.pairs["belt"].space.classes == tuple(importlib.import_module("render_stand_ins").CLASSES)
+    assert params.pairs["belt"].space.classes == tuple(importlib.import_module("render_belt").CLASSES)
     assert len(params.pairs) * len(params.recipe_names) * len(params.seeds) == 30
 
 
-def test_the_stand_ins_start_a_project(tmp_path, monkeypatch):
+def test_the_data_of_the_belt_start_a_project(tmp_path, monkeypatch):
     """`crossfade init` finds the classes, and the labels of both domains, without further options."""
     monkeypatch.chdir(tmp_path)
     monkeypatch.syspath_prepend(EXAMPLES)
-    script = importlib.import_module("render_stand_ins")
+    script = importlib.import_module("render_belt")
     render = script.render_clips
     monkeypatch.setattr(script, "render_clips", lambda *given, clips, **named: render(*given, clips=2, **named))
     script.main()
@@ -108,3 +110,20 @@ def test_the_python_of_a_page_runs(page, project, monkeypatch, capsys):
     exec(compile(source, str(page), "exec"), {"FRAMES": list(frames)})
     printed = capsys.readouterr().out.strip().split("\n")
     assert re.match(EXPECTED[page.stem], printed[-1])
+
+
+def test_the_demo_says_what_it_does_without_a_network_and_keeps_an_edited_experiment(tmp_path, monkeypatch, capsys):
+    demo, file = importlib.import_module("demo.run"), tmp_path / "params.yaml"
+    render = demo.render_belt.render_clips
+    monkeypatch.setattr(
+        demo.render_belt, "render_clips", lambda *given, clips, **named: render(*given, clips=1, **named)
+    )
+    monkeypatch.setattr(demo.cf, "load_model", Mock(side_effect=DownloadError("there is no connection")))
+    demo.set_up(tmp_path, demo.has_downloads())
+    assert "there is no connection\nThe demo runs without the default recipe" in capsys.readouterr().out
+    assert [*read_params(file).recipe_names] == ["source_only", "stcl", "oracle"]
+    demo.set_up(tmp_path, True)
+    assert "dinov2_stcl" in read_params(file).recipe_names
+    file.write_text(file.read_text().replace("seeds: [0]", "seeds: [7]"))
+    demo.set_up(tmp_path, True)
+    assert [*read_params(file).seeds] == [7]

@@ -18,11 +18,11 @@ from crossfade.training.optim import OptimizerConfig
 DOCS = Path(__file__).parents[2] / "docs"
 
 
-def rows(page: str, heading: str) -> list[list[str]]:
+def rows(page: str, heading: str, skip: int = 2) -> list[list[str]]:
     """The cells of the first table below a heading, without its head."""
     text = f"\n{(DOCS / page).read_text()}".split(f"\n{heading}\n", 1)[1]
-    lines = re.search(r"(?:^\|.*\n)+", text, flags=re.MULTILINE)[0].splitlines()[2:]
-    return [[cell.strip() for cell in line.strip("|").split(" | ")] for line in lines]
+    lines = re.search(r"(?:^\|.*\n)+", text, flags=re.MULTILINE)[0].splitlines()[skip:]
+    return [[cell.strip() for cell in line[1:-1].split("|")] for line in lines]
 
 
 def names(text: str) -> list[str]:
@@ -41,7 +41,7 @@ def names(text: str) -> list[str]:
     ],
 )
 def test_every_key_of_params_yaml_is_explained(models):
-    explained = set(names((DOCS / "params.md").read_text()))
+    explained = set(names((DOCS / "reference/params.md").read_text()))
     assert {key for model in models for key in model.model_fields} - explained == set()
 
 
@@ -60,10 +60,23 @@ def test_published_settings_have_their_recipes_and_importers():
         assert set(names(importers)) <= set(IMPORTERS)
 
 
+def cells(page: str, heading: str) -> dict[str, dict[str, str]]:
+    """The cells of a table without their deviations, by the first cell of their row and the title of their column."""
+    titles, _, *body = rows(page, heading, skip=0)
+    return {row[0]: {title: cell.split(" ±")[0] for title, cell in zip(titles, row, strict=True)} for row in body}
+
+
 def test_the_headline_table_has_the_figures_of_the_results():
-    figures = set(re.findall(r"\d+\.\d", str(rows("../README.md", "## What it gains"))))
-    assert len(figures) > 5
-    assert figures <= set(re.findall(r"\d+\.\d", (DOCS / "results.md").read_text()))
+    drives, domains, clicks = (
+        cells("results.md", f"## {heading}") for heading in ("Real drives", "Other domains", "What a few labels add")
+    )
+    for footage, _, baselines, adapted, clicked in rows("../README.md", "## What it gains"):
+        name = re.search(r"\((.*)\)", footage)[1].split(", ")[-1]
+        row = (domains | drives)[name]
+        shown = dict(each.split(": ") for each in baselines.split("<br>"))
+        assert shown.items() <= row.items()
+        expected = (clicks[name]["no answers"], clicks[name]["40 regions"]) if name in clicks else (row["adapted"], "")
+        assert (adapted, clicked) == expected
 
 
 def test_every_method_has_a_row():

@@ -5,7 +5,8 @@ from pathlib import Path
 from typing import Any
 
 PROJECT = Path(__file__).parents[2]
-PAGES = [PROJECT / "README.md", PROJECT / "CONTRIBUTING.md", *sorted((PROJECT / "docs").rglob("*.md"))]
+BESIDE = ("README.md", "CONTRIBUTING.md", "CHANGELOG.md", "benchmarks/README.md", "deploy/README.md", "tests/README.md")
+PAGES = [*(PROJECT / name for name in BESIDE), *sorted((PROJECT / "docs").rglob("*.md"))]
 
 SIZE = [64, 96]
 METHOD = {"name": "self_training", "batch_norm": {"batches": 1}}

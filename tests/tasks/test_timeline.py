@@ -73,5 +73,6 @@ def test_the_timeline_of_the_demo_has_its_stages(tmp_path, monkeypatch):
 
     assert main(["init", str(tmp_path)]) == 0
     monkeypatch.chdir(tmp_path)
-    names = [stage.name for stage in read_graph(("compare@street",))]
-    assert "left" in Timeline(names, str(ROOT / "benchmarks/demo.csv")).end(names[0])
+    (tmp_path / "params.yaml").write_text((ROOT / "demo/params.yaml").read_text())
+    names = [stage.name for stage in read_graph(("compare@belt",))]
+    assert "left" in Timeline(names, str(ROOT / "demo/timeline.csv")).end(names[0])

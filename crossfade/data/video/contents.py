@@ -1,25 +1,31 @@
 """What a folder holds at any depth: videos, bags and folders of pictures, and what is none of these."""
 
+import os
+import re
 from collections import defaultdict
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import final
 
-from crossfade.data.folders import files_with_suffix, is_hidden, real_path
+from crossfade.data.folders import is_hidden, real_path
 from crossfade.data.images import HEIC_SUFFIXES, IMAGE_SUFFIXES
 from crossfade.data.spacing import spread_evenly
-from crossfade.data.video.folder import names_no_photo, photo_folder
+from crossfade.data.video.folder import is_view
+from crossfade.data.video.own_outputs import is_own_output
 from crossfade.data.video.reader import VIDEO_SUFFIXES
 from crossfade.data.video.tracks import bags_in, is_bag_folder
 from crossfade.labels.pictures.content import content_of, is_jpeg
+from crossfade.labels.pictures.names import LABEL, OTHER, PASS, WORD
+from crossfade.labels.pictures.pass_names import names_photos
 
-RESULT_MARKS = (".work", ".crossfade.json", "model.json", "predictions.npz", "labels_preview.png")
-"""The entries by which crossfade knows its own results and projects, whose pictures are no footage."""
 HIDDEN, UNKNOWN = "hidden files", "files that are not known as videos"
-HEIC, RESULTS = "HEIC files (convert them to JPEG)", "folders with results of crossfade"
+HEIC, RESULTS = "HEIC files (convert them to JPEG)", "results of crossfade"
 BELOW_VIDEOS = "folders of pictures that may be made from the videos (name them too if not)"
 MASKS, UNREADABLE = "folders with masks or other views of the frames", "folders that cannot be read"
 """The kinds of entries that are left out."""
+
+_names_view = re.compile(f"{OTHER}|{LABEL}|{PASS}").fullmatch
+_names_kind = re.compile(f"{WORD}|{PASS}").fullmatch
 
 
 @final
@@ -29,57 +35,84 @@ class Contents:
     Attributes:
         videos: the video files, and then the folders of frames or photos. Bags count only in a folder without either,
             because these may be made from them.
+        pictures: the files of every folder of pictures.
         left_out: all other entries, by their kind.
     """
 
     def __init__(self, folder: Path) -> None:
         self.videos: list[Path] = []
+        self.pictures: dict[Path, list[Path]] = {}
         self.left_out: dict[str, list[Path]] = defaultdict(list)
-        self._pictures: dict[Path, list[Path]] = {}
         self._visited: set[Path] = set()  # links may form a circle
         self._visit(folder)
-        if views := self._other_views(folder):
-            self.left_out[MASKS] = sorted(views)
-        homes = {video.parent for video in self.videos}
-        for each in (each for each in self._pictures if each not in views):
-            is_derived = each not in homes and not homes.isdisjoint(each.parents)
-            (self.left_out[BELOW_VIDEOS] if is_derived else self.videos).append(each)
+        views, homes = self._views(), {video.parent for video in self.videos}
+        for each in self.pictures:
+            if each in views:
+                self.left_out[MASKS].append(each)
+            elif each not in homes and not homes.isdisjoint(each.parents):
+                self.left_out[BELOW_VIDEOS].append(each)
+            else:
+                self.videos.append(each)
 
     def _visit(self, folder: Path) -> None:
         self._visited.add(real_path(folder))
-        videos, pictures = (files_with_suffix(folder, each) for each in (VIDEO_SUFFIXES, IMAGE_SUFFIXES))
-        if inner := None if pictures else photo_folder(folder):
-            pictures = files_with_suffix(inner, IMAGE_SUFFIXES)
-        if pictures:
-            self._pictures[folder] = pictures
-        self.videos += (videos := videos if videos or pictures else bags_in(folder))
-        for entry in sorted({*folder.iterdir()} - {*videos, *pictures}) if videos != [folder] else ():
+        entries: list[Path] = []
+        for entry in sorted(folder.iterdir()):
+            kind = HIDDEN if is_hidden(entry.name) else RESULTS if is_own_output(entry) else None
+            (entries if kind is None else self.left_out[kind]).append(entry)
+        videos = [entry for entry in entries if entry.suffix.lower() in VIDEO_SUFFIXES]
+        if pictures := [entry for entry in entries if entry.suffix.lower() in IMAGE_SUFFIXES]:
+            self.pictures[folder] = pictures
+        videos = videos if videos or pictures else bags_in(folder)
+        self.videos += videos
+        for entry in sorted({*entries} - {*videos, *pictures}) if videos != [folder] else ():
             try:
-                if is_hidden(entry.name):
-                    self.left_out[HIDDEN].append(entry)
-                elif not entry.is_dir() or is_bag_folder(entry):
+                if not entry.is_dir() or is_bag_folder(entry):
                     self.left_out[HEIC if entry.suffix.lower() in HEIC_SUFFIXES else UNKNOWN].append(entry)
-                elif any((entry / name).exists() for name in RESULT_MARKS):
-                    self.left_out[RESULTS].append(entry)
-                elif inner and files_with_suffix(entry, IMAGE_SUFFIXES):
-                    continue  # the reader of the frames counts these
                 elif real_path(entry) not in self._visited:
                     self._visit(entry)
             except PermissionError:
                 self.left_out[UNREADABLE].append(entry)
 
-    def _other_views(self, root: Path) -> set[Path]:
-        """Find the folders that look like masks, or repeat the names of frames, below them or as `depth` does."""
-        if len(self._pictures) + len(self.videos) < 2:
+    def _views(self) -> set[Path]:
+        """Find the `named_views`, and the folders that look like masks."""
+        if len(self.pictures) + len(self.videos) < 2:
             return set()
-        named = {each for each in self._pictures if names_no_photo(str(each.relative_to(root)))}
-        stems = {file.stem for each, files in self._pictures.items() if each not in named for file in files}
-        views = {each for each in named if self._pictures[each][0].stem in stems}
-        own = {each: {file.stem for file in files} for each, files in self._pictures.items()}
-        views |= {each for each in own if any(own[each] <= own.get(above, set()) for above in each.parents)}
-        masks = {each for each, files in self._pictures.items() if each not in views and _are_flat(files)}
+        views = named_views(self.pictures)
+        masks = {each for each, files in self.pictures.items() if each not in views and _are_flat(files)}
         # With nothing else, pictures in flat colors are a simulator's frames.
-        return views | masks if self.videos or self._pictures.keys() - views - masks else views
+        return views | masks if self.videos or self.pictures.keys() - views - masks else views
+
+
+def named_views(pictures: Mapping[Path, Sequence[Path]]) -> set[Path]:
+    """Find the folders that are named like `depth` or lie beside `rgb`, and that repeat the frames of another one.
+
+    JPEGs are more likely from a camera, so these need both, or else their content has to agree.
+    """
+    if len(pictures) < 2:
+        return set()
+    root = os.path.commonpath([each.absolute() for each in pictures])
+    named = {each for each in pictures if any(map(_names_view, _words(str(each.absolute().relative_to(root)))))}
+    of_photos = {each for each in pictures if names_photos(each.name.lower())}
+    homes = {each.parent for each in of_photos}
+    beside = {each for each in pictures if each.parent in homes} - of_photos
+    frames = {_frame(file): file for each in sorted(pictures.keys() - named - beside) for file in pictures[each]}
+    return {
+        each
+        for each in named | beside
+        if (photo := frames.get(_frame(first := pictures[each][0])))
+        and (not is_jpeg(first) or (each in named and each in beside) or is_view(first, photo))
+    }
+
+
+def _words(name: str) -> list[str]:
+    return re.split(r"[\W_]+", name.lower())
+
+
+def _frame(file: Path) -> tuple[str, ...]:
+    """Return the parts of a name that say which frame a picture shows, and not what of it."""
+    parts = (part for word in _words(file.stem) if word != "leftimg8bit" for part in re.findall(r"\d+|\D+", word))
+    return tuple(part for part in parts if not _names_kind(part))
 
 
 def _are_flat(files: Sequence[Path]) -> bool:

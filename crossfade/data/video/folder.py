@@ -17,7 +17,7 @@ from crossfade.data.images import IMAGE_SUFFIXES as IMAGE_SUFFIXES
 from crossfade.data.images import read_image
 from crossfade.data.spacing import spread_evenly
 from crossfade.errors import UserError
-from crossfade.labels.pictures.content import content_of, is_jpeg, masks_among
+from crossfade.labels.pictures.content import content_of, masks_among
 from crossfade.labels.pictures.likeness import Likeness, Thumbnails
 from crossfade.labels.pictures.pass_names import names_photos, pair_passes
 
@@ -40,15 +40,10 @@ class _Kind(NamedTuple):
 
     def rank(self) -> tuple[int, bool, bool]:
         """Return a sort key that puts the likeliest photo first: a plain name, then "color", then "depth" or "mask"."""
-        words = f"{self.head} {self.tail}"
-        unlike = names_no_photo(words) or (self.tail.lower(), self.suffix) == ("_l", ".png")  # CamVid's labels
-        colored = any(re.fullmatch("colou?rs?", word, re.IGNORECASE) for word in re.split(r"[\W_]+", words))
+        words = [word for word in re.split(r"[\W_]+", f"{self.head} {self.tail}") if word]
+        unlike = any(map(_NO_PHOTO.fullmatch, words)) or (self.tail.lower(), self.suffix) == ("_l", ".png")  # CamVid
+        colored = any(re.fullmatch("colou?rs?", word, re.IGNORECASE) for word in words)
         return (2 if unlike else int(colored), self.tail != "", self.suffix not in (".jpg", ".jpeg"))
-
-
-def names_no_photo(name: str) -> bool:
-    """Tell whether a name has a word such as "mask" or "depth"."""
-    return any(map(_NO_PHOTO.fullmatch, re.split(r"[\W_]+", name)))
 
 
 def frame_files(folder: Path) -> tuple[list[Path], list[Path]]:
@@ -77,7 +72,7 @@ def frame_files(folder: Path) -> tuple[list[Path], list[Path]]:
     for kind in rivals[1:]:
         both = [(file, shown[rivals[0]][frame]) for frame, file in shown[kind].items() if frame in shown[rivals[0]]]
         repeats = len(both) == len(shown[kind])
-        if kind.rank()[0] == 2 or (repeats and all(_is_view(*pair) for pair in spread_evenly(both, COMPARED_PAIRS))):
+        if kind.rank()[0] == 2 or (repeats and all(is_view(*pair) for pair in spread_evenly(both, COMPARED_PAIRS))):
             others.update(shown[kind].values())
     others |= masks_among([file for file in files if file not in others])  # whatever they are called
     return in_order([file for file in files if file not in others]), sorted(others)
@@ -90,9 +85,9 @@ def photo_folder(folder: Path) -> Path | None:
     return found[0] if len(found) == 1 else None
 
 
-def _is_view(file: Path, photo: Path) -> bool:
+def is_view(file: Path, photo: Path) -> bool:
     """Tell whether a picture is a mask or a copy of a photo, and no photo of its own with a similar name."""
-    if not is_jpeg(file) and content_of(file) != "photo" and content_of(photo) != "mask":
+    if content_of(file) != "photo" and content_of(photo) == "photo":
         return True
     try:
         one, other = (Thumbnails(read_image(each.parent, each.name)).of() for each in (file, photo))

@@ -112,8 +112,9 @@ class FolderFrames(FrameSource):
         self.rate, self.count = None, len(self.files)
         self._stems = Counter(file.stem for file in self.files)
         # A camera that takes several pictures in a second films.
-        times = {*map(time_taken, first := self.files[:3])} - {None}
-        self.are_photos = len(first) in (1, len(times))
+        pairs = [self.files[k : k + 2] for k in evenly_spaced(len(self.files) - 1, 5)]
+        apart = sum(time_taken(one) != time_taken(other) for one, other in pairs)
+        self.are_photos = not pairs or 2 * apart > len(pairs)
 
     def size_of(self, index: int) -> tuple[int, int]:
         """See `FrameSource.size_of`."""

@@ -47,15 +47,16 @@ class VideoWriter:
         path: the file.
         rate: frames per second.
         codec: `BROWSER_CODEC` or `FAST_CODEC`; the former is used for frames that are too large for the latter.
+        comment: for the metadata of the file.
 
     Raises:
         UserError: the name does not end in .mp4, no file can be written there, or no video can have this rate.
     """
 
-    def __init__(self, path: Path, rate: float, codec: str = FAST_CODEC) -> None:
+    def __init__(self, path: Path, rate: float, codec: str = FAST_CODEC, comment: str = "") -> None:
         self._rate = check_rate(rate)
         check_mp4(path)
-        self._path, self._codec = path, codec
+        self._path, self._codec, self._comment = path, codec, comment
         self._part = part_of(path, ".mp4")
         self._file: BinaryIO | None = None
         self._stream: VideoStream | None = None
@@ -71,7 +72,9 @@ class VideoWriter:
             if self._stream is None:
                 self._file = self._part.open("wb", buffering=0)  # FFmpeg has a buffer
                 encoder = ENCODERS[BROWSER_CODEC if max(frame.shape) > MAX_FAST_CODEC_SIDE else self._codec]
-                self._stream = add_video_stream(av.open(self._file, "w", format="mp4"), encoder, self._rate, frame)
+                container = av.open(self._file, "w", format="mp4")
+                container.metadata.update({"comment": self._comment} if self._comment else {})
+                self._stream = add_video_stream(container, encoder, self._rate, frame)
             write_frame(self._stream, frame)
         self.frames += 1
 

@@ -4,14 +4,14 @@ import hashlib
 import logging
 import re
 from collections import defaultdict
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
 from crossfade.data.folders import files_with_suffix, is_hidden, real_path
 from crossfade.data.images import HEIC_SUFFIXES
 from crossfade.data.video.addresses import is_address, shown
-from crossfade.data.video.contents import Contents
+from crossfade.data.video.contents import MASKS, Contents, named_views
 from crossfade.data.video.folder import IMAGE_SUFFIXES, frame_files
 from crossfade.data.video.joined import JoinedFrames
 from crossfade.data.video.reader import VIDEO_SUFFIXES, FolderFrames, FrameSource, open_frames
@@ -65,17 +65,14 @@ def open_videos(
     return found, notes + _describe(unread)
 
 
-def open_as_one(patterns: Sequence[str], outputs: Collection[Path] = ()) -> FrameSource:
+def open_as_one(patterns: Sequence[str], out: Path | None = None) -> FrameSource:
     """Open all that the patterns match as one video whose frames have their own sizes, and log the notes.
 
-    `outputs` are about to be written, so those of an earlier run are not read. Errors are as in `open_videos`.
+    Raises a UserError as `open_videos` does, and if the file `out`, which is about to be written, is among them.
     """
     sources, notes = open_videos(patterns, own_sizes=True)
-    written = {*map(real_path, outputs)}
-    if earlier := [path for path in sources if real_path(path) in written]:
-        sources = {path: source for path, source in sources.items() if path not in earlier}
-        if not sources or not all(isinstance(source, FolderFrames) for source in sources.values()):
-            raise UserError(f"{earlier[0]} is part of the input: choose another output")
+    if out is not None and real_path(out) in map(real_path, sources):
+        raise UserError(f"{out} is part of the input: choose another output")
     for note in (*notes, *(note for source in sources.values() for note in source.unsaid_notes())):
         _log.warning("%s", note)
     first = next(iter(sources.values()))
@@ -106,8 +103,9 @@ def _describe(unread: Mapping[str, Sequence[Path]]) -> list[str]:
     """Return a note for each kind of entries that are left out."""
 
     def singular(kind: str) -> str:
-        words = {"files": "file", "folders": "folder", "are": "is", "them": "it"}
-        return " ".join(words.get(word, word) for word in kind.split()).replace("as videos", "as a video")
+        words = {"files": "file", "folders": "folder", "are": "is", "them": "it", "results": "result"}
+        text = " ".join(words.get(word, word) for word in kind.split())
+        return text.replace("as videos", "as a video")
 
     return [
         f"left out {len(paths)} {singular(kind) if len(paths) == 1 else kind}, first {paths[0]}"
@@ -119,37 +117,56 @@ def _find(patterns: Sequence[str]) -> tuple[list[Path], dict[str, list[Path]]]:
     """Return what `find_videos` and `left_out` do."""
     found: list[Path] = []
     unread: dict[str, list[Path]] = defaultdict(list)
+    pictures: dict[Path, list[Path]] = {}
     for pattern in patterns:
         known = len(found)
         for path, track in _matches(pattern):
-            contents = Contents(path) if path.is_dir() else None
-            found += [with_track(video, track) for video in ([path] if contents is None else contents.videos)]
-            for kind, entries in contents.left_out.items() if contents else ():
+            if not path.is_dir():
+                found.append(with_track(path, track))
+                continue
+            contents = Contents(path)
+            found += [with_track(video, track) for video in contents.videos]
+            pictures |= contents.pictures
+            for kind, entries in contents.left_out.items():
                 unread[kind] += entries
         if len(found) == known:
             raise UserError(
                 f"the folder {path} contains neither videos ({', '.join(sorted(VIDEO_SUFFIXES))}) nor frames "
                 f"({', '.join(sorted(IMAGE_SUFFIXES))}): {'; '.join(['name another folder', *_describe(unread)])}"
             )
+    found, others = _with_whole_folders(found)
+    pictures |= {path: files for path in {*found} - {*pictures} if (files := _pictures_in(path))}
+    views = named_views(pictures)  # a shell's pattern names the folders of masks too
+    unread[MASKS] += sorted(views)
+    unread["files with other views of the same frames"] += others
     distinct: dict[Path, Path] = {}
-    for path in _with_whole_folders(found):
+    for path in (path for path in found if path not in views):
         distinct.setdefault(real_path(path), path)
-    return [*distinct.values()], {kind: [*dict.fromkeys(paths)] for kind, paths in unread.items()}
+    unread = {kind: [each for each in paths if real_path(each) not in distinct] for kind, paths in unread.items()}
+    return [*distinct.values()], {kind: [*dict.fromkeys(paths)] for kind, paths in unread.items() if paths}
 
 
-def _with_whole_folders(paths: Sequence[Path]) -> list[Path]:
-    """Replace pictures by their folder where that holds no other footage, since they may be the frames of a video."""
+def _pictures_in(path: Path) -> list[Path]:
+    return files_with_suffix(path, IMAGE_SUFFIXES) if path.is_dir() else []
+
+
+def _with_whole_folders(paths: Sequence[Path]) -> tuple[list[Path], list[Path]]:
+    """Replace pictures by their folder where that holds no other footage, since they may be the frames of a video.
+
+    The second list has the masks that were named beside single photos.
+    """
     named: dict[Path, set[Path]] = defaultdict(set)
     for path in paths:
         if path.suffix.lower() in IMAGE_SUFFIXES:
             named[path.parent].add(path)
-
-    def is_whole(folder: Path, files: set[Path]) -> bool:
-        return len(files) > 1 and files >= {*frame_files(folder)[0]} and Contents(folder).videos == [folder]
-
-    given = {*paths}
-    replaced = {file for folder, files in named.items() if folder in given or is_whole(folder, files) for file in files}
-    return [path.parent if path in replaced else path for path in paths]
+    given, replaced, others = {*paths}, set[Path](), set[Path]()
+    for folder, files in named.items():
+        frames = {*frame_files(folder)[0]} if len(files) > 1 else set()
+        if folder in given or (frames and files >= frames and Contents(folder).videos == [folder]):
+            replaced |= files
+        elif files & frames:
+            others |= files - frames
+    return [path.parent if path in replaced else path for path in paths if path not in others], sorted(others)
 
 
 def _matches(pattern: str) -> list[tuple[Path, str | None]]:
@@ -172,4 +189,5 @@ def _glob(path: Path) -> list[Path]:
     while parts and (base / parts[0]).exists():
         base /= parts.pop(0)
     parts = [part if part == "**" else re.sub(r"\*+", "*", part) for part in parts]  # as shells do
-    return sorted(match for match in base.glob("/".join(parts)) if not is_hidden(match.name)) if parts else []
+    found = base.glob("/".join(parts)) if parts else ()
+    return sorted(match for match in found if not any(map(is_hidden, match.relative_to(base).parts)))

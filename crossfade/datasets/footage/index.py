@@ -83,7 +83,8 @@ def prepare(config: FootageConfig, folder: Path, workers: int = 1) -> Manifest:
         labeled, ids = _write_labeled_clips(folder, config, read_table(some.table), footage, surveys)
     least = 1 if any(clip.video.split == "val" for clip in labeled) else 2
     found = _find_unlabeled_clips(config, surveys, labeled)
-    while len(found) < least and config.clip_frames > MIN_CLIP_FRAMES:  # a few seconds of video make a few short clips
+    # A few seconds of video make a few short clips.
+    while sum(stretch.count > 1 for stretch in found) < least and config.clip_frames > MIN_CLIP_FRAMES:
         config = config.model_copy(update={"clip_frames": max(MIN_CLIP_FRAMES, config.clip_frames // 2)})
         found = _find_unlabeled_clips(config, surveys, labeled)
     if len(found) < least:

@@ -11,6 +11,7 @@ import cv2
 import numpy as np
 
 from crossfade.data.rest import rest_class
+from crossfade.data.video.own_outputs import OUTPUT_MARK
 from crossfade.inference.outputs.base import Segmented, Video, Write, output_folder
 from crossfade.inference.outputs.masks import ids_by_name
 from crossfade.io.files import jpeg_bytes
@@ -37,7 +38,7 @@ def coco_writer(out: Path, video: Video, model: Model) -> Iterator[Write]:
                 file.write(("\n" if entry["id"] == 1 else ",\n") + json.dumps(entry | region))
 
     with output_folder(out, video) as folder, (folder / ANNOTATIONS).open("w", encoding="utf-8") as file:
-        (folder / IMAGES).mkdir()
+        (folder / OUTPUT_MARK).touch()
         categories = [{"id": k, "name": name, "supercategory": ""} for k, name in enumerate(classes, 1)]
         head = {"info": {"description": "model-labeled by crossfade"}, "licenses": [], "categories": categories}
         file.write(json.dumps(head).removesuffix("}") + ', "annotations": [')

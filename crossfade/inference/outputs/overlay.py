@@ -10,6 +10,7 @@ import numpy as np
 from crossfade import visualization
 from crossfade.data.video.live import DEFAULT_RECONNECT_SECONDS, LiveVideo
 from crossfade.data.video.live_writer import LiveFileWriter, StreamWriter
+from crossfade.data.video.own_outputs import OUTPUT_MARK, OVERLAY_COMMENT
 from crossfade.data.video.reader import DEFAULT_FRAME_RATE, FrameSource
 from crossfade.data.video.sizes import letterboxed
 from crossfade.data.video.writer import BROWSER_CODEC, FAST_CODEC, LOWEST_RATE, VideoWriter
@@ -63,6 +64,7 @@ def _write_picture(file: Path, frame: Segmented, models: Sequence[Model]) -> Non
 @contextmanager
 def _folder_writer(out: Path, video: Video, models: Sequence[Model]) -> Iterator[Write]:
     with output_folder(out, video) as folder:
+        (folder / OUTPUT_MARK).touch()
         yield lambda frame: _write_picture(folder / f"{frame.name}.jpg", frame, models)
 
 
@@ -98,7 +100,8 @@ def _video_writer(
     if isinstance(out, str):
         writer = StreamWriter(out, rate, reconnect, paced=not (isinstance(video, LiveVideo) and video.drops))
     else:
-        writer = (LiveFileWriter if is_live else VideoWriter)(out, rate, BROWSER_CODEC if browser else FAST_CODEC)
+        codec = BROWSER_CODEC if browser else FAST_CODEC
+        writer = LiveFileWriter(out, rate, codec) if is_live else VideoWriter(out, rate, codec, OVERLAY_COMMENT)
     numbers, size = count(), video.size if isinstance(video, FrameSource | LiveVideo) else None
     legend = Legend(models)
 

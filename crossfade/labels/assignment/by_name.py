@@ -30,8 +30,10 @@ def assign_by_name(
     """Match label files to the frames of videos and of frame folders by name, and return {frame: label path}."""
     found: dict[Place, str] = {}
     names, unknown = _video_names(videos), []
+    of_photos = {describe(file.name).name for file in photos.values()} if videos else set()
     for picture in sorted(pictures, key=lambda picture: picture.colored) if videos else ():
-        frames = _video_frames(picture, names, [*videos])
+        # "IMG_0012" is that photo if there is one, and not frame 12 of a video.
+        frames = _video_frames(picture, names, [] if picture.name in of_photos else [*videos])
         if len(frames) > 1:
             if picture.origin:
                 raise UserError(f"{picture.origin} fits frames of several videos: give only the video that it shows")

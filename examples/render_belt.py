@@ -1,11 +1,10 @@
-"""Render stand-ins for a simulator and for camera footage: python examples/render_stand_ins.py [FOLDER]
+"""Render a simulator's images and a camera's footage: python examples/render_belt.py [FOLDER]
 
-Both show fruit on a conveyor belt. This writes what docs/simulator-to-table.md starts from, so that you can follow that
-page without any data:
+Both show fruit on a conveyor belt. They are the data of `make demo` and of the walkthroughs:
 
     sim/images/, sim/labels/    labeled images as a simple simulator makes them: plain colors, even light
     sim/classes.txt             the ids, names and colors of the classes
-    footage/train/images/       unlabeled clips with a worn belt, textures, shadows, blur and noise
+    footage/train/              clips with a worn belt, textures, shadows and noise; only an oracle reads their labels
     footage/val/                further clips with images/ and labels/, which are only used for scoring
     belt.mp4                    a further video of that kind
 """
@@ -110,24 +109,23 @@ def clip(seed: tuple[int, int], frames: int, is_real: bool) -> Iterator[tuple[np
         yield (255 * image.clip(0, 1)).astype(np.uint8), np.where(is_rail, 0, ids[:, left : left + SIZE[1]])
 
 
-def render_clips(folder: Path, is_real: bool, seed: int, clips: int, frames: int, labeled: bool) -> None:
+def render_clips(folder: Path, is_real: bool, seed: int, clips: int, frames: int) -> None:
     """Render clips into `folder`/images, and their labels into `folder`/labels."""
     for number in range(clips):
         for k, (image, labels) in enumerate(clip((seed, number), frames, is_real)):
             write_png(folder / "images" / f"clip{number:02d}_{k:03d}.png", image)
-            if labeled:
-                write_png(folder / "labels" / f"clip{number:02d}_{k:03d}.png", labels)
-    print(f"{folder}: {clips * frames} frames {'with' if labeled else 'without'} labels")
+            write_png(folder / "labels" / f"clip{number:02d}_{k:03d}.png", labels)
+    print(f"{folder}: {clips * frames} frames")
 
 
 def main(folder: str = ".") -> None:
     """Render the simulator's images and the footage into a folder."""
     root = Path(folder)
-    render_clips(root / "sim", False, seed=1, clips=40, frames=1, labeled=True)
+    render_clips(root / "sim", False, seed=1, clips=40, frames=1)
     lines = [f"{k} {name} {color}\n" for k, (name, color) in enumerate(CLASSES.items())]
     (root / "sim/classes.txt").write_text("".join(lines))
-    render_clips(root / "footage/train", True, seed=2, clips=16, frames=4, labeled=False)
-    render_clips(root / "footage/val", True, seed=3, clips=8, frames=4, labeled=True)
+    render_clips(root / "footage/train", True, seed=2, clips=16, frames=4)
+    render_clips(root / "footage/val", True, seed=3, clips=8, frames=4)
     with VideoWriter(root / "belt.mp4", RATE) as writer:
         for image, _ in clip((4, 0), 48, True):
             writer.add(image)

@@ -6,11 +6,11 @@ import numpy as np
 import pytest
 from helpers.beside import DATA
 
-from benchmarks.optical_flow_score import distance, outlying, score_against_truth
 from crossfade.data.estimate_optical_flow import estimate_data_set
 from crossfade.data.manifest import Manifest
 from crossfade.datasets.street.dataset import StreetConfig, prepare
 from crossfade.errors import UserError
+from crossfade.legacy.kept.optical_flow_score import distance, outlying, score_against_truth
 from crossfade.optical_flow.config import OpticalFlowConfig
 from crossfade.optical_flow.estimators import build_estimator
 from crossfade.optical_flow.formats import read_flo, read_kitti

@@ -1,0 +1,98 @@
+"""What `make demo` runs: python -m demo.run FOLDER
+
+It makes a project with the params.yaml beside this file, renders its data, runs the pipeline, and segments a video
+before and after the adaptation. Run it again to resume, or after a change of the project's params.yaml.
+"""
+
+import subprocess
+import sys
+from contextlib import chdir
+from pathlib import Path
+
+import yaml
+
+import crossfade as cf
+from crossfade import visualization
+from crossfade.cli.command import run
+from crossfade.config.project import create_project
+from crossfade.config.schema import read_params
+from crossfade.data.video.writer import BROWSER_CODEC, VideoWriter
+from crossfade.errors import DownloadError
+from crossfade.teachers.image_text import SIGLIP
+from crossfade.teachers.regions.sam import SAM
+from examples import render_belt
+
+EXPERIMENT, TIMELINE = (Path(__file__).absolute().with_name(name) for name in ("params.yaml", "timeline.csv"))
+PAIR, VIDEO = "belt", Path("before_after.mp4")
+SHOWN = ("dinov2_stcl", "stcl")
+"""The video shows the first of these recipes that the project has."""
+
+
+def has_downloads() -> bool:
+    """Download what the teacher needs, unless it is cached, or else say what the demo does without it."""
+    try:
+        cf.load_model("street-dinov2")  # which is a head on DINOv2-small
+        SAM.folder("sam2.1-tiny", Path())
+        SIGLIP.folder("siglip2-base", Path())
+    except DownloadError as error:
+        print(f"{error}\nThe demo runs without the default recipe, which gains most. Run it again with a network.")
+        return False
+    return True
+
+
+def without_teacher(experiment: str) -> str:
+    """Remove all that needs DINOv2 from the text of the experiment."""
+    values = yaml.safe_load(experiment) | {"continued": []}
+    for section in ("networks", "teachers", "recipes"):
+        values[section] = {name: entry for name, entry in values[section].items() if not name.startswith("dinov2")}
+    return yaml.safe_dump(values, sort_keys=False, default_flow_style=None)
+
+
+def set_up(project: Path, is_online: bool) -> None:
+    """Make the project with its data, as far as they are missing. An experiment that was edited stays."""
+    whole, params = EXPERIMENT.read_text(), project / "params.yaml"
+    is_new = not (project / "data/belt.mp4").is_file()
+    if not params.is_file():
+        create_project(project)
+    if is_new or params.read_text() in (whole, without_teacher(whole)):
+        params.write_text(whole if is_online else without_teacher(whole))
+    if is_new:
+        subprocess.run(["git", "init", "--quiet", project], check=True)  # DVC skips what an outer repository ignores
+        (project / "paths.yaml").write_text("source: {root: data/sim}\ntarget: {root: data/footage}\n")
+        render_belt.main(str(project / "data"))
+
+
+def write_video(recipe: str) -> None:
+    """Show a video that no training has seen, as the source model and an adapted one segment it."""
+    models = [cf.load_model(f"{PAIR}/{name}/seed-{read_params().seeds[0]}") for name in ("source_only", recipe)]
+    titles, colors = ["footage", "trained in the simulator", "adapted, without labels"], models[0].colors
+    with VideoWriter(VIDEO, render_belt.RATE, BROWSER_CODEC) as writer:
+        for found in zip(*(cf.predict(model, "data/belt.mp4", steady=True) for model in models), strict=True):
+            painted = [visualization.overlay(each.frame, each.labels, colors, 0.75) for each in found]
+            panels = visualization.strip([found[0].frame, *painted], titles)
+            legend = visualization.legend(models[0].classes, colors, panels.shape[1])
+            writer.add(visualization.stacked([panels, *legend]))
+
+
+def main() -> int:
+    """Run the demo in the folder that the command line names."""
+    if len(sys.argv) != 2:
+        sys.exit(__doc__)
+    project = Path(sys.argv[1])
+    set_up(project, has_downloads())
+    sys.stdout.flush()
+    with chdir(project):
+        expect = ["--expect", TIMELINE] if Path("params.yaml").read_text() == EXPERIMENT.read_text() else []
+        if status := subprocess.run(["crossfade", "run", *expect], check=False).returncode:
+            return status
+        recipes = read_params().recipe_names
+        write_video(next((name for name in SHOWN if name in recipes), recipes[-1]))
+        print(f"\n{Path('artifacts/reports', PAIR, 'comparison.txt').read_text()}")
+    print(f"video:   {project / VIDEO}")
+    print(f"report:  {project}/artifacts/reports/{PAIR}/index.html")
+    print("curves:  make ui")
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(run(main, "demo"))
