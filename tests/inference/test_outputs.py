@@ -61,7 +61,7 @@ def test_crossfade_reads_its_own_masks(capsys):
 def test_a_photo_gives_a_picture_with_a_legend_of_what_it_shows():
     predict("photos/=reef.png", out="seen.png")
     predict(out="seen")
-    assert sorted(file.name for file in Path("seen").iterdir()) == ["=reef.jpg", "empty.jpg"]
+    assert sorted(file.name for file in Path("seen").glob("[!.]*")) == ["=reef.jpg", "empty.jpg"]
     edge = np.array(Image.open("seen.png"))[-15:]
     assert [(edge == color).all(2).sum() > 50 for color in COLORS] == [False, True, True, False]
 

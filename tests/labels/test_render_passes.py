@@ -8,7 +8,7 @@ from labels.test_reader import COLORS, LABEL, PHOTO, save
 
 from crossfade.datasets.folder.config import OwnFolderConfig
 from crossfade.datasets.folder.index import find_files
-from crossfade.datasets.footage.files import left_out, open_videos
+from crossfade.datasets.footage.files import open_videos
 
 SMOOTH = np.dstack([*np.indices(LABEL.shape) * 2, LABEL]).astype(np.uint8)
 
@@ -83,7 +83,8 @@ def test_scenes_and_cameras_with_the_same_numbers_are_frames(photos, labels, tmp
 def test_a_video_is_the_photos_among_the_passes(pattern, tmp_path):
     passes = {pattern.format(name): SMOOTH for name in ("albedo", "depth", "normal", "unheard_of")}
     found(tmp_path, {pattern.format("rgb"): PHOTO, **passes})
-    (video,) = open_videos([str(tmp_path)])[0].values()
+    videos, notes = open_videos([str(tmp_path)])
+    (video,) = videos.values()
     assert np.array_equal([*video], [PHOTO] * 3)
-    assert video.notes[0].startswith("left out 12 other pictures of the same frames")
-    assert not left_out([str(tmp_path)])
+    (note,) = (*notes, *video.notes)
+    assert note.startswith("left out 4 folders with masks" if "/" in pattern else "left out 12 other pictures")
