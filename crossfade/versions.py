@@ -28,7 +28,7 @@ TEACHING = 1
 VOTING = 2
 """The version of how names and regions label the target; only teachers that have either depend on it."""
 
-CORRECTION = 2
+CORRECTION = 3
 """The version of how answers correct a teacher; in a project, only answers about regions depend on it."""
 
 EXTRA_SOURCE = 2

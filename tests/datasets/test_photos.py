@@ -173,3 +173,8 @@ def test_labels_find_photos_and_the_frames_of_a_video_beside_them():
         {1: "000001"},
         {1: "IMG_1", 2: "IMG_2_mask"},
     ]
+
+
+def test_photos_with_the_same_layout_are_no_video():
+    write_video("in", [photo(k) // 2 + 120 * MASK[..., None] for k in range(9)])
+    assert [len(clip.frames) for clip in kept("in")] == [1] * 9

@@ -10,16 +10,13 @@ from crossfade.data.spacing import spread_evenly
 from crossfade.data.video.reader import FrameSource
 from crossfade.datasets.footage.config import FootageConfig
 from crossfade.datasets.footage.labels import MIN_CLIP_FRAMES
+from crossfade.datasets.footage.order import Order
 
 THUMBNAIL = (64, 36)
 """Width and height at which frames are compared, pixels."""
 
 MIN_CUT_CHANGE = 15.0
 """Smallest mean change of a thumbnail, in gray levels, that counts as a cut."""
-
-MIN_CORRELATION, MAX_UNRELATED = 0.4, 0.3
-"""A folder holds photos if more than this fraction of its thumbnails have a lower correlation with the one before.
-Photos have about 0.1, and a drive at one frame a second has 0.7."""
 
 STILL_CLIPS = 3
 """The clips of a shot in which nothing moves; it is a scene to learn from, but more of it would add little."""
@@ -66,7 +63,7 @@ def survey_video(source: FrameSource, rate: float, progress: Callable[[float], N
     times: list[float] = []
     change: list[float] = []
     spots: list[float] = []
-    correlations: list[float] = []
+    order = Order()
     before: np.ndarray | None = None
     for index, seconds, frame in source.sampled(rate):
         small = cv2.resize(cv2.cvtColor(frame, cv2.COLOR_RGB2GRAY), THUMBNAIL, interpolation=cv2.INTER_AREA)
@@ -74,8 +71,8 @@ def survey_video(source: FrameSource, rate: float, progress: Callable[[float], N
         difference = np.zeros_like(now) if before is None else now - before
         change.append(float(np.abs(difference).mean()))
         spots.append(float(np.abs(cv2.blur(difference, (3, 3))).max()))
-        if before is not None and source.rate is None and min(now.std(), before.std()) > 1:
-            correlations.append(float(np.corrcoef(now.ravel(), before.ravel())[0, 1]))
+        if source.rate is None:
+            order.add(now)
         progress(seconds - times[-1] if times else 0.0)
         indices.append(index)
         times.append(seconds)
@@ -86,7 +83,7 @@ def survey_video(source: FrameSource, rate: float, progress: Callable[[float], N
     new_scene = None
     if source.rate is None:
         are_few = len(indices) < 2 * MIN_CLIP_FRAMES  # for a clip to train on, and one to hold out
-        are_photos = source.are_photos or are_few or np.quantile(correlations or [1], MAX_UNRELATED) < MIN_CORRELATION
+        are_photos = source.are_photos or are_few or order.is_arbitrary(MIN_CUT_CHANGE)
         new_scene = np.array([k > 0 and (are_photos or source.size_of(k) != source.size_of(k - 1)) for k in indices])
     return Survey(np.array(indices), np.array(times), np.array(change), motion, new_scene)
 

@@ -37,7 +37,7 @@ INTERCEPT = 0.3
 RIDGE = 0.6
 """The penalty, for answers of weight 1. A weaker one lets single wrong answers harm a good teacher."""
 REGION_WEIGHT = 4.0
-"""The mean of a region counts as so many points."""
+"""A region or a line counts as so many points."""
 TEMPERATURE = 2.0
 """Softens the teacher's probabilities, because a head that has learned from its own labels is overconfident."""
 MIN_TRUST, HALF_TRUST = 0.3, 40
@@ -151,9 +151,11 @@ class Corrector:
         marks, patches, examples = remaining_marks(points, frame.grid), frame.patches, []
         for point, mask in marks:
             cells = torch.from_numpy(coverage(mask, frame.grid)).flatten()
-            rows = (cells / cells.sum())[None] @ patches if point.region else patches[cells > 0]
-            # The patches of a stroke are much alike, so n of them count as the square root of n.
-            weight = float(region_weights(rows[:, : frame.vectors.shape[2]])) if point.region else len(rows) ** -0.5
+            mean = (cells / cells.sum())[None] @ patches
+            rows = mean if point.region else patches[cells > 0]
+            # A line is as deliberate as a region, and has to overrule a teacher that is sure; a point may be a slip.
+            total = float(region_weights(mean[:, : frame.vectors.shape[2]])) if point.region or point.stroke else 1.0
+            weight = total / len(rows)
             examples.append(torch.cat([rows, torch.tensor([weight, point.label]).expand(len(rows), 2)], 1))
         return marks, torch.cat(examples)
 

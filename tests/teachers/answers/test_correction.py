@@ -81,6 +81,13 @@ def test_answers_correct_what_looks_alike_in_other_frames(fitted, corrector):
     assert min(shares(corrector.solve(points).scores(frame), 9)) > 0.7
 
 
+def test_one_short_line_overrules_a_teacher_that_is_sure(fitted, corrector):
+    place = fitted[0].frames[0]
+    line = LabeledPoint(place, 0.8, 0.1, GREEN, ((0.9, 0.1),))
+    before, after = (corrector.solve(each).scores(corrector.frame(place)).argmax(0)[1, 20] for each in ([], [line]))
+    assert (before, after) == (RED, GREEN)
+
+
 def test_one_wrong_answer_does_no_harm(fitted, corrector):
     frame, wrong = corrector.frame(fitted[0].frames[9]), LabeledPoint(fitted[0].frames[0], 0.9, 0.1, GREEN)
     assert shares(corrector.solve([wrong]).scores(frame), 9)[RED] > 0.98
