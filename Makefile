@@ -43,9 +43,9 @@ weights: $(READY)   ## download DINOv2-small, SigLIP 2 and SAM 2.1 (1.8 GB), wit
 
 lowest: $(READY)   ## test the library with the lowest versions that pyproject.toml allows, in an environment of its own
 	uv venv --quiet --clear --python $(BIN)/python $(LOWEST)
-	uv pip install --quiet --python $(LOWEST) $(TORCH:%=--torch-backend %) --resolution lowest-direct \
-	  -e '.[openvino,renders,ros,smp]' 'pytest>=8' 'pytest-timeout>=2.3' 'pytest-xdist>=3.6' 'tifffile>=2024.8'
-	OMP_NUM_THREADS=1 $(LOWEST)/bin/pytest $(LOWEST_TESTS)
+	uv pip install --quiet --python $(LOWEST) $(TORCH:%=--torch-backend %) --resolution lowest-direct -e '.[openvino,renders,ros,smp]'
+	uv pip install --quiet --python $(LOWEST) pytest pytest-timeout pytest-xdist tifffile
+	OMP_NUM_THREADS=1 $(LOWEST)/bin/pytest $(LOWEST_TESTS) -k 'not in_opencv'   # only OpenCV 5 runs exported graphs
 
 crash: $(READY)   ## kill and damage whatever writes and reads, at every point, for an hour or two
 	CRASH=whole OMP_NUM_THREADS=1 pytest -n 2 --timeout 0 tests/crash

@@ -74,7 +74,7 @@ def read_image(root: Path, ref: str, shrink: int = 1) -> np.ndarray:
                 return pixels
         flag = REDUCED_READ_FLAGS.get(shrink, cv2.IMREAD_COLOR)
         return cv2.cvtColor(_decode(root / ref, data, flag), cv2.COLOR_BGR2RGB)
-    if header.format == "AVIF":  # which only some builds of OpenCV read
+    if header.format in ("AVIF", "WEBP"):  # which only some versions of OpenCV read and turn upright
         with _reading(root / ref):
             return np.array(ImageOps.exif_transpose(header).convert("RGB"))
     if tiff.is_plain_rgb(header):

@@ -60,7 +60,7 @@ def test_a_video_that_is_gone_or_replaced_is_noticed_unless_its_clips_are_cached
 
 def test_a_thumbnail_survives_compression_and_tells_two_recordings_of_a_fixed_camera_apart():
     scene = cv2.resize(pan(0)[0], (1280, 720))
-    kept = cv2.imdecode(np.frombuffer(jpeg_bytes(shrink(scene, 480)), np.uint8), cv2.IMREAD_COLOR_RGB)
+    kept = cv2.imdecode(np.frombuffer(jpeg_bytes(shrink(scene, 480)), np.uint8), cv2.IMREAD_COLOR)[..., ::-1]
     later = scene.copy()
     later[300:330, 600:630] ^= 128  # a thousandth of the picture
     assert [same_picture(thumbnail(scene), thumbnail(each)) for each in (kept, later)] == [True, False]

@@ -110,7 +110,7 @@ def test_only_live_video_that_drops_frames_has_its_key_frames_in_the_background(
     [
         (["frames", "--steady"], "the full network segmented 2 of the 10 frames"),
         (["frames", "--flip"], "because of test-time augmentation"),
-        (["slow.mp4"], "because of the low frame rate"),
+        (["slow.mp4"], "because of the time between"),
     ],
 )
 def test_predict_says_how_the_memory_was_used(place, monkeypatch, capsys, words, note):
