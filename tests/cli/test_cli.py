@@ -138,8 +138,8 @@ def test_optical_flow_changes_the_result_of_score_fusion(models, tmp_path, capsy
 @pytest.mark.parametrize(
     "name, words",
     [
-        ("missing.mp4", "does not exist"),
-        ("empty", "contains no frames"),
+        ("missing.mp4", "there is nothing at"),
+        ("empty", "contains neither videos"),
         ("cut.mp4", "is truncated"),
         ("words.mp4", "no video that can be read"),
     ],
