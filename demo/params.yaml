@@ -36,10 +36,11 @@ adaptation:
   crop: [128, 160]
   optimizer: *adamw
 
-recipes:
-  source_only: {network: lite0, method: {name: supervised, domain: source}, training: {steps: 0}}
+recipes:               # all are scored with temporal smoothing (`steady`), which the presets switch on
+  source_only: {network: lite0, steady: true, method: {name: supervised, domain: source}, training: {steps: 0}}
   stcl:                # a reduced STCL on single frames, with its own EMA teacher
     network: lite0
+    steady: true
     method:
       name: stcl
       teacher: {decay: 0.97}
@@ -54,7 +55,10 @@ recipes:
     method: {guards: {start_share: 0.0}}
     training: {steps: 120, optimizer: {lr: 1.0e-3}}
   dinov2_head: {preset: dinov2_head, network: dinov2_small}   # the default recipe with its other student
-  oracle: {network: lite0, method: {name: supervised, domain: target}}   # the only one that reads the footage's labels
+  oracle:              # the only one that reads the footage's labels, with the loss of the default recipe
+    network: lite0
+    steady: true
+    method: {name: supervised, domain: target, class_balance: 0.25, dice_weight: 1.0}
 
 continued:             # the same student, which then runs DINOv2 on key frames only
   - {name: dinov2_memory, preset: dinov2_memory, start: dinov2_head, network: dinov2_small}
