@@ -85,10 +85,14 @@ def print_result(result: "Adapted") -> None:
     """Print how the adapted model compares, which model the folder holds, and what to do next."""
     from crossfade.adaptation.report import Report
     from crossfade.adaptation.settings import SETTINGS
+    from crossfade.labels.matches import counted
 
     findings = Report.read(result.model).findings
     for line in columns([("percent", *findings.header), *findings.rows()]):
         print(f"  {line}")
+    if findings.agreement is not None:
+        frames = counted(findings.frames, "held-out frame")
+        print(f"Agreement is the mean IoU with the teacher on {frames}; the report explains each row.")
     print(result.summary)
     print(f"model:         {result.model}")
     print(f"report:        {result.page}")

@@ -73,6 +73,7 @@ def prepare(config: FootageConfig, folder: Path, workers: int = 1) -> Manifest:
     seconds = sum((s.count or 0) / (s.rate or config.rate) for s in sources) or None
     with ProgressBar(f"scanning {folder.name}", seconds, "percent") as bar:
         surveys = [survey_video(source, config.rate, bar.advance) for source in sources]
+        bar.advance(seconds or 0)  # the last sampled frames lie before the ends
     sentences += [note for source in sources for note in source.notes]
     for sentence in sentences:
         print(f"{folder.name}: {sentence}")
@@ -101,7 +102,8 @@ def prepare(config: FootageConfig, folder: Path, workers: int = 1) -> Manifest:
                 bar.advance()
     known = sum(frame.label is not None for clip in labeled for frame in clip.video.frames)
     summary = (
-        f"{_describe_found(surveys, found)}, kept {len(selected)} of them ({splits.count('val')} for validation)"
+        f"{_describe_found(surveys, found, config.rate)}, kept {len(selected)} of them "
+        f"({splits.count('val')} for validation)"
         + (f", and {counted(len(labeled), 'clip')} around {counted(known, 'labeled frame')}" if labeled else "")
     )
     used = {stretch.video for stretch in selected} | {clip.source for clip in labeled}
@@ -112,14 +114,15 @@ def prepare(config: FootageConfig, folder: Path, workers: int = 1) -> Manifest:
     return Manifest(folder.name, ids, folder, tuple(kept)).save(folder)
 
 
-def _describe_found(surveys: Sequence[Survey], found: Sequence[Stretch]) -> str:
+def _describe_found(surveys: Sequence[Survey], found: Sequence[Stretch], rate: float) -> str:
     photos = sum(stretch.count == 1 for stretch in found)
     if photos == len(found):
         return f"found {counted(photos, 'photo')}"
     usable, sampled = sum(s.count for s in found) - photos, sum(len(s.times) for s in surveys) - photos
     videos = sum(s.new_scene is None or not s.new_scene[1:].all() for s in surveys)
+    skipping = f", at {rate:g} a second" if any((np.diff(s.indices) > 1).any() for s in surveys) else ""
     return (
-        f"read {sampled} frames of {counted(videos, 'video')}, found {counted(len(found) - photos, 'clip')} "
+        f"read {sampled} frames of {counted(videos, 'video')}{skipping}, found {counted(len(found) - photos, 'clip')} "
         f"({usable} frames)" + (f" and {counted(photos, 'photo')}" if photos else "")
     )
 
