@@ -2,7 +2,8 @@
 
 python docs/pictures.py                   the diagrams of the pipeline and of STCL's mixing
 python docs/pictures.py demo FOLDER       both domains, the README's animation and the report, from the demo's project
-python docs/pictures.py highway FOLDER    the README's frame of drive.mp4, for the adaptation in docs/own-footage.md
+python docs/pictures.py highway FOLDER    a frame of drive.mp4, for the adaptation in docs/own-footage.md
+python docs/pictures.py names FOLDER      the README's frames of drives/, for the adaptation to class names on that page
 python docs/pictures.py adapted FOLDER    the page of the adaptation in docs/own-footage.md
 python docs/pictures.py review FOLDER     the page of a review for that adaptation
 python docs/pictures.py teach FOLDER      the page of `review --teach`, for the same adaptation
@@ -54,6 +55,14 @@ TOOLS = {
     "DVC": "reruns the stages that are out of date",
     "Prefect": "runs them in parallel, on one machine or a cluster",
     "MLflow": "records and compares the runs",
+}
+ROAD_COLORS = {
+    "sky": (90, 170, 255),
+    "asphalt": (140, 70, 170),
+    "car": (255, 40, 40),
+    "tree": (30, 190, 70),
+    "dry grass": (255, 225, 60),
+    "guardrail": (0, 230, 230),
 }
 BOX, GAP, MARGIN = (224, 78), 36, 30
 
@@ -215,6 +224,21 @@ def draw_highway(folder: str) -> None:
     save_grid([{title: fit(image, 270) for title, image in row.items()}], "highway.jpg")
 
 
+def draw_names(folder: str) -> None:
+    """Draw the last frame of each video in `drives`, beside an adaptation to the classes of `ROAD_COLORS`."""
+    import crossfade as cf
+    from crossfade.data.video.reader import open_frames
+    from crossfade.visualization import fit, legend, overlay, stacked, strip
+
+    model = cf.load_model(folder)
+    colors = np.array([ROAD_COLORS[name] for name in model.classes], np.uint8)
+    frames = [[*open_frames(video)][-1] for video in sorted(Path(folder).resolve().with_name("drives").iterdir())]
+    painted = [fit(overlay(each, cf.predict(model, Image.fromarray(each)).labels, colors), 272) for each in frames]
+    panels = strip(painted, [""] * len(painted))
+    sheet = stacked([panels, *legend(model.classes, colors, panels.shape[1])])
+    Image.fromarray(sheet).save(IMAGES / "names.jpg", quality=90, optimize=True)
+
+
 def shoot_adaptation(folder: str) -> None:
     """Take a screenshot of the page that `crossfade adapt` has written."""
     with browser_page(1100, 1000) as page:
@@ -307,6 +331,7 @@ if __name__ == "__main__":
     commands = {
         "demo": draw_demo,
         "highway": draw_highway,
+        "names": draw_names,
         "adapted": shoot_adaptation,
         "review": shoot_review,
         "teach": shoot_lesson,

@@ -31,6 +31,19 @@ def changed_classes(before: Tensor, after: Tensor, classes: Sequence[str]) -> st
     )
 
 
+def changed_by_names_note(changed: str, own_names_count: bool) -> str:
+    """Warn of `changed_classes`. Unless their own names count, only classes without labels can have changed them."""
+    if own_names_count:
+        return (
+            f"The names change much of what the source says about {changed}. If the sheet shows a mistake there, "
+            "describe that class better, or call it `class_1` so that only the source teaches it."
+        )
+    return (
+        f"The classes that are learned from their names take much of {changed}. That is usual if they are large. If "
+        "the sheet shows a mistake there, describe them better."
+    )
+
+
 def nameless_note(reader: NameReader, scores: Tensor) -> list[str]:
     """Warn, in at most one sentence, if other words match much of the target better than any class name does."""
     lead, words = reader.best_words(scores)

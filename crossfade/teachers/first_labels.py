@@ -12,7 +12,13 @@ from crossfade.data.dataset import Domain, Place, resize_labels
 from crossfade.data.rest import rest_class
 from crossfade.data.spacing import spread_evenly
 from crossfade.models.frame.base import upsample
-from crossfade.teachers.findings import CLEAR_LEAD, changed_classes, largest_things, nameless_note
+from crossfade.teachers.findings import (
+    CLEAR_LEAD,
+    changed_by_names_note,
+    changed_classes,
+    largest_things,
+    nameless_note,
+)
 from crossfade.teachers.names import Check, Trust
 from crossfade.teachers.reading import NameReader
 from crossfade.teachers.regions.catalog import Catalog
@@ -85,10 +91,7 @@ class Voting:
         trust = Trust.of(checks, shown, named, self._rest, self._outlines.lacking)
         combined = torch.stack([trust.combine(*frame) for frame in zip(learned, names, strict=True)])
         if checks and (changed := changed_classes(learned, combined, classes)):
-            notes.append(
-                f"The names change much of what the source says about {changed}. If the sheet shows a mistake there, "
-                "describe that class better, or call it `class_1` so that only the source teaches it."
-            )
+            notes.append(changed_by_names_note(changed, bool(trust.helping.any())))
         result = self._without_clutter(combined, names, labeled, shown)
         if changed := changed_classes(combined, result, classes):
             notes.append(f"What resembles neither the source nor a name is left to the rest. That shrinks {changed}.")

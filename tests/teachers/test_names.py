@@ -22,7 +22,7 @@ from crossfade.pipeline.versions import label_space_version
 from crossfade.teachers import fitting, image_text, reading
 from crossfade.teachers.base import TeacherContext
 from crossfade.teachers.features import FeatureCache
-from crossfade.teachers.findings import changed_classes, nameless_note
+from crossfade.teachers.findings import changed_by_names_note, changed_classes, nameless_note
 from crossfade.teachers.foundation import FoundationOptions
 from crossfade.teachers.image_text import PhraseScorer
 from crossfade.teachers.model import ModelTeacher
@@ -135,6 +135,11 @@ def test_a_large_change_is_told():
     before, near, far = (row(*ends, 0.9).T[None, :, None] for ends in ((9, 12), (8, 12), (6, 14)))
     assert not changed_classes(before, near, ["fluid", "cell"])
     assert changed_classes(before, far, ["fluid", "cell"]) == "cell (from 15.0% of the pixels to 40.0%)"
+
+
+def test_renaming_is_advised_only_for_a_class_whose_name_counts():
+    assert "`class_1`" in changed_by_names_note("tree", own_names_count=True)
+    assert "`class_1`" not in changed_by_names_note("tree", own_names_count=False)
 
 
 def test_what_only_one_frame_says_about_a_patch_is_outvoted():
