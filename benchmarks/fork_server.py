@@ -1,7 +1,7 @@
 """Measure the CPU time that a stage spends on starting, with and without the fork server.
 
-Run ``python -m benchmarks.fork_server``. Each kind of process in the demo imports its modules once in a new Python and
-once in a process forked from the server. The total weights them by their number in the demo.
+Run ``python -m benchmarks.fork_server``. Each kind of process in a run imports its modules once in a new Python and
+once in a process forked from the server. The total weights them by their number in the experiment `street`.
 """
 
 import argparse
@@ -25,7 +25,7 @@ PROCESSES = {
     "training or evaluation": (9, ("stages.adapt", "timm", "accelerate", *STAGE)),
     "upload to MLflow": (9, ("mlflow", "mlflow.store.tracking.sqlalchemy_store")),
 }
-"""For each kind of process, how many the demo starts and the modules that it imports."""
+"""For each kind of process, how many the experiment `street` starts and the modules that it imports."""
 
 
 def start_time(python: Path, modules: tuple[str, ...]) -> float:
@@ -53,7 +53,7 @@ def main() -> None:
             print(f"{name:<26}{count:>6}{new:>8.1f}{forked:>8.1f}")
             saved += count * (new - forked)
         server = sum(sum(child.cpu_times()[:2]) for child in psutil.Process().children())
-    print(f"the server takes {server:.0f} CPU seconds to start, and saves {saved - server:.0f} beyond that in the demo")
+    print(f"the server takes {server:.0f} CPU seconds to start, and saves {saved - server:.0f} beyond that in a run")
 
 
 if __name__ == "__main__":

@@ -36,7 +36,7 @@ class Workspace:
 
     @property
     def preview(self) -> Path:
-        """Return the path of the demo's preview video, a rendered clip segmented by the shipped model street-lite0."""
+        """Return the path of the preview video, a rendered clip segmented by the shipped model street-lite0."""
         return self.artifacts / "preview.mp4"
 
     def data(self, data_set: str) -> Path:
