@@ -73,10 +73,11 @@ class LessonServer(PageServer):
         pictures = [f"frames/{k}.jpg" for k in range(len(lesson.places))]
         point = {"x": x, "y": y, "region": question.region, "pictures": [pictures[frame]], "center": 0}
         size = fitted_size(lesson.corrector.target.size, OVERLAY_SIZE)
+        time = f", at {seen.seconds:.1f} s" if len(lesson.places[frame][0].frames) > 1 else ""  # a photo has none
         return {
             "classes": self.classes,
             "colors": taught.space.overlay_colors.tolist(),
-            "point": point | {"place": f"{Path(seen.video).name}, at {seen.seconds:.1f} s"},
+            "point": point | {"place": Path(seen.video).name + time},
             "answers": len(taught.own),
             "version": version(taught.own),
             "last": last and last.answer.label,
