@@ -4,8 +4,8 @@
     python -m benchmarks.realtime accuracy --camvid DIR --drive 0016E5 [--model MODEL]
 
 `speed` times one thread on frames of 480x640. `--peer` is another network as an ONNX file that maps such a frame to
-class ids; benchmarks/README.md says how to make one. `accuracy` calibrates on the first half of a drive, without its labels,
-and scores on the second half, as benchmarks/drives.py does.
+class ids; benchmarks/README.md says how to make one. `accuracy` calibrates on the first half of a drive, without its
+labels, and scores on the second half, as benchmarks/drives.py does.
 """
 
 import argparse
