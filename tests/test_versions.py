@@ -4,7 +4,7 @@ import hashlib
 import json
 
 import pytest
-from helpers.versioned_results import MEASURES, is_same, measure, stored
+from helpers.versioned_results import MEASURES, is_same, key_of, measure, stored
 
 from crossfade import versions
 from crossfade.config.presets import read_presets, with_presets
@@ -15,7 +15,7 @@ PRESET_HASHES = {1: "bc1bc1b63fbee46f", 2: "dd74a537c87767eb"}
 
 @pytest.mark.parametrize("name", MEASURES)
 def test_a_result_changes_only_with_its_number(name):
-    known = stored().get(f"{name} {getattr(versions, name)}")
+    known = stored().get(key_of(name))
     assert known is not None, f"{name} in crossfade/versions.py was raised: type make golden, and commit the file"
     assert is_same(name, known, measure(name)), (
         f"results have changed, and {name} in crossfade/versions.py has not. If the change is intended, raise that "

@@ -7,13 +7,15 @@ called up to date.
 import sys
 from collections.abc import Callable
 from dataclasses import replace
+from itertools import product
 from pathlib import Path
 from tempfile import TemporaryDirectory
+from unittest.mock import patch
 
 import cv2
 import numpy as np
 import torch
-from helpers.tiny_sam import regions_of
+from helpers.tiny_sam import ColorFinder, box, regions_of
 from helpers.tiny_siglip import tiny_siglip
 from helpers.toy_video import COLORS, reader, scene, video_on_disk, write_optical_flow
 
@@ -26,17 +28,24 @@ from crossfade.io.files import read_json
 from crossfade.methods import build_method
 from crossfade.models.checkpoint_io import load_model
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
+from crossfade.models.frame.base import upsample
 from crossfade.optical_flow.archive import OpticalFlowArchive
 from crossfade.optical_flow.config import OpticalFlowConfig
 from crossfade.pipeline.index import index_pair
 from crossfade.pipeline.workspace import SOURCE, TARGET, Workspace
 from crossfade.renderer.render import render_video
-from crossfade.teachers.base import TeacherContext
+from crossfade.teachers.answers.correction import Corrected, Corrector
+from crossfade.teachers.answers.marks import mask_to_text
+from crossfade.teachers.base import LabeledPoint, TeacherContext, TeacherData
 from crossfade.teachers.encoded import frozen_vit
 from crossfade.teachers.features import FeatureCache
-from crossfade.teachers.foundation import FoundationOptions
+from crossfade.teachers.foundation import FoundationOptions, FoundationTeacher
 from crossfade.teachers.image_text import PhraseScorer
 from crossfade.teachers.names import Check, Trust, smoothed_across_frames
+from crossfade.teachers.regions.clutter import without_clutter
+from crossfade.teachers.regions.masks import Regions
+from crossfade.teachers.regions.outlines import Outlines, erased_classes
+from crossfade.teachers.regions.sam import distinct, without_twins
 from crossfade.teachers.teach import fit_teacher, label_target, load_fitted
 from crossfade.tracking.base import NoTracker
 from crossfade.training.config import Runtime, TrainingConfig
@@ -139,6 +148,92 @@ def voting(folder: Path) -> np.ndarray:
     return np.concatenate([*found, 0.1 * scores.numpy().ravel()])
 
 
+def voting_in_regions(folder: Path) -> np.ndarray:
+    """The same for a teacher with names and regions."""
+    with (
+        patch("crossfade.teachers.fitting.RegionFinder", ColorFinder),
+        patch("crossfade.teachers.foundation.RegionFinder", ColorFinder),
+    ):
+        return teaching(folder, names=str(tiny_siglip()), regions="colors")
+
+
+def _smooth(*shape: int, seed: int) -> torch.Tensor:
+    """Random maps (..., 24, 24) that change slowly, so that their values lie on both sides of any threshold."""
+    coarse = torch.randn(*shape, 4, 4, generator=torch.Generator().manual_seed(seed))
+    return upsample(coarse.view(1, -1, 4, 4), (24, 24)).view(*shape, 24, 24)
+
+
+def twins(_folder: Path) -> np.ndarray:
+    """How much is left of a floor under a patch that is more and more like a thing, and what a vote leaves of it."""
+    thing, twin, found = box(0, 0, 0.25, 0.25, 24), box(0.5, 0.5, 0.75, 0.75, 24), []
+    regions = regions_of(thing, ~thing)
+    for like_thing, like_floor in product(torch.linspace(0, 1, 21), torch.linspace(0, 1, 6)):
+        features = torch.tensor(np.stack([thing, ~thing, twin])).float()
+        features[:2, twin] = torch.stack([like_thing, like_floor])[:, None]
+        found.append(without_twins(regions, features).areas.sum())
+    for quality in torch.linspace(0, 1, 21):
+        found.append(regions.without_things(Regions(regions_of(twin).logits, quality[None])).areas.sum())
+    found += [regions_of(box(0, 0, side, side, 100)).backdrops[0] for side in np.linspace(0.1, 0.5, 41)]
+    for shift in torch.linspace(-1, 0, 21):
+        features = _smooth(3, seed=0) + shift * _smooth(3, seed=1)
+        found.append(without_twins(Regions(_smooth(5, seed=2) - 0.7, torch.ones(5)), features).areas.sum())
+    found.append(regions.vote(torch.tensor(np.stack([~twin, twin])).float())[1].max())
+    return 100 * np.array(found)
+
+
+def clutter(_folder: Path) -> np.ndarray:
+    """The probabilities that remain, for objects that are more and more like the source's."""
+    probabilities, names = ((3 * _smooth(4, 3, seed=seed)).softmax(1) for seed in (0, 1))
+    alike = (_smooth(4, 3, seed=2).sigmoid() + shift for shift in torch.linspace(0, 0.5, 12))
+    return np.concatenate([without_clutter(probabilities, each, names**4, 0, [1, 2]).numpy().ravel() for each in alike])
+
+
+def outlines(folder: Path) -> np.ndarray:
+    """Which masks are copies and which classes lack an outline, as regions fit worse and worse, and what follows."""
+    domain, found = video_on_disk(folder), []
+    place, own = (domain.videos[0], 0), torch.eye(4)[:, scene(0).astype(int)] + torch.linspace(0, 0.1, 48)
+    for cut in range(100):
+        masks = torch.arange(100) < torch.tensor([[100], [cut]])
+        voted = torch.where(torch.arange(48) < cut / 2, own.roll(1, 0), own)
+        found += [len(distinct(masks, torch.ones(2))), len(erased_classes([(own, voted)]))]
+    for width in range(24):
+        block = scene(0, (48, 48)) == 9
+        block[15:33, 4 : 14 + width] = True
+        regions = regions_of(block, *((np.arange(48) // 24 == k)[:, None] & ~block for k in (0, 1)))
+        with patch.object(Outlines, "regions", return_value=regions):
+            found += [len(Outlines(None, ColorFinder).tested_on_labels(domain, [place]).lacking)]
+    spared = Outlines(None, None, frozenset({2})).sparing(own, own.roll(1, 0))
+    return np.array([*found, spared[2].sum()])
+
+
+def correction(folder: Path) -> np.ndarray:
+    """How a region, a line and a wrong point correct a teacher, at once and in its head."""
+    source, target = video_on_disk(folder / "source"), video_on_disk(folder / "target", frames=12, labeled=False)
+    for k in range(8):
+        cv2.imwrite(str(folder / f"source/video/{k}-label.png"), np.minimum(scene(k), 1))
+    head, places = (
+        {"source_steps": 12, "target_steps": 0, "batch": 32},
+        [(target.videos[0], k) for k in range(0, 12, 2)],
+    )
+    config = FoundationOptions(encoder="test_vit", pretrained=False, precision="fp32", size=(96, 144), head=head)
+    context = TeacherContext(source.label_space, folder, folder / "cache", torch.device("cpu"))
+    block = mask_to_text(cv2.resize(scene(0), (256, 256), interpolation=cv2.INTER_NEAREST) == 2)
+    points = [
+        LabeledPoint(places[0], 0.2, 0.5, 2, region=block),
+        LabeledPoint(places[1], 0.6, 0.1, 1, ((0.9, 0.1),)),
+        LabeledPoint(places[2], 0.9, 0.9, 0),
+    ]
+    data, given = TeacherData(source, target, places), (context, folder / "teacher", 0, lambda values, step: None)
+    FoundationTeacher.fit(config, data, *given)
+    network = FoundationTeacher.load(config, context, folder / "teacher").network
+    corrector = Corrector(Outlines(network, ColorFinder(None, None, None)), target, places, config.head.point_weight)
+    found = [corrector.solve(points).scores(corrector.frame(places[3])), Corrected(corrector, points).labels(places[3])]
+    found.append(np.full(100, 10 * corrector.solve(points).trust))  # more than the `SHARE` that may differ
+    FoundationTeacher.correct(config, replace(data, points=points), *given)
+    found.append(FoundationTeacher.load(config, context, folder / "teacher").predict(target, places[3])[:, ::2, ::2])
+    return np.concatenate([np.asarray(each).ravel() for each in found])
+
+
 MEASURES: dict[str, tuple[Callable[[Path], np.ndarray], float]] = {
     "RENDERER": (renderer, 1.0),
     "OPTICAL_FLOW": (optical_flow, 1 / 16),
@@ -146,8 +241,18 @@ MEASURES: dict[str, tuple[Callable[[Path], np.ndarray], float]] = {
     "TRAINING": (training, 1e-3),
     "TEACHING": (teaching, 0.01),
     "VOTING": (voting, 0.01),
+    "VOTING in regions": (voting_in_regions, 0.01),
+    "VOTING of twins": (twins, 0.01),
+    "VOTING of clutter": (clutter, 0.01),
+    "VOTING of outlines": (outlines, 0.01),
+    "CORRECTION": (correction, 0.01),
 }
-"""Name of a number → what gives a result, and by how much a value may differ."""
+"""Name of a number, and of a part that it covers → what gives a result, and by how much a value may differ."""
+
+
+def key_of(name: str) -> str:
+    """The key of a result in the file, such as "INDEX 1"."""
+    return f"{name} {getattr(versions, name.split()[0])}"
 
 
 def measure(name: str) -> np.ndarray:
@@ -162,7 +267,7 @@ def is_same(name: str, before: np.ndarray, now: np.ndarray) -> bool:
 
 
 def stored() -> dict[str, np.ndarray]:
-    """The results in the file, by the name of the number and its value, as "INDEX 1"."""
+    """The results in the file, by `key_of`."""
     if not FILE.exists():
         return {}
     with np.load(FILE) as known:
@@ -182,7 +287,7 @@ def main() -> None:
     """Write the file."""
     known, results = stored(), {}
     for name in MEASURES:
-        key, now = f"{name} {getattr(versions, name)}", measure(name)
+        key, now = key_of(name), measure(name)
         if key in known and not is_same(name, known[key], now):
             sys.exit(
                 f"results have changed: raise {name} in crossfade/versions.py first, so that users' are made again"
