@@ -18,7 +18,7 @@ from crossfade.io.files import read_json, write_png
 
 FOLDERS = (
     "indoor_sim", "indoor_real", "desk_sim", "desk_real", "underwater", "aerial", "crops", "davis", "xiph", "cctv",
-    "tabletop",
+    "tabletop", "cables_sim", "cables_real", "vessels", "idda", "cityscapes",
 )  # fmt: skip
 """The sets in `--domains`."""
 DRIVE_CLASSES = (
@@ -28,23 +28,27 @@ DRIVE_CLASSES = (
 """CamVid's classes under names that no street table has, so that no rendered town helps."""
 CAR_PARTS = ("background", "bumper", "glass", "door", "light", "hood", "mirror", "trunk", "wheel")
 """The car parts without their sides."""
-CAR_SIZE, SOURCE_CARS, SOURCE_CROPS = (512, 512), 60, 8
+CAR_SIZE, SOURCE_CARS, SOURCE_CROPS, SOURCE_VESSELS = (512, 512), 60, 8, 14
 
 
 @dataclass(frozen=True)
 class LabeledSet:
-    """The names of some classes, and (image, label image) of frames in order; other ids than theirs are ignored."""
+    """The names of some classes, and (image, label image) of frames in order; other ids than theirs are ignored.
+
+    `half` is the number of frames in the first half, if that is not the middle.
+    """
 
     classes: Sequence[str]
     pairs: Sequence[tuple[Path, Path]]
+    half: int | None = None
 
     @property
     def first_half(self) -> "LabeledSet":
-        return replace(self, pairs=self.pairs[: len(self.pairs) // 2])
+        return replace(self, pairs=self.pairs[: self.half or len(self.pairs) // 2], half=None)
 
     @property
     def second_half(self) -> "LabeledSet":
-        return replace(self, pairs=self.pairs[len(self.pairs) // 2 :])
+        return replace(self, pairs=self.pairs[self.half or len(self.pairs) // 2 :], half=None)
 
     def as_videos(self, folder: Path) -> list[Path]:
         """Link the images, and nothing else, into one folder for each folder that they are from."""
@@ -86,6 +90,13 @@ def find_sets(options: argparse.Namespace) -> dict[str, LabeledSet]:
         found["first_crops"] = replace(crops, pairs=crops.pairs[:SOURCE_CROPS])
         # The first half has none of the source's frames.
         found["later_crops"] = replace(crops, pairs=crops.pairs[SOURCE_CROPS:])
+    if vessels := found.get("vessels"):  # its second half is scored, and the first gives the source and the footage
+        first, second = vessels.first_half.pairs, vessels.second_half.pairs
+        found["first_vessels"] = replace(vessels, pairs=first[:SOURCE_VESSELS])
+        found["later_vessels"] = replace(
+            vessels, pairs=[*first[SOURCE_VESSELS:], *second], half=len(first) - SOURCE_VESSELS
+        )
+    found["camvid"] = replace(found["0016E5"], classes=drives.CLASSES.classes)
     return found
 
 

@@ -34,7 +34,7 @@ from crossfade import visualization
 from crossfade.adaptation import compare, page
 from crossfade.adaptation.adapt import WORK
 from crossfade.cli.command import run
-from crossfade.config.students import FROZEN, STUDENTS
+from crossfade.config.students import FROZEN, LITE
 from crossfade.data.clip import IGNORE
 from crossfade.data.dataset import Domain
 from crossfade.data.images import image_size, read_image, read_label
@@ -97,7 +97,7 @@ def main(words: Sequence[str] | None = None) -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     add_arguments(parser)
     parser.add_argument("--cases", nargs="+", choices=CASES, default=[*CASES])
-    parser.add_argument("--students", nargs="+", choices=STUDENTS, default=[FROZEN])
+    parser.add_argument("--students", nargs="+", choices=(FROZEN, LITE), default=[FROZEN])
     parser.add_argument("--names", nargs="+", choices=NAMES, default=NAMES)
     parser.add_argument("--seeds", nargs="+", type=int, default=[0, 1, 2])
     parser.add_argument("--tune", action="store_true", help="score the first halves, to choose settings")

@@ -454,7 +454,7 @@ def adapt(
             "weed: small wild plants" (with a description); or a file that lists them.
         out: the folder for the adapted model, in the format that the model came in, and for a page about it. Called
             again with the same arguments, an interrupted adaptation resumes.
-        minutes: the time budget of the training steps.
+        minutes: the time budget of the training steps; for the students on DINOv2, it scales their number.
         seed: the random seed.
         device: a torch device; None: a GPU if there is one.
         force: keep the adapted weights even if they are not clearly better.
@@ -466,8 +466,9 @@ def adapt(
         labels: a folder of label images, or the export of a labeling tool, for some frames of the videos.
         table: the label mapping of `labels`, or else of `source`: a class list or the name of a built-in mapping;
             None: the class list in their folder, or else the model's ids.
-        student: "dinov2-small" (a head on that frozen encoder) or "lite0"; None: a copy of the model, and
-            "dinov2-small" if there is none.
+        student: "dinov2-small" (a head on that frozen encoder), "dinov2-detail" (also a branch on the pixels, which
+            learns from `source`) or "lite0"; None: a copy of the model, and if there is none, "dinov2-detail" with a
+            source and "dinov2-small" with classes alone.
 
     Returns:
         The model with new weights, and a report. A new student is a `Model`, also if a module was given.

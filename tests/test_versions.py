@@ -9,8 +9,21 @@ from helpers.versioned_results import MEASURES, is_same, key_of, measure, stored
 from crossfade import versions
 from crossfade.config.presets import read_presets, with_presets
 
-PRESET_HASHES = {1: "bc1bc1b63fbee46f", 2: "dd74a537c87767eb"}
-"""The hash of the resolved presets for each value that PRESETS has had."""
+PRESET_HASHES = {
+    2: {
+        "dinov2_detail": "06b4720e",
+        "dinov2_base_detail": "4968e81c",
+        "dinov2": "80278113",
+        "dinov2_names": "2fd378bc",
+        "dinov2_stcl": "00dd3e68",
+        "dinov2_head": "ec10f187",
+        "detail_source": "a8a4ccab",
+        "detail_stcl": "22abe722",
+        "base_detail_stcl": "30d8ce4a",
+        "dinov2_memory": "b917a71a",
+    }
+}
+"""The hash of each resolved preset, for the present value of PRESETS. A new preset needs no new number."""
 
 
 @pytest.mark.parametrize("name", MEASURES)
@@ -24,9 +37,13 @@ def test_a_result_changes_only_with_its_number(name):
 
 
 def test_the_presets_change_only_with_their_number():
-    resolved = with_presets({section: read_presets()[section] for section in ("teachers", "recipes")})
-    digest = hashlib.sha256(json.dumps(resolved, sort_keys=True).encode()).hexdigest()[:16]
-    assert PRESET_HASHES.get(versions.PRESETS) == digest, (
+    resolved = with_presets({section: read_presets()[section] for section in ("networks", "teachers", "recipes")})
+    found = {
+        name: hashlib.sha256(json.dumps(values, sort_keys=True).encode()).hexdigest()[:8]
+        for section in resolved.values()
+        for name, values in section.items()
+    }
+    assert PRESET_HASHES.get(versions.PRESETS) == found, (
         "DVC does not see presets.yaml: if the change is intended, raise PRESETS in crossfade/versions.py, so that "
-        f"what users have made is made again, and add that number to PRESET_HASHES with '{digest}'"
+        f"what users have made is made again, and put that number into PRESET_HASHES with {found}"
     )

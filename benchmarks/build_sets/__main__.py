@@ -8,7 +8,7 @@ from pathlib import Path
 
 from benchmarks import build_sets
 from benchmarks.build_sets.frames import write_set
-from benchmarks.build_sets.sets import SETS
+from benchmarks.build_sets.sets import SETS, PublishedSet
 from crossfade.cli.command import run
 from crossfade.errors import UserError
 
@@ -20,13 +20,11 @@ def main(arguments: Sequence[str] | None = None) -> None:
     parser.add_argument("out", type=Path, metavar="OUT", help="gets a folder for each set; existing ones are kept")
     parser.add_argument("--sets", nargs="+", choices=list(SETS), default=list(SETS), help="default: all")
     options = parser.parse_args(arguments)
-    needed = [SETS[name].repository for name in options.sets if not (options.out / name).exists()]
-    if commands := [
-        shlex.join(["git", "clone", "--depth", "1", f"https://github.com/{each}", str(options.clones / each)])
-        for each in needed
-        if not (options.clones / each).is_dir()
-    ]:
-        raise UserError("\n".join([f"not all repositories are in {options.clones}: get them with", *commands]))
+    needed = [SETS[name] for name in options.sets if not (options.out / name).exists()]
+    if lacking := {
+        _how_to_get(each, options.clones) for each in needed if not (options.clones / each.repository).is_dir()
+    }:
+        raise UserError("\n".join([f"not all repositories are in {options.clones}: get them with", *sorted(lacking)]))
     for name in options.sets:
         folder, chosen = options.out / name, SETS[name]
         if folder.exists():
@@ -34,6 +32,13 @@ def main(arguments: Sequence[str] | None = None) -> None:
         else:
             write_set(folder, chosen.classes, chosen.frames(options.clones / chosen.repository), chosen.jpeg_quality)
             print(f"built {folder}")
+
+
+def _how_to_get(published: PublishedSet, clones: Path) -> str:
+    folder = clones / published.repository
+    if published.download is not None:
+        return f"# unpack {published.download} in {folder}"
+    return shlex.join(["git", "clone", "--depth", "1", f"https://github.com/{published.repository}", str(folder)])
 
 
 if __name__ == "__main__":

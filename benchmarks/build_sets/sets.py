@@ -7,6 +7,7 @@ from pathlib import Path
 import numpy as np
 
 from benchmarks.build_sets.frames import LabeledFrame, ids_from_colors, ids_from_grays, read_pixels, resized
+from crossfade.data.label_space import load_label_space
 from crossfade.errors import UserError
 
 NYU_STILLS = (
@@ -21,16 +22,31 @@ NYU_STILLS = (
     1445, 1447,
 )  # fmt: skip
 SUIM_STILLS = 109
+HRF_LEFT_OUT = ("11_h", "12_h", "13_h")
+"""The measured copy lacks the labels of these photos."""
+IDDA_ROWS = 888
+"""The rows above the hood, which is labeled as a car."""
+CITYSCAPES_FRAMES = (
+    *(f"aachen_{k:06d}_000019" for k in range(10)),
+    *(f"frankfurt_000000_{k:06d}" for k in (294, 576, 1016, 1236, 1751, 2196, 2963, 3025, 3357, 3920, 14480)),
+    "frankfurt_000001_004859", "lindau_000001_000019", "lindau_000037_000019", "munster_000026_000019",
+    "munster_000172_000019",
+)  # fmt: skip
+CAMVID = load_label_space("camvid11")
 
 
 @dataclass(frozen=True)
 class PublishedSet:
-    """A set's repository on GitHub, the reader of a clone, and the names of the classes in the order of their ids."""
+    """A set's repository on GitHub, the reader of a clone, and the names of the classes in the order of their ids.
+
+    With `download`, the set is in no repository: it says what to put into the folder that `repository` names.
+    """
 
     repository: str
     frames: Callable[[Path], Iterator[LabeledFrame]]
     classes: Sequence[str]
     jpeg_quality: int = 90
+    download: str | None = None
 
 
 def _xiph(clone: Path) -> Iterator[LabeledFrame]:
@@ -117,6 +133,55 @@ def _indoor_real(clone: Path) -> Iterator[LabeledFrame]:
         yield LabeledFrame(f"{k:03d}_{still}", image[8:-8, 8:-8], ids[8:-8, 8:-8])
 
 
+def _thresholded(name: str, image: Path, mask: Path) -> LabeledFrame:
+    return LabeledFrame(name, read_pixels(image), (read_pixels(mask, "L") > 127).astype(np.uint8))
+
+
+def _cables_sim(clone: Path) -> Iterator[LabeledFrame]:
+    """The published sample of the renders of Malvido Fresnillo et al., 2024, without the one that has no mask."""
+    for image in _files(clone, "synthetic_images/*/images/*.png"):
+        if (mask := image.parents[1] / "masks" / image.name).is_file():
+            yield _thresholded(f"{image.parents[1].name}_{image.stem}", image, mask)
+
+
+def _cables_real(clone: Path) -> Iterator[LabeledFrame]:
+    """The photos on which that paper scores its networks."""
+    for image in _files(clone, "real_images/images/*"):
+        yield _thresholded(image.stem, image, clone / "real_images/masks" / image.name)
+
+
+def _vessels(clone: Path) -> Iterator[LabeledFrame]:
+    """HRF (Budai et al., 2013), at its full size."""
+    for image in _files(clone, "train-images/*"):
+        if image.stem not in HRF_LEFT_OUT:
+            yield _thresholded(image.stem, image, clone / f"vessel_mask_images/{image.stem}.tif")
+
+
+def _idda(clone: Path) -> Iterator[LabeledFrame]:
+    """IDDA (Alberti et al., 2020) in CamVid's classes, at its full width."""
+    ids = ((20,), (1, 11), (5,), (6, 7), (8,), (9, 19), (12, 13), (2,), (10,), (4,), (16, 17, 18))
+    classes = {value: k for k, values in enumerate(ids) for value in values}
+    for image in _files(clone, "data/idda/images/*.jpg"):
+        labels = ids_from_grays(clone / f"data/idda/labels/{image.stem}.png", classes)
+        yield LabeledFrame(image.stem, read_pixels(image)[:IDDA_ROWS], labels[:IDDA_ROWS])
+
+
+def _cityscapes(root: Path) -> Iterator[LabeledFrame]:
+    """Some frames of Cityscapes (Cordts et al., 2016) in CamVid's classes, at their full size."""
+    classes = dict(enumerate(CAMVID.table("cityscapes_ids")[:34].tolist()))
+    for name in CITYSCAPES_FRAMES:
+        city = name.split("_")[0]
+        place = f"{'train' if city == 'aachen' else 'val'}/{city}/{name}"
+        ids = ids_from_grays(root / f"gtFine/{place}_gtFine_labelIds.png", classes)
+        yield LabeledFrame(name, read_pixels(root / f"leftImg8bit/{place}_leftImg8bit.png"), ids)
+
+
+def _files(clone: Path, pattern: str) -> list[Path]:
+    if not (files := sorted(clone.glob(pattern))):
+        raise UserError(f"{clone} has no {pattern}: delete it and clone it again")
+    return files
+
+
 SETS = {
     "xiph": PublishedSet("wasidennis/ObjectFlow", _xiph, (
         "building", "grass", "tree", "sky", "water", "person", "vehicle", "flower", "sign", "road", "boat", "ice",
@@ -137,4 +202,11 @@ SETS = {
     "indoor_real": PublishedSet("markshih91/refinenet_pytorch", _indoor_real, (
         "wall", "floor", "ceiling", "cabinet", "chair", "sofa", "table", "door", "window", "picture", "lamp",
     )),
+    "cables_sim": PublishedSet("pablomalvido/cables_segmentation", _cables_sim, ("background", "cable"), 98),
+    "cables_real": PublishedSet("pablomalvido/cables_segmentation", _cables_real, ("background", "cable"), 98),
+    "vessels": PublishedSet("zcienka/blood-vessels-segmentation", _vessels, ("background", "blood vessel"), 98),
+    "idda": PublishedSet("lambdavi/SatDrive-SegFL", _idda, CAMVID.classes, 95),
+    "cityscapes": PublishedSet(
+        "cityscapes", _cityscapes, CAMVID.classes, 98, "leftImg8bit/ and gtFine/ from cityscapes-dataset.com"
+    ),
 }  # fmt: skip

@@ -16,18 +16,27 @@ from crossfade.adaptation.answered import answers_with_pictures, learned, locate
 from crossfade.adaptation.arguments import record_arguments
 from crossfade.adaptation.compare import compare, encoding_ahead
 from crossfade.adaptation.config import RECIPE
+from crossfade.adaptation.detail import fitted_to_source, with_shrink
 from crossfade.adaptation.forecast import Forecast
-from crossfade.adaptation.label_check import check_labels
+from crossfade.adaptation.label_check import check_labels, source_labels
 from crossfade.adaptation.layout import PAGE, VIDEO
 from crossfade.adaptation.layout import WORK as WORK
 from crossfade.adaptation.memory import with_memory
 from crossfade.adaptation.page import describe_teacher, show_teacher, write_before_after, write_first_look
 from crossfade.adaptation.result import is_result, replacing_result, write_result
 from crossfade.adaptation.settings import DEFAULT_MINUTES as DEFAULT_MINUTES
-from crossfade.adaptation.settings import SETTINGS, Given, resolve, with_final_steps, write_settings
+from crossfade.adaptation.settings import (
+    NO_SOURCE,
+    SETTINGS,
+    Given,
+    resolve,
+    size_notes,
+    with_final_steps,
+    write_settings,
+)
 from crossfade.adaptation.start import DEFAULT_MODEL as DEFAULT_MODEL
 from crossfade.adaptation.start import Start
-from crossfade.adaptation.steps import Work, fit_student, label, select_frames, steps_within, teach
+from crossfade.adaptation.steps import Work, fit_student, label, pretrain, select_frames, steps_within, teach
 from crossfade.adaptation.verdict import Verdict
 from crossfade.adaptation.write import describe_adapted, write_models, write_teacher
 from crossfade.data.dataset import fitted_size
@@ -48,7 +57,7 @@ from crossfade.teachers.config import TeacherOptions
 from crossfade.training.config import Runtime
 
 RECIPES = (RECIPE,)
-"""The key of `Adapted.verdicts`, unless the student is a head on a frozen transformer."""
+"""The key of `Adapted.verdicts`, unless the student is the one on DINOv2."""
 
 
 @dataclass(frozen=True)
@@ -112,7 +121,7 @@ def adapt_footage(
     Args:
         videos: videos, photos, folders or patterns; they need no labels.
         out: the model folder, new or empty, or one of an earlier call, which is then resumed or updated.
-        minutes: limit of the time of the training steps.
+        minutes: limit of the time of the training steps; for the student on DINOv2, it scales their number.
         seed: determines everything random.
         runtime: where and how the trainings run.
         workers: processes that render and read data; their number changes no result.
@@ -130,7 +139,7 @@ def adapt_footage(
         model_options: arguments of `crossfade.load_model`, such as `size` and `mean`, for a model given by its name.
         labels: label images or an export for some frames of the videos, from which teacher and student learn.
         table: what the ids of `labels`, or else of `source`, mean: a list of classes, or a built-in table.
-        student: "dinov2-small" or "lite0"; None: a copy of the source model, and "dinov2-small" if there is none.
+        student: as in `crossfade.adapt`.
 
     Raises:
         UserError: a video cannot be read, `out` holds something else or another process works in it, there is too
@@ -139,9 +148,8 @@ def adapt_footage(
     _check_out(out, model)
     is_mapped = table is not None and labels is None  # then the source's own list of classes is not read
     added = added_classes(read_answers(out / ANSWERS))
-    start = Start.of(
-        model, {"classes": classes, **(model_options or {})}, student, None if is_mapped else source, added
-    )
+    options, has_source = {"classes": classes, **(model_options or {})}, source not in (None, NO_SOURCE)
+    start = Start.of(model, options, student, None if is_mapped else source, added, has_source)
     patterns = [video if is_address(str(video)) else str(expanded(video).absolute()) for video in videos]
     opened, _ = open_videos(patterns)
     paths, shape = [*opened], usual_shape(each.size for each in opened.values())
@@ -154,10 +162,15 @@ def adapt_footage(
     config.check_teachable(has_model)
     runtime = replace(runtime, track="MLFLOW_TRACKING_URI" in os.environ)  # else a database would appear beside `out`
     work = Work(out / WORK, seed, runtime, workers)
-    first = start.first_weights(config.size, seed)
+    first = start.first_weights(config.size, seed, given.detail)
     with locked(out):
         answers = answers_with_pictures(out)
         check_labels(config, start.model, out / SHEET)
+        if config.detail is not None:
+            config = fitted_to_source(config, start, source_labels(config), shape)
+            first = with_shrink(first, config)
+        for note in size_notes(config, shape):
+            print(f"note: {note}", flush=True)
         work.folder.mkdir(exist_ok=True)
         record_arguments(
             out, minutes=minutes, seed=seed, force=force, model=model, classes=classes, steps=steps, teacher=teacher,
@@ -172,7 +185,9 @@ def adapt_footage(
         located = locate_answers(out, answers, paths, frames.target, config.teacher)
         points = located.labeled
         fitted = teach(frames, config, work, [*points.values()], start.model)
-        pseudo_labels = label(fitted, start.model, frames, config, work)
+        if config.detail is not None:
+            first = replace(first, network=pretrain(first, frames, config, work))
+        pseudo_labels = label(fitted, start.model, frames, config, work, first if config.detail else None)
         show_teacher(pseudo_labels, out)
         config = with_final_steps(config, steps or steps_within(minutes, first, frames, pseudo_labels, config, work))
 

@@ -2,13 +2,13 @@
 
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
-from typing import Any, Self, TypeVar
+from typing import Any, NamedTuple, Self, TypeVar
 
 from pydantic import BaseModel
 
 from crossfade.adaptation.start import DEFAULT_MODEL as DEFAULT_MODEL
 from crossfade.config.experiments import experiment_text
-from crossfade.config.schema import check_params
+from crossfade.config.schema import Pretraining, check_params
 from crossfade.config.students import FROZEN, STUDENTS
 from crossfade.data.label_space import LabelSpace
 from crossfade.datasets.folder.config import OwnFolderConfig
@@ -19,6 +19,7 @@ from crossfade.errors import UserError
 from crossfade.methods.frozen_head import FrozenHeadConfig
 from crossfade.methods.memory import TrainMemoryConfig
 from crossfade.methods.stcl import STCLConfig
+from crossfade.models.frame.detailed_vit import reduced_size
 from crossfade.optical_flow.config import OpticalFlowConfig
 from crossfade.teachers.config import TeacherOptions
 from crossfade.teachers.foundation import FoundationOptions
@@ -28,6 +29,14 @@ from crossfade.training.config import TrainingConfig
 EXPERIMENT, PAIR, RECIPE = "footage", "street_footage", "dinov2_stcl"
 
 Config = TypeVar("Config", bound=BaseModel)
+
+
+class Detail(NamedTuple):
+    """A student with a detail branch: its recipe, how it learns the source first, and its network's `shrink`."""
+
+    recipe: str
+    pretraining: Pretraining
+    shrink: float = 1.0
 
 
 @dataclass(frozen=True)
@@ -45,6 +54,7 @@ class AdaptConfig:
         past: how many frames before the present one the source model reads.
         memory: how a student on a frozen transformer then gets a memory of key frames.
         presets: the names of those that were applied.
+        detail: None for the other students, which have no pretraining.
     """
 
     label_space: LabelSpace
@@ -58,6 +68,7 @@ class AdaptConfig:
     past: int = 0
     memory: TrainMemoryConfig | None = None
     presets: tuple[str, ...] = ()
+    detail: Detail | None = None
 
     @classmethod
     def of_recipe(cls, videos: Sequence[str]) -> Self:
@@ -74,7 +85,14 @@ class AdaptConfig:
     @property
     def recipe(self) -> str:
         """The name of the recipe that trains the student."""
+        if self.detail is not None:
+            return self.detail.recipe
         return STUDENTS[FROZEN].recipe if isinstance(self.method, FrozenHeadConfig) else RECIPE
+
+    @property
+    def encoder_size(self) -> tuple[int, int]:
+        """(H, W) at which the student's encoder reads frames, and at which the teacher works."""
+        return self.size if self.detail is None else reduced_size(self.size, self.detail.shrink)
 
     @property
     def steps(self) -> int:
@@ -82,11 +100,15 @@ class AdaptConfig:
         return self.method.steps if isinstance(self.method, FrozenHeadConfig) else self.training.steps
 
     def with_steps(self, steps: int) -> Self:
-        """Set the number of training steps."""
+        """Set the number of training steps, and that of the pretraining if there is one."""
         if isinstance(self.method, FrozenHeadConfig):
             frames = max(self.method.frames, self.teacher.frames)
             return replace(self, method=updated(self.method, steps=steps, frames=frames))
-        return replace(self, training=updated(self.training, steps=steps))
+        detail = self.detail
+        if detail is not None:
+            training = updated(detail.pretraining.training, steps=steps)
+            detail = detail._replace(pretraining=updated(detail.pretraining, training=training))
+        return replace(self, training=updated(self.training, steps=steps), detail=detail)
 
     def check_teachable(self, has_model: bool = True) -> None:
         """Say which classes only clicks can teach; raise a UserError if the teacher has nothing to start from."""

@@ -30,6 +30,7 @@ _log = logging.getLogger(__name__)
 STEPS = {
     "select": "select frames and prepare the source",
     "teach": "fit the teacher",
+    "pretrain": "pretrain the student on the source",
     "label": "write pseudo-labels",
     "fit": "train the student",
     "compare": "check the result and write the report",
@@ -42,11 +43,12 @@ SECONDS_PER_TOWN, SECONDS_PER_REFINEMENT, SECONDS_FOR_HEAD = 0.4, 0.2, 15.0
 """The work that no probe measures, on one core of a current CPU."""
 PASSES_PER_CROP, PASSES_PER_LABEL, PASSES_TO_COMPARE = 3.0, 3, 130
 """Work in forward passes of the student: training on a crop, refining a label, and the whole last step."""
+PASSES_PER_FROZEN_CROP = 0.6
 
 
 @dataclass(frozen=True)
 class Forecast:
-    """The expected seconds of each of `STEPS`."""
+    """The expected seconds of each of those `STEPS` that the adaptation has, in their order."""
 
     seconds: Mapping[str, float]
     announced: set[str] = field(default_factory=set)
@@ -69,6 +71,10 @@ class Forecast:
         fit, passes = min(60 * minutes, training.steps * crops * PASSES_PER_CROP * forward), PASSES_PER_LABEL
         if isinstance(config.method, FrozenHeadConfig):
             fit, passes = read * forward / _speedup(Precision.fastest(device)) + SECONDS_FOR_HEAD, 0
+        pretrain = {}
+        if config.detail is not None:  # the frozen encoder has no backward pass, and reads half of the student's crops
+            fit, passes = training.steps * crops * PASSES_PER_FROZEN_CROP * forward, 1
+            pretrain = {"pretrain": 2 / 3 * fit}
         if config.memory is not None:
             fit += (
                 min(2 * config.memory.clips, kept / 2) * forward / _speedup(Precision.fastest(device))
@@ -78,9 +84,10 @@ class Forecast:
             {
                 "select": 2 * frames * _decoding_seconds(videos[0]) + prepare,  # each video is read twice
                 "teach": read * encode + labeled * helped + (2 if helped else 1) * SECONDS_FOR_HEAD,
+                **pretrain,
                 "label": labeled * (passes * forward + SECONDS_PER_REFINEMENT),
                 "fit": fit,
-                "compare": PASSES_TO_COMPARE * forward / (2 if isinstance(config.method, FrozenHeadConfig) else 1),
+                "compare": PASSES_TO_COMPARE * forward / (1 if config.memory is None else 2),
             }
         )
 
@@ -89,10 +96,11 @@ class Forecast:
         if step in self.announced:
             return
         self.announced.add(step)
-        number = [*STEPS].index(step)
-        left = 10 * math.ceil(sum(self.seconds[later] for later in [*STEPS][number:]) / 10)
+        steps = [*self.seconds]
+        number = steps.index(step)
+        left = 10 * math.ceil(sum(self.seconds[later] for later in steps[number:]) / 10)
         _log.warning(
-            "step %d of %d: %s (about %d:%02d left in all)", number + 1, len(STEPS), STEPS[step], *divmod(left, 60)
+            "step %d of %d: %s (about %d:%02d left in all)", number + 1, len(steps), STEPS[step], *divmod(left, 60)
         )
 
 

@@ -1,10 +1,13 @@
 """Checks the user's labels before an adaptation starts, and says how they were understood."""
 
 from collections.abc import Sequence
+from dataclasses import replace
 from pathlib import Path
 
+import numpy as np
+
 from crossfade import visualization
-from crossfade.adaptation.config import AdaptConfig
+from crossfade.adaptation.config import AdaptConfig, updated
 from crossfade.data.label_space import OWN
 from crossfade.datasets.folder.config import OwnFolderConfig
 from crossfade.datasets.folder.index import as_footage, find_files
@@ -18,6 +21,7 @@ from crossfade.labels.matches import Label
 from crossfade.labels.overview import (
     is_black_and_white,
     mapping_lines,
+    read_classes_at_full_size,
     read_examples,
     sheet_rows,
     white_is_ignored,
@@ -62,6 +66,13 @@ def check_labels(config: AdaptConfig, model: Model | None, sheet: Path) -> None:
     if rows:
         write_png(sheet, visualization.stacked(rows))
         print(f"check the labels on {sheet}", flush=True)
+
+
+def source_labels(config: AdaptConfig) -> list[np.ndarray]:
+    """Read some labels of `--source` as (H, W) class ids, after `check_labels` has accepted them."""
+    labels, _, table = _given(replace(config, footage=updated(config.footage, train_labels=None)))["--source"]
+    with error_context("--source"):
+        return read_classes_at_full_size(labels, LabelReader(labels, read_table(table)), config.label_space)
 
 
 def _given(config: AdaptConfig) -> dict[str, tuple[Sequence[Label], Sequence[str], str]]:

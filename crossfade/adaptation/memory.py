@@ -35,7 +35,7 @@ def with_memory(student: Model, frames: Frames, config: AdaptConfig, work: Work)
     def fit() -> None:
         work.announce("fit")
         method = TrainMemory(options, model.network, model.classes)
-        method.cache = work.context(config).cache / FEATURES
+        method.share_features(work.context(config).cache / FEATURES)
         trainer = Trainer(config.training, replace(work.runtime, title="memory"))
         try:
             trainer.fit(method, Domains(frames.source, frames.target), work.seed)

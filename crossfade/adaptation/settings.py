@@ -17,11 +17,12 @@ import yaml
 from pydantic import BaseModel
 from torch import nn
 
-from crossfade.adaptation.config import AdaptConfig, updated
+from crossfade.adaptation.config import AdaptConfig, Detail, updated
 from crossfade.adaptation.start import Start, is_default_model
-from crossfade.config.presets import KEY, merged, preset, read_presets
-from crossfade.config.students import FROZEN, MEMORY_RECIPE, STUDENTS
-from crossfade.data.dataset import fitted_size
+from crossfade.config.presets import KEY, merged, preset, read_presets, resolved_network
+from crossfade.config.schema import Pretraining
+from crossfade.config.students import DETAILED, DETAILED_ON_GPU, FROZEN, MEMORY_RECIPE, STUDENTS, Student
+from crossfade.data.dataset import fitted_size, shrinking_note
 from crossfade.data.folders import existing_folder
 from crossfade.data.label_space import OWN
 from crossfade.datasets.folder.config import OwnFolderConfig
@@ -92,6 +93,17 @@ class Given:
         return self.start.given if self.start.student is None and not self.start.is_frozen else None
 
     @property
+    def detail(self) -> Student | None:
+        """The student with a detail branch, if it has a source to learn from; otherwise only its head is trained."""
+        if not self.start.has_detail or self.source in (None, NO_SOURCE):
+            return None
+        if self.start.student is None and self.start.model is not None:  # one whose encoder learns needs that recipe
+            return (
+                DETAILED_ON_GPU if self.start.model.config.frame.arguments.get("trained_blocks") else STUDENTS[DETAILED]
+            )
+        return DETAILED_ON_GPU if self.on_gpu else STUDENTS[DETAILED]
+
+    @property
     def mixes_towns(self) -> bool:
         """Whether rendered towns are the source. They would label a class that they lack, such as a lane, as road."""
         return self.source is None and self.start.model is not None and all(street_classes(self.start.space))
@@ -107,7 +119,7 @@ def applying_presets(given: Given) -> list[str]:
         "any_classes": not given.mixes_towns and not is_street,
         "street_with_names": not given.mixes_towns and is_street,
         "frozen_student": start.is_frozen,
-        "trained_head": start.is_frozen and not start.is_new,
+        "trained_head": start.is_frozen and not start.is_new and given.detail is None,
         "target_alone": start.is_frozen and not has_labels,
         "new_student": start.is_new and not start.is_frozen,
         "other_model": frame is not None,
@@ -127,6 +139,7 @@ def resolve(given: Given) -> AdaptConfig:
         values["teacher"]["towns"] = values["teacher"]["source_frames"]
     values = merged(values, _for_model(given, values))
     values = merged(values, _for_shape(given.shape, values))
+    values = merged(values, _for_size(given, values))
 
     teacher = _teacher(given, FoundationOptions(**values["teacher"]))
     config = AdaptConfig(
@@ -142,10 +155,30 @@ def resolve(given: Given) -> AdaptConfig:
         memory=TrainMemoryConfig(**values["memory"]) if start.is_frozen else None,
         presets=tuple(names),
     )
+    config = config if given.detail is None else _with_detail(config, given.detail)
+    factor = given.minutes / DEFAULT_MINUTES if given.steps is None else given.steps / config.steps
     # A longer training gets more pseudo-labels too.
-    factor = max(1.0, given.minutes / DEFAULT_MINUTES if given.steps is None else given.steps / config.steps)
-    config = replace(config, teacher=updated(teacher, frames=round(teacher.frames * factor**0.5)))
-    return config.with_steps(given.steps or round(config.steps * factor))
+    config = replace(config, teacher=updated(teacher, frames=round(teacher.frames * max(1.0, factor) ** 0.5)))
+    if config.detail is None:  # a trial or the seconds of a frozen head leave no need for fewer steps
+        return config.with_steps(given.steps or round(config.steps * max(1.0, factor)))
+    config = config.with_steps(given.steps or max(1, round(config.steps * factor)))
+    assert isinstance(config.source, OwnFolderConfig)
+    drawn = 2 * config.steps * config.training.batch  # indexing more frames than the trainings draw would be in vain
+    return replace(config, source=updated(config.source, frames=max(drawn, config.source.frames or 0)))
+
+
+def size_notes(config: AdaptConfig, shape: tuple[int, int]) -> list[str]:
+    """Say what of frames of (H, W) is too small for the student or for the teacher."""
+    if config.detail is not None:  # the source's labels tell more
+        return []
+    notes = [shrinking_note(shape, config.size)]
+    read = fitted_size(shape, config.teacher.size) if isinstance(config.teacher, FoundationOptions) else config.size
+    if math.prod(config.size) > 2 * math.prod(read):
+        notes.append(
+            f"the teacher reads frames at {read[1]} by {read[0]} pixels, so it labels no smaller things than show "
+            "there; with --source, the student learns these from the source"
+        )
+    return [note for note in notes if note]
 
 
 def with_final_steps(config: AdaptConfig, steps: int) -> AdaptConfig:
@@ -163,6 +196,8 @@ def write_settings(file: Path, config: AdaptConfig) -> None:
     parts = {name: part.model_dump(mode="json") for name, part in vars(config).items() if isinstance(part, BaseModel)}
     if isinstance(config.method, FrozenHeadConfig):  # which has its own steps and learning rate
         del parts["training"]
+    if config.detail is not None:
+        parts |= {"shrink": config.detail.shrink, "pretraining": config.detail.pretraining.model_dump(mode="json")}
     shown = {"recipe": config.recipe, "presets": [*config.presets], "size": [*config.size], **parts}
     text = yaml.safe_dump(shown, sort_keys=False, default_flow_style=None, allow_unicode=True, width=120)
     with atomic_path(file) as temporary:
@@ -201,7 +236,6 @@ def _for_model(given: Given, values: Mapping[str, Any]) -> Values:
     enlarged = min(4.0, most, max(1.0, least))
     return {
         "size": model.size,
-        "footage": {"height": max(model.size[0], FootageConfig(**values["footage"]).height)},
         "towns": towns | {"size": min(model.size, values["towns"]["size"], key=math.prod)},
         "teacher": {"size": [round(side * enlarged) for side in model.size]},
         # Published score fusion does not check its optical flow.
@@ -219,6 +253,26 @@ def _for_shape(shape: tuple[int, int], values: Mapping[str, Any]) -> Values:
     crop = map(min, fitted_size(shape, values["training"]["crop"]), size)
     towns = fitted_size(shape, tuple(values["towns"]["size"]))
     return {"size": size, "towns": {"size": towns}, "training": {"crop": [*crop]}}
+
+
+def _for_size(given: Given, values: Mapping[str, Any]) -> Values:
+    """Let the teacher follow a size that the user has chosen, and store as many rows as any network reads."""
+    size, teacher = values["size"], FoundationOptions(**values["teacher"]).size
+    if given.start.is_sized and given.detail is None and math.prod(size) > math.prod(teacher):
+        factor = min(1.0, (max(TEACHER_PIXELS[1], math.prod(teacher)) / math.prod(size)) ** 0.5)
+        teacher = round(factor * size[0]), round(factor * size[1])
+    rows = max(FootageConfig(**values["footage"]).height, size[0], fitted_size(given.shape, teacher)[0])
+    return {"teacher": {"size": teacher}, "footage": {"height": rows}}
+
+
+def _with_detail(config: AdaptConfig, student: Student) -> AdaptConfig:
+    """Replace the training of the frozen head by those of the student with a detail branch."""
+    recipe, pretraining = (
+        preset("recipes", student.recipe),
+        Pretraining(**resolved_network(student.network)["pretraining"]),
+    )
+    method, training = STCLConfig(**recipe["method"]), TrainingConfig(**recipe["training"])
+    return replace(config, method=method, training=training, detail=Detail(student.recipe, pretraining))
 
 
 def _check_trainable(model: Model) -> None:

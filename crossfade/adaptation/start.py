@@ -1,6 +1,7 @@
 """What an adaptation starts from: the classes, the source model if there is one, and the student's first weights."""
 
 import copy
+import logging
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -8,24 +9,29 @@ from typing import Any, Self
 
 import torch
 
-from crossfade.config.students import FROZEN, LITE, STUDENTS
+from crossfade.config.presets import resolved_network
+from crossfade.config.students import DETAILED, FROZEN, LITE, STUDENTS, Student
 from crossfade.data.label_space import OWN, VOID, LabelSpace, label_space_names, load_label_space, plain
 from crossfade.data.rest import rest_class
 from crossfade.datasets.street.dataset import LABELS
 from crossfade.datasets.street.towns import street_classes, street_synonyms, with_street_table
-from crossfade.errors import UserError, unknown_name
+from crossfade.errors import DownloadError, UserError, unknown_name
 from crossfade.io.files import expanded
 from crossfade.labels.classes.class_list import ClassList, OwnClass, find_classes, read_classes, typed_classes
 from crossfade.labels.classes.id_table import read_table
 from crossfade.labels.classes.synonyms import with_synonyms
 from crossfade.models.checkpoint_io import Model, read_description
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
+from crossfade.models.frame import FrameModelConfig
+from crossfade.models.frame.detailed_vit import find_detailed
 from crossfade.models.settings_summary import understood
 from crossfade.models.shipped import model_path
-from crossfade.models.starting_weights import class_merging, with_classes
+from crossfade.models.starting_weights import class_merging, with_classes, with_detail
 from crossfade.models.third_party import with_distinct_classes
 from crossfade.pipeline.named_models import load_named_model
 from crossfade.teachers.encoded import find_frozen_vit
+
+_log = logging.getLogger(__name__)
 
 DEFAULT_MODEL = STUDENTS[LITE].for_streets
 """The source model if neither a model nor classes are given."""
@@ -57,17 +63,21 @@ class Start:
         student: str | None,
         source: str | Path | None,
         added: Sequence[str] = (),
+        has_source: bool = False,
     ) -> Self:
         """Load the source model, or read the classes if there is none, and say what was understood.
 
         `options` are the arguments of `crossfade.load_model`. Without a model, their `classes` are the classes, or else
         those of the folder `source`, unless the default model knows them. Those that were `added` in lessons follow.
+        If the user `has_source` and names no model, the default student is the one with a detail branch.
 
         Raises:
             UserError: the model or the classes cannot be read, or an option needs a model.
         """
         if student is not None and student not in STUDENTS:
             raise unknown_name("student", student, STUDENTS)
+        if student == DETAILED and not has_source:
+            raise UserError(f"{DETAILED} learns its borders from a source: give --source, or choose --student {FROZEN}")
         options = {name: value for name, value in options.items() if value is not None}
         size = (options["size"][0], options["size"][1]) if model is None and "size" in options else None
         if model is None and (listed := _listed_classes(options.get("classes"), source)) is not None:
@@ -77,39 +87,67 @@ class Start:
             if space.added:
                 print(f"added in crossfade review --teach: {', '.join(space.added)}")
             print(f"{len(space.classes)} classes, and no source model: {', '.join(space.classes)}", flush=True)
-            return cls(with_street_table(space.with_names(street_synonyms(space))), None, None, student or FROZEN, size)
+            space = with_street_table(space.with_names(street_synonyms(space)))
+            return cls(space, None, None, student or (DETAILED if has_source else FROZEN), size)
+        if model is None and student is None and has_source and _has_dinov2():
+            student = DETAILED
         if not isinstance(model, Model):
             name, model = model or DEFAULT_MODEL, load_named_model(model or DEFAULT_MODEL, **options)
             print(understood(model, name), flush=True)
         own = replace(model, network=copy.deepcopy(model.network))  # the caller's stays on its device
-        if (student == LITE and is_default_model(model)) or (student == FROZEN and find_frozen_vit(own.network)):
-            student = None  # the model is that student already
+        is_one = {
+            LITE: is_default_model(model),
+            FROZEN: find_frozen_vit(own.network) is not None,
+            DETAILED: find_detailed(own.network.frame) is not None,
+        }
+        student = None if student and is_one[student] else student
         return cls(_label_space(model), model, with_distinct_classes(own), student, size if student else None)
 
     @property
+    def is_sized(self) -> bool:
+        """Whether the user has chosen the student's input size."""
+        resized = self.given is not None and "size" in self.given.description.get("origins", {})
+        return self.size is not None or (self.student is None and resized)
+
+    @property
+    def has_detail(self) -> bool:
+        """Whether the student has a detail branch."""
+        if self.student is None and self.model is not None:
+            return find_detailed(self.model.network.frame) is not None
+        return self.student == DETAILED
+
+    @property
     def is_frozen(self) -> bool:
-        """Whether the student is a head on a frozen transformer."""
+        """Whether the student is a head on a transformer, with or without a detail branch."""
         if self.student is None and self.model is not None:
             return find_frozen_vit(self.model.network) is not None
-        return self.student == FROZEN
+        return self.student in (FROZEN, DETAILED)
 
     @property
     def is_new(self) -> bool:
         """Whether the student has no weights worth keeping; only a source model shows that the videos are streets."""
         return self.student is not None and (self.model is None or not all(street_classes(self.space)))
 
-    def first_weights(self, size: tuple[int, int], seed: int) -> Model:
-        """Return the model that the student's training starts from; `size` is its input size if it is a new one."""
+    def first_weights(self, size: tuple[int, int], seed: int, variant: Student | None = None) -> Model:
+        """Return the model that the student's training starts from.
+
+        `size` is its input size if it is a new one, and `variant` then replaces its entry of `STUDENTS`.
+        """
         if self.student is None:
             assert self.model is not None
             return self.model.without_memory()  # which would not fit the head after its training
-        space, student = self.space, STUDENTS[self.student]
+        space, student = self.space, variant or STUDENTS[self.student]
+        frame = FrameModelConfig(
+            **{key: value for key, value in resolved_network(student.network).items() if key != "pretraining"}
+        )
         if not all(street_classes(space)):
             torch.manual_seed(seed)
-            config = VideoNetworkConfig.model_validate({"frame": student.network})
+            config = VideoNetworkConfig(frame=frame)
             network, licenses = build_video_network(config, len(space.classes)).eval(), dict[str, str]()
         else:
             street = load_named_model(student.for_streets)
+            if self.has_detail:
+                street = with_detail(street, space, frame, seed)
             config = street.config.model_copy(update={"merging": class_merging(street, space)})
             network, licenses = with_classes(street, space), street.description["licenses"]
         description = {"model": config.model_dump(), "licenses": licenses}
@@ -119,6 +157,16 @@ class Start:
 def is_default_model(model: Model) -> bool:
     """Return whether a model has the weights of `DEFAULT_MODEL`."""
     return bool(model.description.get("weights") == read_description(model_path(DEFAULT_MODEL))["weights"])
+
+
+def _has_dinov2() -> bool:
+    """Download the student's encoder, or say that the default model, which needs no download, takes its place."""
+    try:
+        load_named_model(STUDENTS[DETAILED].for_streets)
+    except DownloadError as error:
+        _log.warning("%s is trained in place of the student on DINOv2, because %s", DEFAULT_MODEL, error)
+        return False
+    return True
 
 
 def _listed_classes(classes: Sequence[str] | None, source: str | Path | None) -> ClassList | None:

@@ -11,7 +11,7 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
-from typing import Any, final
+from typing import Any, NamedTuple, final
 
 from safetensors.torch import load_file, save
 
@@ -41,8 +41,8 @@ from crossfade.io.readable import discard_unreadable
 from crossfade.io.steps import NOTE, inputs_of, make_once
 from crossfade.methods import METHODS, build_method
 from crossfade.methods.base import Method
-from crossfade.methods.frozen_head import FrozenHead
 from crossfade.models.checkpoint_io import WEIGHTS, Model
+from crossfade.models.frame.detailed_vit import find_detailed
 from crossfade.models.video_network import VideoNetwork
 from crossfade.models.weight_files import module_hash
 from crossfade.teachers.base import LabeledPoint, TeacherContext, TeacherData
@@ -64,7 +64,7 @@ from crossfade.teachers.teach import (
 from crossfade.threads import in_background
 from crossfade.tracking.base import NoTracker
 from crossfade.tracking.mlflow import tracked_run
-from crossfade.training.config import Runtime
+from crossfade.training.config import Runtime, TrainingConfig
 from crossfade.training.domains import Domains, WithFewLabels, with_pseudo_labels
 from crossfade.training.trainer import Trainer
 from crossfade.versions import TRAINED_BY, options_of, up_to_date
@@ -106,6 +106,7 @@ class Frames:
         labeled_target: the same with the labels that the user gave, if there are any.
         held_out: the last clips, which no training sees.
         chosen: the frames of `target` that the teacher labels.
+        class_pixels: the labeled pixels of each class in the source, or else in `labeled_target`.
     """
 
     source: Domain | None
@@ -113,6 +114,17 @@ class Frames:
     labeled_target: Domain | None
     held_out: Domain
     chosen: Sequence[Place]
+    class_pixels: tuple[int, ...] = ()
+
+    @property
+    def supervised(self) -> Domains:
+        """The domains with all true labels as the source."""
+        few = self.labeled_target
+        return Domains(
+            WithFewLabels(self.source, few) if self.source and few else self.source or few,
+            self.target,
+            self.class_pixels,
+        )
 
     @property
     def hashes(self) -> list[str]:
@@ -140,7 +152,8 @@ def select_frames(config: AdaptConfig, work: Work) -> Frames:
         discard_unreadable(cached)
     clips = Domain(footage, flow, config.label_space, config.size, ("train",))
     has_labels = config.footage.train_labels is not None
-    if has_labels and not count_classes(footage, clips.splits, config.label_space).any():
+    pixels = count_classes(footage, clips.splits, config.label_space).tolist() if has_labels else []
+    if has_labels and not any(pixels):
         raise UserError("no pixel in the folder of --labels has one of the classes: save PNGs of its class ids")
     if config.past and all(len(clip.frames) == 1 for clip in clips.videos):
         raise UserError("the model reads several frames, and these are photos: give video, or choose a --student")
@@ -149,19 +162,19 @@ def select_frames(config: AdaptConfig, work: Work) -> Frames:
         inputs = {"options": options_of(config.source)}
         manifest = _prepare_data_set(config.source, work.folder / "source", work, inputs)
         source = Domain(manifest, None, config.label_space, config.size, ("train",))
-        if not count_classes(manifest, source.splits, config.label_space).any():
+        if not any(pixels := count_classes(manifest, source.splits, config.label_space).tolist()):
             raise UserError(
                 "the folder of --source has no labels with the model's classes: put PNGs into labels/ there"
             )
-        if (factor := stretch(manifest.videos[0].size, config.size)) > STRETCHED:
+        if config.detail is None and (factor := stretch(manifest.videos[0].size, config.size)) > STRETCHED:
             _log.warning("the source is stretched %.1f times to the videos' aspect ratio: crop it to theirs", factor)
         if config.past and all(len(video.frames) == 1 for video in source.videos):
             raise UserError("the model reads several frames, and --source has single images: give it frames of videos")
-    if not (config.teacher.propagate or METHODS[config.method.name].trains):  # nothing would read it
+    if not config.teacher.propagate and (config.detail or not METHODS[config.method.name].trains):  # none would read it
         clips = replace(clips, optical_flow=None)
     target = replace(clips, manifest=footage.with_labels_of(()))
     held_out, chosen = replace(target, splits=("val",), optical_flow=None), varied_frames(target, config.teacher.frames)
-    return Frames(source, target, clips if has_labels else None, held_out, chosen)
+    return Frames(source, target, clips if has_labels else None, held_out, chosen, tuple(pixels))
 
 
 def teach(
@@ -180,18 +193,21 @@ def teach(
         inputs |= {"phrases": class_phrases(config.label_space), "start": _identity(model)}
         if model is not None:
             source_model = ModelTeacher(model.network.to(context.device), ONCE, model.size)
-    data = TeacherData(
-        frames.source, replace(frames.target, optical_flow=None), frames.chosen, None, points, source_model
+    target, source, few = (
+        each and replace(each.at(config.encoder_size), optical_flow=None)
+        for each in (frames.target, frames.source, frames.labeled_target)
     )
+    assert target is not None
+    data = TeacherData(source, target, frames.chosen, None, points, source_model)
 
     def fit(place: Path, known: Sequence[LabeledPoint]) -> None:
         work.announce("teach")
         tags, parameters = {"stage": "teach", "seed": work.seed}, {"teacher": inputs["teacher"]}
         with tracked_run(PAIR, f"teach {teacher.title} seed-{work.seed}", work.runtime.track, tags, parameters) as run:
-            few = frames.labeled_target
-            domains = data.source, data.target, few and replace(few, optical_flow=None)
             log, given = run.tracker.metrics, (known, frames.chosen, source_model)
-            fit_teacher(teacher, *domains, context, place, work.seed, log, *given, has_stand_in=model is not None)
+            fit_teacher(
+                teacher, source, target, few, context, place, work.seed, log, *given, has_stand_in=model is not None
+            )
 
     def correct() -> None:
         make_once(uncorrected, inputs, partial(fit, uncorrected, ()))
@@ -212,23 +228,43 @@ def teach(
     return folder
 
 
-def label(teacher: Path, start: Model | None, frames: Frames, config: AdaptConfig, work: Work) -> PseudoLabels:
-    """Write the pseudo-labels of the teacher in a folder; `start` is the source model, if there is one."""
+def pretrain(start: Model, frames: Frames, config: AdaptConfig, work: Work) -> VideoNetwork:
+    """Train a copy of the student `start` on the source, and return it in eval mode, on the CPU."""
+    assert config.detail is not None
+    own = config.detail.pretraining
+    inputs = _inputs(frames, config, work) | {"size": list(config.size), "code": TRAINED_BY, **_identity(start)}
+    inputs |= {"method": options_of(own.method), "training": options_of(own.training)}
+    if frames.labeled_target is None:  # so other footage does not repeat it
+        inputs["data"] = frames.hashes[:1]
+
+    def build() -> tuple[Method, Domains]:
+        return build_method(own.method, copy.deepcopy(start.network).train(), start.classes), frames.supervised
+
+    training = _Training("pretrain", "pretrained", "pretraining", "pretrain", own.training)
+    return _train(training, start, inputs, build, config, work)
+
+
+def label(
+    teacher: Path, start: Model | None, frames: Frames, config: AdaptConfig, work: Work, student: Model | None = None
+) -> PseudoLabels:
+    """Write the pseudo-labels of the teacher in a folder.
+
+    `start` is the source model, and `student` a pretrained one with a detail branch, if there are such.
+    """
     folder, context = work.folder / "labels", work.context(config)
+    if student is not None and start is not None and find_detailed(start.network.frame):
+        start = None  # the student has its place
     inputs = {"teacher": inputs_of(teacher), "fitted": fitted_version(teacher), **_identity(start)}
     inputs["frames"] = [[clip.name, k] for clip, k in frames.chosen]  # only their clips have optical flow
     inputs |= reading_version(config.label_space)
+    if student is not None:
+        inputs["student"] = inputs_of(work.folder / "pretrained")
 
     def write() -> None:
         work.announce("label")
+        network, pretrained = (None if each is None else each.network for each in (start, student))
         label_target(
-            config.teacher,
-            teacher,
-            None if start is None else start.network,
-            frames.target,
-            context,
-            folder,
-            frames.chosen,
+            config.teacher, teacher, network, frames.target, context, folder, frames.chosen, pretrained, frames.source
         )
 
     make_once(folder, inputs, write, labels_seem_whole)
@@ -239,7 +275,7 @@ def steps_within(
     minutes: float, start: Model, frames: Frames, labels: PseudoLabels, config: AdaptConfig, work: Work
 ) -> int:
     """Limit the configured steps to what fits into `minutes`; a resumed adaptation gets the same number again."""
-    if not METHODS[config.method.name].trains:  # it takes seconds
+    if config.detail is not None or not METHODS[config.method.name].trains:  # the minutes have scaled their steps
         return config.steps
     note = work.folder / "steps.json"
     inputs = _student_inputs(start, labels, config) | {"minutes": minutes}
@@ -268,17 +304,40 @@ def steps_within(
 
 def fit_student(start: Model, frames: Frames, labels: PseudoLabels, config: AdaptConfig, work: Work) -> VideoNetwork:
     """Train a copy of the model `start` on the pseudo-labels, and return it in eval mode, on the CPU."""
-    folder, inputs = work.folder / "student", _student_inputs(start, labels, config)
+    training = _Training("adapt", "student", "student", config.recipe, config.training)
+    build = partial(_build_student, start, frames, labels, config)
+    return _train(training, start, _student_inputs(start, labels, config), build, config, work)
+
+
+class _Training(NamedTuple):
+    """A training: the `stage` of the pipeline that it stands for, its folder, its titles for the user and in MLflow."""
+
+    stage: str
+    folder: str
+    title: str
+    recipe: str
+    config: TrainingConfig
+
+
+def _train(
+    training: _Training,
+    start: Model,
+    inputs: Mapping[str, Any],
+    build: Callable[[], tuple[Method, Domains]],
+    config: AdaptConfig,
+    work: Work,
+) -> VideoNetwork:
+    """Train the method that `build` returns, unless that is done, and return a copy of `start` with its weights."""
+    folder = work.folder / training.folder
 
     def fit() -> None:
-        work.announce("fit")
-        method, domains = _build_student(start, frames, labels, config)
-        if isinstance(method, FrozenHead):
-            method.cache = work.context(config).cache / FEATURES
-        tags = {"stage": "adapt", "recipe": config.recipe, "seed": work.seed}
+        work.announce("fit" if training.stage == "adapt" else training.stage)
+        method, domains = build()
+        method.share_features(work.context(config).cache / FEATURES)
+        tags = {"stage": training.stage, "recipe": training.recipe, "seed": work.seed}
         parameters = {key: inputs[key] for key in ("method", "training")}
-        with tracked_run(PAIR, f"{config.recipe} seed-{work.seed}", work.runtime.track, tags, parameters) as run:
-            trainer = Trainer(config.training, replace(work.runtime, title="student"), run.tracker)
+        with tracked_run(PAIR, f"{training.recipe} seed-{work.seed}", work.runtime.track, tags, parameters) as run:
+            trainer = Trainer(training.config, replace(work.runtime, title=training.title), run.tracker)
             trainer.fit(method, domains, work.seed, folder / "checkpoints")
         weights = {name: value.cpu().contiguous().clone() for name, value in method.deployed().state_dict().items()}
         with atomic_path(folder / WEIGHTS) as temporary:
@@ -287,9 +346,9 @@ def fit_student(start: Model, frames: Frames, labels: PseudoLabels, config: Adap
 
     make_once(folder, inputs, fit, student_seems_whole, scratch=["checkpoints"])
     shutil.rmtree(folder / "checkpoints", ignore_errors=True)  # which are gone if it was done before
-    student = copy.deepcopy(start.network).cpu()
-    student.load_state_dict(load_file(folder / WEIGHTS))
-    return student.eval()
+    trained = copy.deepcopy(start.network).cpu()
+    trained.load_state_dict(load_file(folder / WEIGHTS))
+    return trained.eval()
 
 
 def _prepare_footage(config: AdaptConfig, work: Work) -> Manifest:
@@ -335,7 +394,7 @@ def _inputs(frames: Frames, config: AdaptConfig, work: Work) -> dict[str, Any]:
     return {
         "data": frames.hashes,
         "classes": classes,
-        "size": list(config.size),
+        "size": list(config.encoder_size),
         "optical_flow": flow,
         "seed": work.seed,
     }
@@ -356,11 +415,7 @@ def _build_student(start: Model, frames: Frames, labels: PseudoLabels, config: A
     """Build the method around a copy of the model `start`, and the domains that it trains on."""
     network = copy.deepcopy(start.network).train()
     method = build_method(config.method, network, config.label_space.classes)
-    supervised, few = frames.source or frames.labeled_target, frames.labeled_target
-    pixels = () if supervised is None else count_classes(supervised.manifest, supervised.splits, config.label_space)
-    source = WithFewLabels(frames.source, few) if frames.source and few else supervised
-    domains = Domains(source, frames.target, tuple(map(int, pixels)))
-    return method, with_pseudo_labels(method, domains, labels.target, labels.summary["teacher"] is not None)
+    return method, with_pseudo_labels(method, frames.supervised, labels.target, labels.summary["teacher"] is not None)
 
 
 @final

@@ -81,6 +81,9 @@ def describe_adapted(
     licenses = dict(start.description.get("licenses", {"data of the source model": "not recorded"}) or {})
     licenses |= {"footage": "the license of your videos"} | ({source: "the license of your source"} if own else {})
     parameters = {name: options_of(getattr(config, name)) for name in ("teacher", "method", "training")}
+    if config.detail is not None:
+        trained_on["pretraining"] = f"{config.detail.pretraining.training.steps} steps on the source"
+        parameters["pretraining"] = options_of(config.detail.pretraining)
     run = {"stage": "adapt", "recipe": config.recipe, "seed": work.seed, "parameters": parameters}
     return {key: value for key, value in start.description.items() if key not in ("imported", "weights")} | {
         "trained_on": trained_on,

@@ -31,7 +31,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "--student",
         type=one_of(*STUDENTS),
-        help="dinov2-small (accurate) or lite0 (fast); default: the source model, else dinov2-small",
+        help="dinov2-detail (default with --source), dinov2-small (with --classes) or lite0 (fast)",
     )
     parser.add_argument(
         "--minutes",

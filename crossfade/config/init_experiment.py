@@ -17,13 +17,14 @@ import yaml
 from crossfade import visualization
 from crossfade.config.paths import Paths
 from crossfade.config.schema import check_params
-from crossfade.config.students import FROZEN, LITE, STUDENTS
+from crossfade.config.students import DETAILED, LITE, STUDENTS
 from crossfade.data.clip import IGNORE
 from crossfade.data.dataset import fitted_size
 from crossfade.data.folders import existing_folder
 from crossfade.data.images import image_size, read_image
 from crossfade.data.label_space import NO_CLASS, OWN, LabelSpace, plain, published_table
 from crossfade.data.spacing import spread_evenly
+from crossfade.data.survival import InputPlan
 from crossfade.datasets.folder.config import OwnFolderConfig
 from crossfade.datasets.folder.index import as_footage, find_files
 from crossfade.datasets.folder.labels import id_table
@@ -34,8 +35,15 @@ from crossfade.errors import UserError, error_context
 from crossfade.labels.classes.class_list import CLASS_LIST_SUFFIXES
 from crossfade.labels.classes.source_classes import source_classes
 from crossfade.labels.masks.reader import LabelReader
-from crossfade.labels.matches import short
-from crossfade.labels.overview import PREVIEW_FRAMES, Example, mapping_lines, read_examples, sheet_rows
+from crossfade.labels.matches import Label, short
+from crossfade.labels.overview import (
+    PREVIEW_FRAMES,
+    Example,
+    mapping_lines,
+    read_classes_at_full_size,
+    read_examples,
+    sheet_rows,
+)
 from crossfade.teachers.image_text import SIGLIP
 from crossfade.teachers.phrases import class_phrases
 from crossfade.teachers.regions.sam import SAM, TINY
@@ -48,8 +56,9 @@ def _yaml_block(values: Mapping[str, Any]) -> str:
 
 
 TEMPLATE = Path(__file__).with_name("init_experiment.yaml")
-SIZE = (384, 512)
-"""The input size (H, W) for 4:3 frames; other frames get as many pixels. Training crops have half these sides."""
+SIZE, CROP, DETAIL_CROP = (480, 640), (192, 256), 224
+"""(H, W) at which DINOv2 reads 4:3 frames, and of lite0's training crops; other frames get as many pixels. The last is
+the side of the crops of the network with a detail branch, before its `shrink`."""
 STREET_SETTINGS = {
     "network": "{start: street-lite0}   # pretrained on synthetic street scenes, which show all of your classes",
     "method": ", batch_norm: {statistics: source, student: fixed}",
@@ -58,7 +67,7 @@ STREET_SETTINGS = {
     "student_lr": "4.0e-4",
     "student_steps": 1200,
     "start_share": 0.3,
-    "frozen": f"start: {STUDENTS[FROZEN].for_streets}",
+    "head": f"\n    start: {STUDENTS[DETAILED].for_streets}   # its head, which knows all of your classes",
 }
 """Settings if street-lite0 knows every class: it is fine-tuned at a low learning rate, so that it stays general."""
 IMAGENET_SETTINGS = {
@@ -69,7 +78,7 @@ IMAGENET_SETTINGS = {
     "student_lr": "1.0e-3",
     "student_steps": 3000,
     "start_share": 0.0,
-    "frozen": _yaml_block(STUDENTS[FROZEN].network),
+    "head": "",
 }
 """Settings for other classes: training starts from ImageNet weights, without interpolation with the source model."""
 WITH_TOWNS = {
@@ -83,7 +92,7 @@ ORACLE = """\
     network: lite0
     method: {name: supervised, domain: target}
 """
-MEMORY = "{name: dinov2_memory, preset: dinov2_memory, start: dinov2_head, network: dinov2_small}"
+MEMORY = "{name: dinov2_memory, preset: dinov2_memory, start: detail_stcl, network: dinov2_detail}"
 TARGET_IMAGES_RANGE = (96, 200)
 """Minimum and maximum number of target images per split; large images get fewer, as their optical flow is slow."""
 LARGE_IMAGE_PIXELS = 480 * 640
@@ -155,6 +164,7 @@ class _DomainSummary(NamedTuple):
     reader: LabelReader | None
     notes: Sequence[str]
     has_videos: bool
+    labels: Sequence[Label] = ()
 
 
 def own_experiment(source: Side, target: Side, classes: Path | None) -> tuple[str, Paths, list[str]]:
@@ -190,10 +200,14 @@ def plan_experiment(source: Side, target: Side, classes: Path | None) -> Experim
     said = _describe_domain("source", known, space)
     found = _inspect_domain("target", target)
     said += _describe_domain("target", found, space)
-    size = fitted_size(found.size, SIZE)
+    labels = read_classes_at_full_size(known.labels, known.reader, space)
+    plan = InputPlan.of(labels, space.classes, found.size, fitted_size(found.size, SIZE), None)
+    said += plan.sentences
     values = {
-        "size": [*size],
-        "crop": [side // 2 for side in size],
+        "size": [*plan.size],
+        "shrink": plan.shrink,
+        "crop": [*fitted_size(found.size, CROP)],
+        "detail_crop": [*plan.crop(DETAIL_CROP)],
         **(STREET_SETTINGS if len(street) == len(space.classes) else IMAGENET_SETTINGS),
         **(WITH_TOWNS if street else WITHOUT_TOWNS),
         "frames": max(
@@ -208,7 +222,10 @@ def plan_experiment(source: Side, target: Side, classes: Path | None) -> Experim
             [k for table in (space.tables[OWN], space.also) for k, to in table.items() if to == IGNORE]
         ),
     }
-    for name, section in sections.items():
+    for name, each in (("source", known), ("target", found)):
+        section = sections[name]
+        if each.has_videos and min(each.size[0], plan.size[0]) > OwnFolderConfig.model_fields["height"].default:
+            section = section | {"height": plan.size[0]}
         values[name] = "".join(f", {_inline_yaml({key: value})[1:-1]}" for key, value in section.items())
     text = Template(TEMPLATE.read_text(encoding="utf-8")).substitute(values).replace(": \n", ":\n")
     paths: Paths = {name: {"root": str(side.root.resolve())} for name, side in (("source", source), ("target", target))}
@@ -315,6 +332,7 @@ def _inspect_domain(name: str, side: Side) -> _DomainSummary:
             reader,
             [*notes, *reader.sentences()],
             not files.images,
+            labels,
         )
 
 

@@ -9,7 +9,7 @@ pairs:
   own: {source: source, target: target, label_space: own, size: $size$scored}   # height, width
 
 data_sets:             # paths.yaml says where they are
-  source: {kind: folder, frames: 300$source}   # for real: without `frames`
+  source: {kind: folder, frames: 1200$source}   # for real: without `frames`
   target: {kind: folder, frames: $frames$target}   # for real: without `frames`
 
 optical_flow:
@@ -18,10 +18,11 @@ optical_flow:
 
 networks:
   lite0: $network
-  dinov2_small:        # a head on a frozen encoder: slower than lite0, and it keeps more of what the teacher knows
-    $frozen
-    pretraining: {name: frozen_head}   # in seconds, on cached features
-    optional: true     # if it cannot be downloaded, its recipe is left out
+  dinov2_detail:       # a head on DINOv2 and a branch on the pixels: slower than lite0, and far more accurate
+    preset: dinov2_detail   # with its own pretraining; for a GPU: dinov2_base_detail, and the recipe base_detail_stcl$head
+    shrink: $shrink   # DINOv2 reads frames so many times smaller than `size`
+    pretraining: {training: {steps: 240, crop: $detail_crop}}   # for real: 5000 steps
+    optional: true     # if it cannot be downloaded, its recipes are left out
 
 teachers:              # teachers write pseudo-labels for the target before a recipe is trained
   dinov2:
@@ -57,10 +58,14 @@ recipes:
     training:
       steps: 300       # for real: $student_steps
       optimizer: {lr: $student_lr}
-  dinov2_head:         # the other student learns from the same pseudo-labels
-    preset: dinov2_head
-    network: dinov2_small
-    method: {frames: 80, source_frames: 24}   # for real: 600 and 400, with steps: 3000
+  detail_stcl:         # the default recipe: the same teacher adapts the network with the detail branch
+    preset: detail_stcl
+    network: dinov2_detail
+    training: {steps: 240, crop: $detail_crop}   # for real: 5000 steps
+  detail_source:       # its control: as many further steps on the source alone
+    preset: detail_source
+    network: dinov2_detail
+    training: {steps: 240, crop: $detail_crop}
   adabn_half:          # AdaBN that blends source and target BatchNorm statistics equally
     network: lite0
     method: {name: adabn, batch_norm: {statistics: blend}}
@@ -68,7 +73,7 @@ recipes:
     network: lite0
     method: {name: self_training, teacher: {decay: 0.97}}
 $oracle
-# Recipes that start from the model of another recipe. For video, `dinov2_memory` runs `dinov2_head` on key frames only.
+# Recipes that start from the model of another recipe. For video, `dinov2_memory` runs `detail_stcl` on key frames only.
 continued: $continued
 
 label_spaces:          # `crossfade labels own` shows them

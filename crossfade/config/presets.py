@@ -1,4 +1,4 @@
-"""Named settings of teachers and recipes, which an entry of params.yaml takes with `preset: NAME`."""
+"""Named settings of networks, teachers and recipes, which an entry of params.yaml takes with `preset: NAME`."""
 
 from collections.abc import Mapping
 from pathlib import Path
@@ -9,7 +9,7 @@ from crossfade.errors import unknown_name
 
 FILE = Path(__file__).with_name("presets.yaml")
 KEY = "preset"
-SECTIONS = {"teachers": "teachers", "recipes": "recipes", "continued": "recipes"}
+SECTIONS = {"networks": "networks", "teachers": "teachers", "recipes": "recipes", "continued": "recipes"}
 """The sections of params.yaml whose entries may name a preset, each with the section of `FILE` that has it."""
 
 
@@ -38,8 +38,14 @@ def with_presets(raw: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def preset(section: str, name: str) -> dict[str, Any]:
-    """Return the settings of a preset of `teachers` or `recipes`, with those of the presets that it builds on."""
+    """Return the settings of a preset of a section, such as `teachers`, with those of the presets that it builds on."""
     settings: dict[str, Any] = _resolved({KEY: name}, section, section)
+    return settings
+
+
+def resolved_network(entry: Mapping[str, Any]) -> dict[str, Any]:
+    """Return an entry of `networks`, with its preset written out."""
+    settings: dict[str, Any] = _resolved(dict(entry), "networks", "networks")
     return settings
 
 

@@ -1,7 +1,35 @@
-# Named settings. An entry of `teachers`, `recipes` or `continued` in params.yaml takes them with `preset: NAME`, and then
-# lists only what differs. A preset can build on another one of its section in the same way.
+# Named settings. An entry of `networks`, `teachers`, `recipes` or `continued` in params.yaml takes them with `preset: NAME`,
+# and then lists only what differs. A preset can build on another one of its section in the same way.
 #
-# DVC does not read this file. After changing a value in `teachers` or `recipes`, raise PRESETS in crossfade/versions.py.
+# DVC does not read this file. After changing a value of a preset, raise PRESETS in crossfade/versions.py.
+
+networks:
+  dinov2_detail:       # a head on a frozen DINOv2 and a branch on the pixels; params.yaml adds `shrink` for large frames
+    kind: detailed_vit
+    encoder: vit_small_patch14_dinov2
+    pretraining:
+      method: &on_source
+        name: supervised
+        rare_classes: {temperature: 0.1}
+        class_balance: 0.25
+        aux_weight: 0.5   # the head's own logits, which a memory of key frames learns from
+        dice_weight: 1.0
+        geometric: {scale: [0.9, 1.4]}
+        photometric: &source_colors {brightness: 0.5, contrast: 0.5, saturation: 0.6, gamma: 0.5, noise: 0.02, blur_sigma: [0.3, 1.2]}
+      training: &detail_training
+        steps: 240
+        batch: 2
+        crop: [224, 224]
+        balanced_crop: true
+        keep_aspect: true
+        precision: fastest
+        optimizer: {name: muon, lr: 2.0e-3, encoder_multiplier: 0.005, head_multiplier: 1.0, frozen_stride: 0, warmup: 10, clip_norm: 0.0}
+  dinov2_base_detail:  # the same for a GPU, on which it has not been run; the encoder's rate is near that of VFM-UDA++
+    preset: dinov2_detail
+    encoder: vit_base_patch14_dinov2
+    trained_blocks: 6
+    pretraining:
+      training: &gpu_training {steps: 4000, batch: 8, crop: [448, 448], optimizer: {warmup: 150}}
 
 teachers:
   dinov2:
@@ -51,7 +79,42 @@ recipes:               # params.yaml adds the `network`
   dinov2_head:         # a head on a frozen transformer learns from the same pseudo-labels and the source, in seconds
     steady: true
     method: {name: frozen_head, teacher: {kind: pseudo_labels, name: dinov2}}
-  dinov2_memory:       # continues such a head: it runs on key frames, and a memory learns to segment the others
+  detail_source:       # the control of the next one: the pretraining of `dinov2_detail` goes on for as many steps
+    steady: true
+    method:
+      <<: *on_source
+      batch_norm: {statistics: source, student: fixed}
+    training: &detail_adaptation
+      <<: *detail_training
+      optimizer: {name: muon, lr: 1.0e-3, encoder_multiplier: 0.01, head_multiplier: 1.0, frozen_stride: 0, warmup: 10, clip_norm: 0.0}
+  detail_stcl:         # STCL's mixing for `dinov2_detail`, on pseudo-labels in which that network draws the thin classes
+    steady: true
+    method:
+      name: stcl
+      teacher: {kind: pseudo_labels, name: dinov2, class_balance: 0.25, deploy: student}
+      labels: {weighting: none}
+      whole_frames: 1.0    # every step trains on the unmixed target,
+      alternate: true      # and on one of the two mixed domains in turn
+      source_weight: 0.0
+      rare_classes: {temperature: 0.1}
+      class_balance: 0.25
+      aux_weight: 0.5
+      dice_weight: 1.0
+      mixing: {directions: [S->S, S->T], long_tail: 0}
+      feature_blend: {level: "off"}
+      alignment: {kind: "off"}
+      color_transfer_probability: 0.0
+      augment: by_domain
+      source_geometric: {scale: [0.9, 1.4]}
+      source_photometric: *source_colors
+      mix_photometric: {brightness: 0.2, contrast: 0.2, saturation: 0.2, hue: 0.02, gamma: 0.1, grayscale: 0.0, blur: 0.0, noise: 0.0}
+      batch_norm: {statistics: source, student: fixed}
+    training: *detail_adaptation
+  base_detail_stcl:    # the same for `dinov2_base_detail`, whose encoder learns, so that no features can be cached
+    preset: detail_stcl
+    method: {whole_frames: 0.0, self_training: 1.0, alignment: {kind: mmd, spans: [1]}}
+    training: *gpu_training
+  dinov2_memory:       # continues a network on DINOv2: it runs on key frames, and a memory learns to segment the others
     steady: true
     temporal: {kind: memory}
     method: {name: memory}

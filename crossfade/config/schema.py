@@ -172,22 +172,37 @@ class Pair(_Section):
         ]
 
 
+class Pretraining(_Section):
+    """Supervised training of a network on the source, before any adaptation; `method` is `supervised`."""
+
+    method: AnyMethod
+    training: TrainingConfig
+
+
 class Network(FrameModelConfig):
     """A frame model and the temporal module that is pretrained together with it.
 
     Attributes:
         start: a model folder, or the name of a model that comes with crossfade, whose weights pretraining starts from;
             None: ImageNet weights of the encoder. With `start`, the other keys may be left out: they are that model's.
+            A `detailed_vit` can also take the encoder and the head of a `frozen_vit`.
         temporal: the temporal module.
-        pretraining: `{name: frozen_head}`, to train the head of a `frozen_vit` on cached features of the source, in
-            place of the method of the section `pretraining`.
+        pretraining: its own `method` and `training`, in place of the section `pretraining`; or `{name: frozen_head}`,
+            to train the head of a `frozen_vit` on cached features of the source.
         optional: if its encoder cannot be downloaded, its recipes are left out of the comparison, with a warning.
     """
 
     start: str | None = None
     optional: bool = False
-    pretraining: FrozenHeadConfig | None = None
+    pretraining: FrozenHeadConfig | Pretraining | None = None
     temporal: TemporalModuleConfig = TemporalModuleConfig()
+
+    @field_validator("pretraining", mode="before")
+    @classmethod
+    def _one_form(cls, given: Any) -> Any:
+        """Choose the form by its keys, so that a mistake is reported for that one alone."""
+        is_whole = isinstance(given, Pretraining) or (isinstance(given, Mapping) and {"method", "training"} & {*given})
+        return None if given is None else (Pretraining if is_whole else FrozenHeadConfig).model_validate(given)
 
     @property
     def model(self) -> VideoNetworkConfig:
@@ -239,13 +254,6 @@ class Continued(Recipe):
         """Return True if the model of `start` is trained further, and False if it serves as the teacher."""
         teacher = self.method.other_teacher
         return teacher is None or teacher.kind != "recipe"
-
-
-class Pretraining(_Section):
-    """Supervised training of a network on the source, before any adaptation; `method` is `supervised`."""
-
-    method: AnyMethod
-    training: TrainingConfig
 
 
 class Params(_Section):
@@ -410,11 +418,7 @@ def _check_references(params: Params) -> None:
     _check_data_sets(params)
     for name, network in params.networks.items():
         _check_network(f"networks.{name}", network)
-    method = params.pretraining.method
-    if method.name != "supervised" or getattr(method, "domain", None) != "source":
-        raise UserError(
-            "pretraining.method must be {name: supervised, domain: source}: put other methods into `recipes`"
-        )
+    _check_pretraining("pretraining", params.pretraining)
     for name, recipe in params.recipes.items():
         _check_recipe(params, f"recipes.{name}", recipe)
         teacher = recipe.method.other_teacher
@@ -484,6 +488,13 @@ def _check_without_source(params: Params, pair: str) -> None:
         raise UserError(f"pretraining.training.steps: the pair '{pair}' has no source to train on: set it to 0")
 
 
+def _check_pretraining(where: str, pretraining: Pretraining) -> None:
+    if pretraining.method.name != "supervised" or getattr(pretraining.method, "domain", None) != "source":
+        raise UserError(
+            f"{where}.method must be {{name: supervised, domain: source}}: put other methods into `recipes`"
+        )
+
+
 def _check_network(where: str, network: Network) -> None:
     _check_known(f"network kind ({where}.kind)", network.kind, FRAME_MODELS)
     config = FRAME_MODELS[network.kind].config_class
@@ -492,7 +503,9 @@ def _check_network(where: str, network: Network) -> None:
             raise UserError(unknown_key(f"{where}.{key}", [*config.model_fields, "temporal"]))
     _check_at(where, lambda: validated(config, network.arguments))
     _check_temporal(f"{where}.temporal", network.temporal)
-    if network.pretraining is not None and (network.kind != "frozen_vit" or network.pretraining.teacher is not None):
+    if isinstance(network.pretraining, Pretraining):
+        _check_pretraining(f"{where}.pretraining", network.pretraining)
+    elif network.pretraining is not None and (network.kind != "frozen_vit" or network.pretraining.teacher is not None):
         raise UserError(f"{where}.pretraining is for the kind frozen_vit, and learns from the source without a teacher")
     method = TEMPORAL_MODULES[network.temporal.kind].trained_by
     if method is not None and network.start is None:

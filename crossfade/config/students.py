@@ -1,4 +1,4 @@
-"""The two networks that `crossfade adapt` and `crossfade init` offer as students."""
+"""The networks that `crossfade adapt` and `crossfade init` offer as students."""
 
 from collections.abc import Mapping
 from typing import Any, NamedTuple
@@ -18,8 +18,9 @@ class Student(NamedTuple):
     for_streets: str
 
 
-FROZEN, LITE = "dinov2-small", "lite0"
+DETAILED, FROZEN, LITE = "dinov2-detail", "dinov2-small", "lite0"
 STUDENTS = {
+    DETAILED: Student("detail_stcl", {"preset": "dinov2_detail"}, "street-dinov2"),
     FROZEN: Student("dinov2_head", {"kind": "frozen_vit", "encoder": "vit_small_patch14_dinov2"}, "street-dinov2"),
     LITE: Student(
         "dinov2_stcl",
@@ -35,5 +36,7 @@ STUDENTS = {
     ),
 }
 """The students by the values of `--student`."""
+DETAILED_ON_GPU = Student("base_detail_stcl", {"preset": "dinov2_base_detail"}, "street-dinov2-base")
+"""What takes the place of the first of them on a CUDA GPU."""
 MEMORY_RECIPE = "dinov2_memory"
-"""The preset that adds a memory of key frames to the first of them."""
+"""The preset that adds a memory of key frames to those on DINOv2."""

@@ -1,7 +1,7 @@
 """The input of every method: batches of short clips with optical flow and, where known, labels."""
 
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 import torch
 from torch import Tensor
@@ -23,12 +23,14 @@ class Clip:
             of the current frame cannot be reached (the video begins, or frames are too far apart in time), another
             frame takes its place; optical flow between frames that are not related is zero and nowhere valid.
         names: one name per clip, "split/video/frame", which names its current frame.
+        uncropped: in a training with `keep_aspect`, the clip that each of these crops is from, on the host.
     """
 
     frames: Tensor
     labels: Tensor | None
     optical_flow: dict[tuple[int, int], OpticalFlow]
     names: tuple[str, ...]
+    uncropped: tuple["Clip", ...] = field(default=(), kw_only=True, repr=False)
 
     @property
     def length(self) -> int:

@@ -30,6 +30,9 @@ MAX_STRETCH = 1.2
 """The largest factor of aspect ratio change with which a video is still resized to a model's own input size."""
 STRETCHED = 1.4
 """The factor of aspect ratio change from which the user is warned; resizing 16:9 video to 4:3 gives 1.33."""
+MAX_SHRINKING = 2.5
+"""The factor by which the sides of a frame may shrink for a network without a note; 1080p by 3.4 loses half of the
+people of a street."""
 
 Place = tuple[Video, int]
 """A video and the position of a frame in it."""
@@ -161,6 +164,16 @@ def fitted_size(shape: tuple[int, int], size: tuple[int, int]) -> tuple[int, int
     return height, width
 
 
+def shrinking_note(shape: tuple[int, int], size: tuple[int, int]) -> str | None:
+    """Say that small things are lost if frames of `shape` (H, W) are read at the much smaller `size`."""
+    if shape[0] * shape[1] <= MAX_SHRINKING**2 * size[0] * size[1]:
+        return None
+    return (
+        f"these frames of {shape[1]} by {shape[0]} pixels are segmented at {size[1]} by {size[0]}, so small things "
+        f"may be lost: for these, give a larger --size, up to {shape[0]} {shape[1]}"
+    )
+
+
 def frame_to_tensor(image: np.ndarray, size: tuple[int, int]) -> tuple[np.ndarray, Tensor]:
     """Resize an (H, W, 3) uint8 frame to `size` (h, w); return it as uint8, and as (1, 3, h, w) float32 in [0, 1]."""
     image = resize_frame(image, size)
@@ -192,16 +205,18 @@ class ClipDataset(Dataset[Clip]):
         offsets: Sequence[int] = (0,),
         optical_flow: Sequence[tuple[int, int]] = (),
         labels: bool = False,
+        crop: tuple[int, int] | None = None,
     ) -> None:
         """Index the domain; UserError if it has no frame or, with `labels`, no labeled one.
 
-        `offsets` and `optical_flow` are as in `ClipNeeds`.
+        `offsets` and `optical_flow` are as in `ClipNeeds`. With a `crop` (h, w), each video keeps its own shape, and is
+        at least as large as that; clips can then be joined into a batch only after they are cropped.
         """
         self.domain = domain
         self.offsets, self.pairs, self.labels = tuple(offsets), tuple(optical_flow), labels
         self.videos = domain.videos
         decoded = sum(len(v.frames) for v in self.videos) * domain.size[0] * domain.size[1] * (3 + labels)
-        self._reader = _Reader(domain, decoded <= CACHE_BYTES)
+        self._reader = _Reader(domain, decoded <= CACHE_BYTES, crop)
         self.items = [(v, k) for v in range(len(self.videos)) for k in self._newest_frames(v)]
         if not self.items:
             what = "labeled frame" if labels else "frame"
@@ -295,8 +310,8 @@ Clips = ClipDataset | JoinedClips
 class _Reader:
     """Reads frames, labels and optical flow of a domain at its size, and caches frames and labels if `keep`."""
 
-    def __init__(self, domain: Domain, keep: bool) -> None:
-        self.domain, self.keep = domain, keep
+    def __init__(self, domain: Domain, keep: bool, crop: tuple[int, int] | None) -> None:
+        self.domain, self.keep, self.crop = domain, keep, crop
         self.images: dict[tuple[int, int], Tensor] = {}
         self.label_maps: dict[tuple[int, int], Tensor] = {}
         self.archives: dict[int, OpticalFlowArchive | None] = {}
@@ -309,6 +324,14 @@ class _Reader:
     def _videos(self) -> tuple[Video, ...]:
         return self.domain.videos
 
+    def _sized(self, v: int) -> Domain:
+        """Return the domain at the size at which video number `v` is read."""
+        if self.crop is None:
+            return self.domain
+        size = fitted_size(self._videos[v].size, self.domain.size)
+        factor = max(1.0, self.crop[0] / size[0], self.crop[1] / size[1])
+        return self.domain.at((round(factor * size[0]), round(factor * size[1])))
+
     def known(self, v: int) -> frozenset[tuple[int, int]]:
         """Return the pairs of frame indices for which video number `v` has optical flow."""
         archive = self._archive(v)
@@ -318,7 +341,7 @@ class _Reader:
         """Read frame `k` of video `v`, (1, 3, H, W) uint8."""
         if (v, k) in self.images:
             return self.images[v, k]
-        tensor = torch.from_numpy(self.domain.image(self._videos[v], k)).permute(2, 0, 1)[None].contiguous()
+        tensor = torch.from_numpy(self._sized(v).image(self._videos[v], k)).permute(2, 0, 1)[None].contiguous()
         if self.keep:
             self.images[v, k] = tensor
         return tensor
@@ -328,8 +351,8 @@ class _Reader:
         if (v, k) in self.label_maps:
             return self.label_maps[v, k].long()
         if self._videos[v].frames[k].label is None:
-            return torch.full(self.domain.size, IGNORE)
-        tensor = torch.from_numpy(self.domain.label_of(self._videos[v], k).copy())
+            return torch.full(self._sized(v).size, IGNORE)
+        tensor = torch.from_numpy(self._sized(v).label_of(self._videos[v], k).copy())
         if self.keep:
             self.label_maps[v, k] = tensor
         return tensor.long()
@@ -338,10 +361,10 @@ class _Reader:
         """Read the optical flow i→j at the domain's size; zero and nowhere valid if there is none."""
         archive = self._archive(v)
         if archive is None or (i, j) not in archive.pairs:
-            h, w = self.domain.size
+            h, w = self._sized(v).size
             return OpticalFlow(torch.zeros(1, 2, h, w), torch.zeros(1, 1, h, w, dtype=torch.bool))
         with archive:
-            return archive.read_tensors(i, j, self.domain.size)
+            return archive.read_tensors(i, j, self._sized(v).size)
 
     def _archive(self, v: int) -> OpticalFlowArchive | None:
         """Return a video's optical flow archive, closed, because there may be more videos than file descriptors."""

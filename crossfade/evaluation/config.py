@@ -8,6 +8,7 @@ from pydantic import PositiveInt, model_validator
 
 from crossfade.data.dataset import Domain
 from crossfade.inference.averaging import ONCE, AnyStream, AveragedStream, AveragingConfig, WindowedStream
+from crossfade.inference.bounded import BoundedStream
 from crossfade.inference.remembering import RememberingStream
 from crossfade.models.video_network import VideoNetwork
 from crossfade.validation import Section
@@ -17,7 +18,8 @@ class EvaluationConfig(Section):
     """The evaluation protocol. The default is whole frames without test-time augmentation; papers differ in this.
 
     Attributes:
-        window: [height, width] of the crops for sliding-window inference; None evaluates whole frames.
+        window: [height, width] of the crops for sliding-window inference; None evaluates whole frames, unless they
+            are too large for the network.
         stride: [rows, columns] between windows; logits are averaged where they overlap. None means no overlap.
         averaging: test-time augmentation (scales and flips); see AveragingConfig.
         every_class: whether the mean IoU is over all classes, also those that the label space does not score.
@@ -39,11 +41,11 @@ class EvaluationConfig(Section):
     def stream(self, network: VideoNetwork) -> AnyStream:
         """Start inference on one video, with the configured sliding windows and test-time augmentation."""
         if network.memory is not None and self.window is None and self.averaging == ONCE:
-            return RememberingStream(network.stream(), network.memory)
+            return RememberingStream(BoundedStream(network), network.memory)
 
         def start() -> AnyStream:
             if self.window is None:
-                return network.stream()
+                return BoundedStream(network)
             return WindowedStream(network, self.window, self.stride or self.window)
 
         return start() if self.averaging == ONCE else AveragedStream(start, self.averaging)

@@ -19,6 +19,7 @@ from torch import Tensor
 from crossfade.data.dataset import fitted_size, frame_to_tensor
 from crossfade.data.input_size import InputSize
 from crossfade.errors import UserError, first_line, unknown_name
+from crossfade.inference.bounded import needs_windows
 from crossfade.inference.calibration import Samples, sample_videos
 from crossfade.inference.exported import VERSION, OnnxFrameModel
 from crossfade.inference.formats import FORMATS, TRACED, Format
@@ -252,6 +253,7 @@ def runner_for(
     if (
         runtime == "torch"
         or size is None
+        or needs_windows(network, size)
         or not on_cpu
         or count < MIN_FRAMES_TO_TRACE
         or missing_packages(*ONNX_RUNTIME)

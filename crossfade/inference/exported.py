@@ -1,6 +1,7 @@
 """Load an ONNX file that `crossfade export` wrote as a model, so that `predict` can run it, int8 included."""
 
 import logging
+import sys
 from pathlib import Path
 from typing import Any, NoReturn, final
 
@@ -52,6 +53,11 @@ class OnnxFrameModel(FrameModel):
     def channels(self) -> dict[int, int]:
         """Return an empty {stride: number of channels} mapping, because the graph exposes no feature maps."""
         return {}
+
+    @property
+    def window(self) -> int:
+        """Return a side that no frame reaches, because the graph takes whole frames."""
+        return sys.maxsize
 
     def load(self) -> Run:
         """Load the ONNX graph into `runtime` on the first call, and return the function that runs it.

@@ -13,6 +13,7 @@ from torch import Tensor
 from crossfade.errors import UserError
 from crossfade.inference.formats import Format
 from crossfade.inference.graphs import NamedGraph, Run, Tensors
+from crossfade.inference.resizing import PlainAntialiasing
 from crossfade.inference.runtimes import load_onnx
 from crossfade.inference.scheduler import MAX_DISTORTION, MAX_NOVELTY
 from crossfade.io.files import sha256
@@ -44,7 +45,8 @@ class MemoryGraph(NamedGraph):
 
     def forward(self, *given: Tensor) -> Tensors:
         """Call the memory."""
-        return tuple((self.memory.remember if self.remembers else self.memory.recall)(*given))
+        with PlainAntialiasing():
+            return tuple((self.memory.remember if self.remembers else self.memory.recall)(*given))
 
 
 def memory_files(out: Path) -> dict[str, Path]:

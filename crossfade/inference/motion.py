@@ -9,6 +9,7 @@ import torch
 import torch.nn.functional as F
 from torch import Tensor
 
+from crossfade.device import constant
 from crossfade.inference.averaging import Size
 from crossfade.models.frame.base import upsample
 from crossfade.optical_flow.config import OpticalFlowConfig
@@ -55,6 +56,14 @@ class Motion:
         """Continue the way with a motion that starts in the frame where this one ends."""
         flow, likeness = self.fetch(further.as_maps()).split([2, 1], 1)
         return Motion(self.flow + flow, self.likeness * likeness, self.trust * further.trust)
+
+    def on(self, grid: Size) -> "Motion":
+        """Resize the motion to a grid (h, w)."""
+        rows, columns = self.flow.shape[-2:]
+        if (rows, columns) == grid:
+            return self
+        scale = constant([grid[1] / columns, grid[0] / rows], self.flow.device)[:, None, None]
+        return Motion(upsample(self.flow, grid) * scale, upsample(self.likeness, grid), self.trust)
 
     def as_maps(self) -> Tensor:
         """Return the flow and then the likeness, (1, 3, h, w)."""
@@ -103,8 +112,8 @@ class MotionTracker:
 
         It may be `known` from another tracker of the same frames.
         """
-        if known is not None and known.flow.shape[-2:] == self.grid:
-            return known
+        if known is not None:
+            return known.on(self.grid)
         return self._between(*reversed(self._frames)) if len(self._frames) == 2 else None
 
     def from_previous(self) -> Motion | None:

@@ -12,7 +12,7 @@ from dataclasses import dataclass, field
 from itertools import permutations, zip_longest
 from pathlib import Path
 
-from crossfade.data.dataset import MAX_STRETCH, STRETCHED, fitted_size, stretch
+from crossfade.data.dataset import MAX_STRETCH, STRETCHED, fitted_size, shrinking_note, stretch
 from crossfade.data.input_size import InputSize
 from crossfade.data.video.live import DEFAULT_RECONNECT_SECONDS, LiveVideo
 from crossfade.data.video.reader import FolderFrames, FrameSource
@@ -34,9 +34,6 @@ from crossfade.inference.stream import Prediction, is_steady, remembers, segment
 from crossfade.models.checkpoint_io import Model
 from crossfade.progress import ProgressBar
 from crossfade.threads import prefetched
-
-MAX_SHRINKING = 5.0
-"""The factor by which the sides of a photo may shrink for the network without a note."""
 
 MAX_DRIFT_SECONDS = 0.2
 """Seconds by which frames of the overlay may be shown earlier or later without a note."""
@@ -329,11 +326,8 @@ def _notes(request: Request, frames: FrameSource | LiveVideo, rate: float) -> It
             f"the model was made for frames of {width} by {height} pixels, and these have {columns} by {rows}: adapt "
             "it to them for better results"
         )
-    if frames.rate is None and rows > MAX_SHRINKING * (read := fitted_size(frames.size, request.model.size))[0]:
-        yield (
-            f"these pictures of {columns} by {rows} pixels are segmented at {read[1]} by {read[0]}: for small things, "
-            "give a larger --size, or cut them into tiles"
-        )
+    if note := shrinking_note(frames.size, fitted_size(frames.size, request.model.size)):
+        yield note
     if isinstance(frames, LiveVideo) or request.out is None:
         return
     if rate == frames.rate and frames.drift > MAX_DRIFT_SECONDS:

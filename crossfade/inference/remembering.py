@@ -9,10 +9,12 @@ import torch
 from torch import Tensor
 
 from crossfade.inference.averaging import AnyStream
+from crossfade.inference.bounded import BoundedStream
 from crossfade.inference.exported import OnnxFrameModel
 from crossfade.inference.motion import Motion, MotionTracker
 from crossfade.inference.scheduler import Key, Scheduler
 from crossfade.inference.steady import MAX_PAUSED_FRAMES
+from crossfade.models.frame.detailed_vit import DetailedViT
 from crossfade.models.frame.merged_classes import MergedClasses
 from crossfade.models.temporal.base import KeyFrameMemory, NoMemory
 from crossfade.models.video_network import VideoNetwork
@@ -36,9 +38,10 @@ class RememberingStream:
     def __init__(self, inner: AnyStream, memory: KeyFrameMemory, background: Executor | None = None) -> None:
         """`background` is as for `Scheduler`, but the first frame waits, because nothing is known before it."""
         self.network, self._memory, self._merge = inner.network, memory, None
-        if isinstance(merged := inner.network.frame, MergedClasses) and isinstance(merged.inner, OnnxFrameModel):
-            # An exported memory cannot be converted to other classes, so they are merged after it.
-            inner, self._merge = VideoNetwork(merged.inner, NoMemory()).stream(), merged.merge
+        merged = inner.network.frame
+        if isinstance(merged, MergedClasses) and isinstance(merged.inner, OnnxFrameModel | DetailedViT):
+            # Neither a graph nor a detail branch can be converted to other classes, so they are merged afterward.
+            inner, self._merge = BoundedStream(VideoNetwork(merged.inner, NoMemory())), merged.merge
         self._inner, self._tracker = inner, MotionTracker()
         self._scheduler = Scheduler[_Remembered](memory.interval, background)
         self._state: Sequence[Tensor] = ()

@@ -3,8 +3,10 @@
 import copy
 import threading
 import time
+from collections.abc import Callable
 from concurrent.futures import Executor
 from dataclasses import dataclass
+from functools import partial
 from typing import final
 
 import numpy as np
@@ -13,6 +15,7 @@ from torch import Tensor
 
 from crossfade.device import wait_for
 from crossfade.inference.averaging import ONCE, AnyStream, AveragedStream, AveragingConfig, Size
+from crossfade.inference.bounded import BoundedStream
 from crossfade.inference.exported import OnnxFrameModel
 from crossfade.inference.graphs import Graphs
 from crossfade.inference.motion import Motion
@@ -90,11 +93,14 @@ class Runner:
             if (thread := threading.get_ident()) not in self._copies:
                 self._copies[thread] = copy.deepcopy(network)  # its feature hooks may keep the state of a pass
             network = self._copies[thread]
+        start: Callable[[], AnyStream] = (
+            network.stream if isinstance(network, Graphs) else partial(BoundedStream, network)
+        )
         if self._averaging != ONCE:
-            return AveragedStream(network.stream, self._averaging), runtime
+            return AveragedStream(start, self._averaging), runtime
         if network.memory is not None:
-            return RememberingStream(network.stream(), network.memory, self._background), runtime
-        return network.stream(), runtime
+            return RememberingStream(start(), network.memory, self._background), runtime
+        return start(), runtime
 
 
 @torch.inference_mode()

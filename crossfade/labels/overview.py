@@ -68,6 +68,13 @@ def read_examples(labels: Sequence[Label], reader: LabelReader, count: int = CHE
     return examples
 
 
+def read_classes_at_full_size(labels: Sequence[Label], reader: LabelReader, space: LabelSpace) -> list[np.ndarray]:
+    """Read some evenly spaced labels as (H, W) uint8 class ids of a label space; those without a class are ignored."""
+    table, found = space.table(reader.labels), _with_frames(spread_evenly(labels, CHECKED_LABELS))
+    ids = (table[reader.read(label.path, (image.shape[0], image.shape[1]))] for label, image in found)
+    return [np.where(each < len(space.classes), each, IGNORE).astype(np.uint8) for each in ids]
+
+
 def _with_frames(labels: Sequence[Label]) -> Iterator[tuple[Label, np.ndarray]]:
     """Yield labels with their frames, reading each video once."""
     for source, group in groupby(labels, lambda label: label.frame and label.frame[0]):

@@ -16,6 +16,7 @@ The trainer (`crossfade.training.trainer`) and a method share the work as follow
 from abc import ABC, abstractmethod
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
+from pathlib import Path
 from typing import Any, ClassVar, Self
 
 import numpy as np
@@ -151,6 +152,9 @@ class Method(ABC):
     def set_teacher(self, network: VideoNetwork) -> None:
         """Set the separate teacher network that the options name, in eval mode, before the first step."""
         raise ValueError(f"the method '{self.config.name}' has no teacher")
+
+    def share_features(self, folder: Path) -> None:  # noqa: B027
+        """Name a teacher's cache of a frozen encoder's features, before the first step; most methods need none."""
 
     def true_weight(self, labels: Tensor) -> Tensor | None:
         """Return the class-balancing weight of each pixel in ground-truth `labels`; None if all weights are equal.

@@ -18,6 +18,7 @@ from pydantic import Field, NonNegativeFloat, PositiveFloat, PositiveInt, field_
 from crossfade.data.clip import Clip, ClipNeeds
 from crossfade.errors import UserError
 from crossfade.methods.base import Method, MethodConfig, StepOutput
+from crossfade.methods.components.forward import for_encoder
 from crossfade.models.video_network import VideoNetwork
 from crossfade.progress import ProgressBar
 from crossfade.teachers.config import TeacherSource
@@ -96,6 +97,10 @@ class FrozenHead(Method):
         """Single frames, which come with their pseudo-labels; None without a teacher."""
         return None if self.config.teacher is None else ClipNeeds()
 
+    def share_features(self, folder: Path) -> None:
+        """See Method."""
+        self.cache = folder
+
     def prepare(self, source: Iterable[Clip] | None, target: Iterable[Clip] | None) -> None:
         """Encode the frames, and train the head on their patches."""
         config, model = self.config, frozen_vit(self.network.eval())
@@ -104,7 +109,7 @@ class FrozenHead(Method):
         features = FeatureCache(model, self.cache, precision)
         for name, (clips, count, share) in sides.items():
             if clips is not None:
-                labeled.append(_patches(_distinct_frames(clips, count), features, name))
+                labeled.append(_patches(_distinct_frames(for_encoder(self.network, clips), count), features, name))
                 shares.append(1.0 if target is None else share)
         model.normalize.requires_grad_(False)  # its gradient would cost as much as all others, and add nothing
         head = HeadConfig(source_steps=config.steps, batch=BATCH, lr=config.lr, class_balance=config.class_power)

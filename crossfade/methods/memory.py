@@ -17,9 +17,11 @@ from crossfade.data.clip import Clip, ClipNeeds
 from crossfade.data.spacing import spread_evenly
 from crossfade.errors import NoVideoError, UserError
 from crossfade.methods.base import Method, MethodConfig, StepOutput
+from crossfade.methods.components.forward import for_encoder
 from crossfade.methods.components.memory_examples import End, Shot, Target, continuous_shots, ends_of, with_source
 from crossfade.models.checkpoint_io import load_model
 from crossfade.models.frame.base import upsample
+from crossfade.models.frame.detailed_vit import find_detailed
 from crossfade.models.shipped import model_path
 from crossfade.models.temporal.memory.carriers import Cells, positions, rows_of, sampled
 from crossfade.models.temporal.memory.light_branch import grid_of
@@ -79,8 +81,8 @@ class TrainMemory(Method):
         super().__init__(config, network, class_names)
         if find_frozen_vit(network) is None or not isinstance(network.temporal, Memory):
             raise UserError(
-                "the method 'memory' trains a module that is added to a network of the kind frozen_vit: choose such a "
-                "network, and set the recipe's `temporal` to memory"
+                "the method 'memory' trains a module that is added to a network of the kind frozen_vit or "
+                "detailed_vit: choose such a network, and set the recipe's `temporal` to memory"
             )
         self.memory = network.temporal
 
@@ -94,13 +96,19 @@ class TrainMemory(Method):
         """Short clips; their motion is estimated here, as it is at inference."""
         return ClipNeeds.of(CLIP_FRAMES - 1, labels=False, optical_flow=False)
 
+    def share_features(self, folder: Path) -> None:
+        """See Method."""
+        self.cache = folder
+
     def prepare(self, source: Iterable[Clip] | None, target: Iterable[Clip] | None) -> None:
         """Segment both ends of some clips, and learn each from the other; raises NoVideoError for photos."""
         assert target is not None
         self.network.eval()
-        if not (shots := continuous_shots(target, self.config.clips)):
+        if not (shots := continuous_shots(for_encoder(self.network, target), self.config.clips)):
             raise NoVideoError("optical flow links too few of the target's frames, so they are taken to be photos")
-        self.fit(self.examples(shots, source), shots[0].frames.shape[-2:])
+        if (detailed := find_detailed(self.network.frame)) is not None and self.memory.detail is not None:
+            self.memory.detail.load_state_dict(detailed.detail.state_dict())
+        self.fit(self.examples(shots, source and for_encoder(self.network, source)), shots[0].frames.shape[-2:])
 
     def step(self, step: int, total: int, source: Clip | None, target: Clip | None, draw: bool = False) -> StepOutput:
         """Raise a RuntimeError; the trainer never calls this, because `trains` is False."""
@@ -143,12 +151,12 @@ class TrainMemory(Method):
         return [targets[k : k + 2] for k in range(0, len(targets), 2)]
 
     def fit(self, ends: Sequence[End], size: Sequence[int]) -> None:
-        """Train on the `examples` of frames of (H, W)."""
+        """Train on the `examples` of frames of (H, W), as the transformer reads them."""
         config, memory = self.config, self.memory
         shares = torch.cat([end.target.probabilities for end in ends]).mean((0, 2, 3)).clamp(min=0.005)
         # Rare classes and their surroundings are drawn more often, because mIoU weighs all classes alike.
         chances = [(rows_of(F.avg_pool2d(end.target.probabilities, 7, 1, 3)) @ shares.rsqrt()).cpu() for end in ends]
-        empty = [shares.new_zeros(FRAMES, *memory.shapes(size)[name][1:]) for name in memory.carriers]
+        empty = [shares.new_zeros(FRAMES, *shape) for shape in memory.carried_shapes(grid_of(size)).values()]
         optimizer = torch.optim.AdamW([each for each in memory.parameters() if each.requires_grad], config.lr)
         schedule = torch.optim.lr_scheduler.LinearLR(optimizer, 1.0, 0.0, config.steps)
         with ProgressBar("memory: training", config.steps) as bar:

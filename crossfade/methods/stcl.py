@@ -19,6 +19,7 @@ weighted by the share of confident pixels (published: by 1). Crops come from the
 
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
+from pathlib import Path
 from typing import Any, Literal, Self, final
 
 import torch
@@ -28,6 +29,8 @@ from torch import Tensor
 from crossfade.data.clip import IGNORE, Clip, ClipNeeds
 from crossfade.data.transforms.photometric import as_input, photometric_frames, wrapped
 from crossfade.data.transforms.target_style import transfer_color
+from crossfade.errors import UserError
+from crossfade.losses.cross_entropy import cross_entropy
 from crossfade.losses.dice import dice_loss
 from crossfade.losses.temporal_consistency import temporal_loss
 from crossfade.methods.components.category_alignment import AlignmentConfig, CategoryAlignment
@@ -62,6 +65,7 @@ from crossfade.methods.components.self_training_method import (
     PseudoLabelMethodConfig,
     Terms,
 )
+from crossfade.methods.components.whole_frames import WholeFrames
 from crossfade.models.batch_norm import copy_statistics
 from crossfade.models.frame.base import Edits
 from crossfade.models.video_network import VideoNetwork, VideoOutput
@@ -81,6 +85,9 @@ class STCLConfig(PseudoLabelMethodConfig, MICPartsConfig):
         source_fused: Loss weight of the mixed source domain.
         target_fused: Loss weight of the mixed target domain.
         self_training: Loss weight of the augmented target without patches (published: 1).
+        whole_frames: Loss weight of crops of the target that are cut from the cached features of whole frames. It is
+            for a `detailed_vit` with a frozen encoder, and needs offline pseudo-labels and the training's
+            `keep_aspect`; 0: off.
         target_weight: λ_T, a further factor of `target_fused` and `self_training`.
         color_transfer_probability: Probability that a source clip is histogram-matched to a target frame (published:
             1).
@@ -105,6 +112,7 @@ class STCLConfig(PseudoLabelMethodConfig, MICPartsConfig):
     source_fused: NonNegativeFloat = 1.0
     target_fused: NonNegativeFloat = 1.0
     self_training: NonNegativeFloat = 0.0
+    whole_frames: NonNegativeFloat = 0.0
     target_weight: NonNegativeFloat = 1.0
     color_transfer_probability: float = Field(default=0.5, ge=0.0, le=1.0)
     augment: Literal["mix", "by_domain", "base", "legacy_wrap"] = "mix"
@@ -189,6 +197,7 @@ class STCL(PseudoLabelMethod):
         class_pixels = dict(zip(single, m.tail_class_pixels.values(), strict=True))
         self.bank = LongTailBank(self.num_classes, listed, m.tail_min_pixels, class_pixels)
         self.templates: Templates | None = None
+        self.whole_frames = WholeFrames(network) if config.whole_frames > 0 else None
 
     @property
     def source_needs(self) -> ClipNeeds | None:
@@ -203,6 +212,11 @@ class STCL(PseudoLabelMethod):
         past = max(self.config.labels.past(self.network.past), 2 if wide else 0, neighbor)
         needs = ClipNeeds.of(past, labels=False)
         return ClipNeeds(needs.offsets, (*needs.optical_flow, (past, past - 2)), labels=False) if wide else needs
+
+    def share_features(self, folder: Path) -> None:
+        """See Method."""
+        if self.whole_frames is not None:
+            self.whole_frames.folder = folder
 
     def prepare(self, source: Iterable[Clip] | None, target: Iterable[Clip] | None) -> None:
         """Prepare like every self-training method, and copy the BatchNorm statistics to the frozen labeler."""
@@ -270,6 +284,20 @@ class STCL(PseudoLabelMethod):
         if view is not None:
             terms |= self.aligner.terms(self.aligner.source(*seen["source"]), view)
         return terms, self.figures(batch, "mixed", pictures)
+
+    def uncropped_terms(self, target: Clip) -> Terms:
+        """Compute the loss on crops with the features of their whole frames; empty if `whole_frames` is off."""
+        if self.whole_frames is None:
+            return {}
+        if not target.uncropped or target.labels is None:
+            raise UserError("whole_frames needs offline pseudo-labels and keep_aspect: true: set these, or set it to 0")
+        p = self.config
+        features, labels = self.whole_frames.crops(target.uncropped, (target.now.shape[2], target.now.shape[3]))
+        output = self.network.frame.decode(features | {1: self.strong(features[1][:, None])[:, 0]})
+        assert output.aux is not None
+        weight = None if self.label_weights is None else self.label_weights[labels.clamp(max=self.num_classes - 1)]
+        loss = cross_entropy(output.logits, labels, weight) + p.aux_weight * cross_entropy(output.aux, labels, weight)
+        return {"whole_frames": p.whole_frames * (loss + p.dice_weight * dice_loss(output.logits, labels))}
 
     def _unmixed_target_terms(
         self, target: Clip, batch: LabeledBatch, factor: float

@@ -1,11 +1,14 @@
 """Supervised training on one domain: the pretraining, the baseline `source_only`, and the upper bound `oracle`."""
 
+import math
 from collections.abc import Iterable, Sequence
 from typing import Any, Literal, Self, final
 
+import numpy as np
 from pydantic import Field, NonNegativeFloat, field_validator, model_validator
 
 from crossfade.data.clip import Clip, ClipNeeds
+from crossfade.data.dataset import Clips
 from crossfade.data.transforms.geometric import GeometricConfig, geometric
 from crossfade.data.transforms.photometric import PhotometricConfig, photometric
 from crossfade.data.transforms.target_style import TargetStyleConfig, with_target_style
@@ -14,6 +17,7 @@ from crossfade.methods.base import Method, MethodConfig, StepOutput
 from crossfade.methods.components.batch_norm_policy import BatchNormConfig, BatchNormPolicy
 from crossfade.methods.components.ema_teacher import frozen_copy, ramped_decay, update_ema
 from crossfade.methods.components.forward import needs_of, supervised_terms
+from crossfade.methods.components.mic_parts import RareClassConfig, rare_class_weights
 from crossfade.models.video_network import VideoNetwork
 
 
@@ -29,6 +33,7 @@ class SupervisedConfig(MethodConfig):
         target_style: Style transfer from unlabeled target frames to source frames; null: off. It is for recipes only,
             because pretraining never sees the target.
         class_balance: Exponent of the inverse class frequency that weights labeled pixels (see `balanced_weights`).
+        rare_classes: Rare-class sampling of the source's frames; null: every frame once per epoch.
         ema_decay: Decay of an EMA of the weights, which is deployed instead of the last weights; 0: off. It smooths out
             the noise between checkpoints, about two points of mIoU per hundred steps.
         aux_weight: Weight of the auxiliary head's cross-entropy, where the network has one.
@@ -43,6 +48,7 @@ class SupervisedConfig(MethodConfig):
     photometric: PhotometricConfig = PhotometricConfig()
     target_style: TargetStyleConfig | None = None
     class_balance: float = Field(default=0.5, ge=0.0, le=1.0)
+    rare_classes: RareClassConfig | None = None
     ema_decay: float = Field(default=0.0, ge=0.0, lt=1.0)
     aux_weight: NonNegativeFloat = 0.1
     dice_weight: NonNegativeFloat = 0.0
@@ -98,6 +104,12 @@ class Supervised(Method):
         if self.config.domain == "target":
             return self._needs
         return None if self.config.target_style is None else ClipNeeds()
+
+    def sampling_weights(self, source: Clips) -> np.ndarray | None:
+        """Return the probabilities of rare-class sampling, or None if `rare_classes` is off."""
+        if self.config.rare_classes is None:
+            return None
+        return rare_class_weights(source.class_counts(), math.prod(source.domain.size), self.config.rare_classes)
 
     def step(self, step: int, total: int, source: Clip | None, target: Clip | None, draw: bool = False) -> StepOutput:
         """Compute the cross-entropy of the main and the auxiliary logits."""

@@ -24,7 +24,7 @@ from crossfade.models.video_network import VideoNetwork
 from crossfade.validation import validated
 
 WEIGHTS, DESCRIPTION, CARD = "model.safetensors", "model.json", "README.md"
-ENCODER = ("frame.encoder.", "frame.inner.encoder.")
+ENCODER = ("frame.encoder.", "frame.inner.encoder.", "frame.coarse.encoder.", "frame.inner.coarse.encoder.")
 """The prefixes of the encoder's keys in a state dict."""
 FORMAT = 2
 """Version of model.json; folders without one are upgraded when they are read (`crossfade.legacy.renamed`)."""
@@ -133,7 +133,8 @@ def save_head(
 
 def _has_published_encoder(config: VideoNetworkConfig) -> bool:
     frame, options = config.frame, config.frame.arguments
-    return bool(frame.kind == "frozen_vit" and options.get("pretrained", True) and not options.get("encoder_weights"))
+    is_frozen = frame.kind in ("frozen_vit", "detailed_vit") and not options.get("trained_blocks")
+    return bool(is_frozen and options.get("pretrained", True) and not options.get("encoder_weights"))
 
 
 def _save(

@@ -3,6 +3,7 @@
 from collections.abc import Mapping, Sequence
 
 import torch
+import torch.nn.functional as F
 from torch import Tensor
 
 from crossfade.data.clip import IGNORE
@@ -11,6 +12,8 @@ from crossfade.errors import UserError
 from crossfade.models import TEMPORAL_MODULES
 from crossfade.models.checkpoint_io import Model
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
+from crossfade.models.frame import FrameModelConfig
+from crossfade.models.frame.detailed_vit import DetailedViT
 from crossfade.models.frame.merged_classes import ClassMerging, MergedClasses
 from crossfade.models.frame.third_party import OwnModel
 from crossfade.models.video_network import VideoNetwork
@@ -58,9 +61,42 @@ def with_classes(model: Model, label_space: LabelSpace, partly: bool = False) ->
     if model.classes == label_space.classes:
         return model.network
     merging = class_merging(model, label_space, partly)
-    if merging is not None and _is_graph(model):
+    has_fixed_memory = model.network.memory is not None and isinstance(model.network.frame, DetailedViT)
+    if merging is not None and (_is_graph(model) or has_fixed_memory):
         return VideoNetwork(MergedClasses(model.network.frame, merging), model.network.temporal).eval()
     return network_with_weights(model.config.model_copy(update={"merging": merging}), model, label_space).eval()
+
+
+def with_detail(start: Model, label_space: LabelSpace, frame: FrameModelConfig, seed: int) -> Model:
+    """Build the `detailed_vit` that `frame` describes on the encoder and the head of a `frozen_vit`.
+
+    The detail branch reads the classes of the label space, so each of them gets one output of the head: the mean of
+    those that it merges. The training that follows makes up for the difference.
+
+    Raises:
+        UserError: that model has another encoder or head, or lacks one of the classes.
+    """
+    merging, config = class_merging(start, label_space), VideoNetworkConfig(frame=frame)
+    head = start.network.frame.inner if isinstance(start.network.frame, MergedClasses) else start.network.frame
+    weights = head.state_dict()
+    if merging is not None:
+        known = start.description.get("class_pixels") if start.config.merging is None else None
+        pixels = 1 + torch.tensor([*known.values()] if known else [0] * merging.classes).float()
+        shares = torch.tensor([[k in ids for k in range(merging.classes)] for ids in merging.merged]) * pixels
+        for name in ("classifier.weight", "classifier.bias"):
+            weights[name] = torch.tensordot(F.normalize(shares, 1).to(weights[name]), weights[name], dims=1)
+    torch.manual_seed(seed)
+    network = build_video_network(config.untrained(), len(label_space.classes))
+    try:
+        network.get_submodule("frame.coarse").load_state_dict(weights)
+    except RuntimeError as error:
+        raise UserError(
+            "the model that this network starts from has another `encoder` or other `channels`: set the model's values"
+        ) from error
+    description = start.description | {"model": config.model_dump()}
+    return Model(
+        network.eval(), start.size, label_space.name, label_space.classes, label_space.overlay_colors, description
+    )
 
 
 def _is_graph(model: Model) -> bool:

@@ -9,7 +9,7 @@ from typing import Any, Literal
 
 import torch
 
-from crossfade.config.schema import Continued, Params
+from crossfade.config.schema import Continued, Params, Pretraining
 from crossfade.data.label_space import OWN
 from crossfade.io.files import read_json
 from crossfade.legacy.projects import WITHOUT_TEACHERS, lacks_teachers
@@ -19,7 +19,7 @@ from crossfade.models.checkpoint_io import Model, is_whole, load_model
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
 from crossfade.models.model_card import UNKNOWN
 from crossfade.models.shipped import model_path
-from crossfade.models.starting_weights import class_merging, network_with_weights
+from crossfade.models.starting_weights import class_merging, network_with_weights, with_detail
 from crossfade.models.video_network import VideoNetwork
 from crossfade.models.weight_files import weights_hash
 from crossfade.pipeline.domain_pair import DomainPair
@@ -73,13 +73,17 @@ class Run:
     @staticmethod
     def pretraining(pair: DomainPair, params: Params, network: str, seed: int) -> "Run":
         """Describe the supervised training of a network on the source, from ImageNet weights or its `start` model."""
-        section, training = params.networks[network], params.pretraining.training
-        method = section.pretraining or params.pretraining.method
+        section = params.networks[network]
+        own = section.pretraining if isinstance(section.pretraining, Pretraining) else params.pretraining
+        method = section.pretraining if isinstance(section.pretraining, MethodConfig) else own.method
+        training = own.training
         model, start, pretrained, initial = section.model, None, None, section.initial_weights()
         if section.start is not None:
             start = load_model(model_path(section.start, pair.workspace.root))
-            model = model.model_copy(update={"merging": class_merging(start, pair.label_space)})
             pretrained = {"start": section.start, "weights": start.description["weights"]}
+            if (start.config.frame.kind, model.frame.kind) == ("frozen_vit", "detailed_vit"):
+                start = with_detail(start, pair.label_space, model.frame, seed)
+            model = model.model_copy(update={"merging": class_merging(start, pair.label_space)})
             initial = f"model {section.start}"
         elif section.weight_file is not None:
             digest = weights_hash(Path(section.weight_file))

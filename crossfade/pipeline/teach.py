@@ -8,6 +8,7 @@ from crossfade.errors import UserError
 from crossfade.io.files import read_json
 from crossfade.io.steps import inputs_of, make_once
 from crossfade.models.checkpoint_io import load_model
+from crossfade.models.frame.detailed_vit import find_detailed
 from crossfade.pipeline.domain_pair import DomainPair, indexed_pair
 from crossfade.pipeline.versions import label_space_version, teacher_version
 from crossfade.pipeline.workspace import LEFT_OUT, Workspace
@@ -67,7 +68,8 @@ def label(
     config = params.teachers[teacher]
 
     def write() -> None:
-        summary = label_target(config, fitted, start.network, pair.target, context, folder)
+        model, student = (None, start.network) if find_detailed(start.network.frame) else (start.network, None)
+        summary = label_target(config, fitted, model, pair.target, context, folder, None, student, pair.source)
         print(*class_lines(summary), f"check the teacher on {folder / PREVIEW}", sep="\n", flush=True)
         if run := read_run(fitted).get("mlflow_run") if runtime.track else None:
             tracker = open_tracker(pair_name, f"teach {teacher} seed-{seed}", run)

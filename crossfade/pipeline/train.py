@@ -21,6 +21,7 @@ from crossfade.pipeline.teach import label, teach
 from crossfade.pipeline.teachers import LoadedTeacher
 from crossfade.pipeline.unrecorded_results import entered_into_graph, keep_until_recorded
 from crossfade.pipeline.workspace import LEFT_OUT, Workspace
+from crossfade.teachers.features import FEATURES
 from crossfade.tracking.base import NoTracker, Tracker
 from crossfade.tracking.mlflow import open_tracker
 from crossfade.tracking.provenance import write_run
@@ -145,6 +146,7 @@ def train_run(run: Run, runtime: Runtime, keep: bool = False) -> Path:
         return run.folder
     trainer = Trainer(run.training, runtime)
     method = build_method(run.method, run.built_network().to(trainer.accelerator.device), run.pair.classes)
+    method.share_features(run.pair.workspace.predictions / FEATURES)
     if run.pair.source is None and run.train_labels is None and run.training.steps > 0:
         check_source(method)
     domains, teacher = _labeled_domains(run.pair, method, run.train_labels), _teacher(run, method, trainer)

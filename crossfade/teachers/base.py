@@ -123,6 +123,10 @@ class Teacher(ABC):
         `domain.image(*place)` is the frame; its neighbors in the video can be read in the same way.
         """
 
+    def changed_by_answers(self, domain: Domain, place: Place) -> Tensor | None:
+        """Return how much answers have changed a frame's probabilities, (h, w) in [0, 1]; None if there are none."""
+        return None
+
     def embed(self, domain: Domain, place: Place) -> Tensor | None:
         """Return the features (C, h, w) of a frame's patches, on the CPU; None if the teacher has none to offer."""
         return None

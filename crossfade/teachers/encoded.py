@@ -15,6 +15,7 @@ from crossfade.models.checkpoint_io import Model
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
 from crossfade.models.frame import FrameModelConfig
 from crossfade.models.frame.base import FrameModel, upsample
+from crossfade.models.frame.detailed_vit import find_detailed
 from crossfade.models.frame.frozen_vit import FrozenViT
 from crossfade.models.frame.merged_classes import ClassMerging, MergedClasses
 from crossfade.models.video_network import VideoNetwork
@@ -193,7 +194,9 @@ def build_network(
 
 
 def find_frozen_vit(network: VideoNetwork) -> FrozenViT | None:
-    """Return the frame model of a network without the merging of its classes, if it is a `FrozenViT`."""
+    """Return the `FrozenViT` that a network's frame model is, without the merging of its classes and its details."""
+    if (detailed := find_detailed(network.frame)) is not None:
+        return detailed.coarse
     frame = network.frame.inner if isinstance(network.frame, MergedClasses) else network.frame
     return frame if isinstance(frame, FrozenViT) else None
 

@@ -83,6 +83,10 @@ class FeatureCache:
         """Return the features (C, h, w) of a frame (H, W, 3), as 16-bit floats on the CPU."""
         return self.derived("", image, lambda: self._encode(image))
 
+    def of_frame(self, frame: Tensor) -> Tensor:
+        """Return the same as (1, C, h, w), for a frame (1, 3, H, W) in [0, 1]."""
+        return self.of((255 * frame[0]).round().to("cpu", torch.uint8).permute(1, 2, 0).contiguous().numpy())[None]
+
     def once(self, image: NDArray[np.uint8]) -> Tensor:
         """Return the same as `of`, but do not add it to the cache."""
         cached = None if self.folder is None else _read(self._file("", image))

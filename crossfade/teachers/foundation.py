@@ -7,6 +7,7 @@ things make up for a narrow one: an extra source, such as rendered towns for str
 
 import hashlib
 import json
+import shutil
 from collections import Counter
 from dataclasses import replace
 from itertools import pairwise
@@ -20,9 +21,9 @@ from torch import Tensor
 from crossfade.data.dataset import Domain, Place, fitted_size
 from crossfade.data.label_space import LabelSpace
 from crossfade.errors import DownloadError, UserError
-from crossfade.io.files import expanded, write_png
-from crossfade.models.checkpoint_io import load_model, read_description, save_head
-from crossfade.models.frame.base import upsample
+from crossfade.io.files import atomic_path, expanded, write_png
+from crossfade.models.checkpoint_io import DESCRIPTION, load_model, read_description, save_head
+from crossfade.models.frame.base import FrameModel, upsample
 from crossfade.models.weight_files import weights_hash
 from crossfade.teachers.answers.file import ANSWERS, read_answers
 from crossfade.teachers.answers.learning import learn_answers
@@ -38,6 +39,9 @@ from crossfade.teachers.published import WEIGHTS, HelperDownloadError
 from crossfade.teachers.regions.outlines import Outlines
 from crossfade.teachers.regions.sam import SAM, RegionFinder
 from crossfade.versions import CORRECTION, EXTRA_SOURCE, VOTING, name_of
+
+UNANSWERED = "before_answers"
+"""The folder within that of a corrected teacher that has its earlier head."""
 
 
 class FoundationOptions(TeacherOptions):
@@ -58,8 +62,8 @@ class FoundationOptions(TeacherOptions):
         towns: How many of its frames join the source.
         street_head: Start from the head that it has for this encoder, on the same conditions.
         head: How the head is trained.
-        precision: "fastest": the encoder computes in int8 and bfloat16 on CPUs that have instructions for them, so its
-            features depend on the CPU; "fp32": it computes in float32 everywhere.
+        precision: "fastest": the encoder computes in int8 and bfloat16 on devices that have instructions for them, so
+            its features depend on the device; "fp32": it computes in float32 everywhere.
         answers: An answers.json of `crossfade review --teach`, relative to the project. Its answers correct the
             teacher, except those about frames that the target holds out of training.
     """
@@ -117,6 +121,7 @@ class FoundationTeacher(Teacher):
     def __init__(self, network: EncodedNetwork) -> None:
         self.network, self.frame = network, network.frame
         self.unknown = self.frame.unknown
+        self._unanswered: FrameModel | None = None
 
     @classmethod
     def fit(
@@ -152,6 +157,9 @@ class FoundationTeacher(Teacher):
         """Replace the teacher in a folder by one that has learned from `data.points`."""
         teacher, described = cls.load(config, context, folder), read_description(folder)
         network = teacher.network
+        for name in (WEIGHTS, DESCRIPTION):
+            with atomic_path(folder / UNANSWERED / name) as copy:
+                shutil.copyfile(folder / name, copy)
         frozen_vit(network.network).normalize.requires_grad_(False)  # as in `build_network`
         points, outlines = learn_answers(teacher.outlines(config, context, folder), data, config.head, seed, log)
         lacking = None if outlines.finder is None else tuple(sorted(outlines.lacking))
@@ -175,6 +183,8 @@ class FoundationTeacher(Teacher):
         model = load_model(folder, context.label_space)
         teacher = cls(EncodedNetwork(model.network, model.config, config.size, config.precision, context))
         teacher.learned_from = model.description.get("learned_from", {})
+        if (folder / UNANSWERED / DESCRIPTION).is_file():
+            teacher._unanswered = load_model(folder / UNANSWERED).network.frame.to(context.device)
         return teacher
 
     @classmethod
@@ -197,6 +207,15 @@ class FoundationTeacher(Teacher):
     def predict(self, domain: Domain, place: Place) -> Tensor:
         """See Teacher."""
         return upsample(self.network.logits(self.embed(domain, place))[None], domain.size)[0].softmax(0)
+
+    @torch.no_grad()
+    def changed_by_answers(self, domain: Domain, place: Place) -> Tensor | None:
+        """See Teacher."""
+        if self._unanswered is None:
+            return None
+        features, (stride,) = self.embed(domain, place), self.frame.channels
+        before = self._unanswered.decode({stride: features.to(self.network.device).float()[None]}).logits[0]
+        return (self.network.logits(features).softmax(0) - before.softmax(0)).abs().sum(0) / 2
 
     def embed(self, domain: Domain, place: Place) -> Tensor:
         """See Teacher."""

@@ -121,7 +121,7 @@ class PhraseScorer:
         return tokens.view(rows, columns, side, side, -1).permute(4, 0, 2, 1, 3).flatten(3, 4).flatten(1, 2)[None]
 
     def _autocast(self) -> torch.autocast:
-        return torch.autocast("cpu", torch.bfloat16, self._features.precision.bf16)
+        return self._features.precision.autocast(self._features.model.mean.device)
 
 
 def _load(folder: Path) -> tuple[Any, Any]:

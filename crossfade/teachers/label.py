@@ -20,6 +20,7 @@ from crossfade.models.video_network import VideoNetwork
 from crossfade.optical_flow.warp import warp_labels
 from crossfade.progress import ProgressBar
 from crossfade.teachers.base import Teacher
+from crossfade.teachers.borders import Borders
 from crossfade.teachers.config import RefinementConfig
 from crossfade.teachers.images import with_label_images
 from crossfade.teachers.refine import Refiner
@@ -39,6 +40,7 @@ def write_pseudo_labels(
     folder: Path,
     title: str = "",
     outlines: Outlines | None = None,
+    borders: Borders | None = None,
 ) -> Domain:
     """Label some frames of a domain, and return the domain with these labels in place of its own.
 
@@ -48,12 +50,13 @@ def write_pseudo_labels(
         folder: gets a label image for each of them; images that it has already are kept.
         title: of the progress bar; empty: none is drawn.
         outlines: the regions in which the teacher's probabilities vote.
+        borders: the student that shares the decision with the teacher.
     """
     files = _files(domain, folder)
     wanted = {video.frames[k].image: (video, k) for video, k in places}
     missing = {image: place for image, place in wanted.items() if not files[image].is_file()}
     if missing:
-        refiner = Refiner(teacher, start, domain, places, config, outlines)
+        refiner = Refiner(teacher, start, domain, places, config, outlines, borders)
         refined = refiner.label_all(missing.values())
         with ProgressBar(title, len(wanted), completed=len(wanted) - len(missing), shown=bool(title)) as bar:
             for (image, (video, _)), labels in zip(missing.items(), refined, strict=True):

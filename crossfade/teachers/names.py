@@ -36,29 +36,29 @@ MAX_STOLEN = 0.25
 """The mean probability that the name of an unlabeled class may have on another class, unless that one's is higher."""
 
 
-def smoothed_across_frames(scores: Tensor, features: Sequence[Tensor]) -> Tensor:
+def smoothed_across_frames(scores: Tensor, features: Sequence[Tensor], device: torch.device | str = "cpu") -> Tensor:
     """Blend the logits (N, P, h, w) of N frames with those of similar patches in the other frames.
 
     An image-text model calls the water around a diver "diver", and that around a fish "fish". Over many frames, only
-    "water" is left. `features` (C, h, w) of each frame tell which patches are similar.
+    "water" is left. `features` (C, h, w) of each frame tell which patches are similar. They are compared on `device`.
     """
     if len(scores) < 2:
         return scores
     center = torch.stack([each.float().mean((1, 2)) for each in features]).mean(0)
 
     def directions(frame: int) -> Tensor:
-        return F.normalize(features[frame].flatten(1).T.float() - center, dim=1)
+        return F.normalize(features[frame].flatten(1).T.float() - center, dim=1).to(device)
 
     flat = scores.flatten(2).transpose(1, 2)
-    drawn = [torch.randperm(flat.shape[1])[: max(NEIGHBORS, CANDIDATES // len(flat))] for _ in flat]
+    drawn = [torch.randperm(flat.shape[1])[: max(1, CANDIDATES // len(flat))] for _ in flat]
     keys = torch.cat([directions(k)[own] for k, own in enumerate(drawn)])
-    values = torch.cat([flat[k, own] for k, own in enumerate(drawn)])
-    frames, result = torch.arange(len(flat)).repeat_interleave(len(drawn[0])), torch.empty_like(flat)
+    values = torch.cat([flat[k, own] for k, own in enumerate(drawn)]).to(device)
+    frames, result = torch.arange(len(flat), device=device).repeat_interleave(len(drawn[0])), torch.empty_like(flat)
     for k in range(len(flat)):
         similarity = (directions(k) @ keys.T).float().masked_fill_(frames == k, -torch.inf)
-        similarity, nearest = similarity.topk(min(NEIGHBORS, len(drawn[0])), sorted=False)
+        similarity, nearest = similarity.topk(min(NEIGHBORS, len(keys) - len(drawn[0])), sorted=False)
         theirs = ((SHARPNESS * similarity).softmax(1)[..., None] * values[nearest]).sum(1)
-        result[k] = flat[k].lerp(theirs, SHARE_OF_OTHERS)
+        result[k] = flat[k].lerp(theirs.to(flat), SHARE_OF_OTHERS)
     return result.transpose(1, 2).reshape(scores.shape)
 
 

@@ -1,4 +1,4 @@
-"""Run a frozen transformer in lower precision on CPUs that have instructions for it.
+"""Run a frozen transformer in lower precision on devices that have instructions for it.
 
 Nearly all of the encoder's time goes into matrix products. Its linear layers are computed in 8-bit integers, and the
 attention in bfloat16. Activations get one scale for each token, because a few tokens of DINOv2 are many times as large
@@ -6,12 +6,16 @@ as the others: with one scale for the whole tensor, the others would be rounded 
 """
 
 import copy
+from collections.abc import Callable
 from dataclasses import dataclass
-from typing import Self, final
+from typing import Any, Self, final
 
 import torch
+import torch.nn.functional as F
 from torch import Tensor, nn
+from torch.overrides import TorchFunctionMode
 
+from crossfade.device import has_native_bf16
 from crossfade.models.frame.frozen_vit import FrozenViT
 
 MAX_INT8 = 127
@@ -38,6 +42,8 @@ class Precision:
     @classmethod
     def fastest(cls, device: torch.device) -> Self:
         """Return the formats that a device has instructions for; emulating them is slower than float32."""
+        if device.type == "cuda":
+            return cls(False, has_native_bf16(device))
         has = torch.cpu.get_capabilities() if device.type == "cpu" else {}
         bf16 = bool(has.get("avx512_bf16")) and torch.backends.cpu.get_cpu_capability() != "AVX2"  # as the user asks
         if has.get("avx2") and torch.backends.mkldnn.is_available():
@@ -45,6 +51,10 @@ class Precision:
                 if _multiplies_exactly(bits):
                     return cls(True, bf16, bits)
         return cls(False, bf16)
+
+    def autocast(self, device: torch.device) -> torch.autocast:
+        """Return the context in which a device computes in these formats."""
+        return torch.autocast(device.type if self.bf16 else "cpu", torch.bfloat16, self.bf16)
 
     def __str__(self) -> str:
         integers = "int8" if self.weight_bits == 8 else f"int8 with weights of {self.weight_bits} bits"
@@ -84,16 +94,36 @@ class ReducedEncoder:
         """Copy the model if its weights have to be converted."""
         self.precision, self.model = precision, model if precision == Precision() else copy.deepcopy(model)
         for parent in self.model.encoder.modules():
-            if precision.bf16 and hasattr(parent, "fused_attn"):
+            if precision.bf16 and model.mean.is_cpu and hasattr(parent, "fused_attn"):
                 parent.fused_attn = False  # the CPU's fused kernel is slow in bfloat16
         reduce_linear_layers(self.model.encoder, precision)
 
     @torch.no_grad()
     def __call__(self, frame: Tensor) -> Tensor:
         """Compute the features (B, C, h, w) of frames (B, 3, H, W) in [0, 1], on the model's device."""
-        with torch.autocast("cpu", torch.bfloat16, self.precision.bf16):
+        with self.precision.autocast(self.model.mean.device):
             (features,) = self.model.encode(frame.to(self.model.mean.device)).values()
         return features
+
+
+@final
+class FrozenInInt8(TorchFunctionMode):
+    """A context in which a CPU computes the linear layers of a network in int8, as far as no gradient passes them.
+
+    The network is not changed, so its checkpoints and its copies keep their weights in float32.
+    """
+
+    def __init__(self, network: nn.Module) -> None:
+        super().__init__()
+        precision = Precision.fastest(torch.device("cpu"))
+        frozen = [each for each in network.modules() if type(each) is nn.Linear and not each.weight.requires_grad]
+        self._layers = {id(each.weight): Int8Linear(each, precision.weight_bits) for each in frozen if precision.int8}
+
+    def __torch_function__(self, func: Callable[..., Any], types: Any, args: Any = (), kwargs: Any = None) -> Any:
+        """Replace the products with the frozen weights, and run every other function as it is."""
+        if func is F.linear and not args[0].requires_grad and id(args[1]) in self._layers:
+            return self._layers[id(args[1])](args[0])
+        return func(*args, **kwargs or {})
 
 
 def reduce_linear_layers(module: nn.Module, precision: Precision) -> None:

@@ -62,8 +62,8 @@ class NameReader:
         """Compute the same, blended with the logits of similar patches and of the cut-outs of similar regions."""
         network, scores = self._network, self.in_windows(target, places, "target")
         features = [network.embed(target, place).chunk(BLOCKS)[-1].clone() for place in places]
-        with torch.autocast("cpu", torch.bfloat16, network.features.precision.bf16), torch.random.fork_rng(devices=[]):
-            scores = smoothed_across_frames(scores, features)
+        with network.features.precision.autocast(network.device), torch.random.fork_rng(devices=[]):
+            scores = smoothed_across_frames(scores, features, network.device)
         if shown := catalog.typical(min(CUT_OUTS, CUT_OUTS_PER_FRAME * len(places))):
             read = network.map(lambda k: self.scorer.whole(catalog.cut_out(k)), shown, "class names in cut-outs")
             logits = torch.stack([*read])

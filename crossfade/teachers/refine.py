@@ -22,6 +22,7 @@ from crossfade.models.frame.base import best_classes
 from crossfade.models.frame.third_party import can_run_in_threads
 from crossfade.models.video_network import VideoNetwork
 from crossfade.teachers.base import Teacher
+from crossfade.teachers.borders import Borders
 from crossfade.teachers.config import RefinementConfig
 from crossfade.teachers.edges import snapped_to_edges
 from crossfade.teachers.model import probabilities
@@ -54,13 +55,16 @@ class Refiner:
         places: Sequence[Place],
         config: RefinementConfig,
         outlines: Outlines | None = None,
+        borders: Borders | None = None,
     ) -> None:
         """Estimate the spatial prior on the frames `places`, with the source model `start`, which is in eval mode.
 
-        Without a source model, there is no prior and no ensemble.
+        Without a source model, there is no prior and no ensemble. With `borders`, only its student works at the
+        domain's size, and all else at that of the student's encoder.
         """
+        domain = domain if borders is None else borders.student.coarse(domain)
         self.teacher, self.start, self.domain, self.config = teacher, start, domain, config
-        self.outlines = outlines
+        self.outlines, self.borders = outlines, borders
         self.surfaces = [k for k, name in enumerate(domain.label_space.classes) if name.lower() in SURFACES]
         self.prior = torch.ones((), device="cpu" if start is None else next(start.parameters()).device)
         if start is not None and config.spatial_prior > 0:
@@ -81,6 +85,7 @@ class Refiner:
 
     def _refine(self, place: Place, scores: Tensor, start: VideoNetwork | None) -> NDArray[np.uint8]:
         config, unknown, scores = self.config, self.teacher.unknown, scores.to(self.prior.device)
+        answered = None if self.borders is None else self.teacher.changed_by_answers(self.domain, place)
         if config.edges:
             _, frame = frame_to_tensor(self.domain.image(*place), self.domain.size)
             scores = snapped_to_edges(scores, frame[0].contiguous().to(scores.device), config.edges)
@@ -99,7 +104,10 @@ class Refiner:
             scores = scores * self.prior
         if own is not None:
             scores = joint_scores(scores, own, weight, unknown)
-        labels = best_classes(scores[None])[0].to("cpu", torch.uint8).numpy()
+        if self.borders is None:
+            labels = best_classes(scores[None])[0].to("cpu", torch.uint8).numpy()
+        else:
+            labels = self.borders.labels(scores, place, answered)
         return without_islands(labels, self.surfaces, config.islands)
 
 

@@ -13,6 +13,7 @@ from crossfade.io.files import read_json, write_json
 from crossfade.models.video_network import VideoNetwork
 from crossfade.teachers import TEACHERS
 from crossfade.teachers.base import LabeledPoint, Log, Teacher, TeacherContext, TeacherData
+from crossfade.teachers.borders import Borders, Student
 from crossfade.teachers.config import OfflineConfig, TeacherOptions
 from crossfade.teachers.foundation import FoundationOptions, FoundationTeacher
 from crossfade.teachers.label import propagate_labels, write_pseudo_labels
@@ -111,6 +112,8 @@ def label_target(
     context: TeacherContext,
     folder: Path,
     frames: Sequence[Place] | None = None,
+    student: VideoNetwork | None = None,
+    source: Domain | None = None,
 ) -> dict[str, Any]:
     """Write the pseudo-labels of a fitted teacher into a folder, which `read_pseudo_labels` reads.
 
@@ -118,6 +121,7 @@ def label_target(
         fitted: the folder that `fit_teacher` has written.
         start: the source model with the target's classes; it is moved to the context's device. None: there is none.
         frames: the frames to label; None: `varied_frames` chooses them.
+        student, source: a network with a detail branch, and the source that it is pretrained on; see `Borders`.
 
     Returns:
         The content of labels.json: the title of the "teacher", or None if the source model has labeled alone; the
@@ -138,7 +142,10 @@ def label_target(
     understood, outlines = Understood.read(fitted), None
     if isinstance(teacher, FoundationTeacher) and isinstance(options, FoundationOptions):
         outlines = teacher.outlines(options, context, fitted)
-    labeled = write_pseudo_labels(teacher, start, target, places, refine, folder, "pseudo-labels", outlines)
+    borders = None
+    if student is not None and source is not None:
+        borders = Borders.of(Student.of(student, context), teacher, target, source)
+    labeled = write_pseudo_labels(teacher, start, target, places, refine, folder, "pseudo-labels", outlines, borders)
     summary = {
         "teacher": None if options is None else options.title,
         "unknown": [context.label_space.classes[k] for k in teacher.unknown],
@@ -147,7 +154,7 @@ def label_target(
         "propagated": propagate_labels(labeled, config.propagate, folder),
         "classes": class_rows(teacher, labeled, start is not None),
         "words": {name: [*words] for name, words in understood.words.items()},
-        "notes": understood.sentences(context.label_space.classes),
+        "notes": [*understood.sentences(context.label_space.classes), *(borders.notes if borders else ())],
     }
     write_preview(folder / PREVIEW, labeled, understood.words, fitted / UNCLAIMED)
     write_json(folder / LABELS, summary)

@@ -1,9 +1,9 @@
 """The settings of a training: those that can change its result, and those that cannot."""
 
 from dataclasses import dataclass, field
-from typing import Literal
+from typing import Literal, Self
 
-from pydantic import NonNegativeInt, PositiveInt
+from pydantic import NonNegativeInt, PositiveInt, model_validator
 
 from crossfade.training.diagnosis import DeployedModelProbe, PseudoLabelMonitor
 from crossfade.training.optim import OptimizerConfig
@@ -22,7 +22,10 @@ class TrainingConfig(Section):
             video.
         balanced_crop: whether each crop is placed around a uniformly drawn class of its frame, which favors small
             objects. It needs ground-truth labels or offline pseudo-labels.
-        precision: "fp32" or "bf16" (automatic mixed precision).
+        keep_aspect: whether each frame is resized to as many pixels as the pair's `size` in its own shape, as in
+            `predict`, and not stretched to that size. It needs a `crop`.
+        precision: "fp32"; "bf16", automatic mixed precision; or "fastest": that on a GPU with bfloat16, and on a CPU
+            int8 for the linear layers that do not learn, such as those of a frozen transformer.
         deterministic: whether torch uses only deterministic algorithms. On a GPU this is slower, and it is refused
             before the first step for the methods `etc` and `davss`, STCL's `temporal_weight`, the network `psp` and a
             trainable plain vision transformer.
@@ -34,9 +37,16 @@ class TrainingConfig(Section):
     accumulate: PositiveInt = 1
     crop: tuple[PositiveInt, PositiveInt] | None = None
     balanced_crop: bool = False
-    precision: Literal["fp32", "bf16"] = "fp32"
+    keep_aspect: bool = False
+    precision: Literal["fp32", "bf16", "fastest"] = "fp32"
     deterministic: bool = False
     optimizer: OptimizerConfig = OptimizerConfig()
+
+    @model_validator(mode="after")
+    def _check_keep_aspect(self) -> Self:
+        if self.keep_aspect and self.crop is None:
+            raise ValueError("with keep_aspect, only crops of frames fit into one batch: set `crop` too")
+        return self
 
 
 @dataclass(frozen=True)

@@ -1,14 +1,16 @@
 """The batches that one process of a training draws from one domain."""
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
+from itertools import islice
 from typing import TYPE_CHECKING, final
 
 import numpy as np
+import torch
 
 from crossfade.data.clip import Clip
 from crossfade.data.dataset import Clips
-from crossfade.data.sampler import BatchReader, StepSampler
+from crossfade.data.sampler import BatchReader, StepSampler, collate
 from crossfade.data.transforms.crop import Windows, crop_randomly
 from crossfade.training.config import TrainingConfig
 
@@ -29,11 +31,12 @@ class DomainBatches:
         """
         self.dataset, self._config, self._device = dataset, config, accelerator.device
         rank, world = accelerator.process_index, accelerator.num_processes
-        self._order = StepSampler(len(dataset), config.batch, seed, 0, rank, world, stream)
+        self._parts = config.batch if config.keep_aspect else 1  # clips of different shapes are read one by one
+        self._order = StepSampler(len(dataset), config.batch // self._parts, seed, 0, rank, world, stream)
         self._reader = BatchReader(dataset, workers, self._device.type == "cuda", ahead=self._device.type != "cpu")
 
     def whole(self, first: int) -> Iterator[Clip]:
-        """Yield batches of uncropped clips endlessly, starting with batch number `first`."""
+        """Yield batches of uncropped clips endlessly, from number `first` on; with `keep_aspect`, of one clip."""
         for clip in self._reader.batches(replace(self._order, first_step=first)):
             yield clip.to(self._device)
 
@@ -42,9 +45,19 @@ class DomainBatches:
 
         A crop is drawn from torch's global generator at the moment when its batch is requested.
         """
-        for clip in self._reader.batches(replace(self._order, first_step=first, weights=weights)):
-            yield crop_randomly(clip, self._config.crop, self._config.balanced_crop, self._device)
+        read = self._reader.batches(replace(self._order, first_step=first * self._parts, weights=weights))
+        while True:
+            clips, config = [*islice(read, self._parts)], self._config
+            crops = [crop_randomly(clip, config.crop, config.balanced_crop, self._device) for clip in clips]
+            yield _joined(crops, clips) if config.keep_aspect else crops[0]
 
     def close(self) -> None:
         """End the processes or the thread that read ahead."""
         self._reader.close()
+
+
+def _joined(crops: Sequence[tuple[Clip | None, Windows | None]], uncropped: Sequence[Clip]) -> tuple[Clip, Windows]:
+    windows = [each for _, each in crops if each is not None]
+    top, left = torch.cat([each.top for each in windows]), torch.cat([each.left for each in windows])
+    batch = collate([clip for clip, _ in crops if clip is not None])
+    return replace(batch, uncropped=tuple(uncropped)), Windows(top, left, windows[0].size)

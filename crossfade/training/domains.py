@@ -76,17 +76,22 @@ def check_source(method: Method) -> None:
         )
 
 
-def dataset_for(domain: Domain | WithFewLabels | None, needs: ClipNeeds) -> Clips | None:
-    """Build the data set of the clips that a method needs from a domain, if any; errors as in `check_spans`."""
+def dataset_for(
+    domain: Domain | WithFewLabels | None, needs: ClipNeeds, crop: tuple[int, int] | None = None
+) -> Clips | None:
+    """Build the data set of the clips that a method needs from a domain, if any.
+
+    `crop` is as in `ClipDataset`, and the errors are those of `check_spans`.
+    """
     if isinstance(domain, WithFewLabels):
-        many, few = (_build_clip_dataset(part, needs) for part in domain)
+        many, few = (_build_clip_dataset(part, needs, crop) for part in domain)
         return JoinedClips(many, few, LABELED_TARGET_SHARE)
-    return None if domain is None else _build_clip_dataset(domain, needs)
+    return None if domain is None else _build_clip_dataset(domain, needs, crop)
 
 
-def _build_clip_dataset(domain: Domain, needs: ClipNeeds) -> ClipDataset:
+def _build_clip_dataset(domain: Domain, needs: ClipNeeds, crop: tuple[int, int] | None) -> ClipDataset:
     check_spans(domain, needs)
-    return ClipDataset(domain, needs.offsets, needs.optical_flow, needs.labels or domain.taught)
+    return ClipDataset(domain, needs.offsets, needs.optical_flow, needs.labels or domain.taught, crop)
 
 
 def check_spans(domain: Domain, needs: ClipNeeds) -> None:

@@ -16,10 +16,12 @@ class OptimizerConfig(Section):
     """Options of the optimizer and its learning-rate schedule.
 
     Attributes:
-        name: "adamw", "adam", or "sgd" with momentum 0.9 (the published setting).
+        name: "adamw", "adam", "sgd" with momentum 0.9 (the published setting), or "muon": Muon (Jordan et al., 2024)
+            for a detail branch, which learns faint lines in far fewer steps with it, and NAdamW for all else.
         lr: peak learning rate.
         encoder_multiplier: factor of `lr` for the encoder; below 1 its pretrained weights change more slowly.
         head_multiplier: factor of `lr` for the heads and the temporal module.
+        detail_multiplier: factor of `lr` for the detail branch of a `detailed_vit`.
         frozen_stride: the encoder's stages up to this stride are frozen; 0: none. A stride of 4 saves at least a
             quarter of a step's time.
         weight_decay: factor of the weight decay, which is decoupled for adamw.
@@ -36,10 +38,11 @@ class OptimizerConfig(Section):
         clip_norm: the largest gradient norm; 0: no clipping.
     """
 
-    name: Literal["adamw", "adam", "sgd"] = "adamw"
+    name: Literal["adamw", "adam", "sgd", "muon"] = "adamw"
     lr: PositiveFloat = 5e-4
     encoder_multiplier: PositiveFloat = 1.0
     head_multiplier: PositiveFloat = 4.0
+    detail_multiplier: PositiveFloat = 5.0
     frozen_stride: NonNegativeInt = 0
     weight_decay: NonNegativeFloat = 0.01
     norm_decay: bool = True
@@ -56,8 +59,8 @@ class OptimizerConfig(Section):
 def build_optimizer(network: VideoNetwork, config: OptimizerConfig) -> torch.optim.Optimizer:
     """Build an optimizer with one parameter group for the encoder and one for the head and temporal module.
 
-    Without `norm_decay`, the encoder's normalization layers form a third group. This also freezes the stages up to
-    `frozen_stride`.
+    A detail branch forms a group of its own, and so do the encoder's normalization layers without `norm_decay`. This
+    also freezes the stages up to `frozen_stride`.
     """
     if config.frozen_stride:
         network.frame.freeze(config.frozen_stride)
@@ -69,10 +72,18 @@ def build_optimizer(network: VideoNetwork, config: OptimizerConfig) -> torch.opt
         ([x for x in groups["encoder"] if id(x) not in spared], old),
         ([x for x in groups["encoder"] if id(x) in spared], {**old, "weight_decay": 0.0}),
         ([*groups["head"], *network.temporal.parameters()], new),
+        (groups.get("detail", []), {**new, "multiplier": p.detail_multiplier}),
     ]
     learned = [{"params": [x for x in group if x.requires_grad], **options} for group, options in parts if group]
     if p.name == "sgd":
         return torch.optim.SGD(learned, lr=p.lr, momentum=0.9, weight_decay=p.weight_decay)
+    if p.name == "muon":
+        from timm.optim import Muon  # imported here because it takes a while to load
+
+        for group in learned[: -1 if "detail" in groups else None]:
+            group["use_fallback"] = True
+        muon: torch.optim.Optimizer = Muon(learned, p.lr, p.weight_decay, momentum=0.9, nesterov=True)
+        return muon
     kind = torch.optim.Adam if p.name == "adam" else torch.optim.AdamW
     return kind(learned, lr=p.lr, weight_decay=p.weight_decay, fused=True)  # one pass over each tensor, not a dozen
 

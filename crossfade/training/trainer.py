@@ -8,7 +8,7 @@ global generators are seeded by it before each pass. A checkpoint therefore hold
 import hashlib
 import logging
 from collections.abc import Callable, Iterator, Mapping
-from contextlib import closing
+from contextlib import AbstractContextManager, closing
 from dataclasses import dataclass, field
 from functools import cached_property
 from pathlib import Path
@@ -19,10 +19,11 @@ import torch
 
 from crossfade.data.clip import Clip
 from crossfade.data.transforms.crop import Windows
-from crossfade.device import deterministic_algorithms, warn_of_emulated_bf16
+from crossfade.device import deterministic_algorithms, has_native_bf16, warn_of_emulated_bf16
 from crossfade.errors import UserError, error_context
 from crossfade.methods.base import Method, StepOutput
 from crossfade.progress import StepProgress
+from crossfade.teachers.precision import FrozenInInt8
 from crossfade.tracking.base import NoTracker, Tracker
 from crossfade.training.checkpoint import Checkpoints, open_checkpoints, training_inputs
 from crossfade.training.config import Runtime, TrainingConfig
@@ -123,8 +124,9 @@ class _Training:
         self.accelerator, self.method, self.seed, self.checkpoints = trainer.accelerator, method, seed, checkpoints
         self.rank, self.is_main = self.accelerator.process_index, self.accelerator.is_main_process
         self.total = self.config.steps if method.trains else 0
-        source = None if method.source_needs is None else dataset_for(pair.source, method.source_needs)
-        target = None if method.target_needs is None else dataset_for(pair.target, method.target_needs)
+        crop = self.config.crop if self.config.keep_aspect and method.trains else None
+        source = None if method.source_needs is None else dataset_for(pair.source, method.source_needs, crop)
+        target = None if method.target_needs is None else dataset_for(pair.target, method.target_needs, crop)
         self.source, self.target = (
             None if data is None else DomainBatches(data, self.config, seed, k, self.accelerator, self.runtime.workers)
             for k, data in enumerate((source, target))
@@ -181,8 +183,16 @@ class _Training:
         _log.warning("%s: resumed at step %d of %d", self.runtime.title, done, self.total)
         return done
 
-    def _autocast(self) -> torch.autocast:
-        return torch.autocast(self.accelerator.device.type, torch.bfloat16, self.config.precision == "bf16")
+    def _autocast(self) -> AbstractContextManager[Any]:
+        device, precision = self.accelerator.device, self.config.precision
+        if precision == "fastest" and device.type == "cpu":
+            return self._frozen_in_int8
+        in_bf16 = precision == "bf16" or (precision == "fastest" and has_native_bf16(device))
+        return torch.autocast(device.type, torch.bfloat16, in_bf16)
+
+    @cached_property
+    def _frozen_in_int8(self) -> FrozenInInt8:
+        return FrozenInInt8(self.method.network)  # at the first step, when the network has its weights
 
     def _finish(self, method: Method) -> None:
         """Call `finish` of the method, or of the probe's copy of it."""

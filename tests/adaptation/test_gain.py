@@ -10,7 +10,7 @@ import cv2
 import numpy as np
 import pytest
 import torch
-from helpers import weights
+from helpers import toy_lines, weights
 
 import crossfade as cf
 from crossfade.adaptation import compare, page
@@ -100,3 +100,20 @@ def test_a_name_with_a_halo_does_not_ruin_a_good_source(tmp_path):
     image, truth = draw_cells(99, 25, 9)
     found = cf.predict(model, image, device="cpu").labels
     assert (found & truth).sum() / (found | truth).sum() > 0.75
+
+
+def test_thin_lines_are_learned_down_to_the_pixel(tmp_path):
+    """The teacher, which decides for cells of 8 pixels, stands for a model without a detail branch."""
+    toy_lines.write_source(tmp_path / "sim", SIZE, count=8)
+    for k in range(6):
+        write_png(tmp_path / f"real/{k}.png", toy_lines.draw_lines(10 + k, SIZE, light=0.7, noise=6)[0])
+    teacher = FoundationOptions(**TEACHER | {"size": SIZE, "head": {"source_steps": 60, "target_steps": 10}})
+    options = {"source": tmp_path / "sim", "size": SIZE, "teacher": teacher, "steps": 30, "device": "cpu"}
+    student = cf.adapt(tmp_path / "real", classes=toy_lines.CLASSES, out=tmp_path / "out", **options).model
+    image, truth = toy_lines.draw_lines(99, SIZE, light=0.7, noise=6)
+    found = [
+        cf.predict(each, image, device="cpu").labels
+        for each in (student, cf.load_model(tmp_path / "out/models/teacher"))
+    ]
+    fine, coarse = ((labels & truth).sum() / (labels | truth).sum() for labels in found)
+    assert fine > max(0.4, 2 * coarse)

@@ -6,8 +6,9 @@ import pytest
 import yaml
 
 import crossfade as cf
-from crossfade.adaptation.settings import Given, resolve, with_final_steps, write_settings
+from crossfade.adaptation.settings import Given, resolve, size_notes, with_final_steps, write_settings
 from crossfade.adaptation.start import Start
+from crossfade.config.presets import resolved_network
 from crossfade.errors import UserError
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
 from crossfade.models.frame import FrameModelConfig
@@ -75,3 +76,28 @@ def test_models_that_cannot_be_adapted_are_refused():
     model.network.frame.add_module("inside", build_video_network(frozen, 11).frame)
     with pytest.raises(UserError, match="name it by --teacher"):
         settings(model)
+
+
+@pytest.mark.parametrize(
+    ("size", "read", "is_said"), [((576, 768), (576, 768), False), ((1080, 1440), (627, 836), True)]
+)
+def test_a_large_size_holds_for_the_stored_frames_and_the_teacher_follows_or_says_so(size, read, is_said):
+    config = settings(classes=["reef", "fish"], size=size)
+    assert (config.footage.height, config.teacher.size) == (size[0], read)
+    assert any("the teacher reads frames at" in note for note in size_notes(config, size)) == is_said
+
+
+def test_footage_that_is_shrunk_a_lot_gets_a_note():
+    notes = [size_notes(settings(), shape) for shape in ((720, 960), (2160, 2880))]
+    assert (notes[0], "give a larger --size, up to 2160 2880" in notes[1][0]) == ([], True)
+
+
+def test_with_a_source_the_minutes_scale_both_trainings_and_a_gpu_trains_a_larger_encoder(tmp_path):
+    start = Start.of(None, {"classes": ["reef", "fish"]}, None, None, has_source=True)
+    given = [
+        Given(["dive.mp4"], start, (480, 640), gpu, tmp_path, minutes=m)
+        for gpu, m in ((False, 1), (False, 48), (True, 3))
+    ]
+    found = [(each.steps, each.detail.pretraining.training.steps, each.source.frames) for each in map(resolve, given)]
+    assert found == [(80, 80, 1000), (3840, 3840, 15_360), (4000, 4000, 64_000)]
+    assert [resolved_network(each.detail.network).get("trained_blocks") for each in given] == [None, None, 6]

@@ -22,7 +22,7 @@ pytestmark = pytest.mark.skipif(not SECOND_DEVICE.is_file(), reason=f"needs {SEC
 
 TESTS = Path(__file__).parents[1]
 CASES = on_second_device.recipes()
-TOGETHER = ("bf16", "resumed", "deterministic", "inference", "adapt", "from_classes")
+TOGETHER = ("bf16", "resumed", "deterministic", "inference", "adapt", "from_classes", "with_detail")
 """The parts that share one process, which saves importing torch for each."""
 
 
@@ -117,6 +117,10 @@ def test_what_cannot_be_deterministic_is_refused_before_the_first_step(result, n
 def test_a_model_is_learned_from_class_names(result):
     learned_from = {"water": "its name", "fish": "its name"}
     assert result("from_classes") == {"classes": ["water", "fish"], "learned_from": learned_from, "float64": 0}
+
+
+def test_the_student_with_a_detail_branch_is_learned_from_a_source(result):
+    assert result("with_detail") == {"kind": "detailed_vit", "frames": 36, "float64": 0}
 
 
 def test_stcl_trains_deterministically(result):

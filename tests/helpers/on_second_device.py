@@ -15,6 +15,7 @@ from pathlib import Path
 import pytest
 import torch
 import yaml
+from helpers import toy_lines
 from helpers.beside import SECOND_DEVICE
 from helpers.small_adaptation import make_small, write_pan
 from helpers.toy_network import TOY, ToyFrame, decide
@@ -233,6 +234,18 @@ def from_classes(folder, device, counted):
         adapted = cf.adapt(folder / "dive.mp4", out=folder / "new", classes=["water", "fish"], device=device, steps=2)
     learned_from = cf.load_model(folder / "new/models/teacher").description["learned_from"]
     return {"classes": adapted.model.classes, "learned_from": learned_from, "float64": len(seen["float64"])}
+
+
+def with_detail(folder, device, counted):
+    """Run `cf.adapt` with a source, and segment the video with the memory; return the network's kind and the frames."""
+    toy_lines.write_pan(folder / "lines.mp4", (96, 128))
+    toy_lines.write_source(folder / "sim", (96, 128))
+    with pytest.MonkeyPatch.context() as patch, counted() as seen:
+        make_small(patch)
+        given = {"classes": toy_lines.CLASSES, "source": folder / "sim", "device": device, "steps": 2}
+        model = cf.adapt(folder / "lines.mp4", out=folder / "fine", **given).model
+        frames = len([*cf.predict(model, folder / "lines.mp4", device=device)])
+    return {"kind": model.config.frame.kind, "frames": frames, "float64": len(seen["float64"])}
 
 
 def main(folder, *parts):

@@ -12,7 +12,7 @@ from crossfade.adaptation import compare, config, page, settings, start, steps
 from crossfade.config.experiments import experiment_text
 from crossfade.config.load import parse
 from crossfade.config.presets import merged, preset, read_presets
-from crossfade.config.students import FROZEN, LITE, MEMORY_RECIPE, STUDENTS
+from crossfade.config.students import DETAILED, FROZEN, LITE, MEMORY_RECIPE, STUDENTS
 from crossfade.data.video.writer import FAST_CODEC, VideoWriter
 from crossfade.datasets.street import towns
 from crossfade.pipeline.named_models import load_named_model
@@ -70,7 +70,7 @@ def make_small(patch):
     patch.setattr(settings, "preset", small_preset)
     patch.setattr(Helper, "folder", lambda self, name, root: tiny_siglip() if self.option == "names" else tiny_sam())
     patch.setattr(sources, "MIN_RESEMBLANCE", -1.0)  # random features say nothing about the scene
-    for name, encoder in ((FROZEN, "test_vit"), (LITE, "test_efficientnet")):
+    for name, encoder in ((DETAILED, "test_vit"), (FROZEN, "test_vit"), (LITE, "test_efficientnet")):
         network = {**STUDENTS[name].network, "encoder": encoder, "pretrained": False}
         patch.setitem(STUDENTS, name, STUDENTS[name]._replace(network=network))
     patch.setattr(page, "BROWSER_CODEC", FAST_CODEC)

@@ -1,7 +1,8 @@
-# VIPER to Cityscapes-Seq by STCL, with a teacher on DINOv2-large; it needs a GPU.
+# VIPER to Cityscapes-Seq by STCL, on DINOv2 with a detail branch; it needs a GPU.
 # crossfade use viper_cityscapes_dinov2 viper=PATH cityscapes=PATH
 #
-# The recipe of `crossfade adapt` with a temporal module. These hyperparameters have not been tried on the real data sets.
+# The recipe of `crossfade adapt --source` on a GPU, with a temporal module, and lite0 beside it. It has not run on a GPU,
+# nor on the real data sets.
 
 seeds: [0]
 
@@ -17,6 +18,9 @@ optical_flow:                # the optical flow estimator for each data set
   cityscapes: {estimator: dis, preset: medium, spans: [1]}
 
 networks:
+  dinov2_detail:
+    preset: dinov2_base_detail   # its settings, with its pretraining, are in crossfade/config/presets.yaml
+    pretraining: {training: {steps: 10000, batch: 4, crop: [512, 512]}}
   lite0:
     kind: deeplab
     encoder: tf_efficientnet_lite0
@@ -53,10 +57,20 @@ recipes:
     network: lite0
     method: {name: supervised, domain: source}
     training: {steps: 0}
-  dinov2_stcl:         # STCL on the teacher's pseudo-labels, with clips and optical flow of both domains mixed
+  detail_stcl:         # STCL on the teacher's pseudo-labels, with clips and optical flow of both domains mixed
+    preset: base_detail_stcl
+    network: dinov2_detail
+    temporal: fusion   # both domains are videos, and the published results use two frames
+    training: {steps: 10000, batch: 4, crop: [512, 512]}
+  detail_source:       # its control: as many further steps on the source alone
+    preset: detail_source
+    network: dinov2_detail
+    temporal: fusion
+    training: {steps: 10000, batch: 4, crop: [512, 512]}
+  dinov2_stcl:         # the same for lite0
     preset: dinov2_stcl   # its settings are in crossfade/config/presets.yaml; keys written here override them
     network: lite0
-    temporal: fusion   # both domains are videos, and the published results use two frames
+    temporal: fusion
     method:
       guards: {start_share: 0.1}   # the source model's weight in the final interpolation; small, because a long training moves far from it
     training: {steps: 10000, batch: 4}   # the budget of the oracle

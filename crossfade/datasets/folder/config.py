@@ -30,6 +30,7 @@ class OwnFolderConfig(FolderConfig):
         sequences: whether the images of a folder are the frames of a video; by default this is detected.
         rate: frames per second of sequences and videos.
         frames: the largest number of images in a split, evenly spread, labeled ones first.
+        height: larger frames of videos are reduced to this height, pixels; images are read as they are.
     """
 
     kind: Literal["folder"] = "folder"
@@ -40,6 +41,7 @@ class OwnFolderConfig(FolderConfig):
     sequences: bool | None = None
     rate: PositiveFloat = 12.0
     frames: PositiveInt | None = None
+    height: int = Field(default=480, ge=32)
 
     @property
     def table_file(self) -> Path | None:

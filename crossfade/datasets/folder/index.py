@@ -141,6 +141,7 @@ def as_footage(config: OwnFolderConfig) -> FootageConfig:
         videos=tuple(sorted({str((root / video).parent) for video in videos})),
         rate=config.rate,
         clips=max(2, (config.frames or 720) // CLIP_FRAMES),
+        height=config.height,
         validation=min(share, 0.9),
         labels=None
         if folder is None or config.labels is False

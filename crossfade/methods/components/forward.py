@@ -1,6 +1,6 @@
 """Forward passes of a video network over clips, and the cross-entropy terms of their outputs."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 
 import torch
@@ -11,7 +11,8 @@ from crossfade.errors import error_context
 from crossfade.losses.cross_entropy import Denominator, cross_entropy
 from crossfade.losses.dice import dice_loss
 from crossfade.models.batch_norm import batch_norms
-from crossfade.models.frame.base import Edits, FrameOutput, upsample
+from crossfade.models.frame.base import Edits, FrameOutput, resized_labels, upsample
+from crossfade.models.frame.detailed_vit import reduced, shrink_of
 from crossfade.models.temporal.base import Reading, Slot
 from crossfade.models.video_network import VideoNetwork, VideoOutput
 from crossfade.optical_flow.field import OpticalFlow
@@ -42,6 +43,15 @@ def newest(clip: Clip, count: int) -> Clip:
         labels=None if clip.labels is None else clip.labels[:, spare:],
         optical_flow=newest_optical_flow(clip.optical_flow, spare),
     )
+
+
+def for_encoder(network: VideoNetwork, clips: Iterable[Clip]) -> Iterator[Clip]:
+    """Reduce clips without optical flow to the size at which a network's encoder reads them."""
+    shrink = shrink_of(network.frame)
+    for clip in clips:
+        frames = reduced(clip.frames.flatten(0, 1), shrink).unflatten(0, clip.frames.shape[:2])
+        labels = None if clip.labels is None else resized_labels(clip.labels.flatten(0, 1), frames.shape[-2:])
+        yield Clip(frames, None if labels is None else labels.unflatten(0, frames.shape[:2]), {}, clip.names)
 
 
 def with_now_labels(clip: Clip, labels: Tensor) -> Clip:

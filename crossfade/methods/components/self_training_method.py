@@ -185,6 +185,7 @@ class SelfTrainingMethod(Method, ABC):
         """Augment, label the target, and compute the student's terms."""
         assert target is not None
         p = self.config
+        read = target
         source, target = source and self.frames_read(step, source), self.frames_read(step, target)
         source = source and geometric(source, p.source_geometric)
         target, placement = randomly_placed(target, p.target_geometric)
@@ -204,7 +205,11 @@ class SelfTrainingMethod(Method, ABC):
             self.monitor.observe(labels)
             scalars["lowest_class_share"] = self.monitor.lowest
         record = PseudoLabelRecord(target.names, labels, confidence, placement, pseudo.own, pseudo.warped)
-        return StepOutput(terms, scalars, figures, record)
+        return StepOutput(terms | self.uncropped_terms(read), scalars, figures, record)
+
+    def uncropped_terms(self, target: Clip) -> Terms:
+        """Return the loss terms that need the target's frames as they were read; by default none."""
+        return {}
 
     def frames_read(self, step: int, clip: Clip) -> Clip:
         """Return the frames of a clip that a step uses; by default all."""

@@ -22,6 +22,7 @@ _CLASSES = {
     "fcn": "fcn.FCN",
     "hrda": "hrda.HRDA",
     "frozen_vit": "frozen_vit.FrozenViT",
+    "detailed_vit": "detailed_vit.DetailedViT",
     "own": "third_party.OwnModel",
 }
 

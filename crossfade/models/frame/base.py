@@ -83,6 +83,11 @@ class FrameModel(nn.Module, ABC):
         """Return the number of channels of the embedding, by default the input channels of `classifier`."""
         return self.classifier.in_channels
 
+    @property
+    def window(self) -> int:
+        """Return the side of the largest square that is segmented at once; inputs with more pixels get windows."""
+        return 1536
+
     @abstractmethod
     def encode(self, image: Tensor, edits: Edits | None = None) -> dict[int, Tensor]:
         """Run the encoder on images (B, 3, H, W), RGB in [0, 1].

@@ -71,12 +71,15 @@ class FrozenViT(FrameModel):
         """The number of feature channels by stride; there is one feature map, at the patch stride."""
         return {self.stride: self.normalize.num_features}
 
+    @property
+    def window(self) -> int:
+        """See FrameModel; attention takes time and memory with the square of the pixels."""
+        return 1024
+
     def encode(self, image: Tensor, edits: Edits | None = None) -> dict[int, Tensor]:
         """Compute the frozen backbone's concatenated block outputs, as {patch stride: features}, and apply `edits`."""
         check_edits(edits, self.channels)
-        with torch.no_grad():
-            maps = block_outputs(self.encoder, (image - self.mean) / self.std, self.blocks)
-        features = torch.cat(maps, 1)
+        features = torch.cat(block_outputs(self.encoder, (image - self.mean) / self.std, self.blocks), 1)
         return {self.stride: edits[self.stride](features) if edits else features}
 
     def decode(self, features: dict[int, Tensor]) -> FrameOutput:

@@ -9,10 +9,10 @@ from torch import Tensor, nn
 from crossfade.errors import UserError
 
 
-def conv_bn_relu(inputs: int, outputs: int, size: int = 1, eps: float = 1e-5) -> nn.Sequential:
+def conv_bn_relu(inputs: int, outputs: int, size: int = 1, eps: float = 1e-5, dilation: int = 1) -> nn.Sequential:
     """Build a convolution without bias, BatchNorm and ReLU: (B, inputs, H, W) → (B, outputs, H, W)."""
     return nn.Sequential(
-        nn.Conv2d(inputs, outputs, size, padding=size // 2, bias=False),
+        nn.Conv2d(inputs, outputs, size, padding=dilation * (size // 2), dilation=dilation, bias=False),
         nn.BatchNorm2d(outputs, eps=eps),
         nn.ReLU(inplace=True),
     )

@@ -55,6 +55,11 @@ class MergedClasses(FrameModel):
         """Return the number of channels of the inner model's last feature map before the classifier."""
         return self.inner.embedding_channels
 
+    @property
+    def window(self) -> int:
+        """Return that of the inner model."""
+        return self.inner.window
+
     def encode(self, image: Tensor, edits: Edits | None = None) -> dict[int, Tensor]:
         """Run the inner model's encoder, and return the feature maps by stride; see `FrameModel.encode`."""
         return self.inner.encode(image, edits)

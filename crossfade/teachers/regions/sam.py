@@ -85,7 +85,7 @@ class RegionFinder:
         """Return the three maps that the decoder reads, as one vector."""
         _, frame = frame_to_tensor(image, (self._side, self._side))
         frame = (frame - torch.tensor(MEAN).view(3, 1, 1)) / torch.tensor(DEVIATION).view(3, 1, 1)
-        with torch.autocast("cpu", torch.bfloat16, self._features.precision.bf16):
+        with self._features.precision.autocast(self._model.device):
             return torch.cat(
                 [each.flatten() for each in self._model.get_image_embeddings(frame.to(self._model.device))]
             )
@@ -96,7 +96,7 @@ class RegionFinder:
         parts = embedding.to(self._model.device).split([shape.numel() for shape in self._shapes])
         decode = partial(self._model, image_embeddings=[*map(torch.reshape, parts, self._shapes)])
         pixels = self._side * points.to(self._model.device)
-        with torch.autocast("cpu", torch.bfloat16, self._features.precision.bf16):
+        with self._features.precision.autocast(self._model.device):
             found = [decode(input_points=some[None]) for some in pixels.split(AT_ONCE)]
         logits = torch.cat([each.pred_masks.flatten(0, 2) for each in found]).float().cpu()
         # The decoder's transposed convolutions leave a checkerboard where it is unsure.

@@ -1,5 +1,6 @@
 """The temporal module `memory`: the light branch's own classes and those that are carried, weighed for each cell."""
 
+import copy
 from collections.abc import Sequence
 from typing import Annotated, Literal, final
 
@@ -10,6 +11,7 @@ from torch import Tensor, nn
 
 from crossfade.models.config import Arguments, AsTuple
 from crossfade.models.frame.base import FrameModel, upsample
+from crossfade.models.frame.detailed_vit import find_detailed, reduced, reduced_size, shrink_of
 from crossfade.models.temporal.base import KeyFrameMemory
 from crossfade.models.temporal.memory.carriers import (
     CARRIERS,
@@ -57,28 +59,40 @@ class Memory(KeyFrameMemory):
         cues = {name: carrier.cues for name, carrier in self._carriers.items()} | {"own": 1}
         self.gates = nn.ModuleDict({name: _perceptron(count + 2, 16, 1) for name, count in cues.items()})
         self.sharpness = nn.Parameter(torch.ones(1))
+        # All of the above reads frames at the transformer's size. The branch is a copy, which `TrainMemory` renews.
+        self.shrink, detailed = shrink_of(frame), find_detailed(frame)
+        self.detail = None if detailed is None else copy.deepcopy(detailed.detail).requires_grad_(False)
 
     def shapes(self, size: Sequence[int]) -> dict[str, tuple[int, ...]]:
         """See KeyFrameMemory."""
-        grid = grid_of(size)
+        grid = grid_of(reduced_size(size, self.shrink))
         seen = tuple(sampled(torch.empty(1, CHANNELS, *grid)).shape)
-        return {name: (1, *each.shape(grid, self.num_classes)) for name, each in self._carriers.items()} | {
-            "seen": seen
-        }
+        return {name: (1, *shape) for name, shape in self.carried_shapes(grid).items()} | {"seen": seen}
+
+    def carried_shapes(self, grid: Grid) -> dict[str, tuple[int, ...]]:
+        """Return the shape of each carrier's state, without the batch."""
+        return {name: each.shape(grid, self.num_classes) for name, each in self._carriers.items()}
 
     def remember(self, frame: Tensor, logits: Tensor, *state: Tensor) -> Sequence[Tensor]:
         """See KeyFrameMemory."""
-        features = self.branch(frame)
-        probabilities = upsample(logits, grid_of(frame.shape[-2:])).softmax(1)
+        features = self.branch(reduced(frame, self.shrink))
+        grid = int(features.shape[2]), int(features.shape[3])
+        if self.detail is None:
+            probabilities = upsample(logits, grid).softmax(1)
+        else:  # sampling would miss the thin things among these finer logits
+            cell = max(1, round(int(logits.shape[2]) / grid[0]))
+            probabilities = F.avg_pool2d(upsample(logits, (cell * grid[0], cell * grid[1])).softmax(1), cell)
         seen = F.normalize(sampled(F.avg_pool2d(features, 3, 1, 1)), dim=2)
         return *self.store(features, probabilities, state[:-1]), seen
 
     def recall(self, frame: Tensor, motion: Tensor, *state: Tensor) -> Sequence[Tensor]:
         """See KeyFrameMemory."""
-        features, grid = self.branch(frame), grid_of(frame.shape[-2:])
+        small = reduced(frame, self.shrink)
+        features, grid = self.branch(small), grid_of(small.shape[-2:])
         maps = features, positions(grid, frame.device), on_grid(motion, grid)
         logits, _ = self.classify(self.cells(*map(rows_of, maps), grid=grid), state[:-1])
-        return logits.transpose(1, 2).reshape(1, -1, *grid), _novelty(features, state[-1])
+        logits = logits.transpose(1, 2).reshape(1, -1, *grid)
+        return logits if self.detail is None else self.detail(frame, logits)[0], _novelty(features, state[-1])
 
     def embed(self, features: Tensor) -> Tensor:
         """Map the light features (B, N, C) of cells to the unit vectors by which they are matched."""

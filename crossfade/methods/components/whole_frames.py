@@ -1,0 +1,72 @@
+"""A loss on crops of the target that are cut behind the encoder, from the cached features of whole frames.
+
+A transformer describes a crop otherwise than the same pixels within their frame, which is what it gets at inference.
+A head that learns the target from crops alone therefore loses about two points of mIoU on streets. Behind the frozen
+encoder, a crop also costs a third of the time.
+"""
+
+from collections.abc import Sequence
+from functools import cached_property
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import final
+
+import torch
+from torch import Tensor
+
+from crossfade.data.clip import Clip
+from crossfade.data.transforms.crop import draw_windows
+from crossfade.errors import UserError
+from crossfade.models.frame.base import resized_labels, upsample
+from crossfade.models.frame.detailed_vit import find_detailed, reduced
+from crossfade.models.video_network import VideoNetwork
+from crossfade.teachers.features import FeatureCache
+from crossfade.teachers.precision import Precision
+
+
+@final
+class WholeFrames:
+    """Cuts crops with their features from frames, each of which the encoder reads once.
+
+    Attributes:
+        folder: a cache of features, such as a teacher's; None: a temporary one.
+    """
+
+    folder: Path | None = None
+
+    def __init__(self, network: VideoNetwork) -> None:
+        """Raise a UserError unless the network is a `detailed_vit` whose encoder is frozen."""
+        detailed = find_detailed(network.frame)
+        if detailed is None or any(each.requires_grad for each in detailed.coarse.encoder.parameters()):
+            raise UserError(
+                "whole_frames needs a network of the kind detailed_vit without trained_blocks: set whole_frames: 0, "
+                "and self_training: 1 for a loss on the unmixed target"
+            )
+        self._model, self._temporary = detailed, TemporaryDirectory()
+
+    @cached_property
+    def _cache(self) -> FeatureCache:
+        coarse = self._model.coarse  # at the first step, it has its weights and its device
+        return FeatureCache(coarse, self.folder or Path(self._temporary.name), Precision.fastest(coarse.mean.device))
+
+    def crops(self, frames: Sequence[Clip], size: tuple[int, int]) -> tuple[dict[int, Tensor], Tensor]:
+        """Cut a crop of (h, w) around a random class of each labeled frame, along the borders of the patches.
+
+        Returns:
+            What the frame model decodes, with the images at stride 1, and the labels (B, h, w).
+        """
+        coarse = self._model.coarse
+        parts = zip(*(self._crop(frame, size) for frame in frames), strict=True)
+        images, features, labels = (torch.cat(part).to(coarse.mean.device) for part in parts)
+        return {1: images, coarse.stride: features.float().contiguous(memory_format=torch.channels_last)}, labels
+
+    def _crop(self, frame: Clip, size: tuple[int, int]) -> tuple[Tensor, Tensor, Tensor]:
+        features = self._cache.of_frame(reduced(frame.now, self._model.shrink))
+        window, patches, pixels = draw_windows(frame, size, balanced=True), [], []
+        for start, length, side, cells in zip(window[:2], size, frame.now.shape[2:], features.shape[2:], strict=True):
+            count = min(cells, max(1, round(length / self._model.shrink / self._model.coarse.stride)))
+            first = min(round(int(start) * cells / side), cells - count)
+            patches.append(slice(first, first + count))
+            pixels.append(slice(round(first * side / cells), round((first + count) * side / cells)))
+        image, labels = frame.now[..., *pixels], frame.labels_now[..., *pixels]
+        return upsample(image, size), features[..., *patches], resized_labels(labels, size)

@@ -1,0 +1,142 @@
+"""Join a teacher's probabilities with those of a student that has learned the source down to its pixels.
+
+The teacher knows more about what the target shows, from names, regions and answers, but it decides for cells of 8
+pixels. On the source, where the truth is known, both are scored, and the teacher has as much say in a class as it draws
+that class as well as the student. So it decides about a table, and the student about a cable.
+"""
+
+from dataclasses import dataclass
+from typing import Self
+
+import numpy as np
+import torch
+import torch.nn.functional as F
+from numpy.typing import NDArray
+from torch import Tensor
+
+from crossfade.data.dataset import Domain, Place, frame_to_tensor
+from crossfade.data.spacing import spread_evenly
+from crossfade.inference.enlarging import labels_at
+from crossfade.metrics.confusion import ConfusionMatrix
+from crossfade.models.frame.base import upsample
+from crossfade.models.frame.detailed_vit import reduced, reduced_size, shrink_of
+from crossfade.models.video_network import VideoNetwork
+from crossfade.teachers.base import Teacher, TeacherContext
+from crossfade.teachers.encoded import frozen_vit
+from crossfade.teachers.features import FEATURES, FeatureCache
+from crossfade.teachers.overview import labeled_places
+from crossfade.teachers.precision import Precision
+
+SCORED_FRAMES, SEARCHED_FRAMES = 6, 100
+"""So many frames of the source are scored, and among so many, one more is sought for each class that these lack."""
+POWER = 3
+"""The teacher's say in a class is the ratio of its IoU to the student's, to this power: half at a ratio of 0.8."""
+MIN_FIT = 0.3
+"""The IoU on its own source below which a student has not learned a class."""
+
+
+@dataclass(frozen=True)
+class Student:
+    """A network with a detail branch, in eval mode. Several threads may use it."""
+
+    network: VideoNetwork
+    features: FeatureCache
+
+    @classmethod
+    def of(cls, network: VideoNetwork, context: TeacherContext) -> Self:
+        """Move a network to the context's device, and let it share the teacher's cache."""
+        coarse = frozen_vit(network.to(context.device).eval())
+        return cls(network, FeatureCache(coarse, context.cache / FEATURES, Precision.fastest(context.device)))
+
+    def coarse(self, domain: Domain) -> Domain:
+        """Return a domain at the size at which the student's encoder reads it."""
+        return domain.at(reduced_size(domain.size, shrink_of(self.network.frame)))
+
+    @torch.no_grad()
+    def predict(self, domain: Domain, place: Place) -> Tensor:
+        """Return the probabilities (K, h, w) for a frame in its own shape, at the stride of the logits, on the CPU."""
+        own, coarse = domain.undistorted(place[0]), self.features.model
+        _, frame = frame_to_tensor(own.image(*place), own.size)
+        features = self.features.of_frame(reduced(frame, shrink_of(self.network.frame)))
+        given = {1: frame, coarse.stride: features.float()}
+        logits = self.network.frame.decode({k: each.to(coarse.mean.device) for k, each in given.items()}).logits
+        return logits[0].cpu().softmax(0)
+
+
+@dataclass(frozen=True)
+class Borders:
+    """A student, the target at its size, and how it compares with a teacher on the source.
+
+    Attributes:
+        teacher_iou, student_iou: (K,) in [0, 1]; NaN for a class that the source does not show.
+    """
+
+    student: Student
+    target: Domain
+    teacher_iou: Tensor
+    student_iou: Tensor
+
+    @classmethod
+    def of(cls, student: Student, teacher: Teacher, target: Domain, source: Domain) -> Self:
+        """Score both on some frames of the source."""
+        matrices = [ConfusionMatrix(len(source.label_space.classes)) for _ in range(2)]
+        for place in _scored_frames(source):
+            truth = torch.from_numpy(source.label_of(*place).copy()).long()
+            both = teacher.predict(student.coarse(source), place), student.predict(source, place)
+            for matrix, probabilities in zip(matrices, both, strict=True):
+                matrix.update(labels_at(probabilities[None].cpu(), source.size, False)[0], truth)
+        absent = matrices[0].counts.sum(1) == 0
+        return cls(student, target, *(matrix.iou().float().masked_fill(absent, torch.nan) for matrix in matrices))
+
+    @property
+    def say(self) -> Tensor:
+        """The teacher's share (K,) in the decision about each class, in [0, 1]."""
+        return (self.teacher_iou / self.student_iou).nan_to_num(1.0).clamp(max=1) ** POWER
+
+    def labels(self, scores: Tensor, place: Place, answered: Tensor | None = None) -> NDArray[np.uint8]:
+        """Return the class ids (H, W) of a frame of the target, given the teacher's `scores` (K, h, w).
+
+        `answered` (h, w) is how much a person's answers have changed these; the teacher has at least that say.
+        """
+        own = self.student.predict(self.target, place)
+        grid = own.shape[1], own.shape[2]
+        taught = upsample(F.normalize(scores.cpu(), 1, 0)[None], grid)[0]
+        ours, theirs = own.max(0).indices, taught.max(0).indices
+        # The student cannot object to a class that it has never seen.
+        say = torch.where(self.student_iou[theirs].isnan(), 1.0, self.say[ours].minimum(self.say[theirs]))
+        if answered is not None:
+            say = say.maximum(upsample(answered.cpu()[None, None], grid)[0, 0])
+        return labels_at(own.lerp(taught, say)[None], self.target.size, False)[0].to(torch.uint8).numpy()
+
+    @property
+    def notes(self) -> list[str]:
+        """Sentences on the classes that the student draws itself, and on those that it has not learned."""
+        classes = self.target.label_space.classes
+
+        def listed(chosen: Tensor, *columns: Tensor) -> str:
+            scores = {k: " against ".join(f"{100 * each[k]:.0f}" for each in columns) for k in range(len(classes))}
+            return ", ".join(f"{classes[k]} ({scores[k]})" for k in chosen.nonzero().flatten().tolist())
+
+        drawn = listed(self.say < 0.5, self.student_iou, self.teacher_iou)
+        unfit = listed(self.student_iou < MIN_FIT, self.student_iou)
+        notes = (
+            [f"The student outvotes the teacher where its IoU on the source is far higher: {drawn}."] if drawn else []
+        )
+        if unfit:
+            notes.append(
+                f"After its pretraining, the student has a low IoU even on its own source: {unfit}. Check the labels "
+                "of these classes, train for longer, or choose a larger size if they are small."
+            )
+        return notes
+
+
+def _scored_frames(source: Domain) -> list[Place]:
+    places, classes = labeled_places(source), len(source.label_space.classes)
+    chosen, lacking = spread_evenly(places, SCORED_FRAMES), np.ones(classes, bool)
+    for place in [*chosen, *spread_evenly(places, SEARCHED_FRAMES)]:
+        shown = np.bincount(source.label_of(*place).ravel(), minlength=classes)[:classes] > 0
+        if (lacking & shown).any() and place not in chosen:
+            chosen.append(place)
+        if not (lacking := lacking & ~shown).any():
+            break
+    return chosen

@@ -1,0 +1,132 @@
+"""`crossfade adapt --source`, whose student has a detail branch, and the commands that take its result."""
+
+import shutil
+from pathlib import Path
+
+import numpy as np
+import pytest
+import torch
+import yaml
+from helpers.small_adaptation import make_small
+from helpers.toy_lines import CLASSES, write_pan, write_source
+
+import crossfade as cf
+from crossfade.adaptation import start
+from crossfade.adaptation.teaching import has_learned, open_lesson
+from crossfade.cli.main import main
+from crossfade.data.label_space import OWN
+from crossfade.data.manifest import Manifest
+from crossfade.data.video.reader import open_frames
+from crossfade.errors import DownloadError
+from crossfade.evaluation.config import EvaluationConfig
+from crossfade.labels.classes.class_list import typed_classes
+from crossfade.models.starting_weights import with_classes
+from crossfade.models.weight_files import module_hash
+from crossfade.teachers.answers.file import Answer, write_answers
+from crossfade.teachers.borders import Borders
+
+SHAPE = (144, 192)
+OPTIONS = ["--device", "cpu", "--workers", "1", "--steps", "3"]
+
+
+def adapt(place, *more, out="adapted"):
+    return main(["adapt", str(place / "pan.mp4"), "--source", str(place / "sim"), "--out", out, *OPTIONS, *more])
+
+
+@pytest.fixture(scope="module")
+def made(tmp_path_factory):
+    folder = tmp_path_factory.mktemp("place")
+    write_pan(folder / "pan.mp4", SHAPE)
+    write_source(folder / "sim", (160, 120))
+    with pytest.MonkeyPatch.context() as patch:
+        patch.chdir(folder)
+        make_small(patch)
+        assert adapt(folder, "--classes", *CLASSES) == 0
+    return folder
+
+
+@pytest.fixture
+def place(made, tmp_path, monkeypatch):
+    """The folder of the video and the source; a copy of their result is in the current one."""
+    monkeypatch.chdir(tmp_path)
+    make_small(monkeypatch)
+    shutil.copytree(made / "adapted", "adapted")
+    return made
+
+
+def changed(step):
+    return Path(f"adapted/.work/{step}/inputs.json").stat().st_mtime_ns
+
+
+def test_the_size_follows_the_source_and_nothing_is_done_twice(place, capsys):
+    before = [*map(changed, ("pretrained", "student"))]
+    assert adapt(place, "--classes", *CLASSES) == 0
+    assert [*map(changed, ("pretrained", "student"))] == before
+    assert "frames are read at 160 by 120 pixels, because the source's labels show thin" in capsys.readouterr().out
+    model, settings = cf.load_model("adapted"), yaml.safe_load(Path("adapted/settings.yaml").read_text())
+    assert (model.config.frame.kind, model.size, model.network.frame.shrink) == ("detailed_vit", (120, 160), 2.5)
+    assert (settings["recipe"], settings["pretraining"]["training"]["steps"]) == ("detail_stcl", 3)
+    assert cf.load_model("adapted/models/teacher").size == (48, 64)
+
+
+def test_a_given_size_holds_for_the_stored_frames_too(place):
+    write_pan(Path("pan.mp4"), (576, 768), frames=24)
+    shutil.copytree(place / "sim", "sim")
+    assert adapt(Path(), "--classes", *CLASSES, "--size", "528", "704", "--steps", "1", out="large") == 0
+    assert Manifest.load(Path("large/.work/footage")).videos[0].size == cf.load_model("large").size == (528, 704)
+
+
+def test_the_memory_draws_borders_between_key_frames_also_in_other_classes(place):
+    model = cf.load_model("adapted")
+    assert module_hash(model.network.memory.detail) == module_hash(model.network.frame.detail)
+    swapped = with_classes(model, typed_classes(CLASSES[::-1]).label_space(OWN))
+    streams = [EvaluationConfig().stream(network) for network in (model.network, swapped)]
+    frame = torch.rand(1, 3, *model.size)
+    with torch.no_grad():
+        for _ in range(2):
+            own, other = (stream.step(frame, None) for stream in streams)
+    assert (streams[0].is_key, own.shape[-2:]) == (False, (64, 80))
+    torch.testing.assert_close(own.flip(1), other)
+
+
+@pytest.mark.parametrize("int8", [False, True])
+def test_its_graphs_give_its_labels(place, int8):
+    assert main(["export", "adapted", "--out", "graph.onnx", *(["--int8", str(place / "pan.mp4")] * int8)]) == 0
+    frames = [*open_frames(place / "pan.mp4")][:4]
+    found = [[each.labels for each in cf.predict(cf.load_model(name), frames)] for name in ("adapted", "graph.onnx")]
+    assert np.mean(np.equal(*found)) > 0.99
+
+
+def test_answers_reach_the_student_without_another_pretraining(place, monkeypatch):
+    said, labels, before = [], Borders.labels, changed("pretrained")
+    monkeypatch.setattr(Borders, "labels", lambda *given: said.append(given[3]) or labels(*given))
+    line = Answer(video=str(place / "pan.mp4"), frame=0, seconds=0, x=0.1, y=0.5, label="wire", stroke=((0.9, 0.5),))
+    write_answers(Path("adapted/answers.json"), [line])
+    assert adapt(place, "--classes", *CLASSES) == 0
+    assert changed("pretrained") == before
+    assert min(each.max() for each in said) > 0
+    assert has_learned(Path("adapted"), open_lesson(Path("adapted"), "cpu"))
+
+
+@pytest.mark.parametrize(("source", "recipe"), [((), "detail_stcl"), (("--source", "none"), "dinov2_head")])
+def test_it_is_adapted_further_with_its_size_and_its_branch(place, source, recipe):
+    assert adapt(place, "--model", "adapted", "--force", *source, out="further") == 0
+    model = cf.load_model("further")
+    assert (model.size, model.network.frame.shrink) == ((120, 160), 2.5)
+    assert model.description["trained_on"]["recipe"] == recipe
+
+
+def test_it_needs_a_source(place, capsys):
+    assert adapt(place, "--classes", "fish", "--student", "dinov2-detail", "--source", "none") == 2
+    assert "give --source" in capsys.readouterr().err
+
+
+def test_without_a_connection_the_street_model_takes_its_place(monkeypatch, caplog):
+    def offline(name, load=start.load_named_model):
+        if name != start.DEFAULT_MODEL:
+            raise DownloadError("there is no connection")
+        return load(name)
+
+    monkeypatch.setattr(start, "load_named_model", offline)
+    assert start.Start.of(None, {}, None, None, has_source=True).student is None
+    assert "street-lite0 is trained in place of the student on DINOv2" in caplog.text

@@ -1,0 +1,42 @@
+"""The input size follows what the source's labels show."""
+
+import numpy as np
+import pytest
+from helpers.toy_lines import CLASSES, draw_lines
+
+from crossfade.data.survival import InputPlan, survival
+
+BASE, SHAPE = (96, 128), (480, 640)
+
+
+def plan(width, shape=SHAPE, given=None):
+    return InputPlan.of([draw_lines(k, SHAPE, width)[1] for k in range(3)], CLASSES, shape, BASE, given)
+
+
+def test_the_iou_of_stripes_is_what_cells_keep_of_them():
+    stripes = np.tile(np.array([0, 0, 0, 1], np.uint8), (8, 16))
+    assert survival([stripes], 3, (16, 128))[:2].tolist() == [1, 1]
+    assert survival([stripes], 3, (8, 64))[1] == 0.5
+    assert np.isnan(survival([stripes], 3, (8, 64))[2])
+
+
+@pytest.mark.parametrize(("width", "shrink"), [(60, 1.0), (20, 1.5), (3, 2.5)])
+def test_thinner_things_get_a_larger_size(width, shrink):
+    found = plan(width)
+    assert (found.size, found.shrink) == ((96 * shrink, 128 * shrink), shrink)
+    assert any("thin or small things: wire" in said for said in found.sentences) == (shrink > 1)
+    assert any("will be lost" in said for said in found.sentences) == (width == 3)
+
+
+def test_frames_are_not_enlarged_for_it_and_a_given_size_holds():
+    assert plan(3, shape=(150, 200)).size == (144, 192)
+    assert "have no more pixels" in plan(3, shape=BASE).sentences[0]
+    assert [(each.size, each.shrink) for each in (plan(3, given=SHAPE), plan(3, given=(48, 64)))] == [
+        (SHAPE, 5),
+        ((48, 64), 1),
+    ]
+
+
+def test_crops_are_whole_patches_and_fit_the_frames():
+    assert [InputPlan((1200, 1600), shrink).crop(224)[0] for shrink in (1, 1.5, 2, 2.5)] == [224, 288, 320, 320]
+    assert InputPlan((128, 800), 1).crop(224) == (128, 224)

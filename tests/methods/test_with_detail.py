@@ -1,0 +1,128 @@
+"""Training the network with a detail branch: in the trainer, and as the recipes of a project."""
+
+from dataclasses import replace
+
+import pytest
+import torch
+import yaml
+from helpers.toy_towns import TOWNS
+from helpers.toy_video import CLASSES, video_on_disk
+
+from crossfade.config.presets import preset
+from crossfade.config.schema import check_params, read_params
+from crossfade.data.dataset import ClipDataset
+from crossfade.errors import UserError
+from crossfade.methods import build_method, method_config
+from crossfade.methods.components.whole_frames import WholeFrames
+from crossfade.models.checkpoint_io import load_model
+from crossfade.models.factory import VideoNetworkConfig, build_video_network
+from crossfade.models.frame.frozen_vit import FrozenViT
+from crossfade.models.weight_files import module_hash
+from crossfade.pipeline.evaluate import score
+from crossfade.pipeline.train import train_recipe
+from crossfade.pipeline.workspace import Workspace
+from crossfade.teachers.precision import FrozenInInt8, Precision
+from crossfade.training.config import Runtime, TrainingConfig
+from crossfade.training.domains import Domains, with_pseudo_labels
+from crossfade.training.trainer import Trainer
+
+TINY = {"encoder": "test_vit", "pretrained": False, "channels": 16}
+SHORT = {"steps": 2, "batch": 2, "crop": [32, 32]}
+RECIPE = preset("recipes", "detail_stcl")
+
+
+def network(**options):
+    torch.manual_seed(0)
+    return build_video_network(VideoNetworkConfig(frame={"kind": "detailed_vit", **TINY, **options}), len(CLASSES))
+
+
+def test_frames_keep_their_shape_and_are_never_smaller_than_the_crop(tmp_path):
+    tall = video_on_disk(tmp_path, size=(96, 24)).at((64, 128))
+    shapes = [
+        tuple(ClipDataset(tall, labels=True, crop=crop)[0].labels.shape[-2:]) for crop in (None, (32, 32), (64, 64))
+    ]
+    assert shapes == [(64, 128), (192, 32), (384, 64)]
+
+
+def test_a_crop_has_the_features_of_its_place_in_the_whole_frame(tmp_path, monkeypatch):
+    monkeypatch.setattr(FrozenViT, "encode", lambda self, image: {16: torch.nn.functional.avg_pool2d(image, 16)})
+    frame = ClipDataset(video_on_disk(tmp_path).at((128, 192)), labels=True)[3]
+    given, labels = WholeFrames(network(shrink=2.0)).crops([frame] * 8, (64, 64))
+    assert (given[16] - torch.nn.functional.avg_pool2d(given[1], 32)).abs().max() < 0.03
+    assert len(given[1].unique(dim=0)) > 1
+    assert (given[1].argmax(1) == labels)[labels < 3].float().mean() > 0.95  # the classes are red, green and blue
+
+
+def test_stcl_encodes_a_whole_frame_once_and_resumes_exactly(tmp_path, monkeypatch):
+    domain, sizes, encode, hashes = video_on_disk(tmp_path, 2).at((64, 96)), [], FrozenViT.encode, []
+    monkeypatch.setattr(FrozenViT, "encode", lambda *given: sizes.append(given[1].shape[-2:]) or encode(*given))
+    trainer = Trainer(
+        TrainingConfig(**RECIPE["training"] | SHORT | {"steps": 3}), Runtime(device="cpu", checkpoint_every=2)
+    )
+    for first in (0, 2):
+        method = build_method(method_config(RECIPE["method"]), network(), CLASSES)
+        method.share_features(tmp_path / "features")
+        domains = with_pseudo_labels(method, Domains(domain, domain, (9, 9, 1, 0)), replace(domain, taught=True), True)
+        assert trainer.fit(method, domains, checkpoints=tmp_path / "checkpoints") == first
+        hashes.append(module_hash(method.deployed()))
+        max((tmp_path / "checkpoints").glob("*.ckpt")).unlink()
+    assert hashes[0] == hashes[1] != module_hash(network())
+    assert sizes.count((64, 96)) == 2
+
+
+def test_features_of_an_encoder_that_learns_are_not_cached():
+    with pytest.raises(UserError, match="without trained_blocks"):
+        build_method(method_config(RECIPE["method"]), network(trained_blocks=1), CLASSES)
+
+
+@pytest.mark.skipif(not Precision.fastest(torch.device("cpu")).int8, reason="this CPU has no int8")
+def test_frozen_layers_compute_in_int8_and_those_after_them_learn():
+    frame, image = network(trained_blocks=1).frame, torch.rand(1, 3, 32, 32)
+    exact = frame.encode(image)[16]
+    with FrozenInInt8(frame):
+        rounded = frame.encode(image)[16]
+    rounded.square().mean().backward()
+    assert 0 < (rounded - exact).abs().mean() < 0.05 * exact.abs().mean()
+    assert frame.coarse.encoder.blocks[-1].attn.qkv.weight.grad.any()
+
+
+def experiment(network, recipe, **more):
+    teacher = {"preset": "dinov2_names", "names": None, "regions": None, "towns": 0, "size": [48, 64], "frames": 2}
+    teacher |= {"encoder": "test_vit", "pretrained": False, "head": {"source_steps": 2, "target_steps": 1, "batch": 16}}
+    memory = {"name": "fast", "preset": "dinov2_memory", "start": "own", "network": "fine", "method": {"steps": 2}}
+    sections = {
+        "networks": {"fine": {"preset": network, **TINY, "shrink": 1.5, "pretraining": {"training": SHORT}} | more},
+        "teachers": {"dinov2": teacher},
+        "recipes": {"own": {"network": "fine", "training": SHORT, **recipe}},
+        "continued": [] if "temporal" in recipe else [memory],
+    }
+    return yaml.safe_dump(TOWNS | sections)
+
+
+@pytest.mark.parametrize(
+    ("text", "last"),
+    [
+        (experiment("dinov2_detail", {"preset": "detail_stcl"}), "fast"),
+        (
+            experiment("dinov2_base_detail", {"preset": "base_detail_stcl", "temporal": "fusion"}, trained_blocks=1),
+            "own",
+        ),
+        (experiment("dinov2_detail", {"preset": "detail_source"}), "own"),
+    ],
+    ids=["with a memory", "as on a GPU", "the control"],
+)
+def test_a_project_pretrains_and_adapts_it(tmp_path, monkeypatch, text, last):
+    monkeypatch.setattr("crossfade.inference.motion._edge_error", lambda *_: 0.0)
+    (tmp_path / "params.yaml").write_text(text)
+    workspace, params = Workspace(tmp_path), read_params(tmp_path / "params.yaml")
+    model = load_model(train_recipe(workspace, params, "town", last, 0, Runtime(device="cpu")))
+    pretrained = load_model(workspace.pretrained("town", "fine", 0))
+    assert pretrained.checkpoint["which"] == "step 2"
+    assert module_hash(pretrained.network.frame.detail) != module_hash(model.network.frame.detail)
+    assert (model.network.memory is not None) == (last == "fast")
+    assert "mIoU" in score(workspace, params, "town", last, 0)
+
+
+def test_a_mistake_in_a_networks_own_pretraining_is_located():
+    with pytest.raises(UserError, match=r"networks\.fine\.pretraining\.training.*step"):
+        check_params(experiment("dinov2_detail", {"preset": "detail_stcl"}, pretraining={"training": {"step": 2}}))

@@ -1,0 +1,56 @@
+"""Who decides a pixel of a pseudo-label: the teacher, or a student with a detail branch."""
+
+from types import SimpleNamespace
+
+import numpy as np
+import pytest
+import torch
+from helpers.toy_video import scene, video_on_disk
+
+from crossfade.teachers.borders import Borders
+
+RED, GREEN, BLUE, NEVER = range(4)
+
+
+def sure(ids):
+    return torch.eye(4)[:, np.asarray(ids, int)]
+
+
+def saying(labels_of):
+    """A teacher or a student that gives these labels to frame k."""
+    return SimpleNamespace(predict=lambda domain, place: sure(labels_of(place[1])), coarse=lambda domain: domain)
+
+
+def blunt(k):
+    """A third of the blue block."""
+    return np.where((scene(k) == BLUE) & (np.arange(32)[:, None] >= 14), GREEN, scene(k))
+
+
+@pytest.fixture
+def domain(tmp_path):
+    return video_on_disk(tmp_path)
+
+
+def test_the_student_draws_what_the_teacher_cannot_and_the_teacher_decides_the_rest(domain):
+    borders, place = Borders.of(saying(scene), saying(blunt), domain, domain), (domain.videos[0], 0)
+    taught = blunt(0)
+    taught[:4, 30:], taught[12, 6] = GREEN, NEVER
+    expected = scene(0)
+    expected[:4, 30:], expected[12, 6] = GREEN, NEVER  # the source has no such class, so the student has no say
+    assert np.array_equal(borders.labels(sure(taught), place), expected)
+    assert borders.notes == [
+        "The student outvotes the teacher where its IoU on the source is far higher: Blue (100 against 33)."
+    ]
+
+
+def test_what_an_answer_has_changed_is_the_teachers(domain):
+    borders, answered = Borders.of(saying(scene), saying(blunt), domain, domain), torch.zeros(32, 48)
+    answered[18:] = 1
+    labels = borders.labels(sure(blunt(0)), (domain.videos[0], 0), answered)
+    assert (labels[16, 8], labels[20, 8]) == (BLUE, GREEN)
+
+
+def test_a_class_that_the_student_has_not_learned_is_named_and_left_to_the_teacher(domain):
+    borders = Borders.of(saying(lambda k: np.minimum(scene(k), GREEN)), saying(scene), domain, domain)
+    assert "low IoU even on its own source: Blue (0)" in borders.notes[0]
+    assert np.array_equal(borders.labels(sure(scene(3)), (domain.videos[0], 3)), scene(3))
