@@ -35,6 +35,7 @@ from crossfade.adaptation.config import AdaptConfig
 from crossfade.adaptation.layout import WORK
 from crossfade.adaptation.teaching import open_lesson
 from crossfade.cli.command import run
+from crossfade.config.students import FROZEN
 from crossfade.data.clip import IGNORE
 from crossfade.data.dataset import resize_labels
 from crossfade.data.images import read_label
@@ -80,7 +81,8 @@ class Case:
         def score(model: Teacher, space: LabelSpace) -> float:
             return float(domains.score(model, target.second_half, space)["miou"])
 
-        return cls(name, target, {"videos": videos, "classes": target.classes, "source": source}, score, work)
+        given = {"videos": videos, "classes": target.classes, "source": source, "student": FROZEN}
+        return cls(name, target, given, score, work)
 
     def adapt(self, out: Path, seed: int) -> cf.Model:
         with domains.student_alone():

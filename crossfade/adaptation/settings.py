@@ -193,7 +193,9 @@ def with_final_steps(config: AdaptConfig, steps: int) -> AdaptConfig:
 
 def write_settings(file: Path, config: AdaptConfig) -> None:
     """Write every value that the steps read, with the keys of params.yaml."""
-    parts = {name: part.model_dump(mode="json") for name, part in vars(config).items() if isinstance(part, BaseModel)}
+    parts: Values = {
+        name: part.model_dump(mode="json") for name, part in vars(config).items() if isinstance(part, BaseModel)
+    }
     if isinstance(config.method, FrozenHeadConfig):  # which has its own steps and learning rate
         del parts["training"]
     if config.detail is not None:

@@ -300,6 +300,13 @@ class Params(_Section):
         """Return the recipe with this name, from `recipes` or `continued`."""
         return next((recipe for recipe in self.continued if recipe.name == name), None) or self.recipes[name]
 
+    def pretraining_of(self, network: str) -> tuple[MethodConfig, TrainingConfig]:
+        """Return the method and the training that pretrain a network."""
+        own = self.networks[network].pretraining
+        if isinstance(own, Pretraining):
+            return own.method, own.training
+        return own or self.pretraining.method, self.pretraining.training
+
     def training_of(self, recipe: str) -> TrainingConfig:
         """Return a recipe's training configuration: the section `adaptation` with the recipe's overrides."""
         return TrainingConfig.model_validate(self.training_values(self.recipe(recipe)))

@@ -3,6 +3,7 @@
 import math
 from collections.abc import Sequence
 from dataclasses import dataclass
+from itertools import compress
 from typing import Self
 
 import numpy as np
@@ -46,11 +47,13 @@ class InputPlan:
         shrink = max(1.0, round(math.sqrt(math.prod(size) / math.prod(base)), 2))
         read, sentences = f"{size[1]} by {size[0]} pixels", []
         if shrink > 1 and not given:
-            thin = ", ".join(classes[k] for k in np.flatnonzero(survival(labels, len(classes), base) < ENOUGH))
+            thin = ", ".join(compress(classes, survival(labels, len(classes), base) < ENOUGH))
             sentences.append(
                 f"frames are read at {read}, because the source's labels show thin or small things: {thin}"
             )
-        if lost := ", ".join(f"{classes[k]} ({100 * iou[k]:.0f})" for k in np.flatnonzero(iou < LOST)):
+        if lost := ", ".join(
+            f"{name} ({100 * kept:.0f})" for name, kept in zip(classes, iou, strict=True) if kept < LOST
+        ):
             more = math.prod(shape) > math.prod(size)
             advice = "choose a larger size" if more else "the target's frames have no more pixels"
             sentences.append(

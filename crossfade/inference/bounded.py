@@ -62,8 +62,9 @@ class BoundedStream:
             logits = upsample(
                 logits, (math.ceil(rows / stride), math.ceil(columns / stride)), self.network.align_corners
             )
-            inside = [_cells(span.decides, stride, span.reads.start) for span in window]
-            whole[..., *(_cells(span.decides, stride) for span in window)] = logits[..., *inside]
+            down, across = (_cells(span.decides, stride) for span in window)
+            own_rows, own_columns = (_cells(span.decides, stride, span.reads.start) for span in window)
+            whole[..., down, across] = logits[..., own_rows, own_columns]
         assert whole is not None
         return whole
 

@@ -258,16 +258,10 @@ def dry_run(params: Params, pair_name: str, domains: Mapping[str, Domain]) -> It
     a training. A network that cannot be built is reported once, not for each of its recipes. `domains` maps "source"
     and "target" to the training domains; the checks of a missing one are skipped.
     """
-    pair, pretraining, failed = params.pairs[pair_name], params.pretraining, set()
+    pair, failed = params.pairs[pair_name], set()
     for name, network in params.networks.items():
         try:
-            _build(
-                network.model,
-                network.pretraining or pretraining.method,
-                pretraining.training,
-                pair.space.classes,
-                domains,
-            )
+            _build(network.model, *params.pretraining_of(name), pair.space.classes, domains)
         except UserError as error:
             failed.add(name)
             yield f"networks.{name}: {error}"

@@ -9,7 +9,7 @@ from typing import Any, Literal
 
 import torch
 
-from crossfade.config.schema import Continued, Params, Pretraining
+from crossfade.config.schema import Continued, Params
 from crossfade.data.label_space import OWN
 from crossfade.io.files import read_json
 from crossfade.legacy.projects import WITHOUT_TEACHERS, lacks_teachers
@@ -73,10 +73,7 @@ class Run:
     @staticmethod
     def pretraining(pair: DomainPair, params: Params, network: str, seed: int) -> "Run":
         """Describe the supervised training of a network on the source, from ImageNet weights or its `start` model."""
-        section = params.networks[network]
-        own = section.pretraining if isinstance(section.pretraining, Pretraining) else params.pretraining
-        method = section.pretraining if isinstance(section.pretraining, MethodConfig) else own.method
-        training = own.training
+        section, (method, training) = params.networks[network], params.pretraining_of(network)
         model, start, pretrained, initial = section.model, None, None, section.initial_weights()
         if section.start is not None:
             start = load_model(model_path(section.start, pair.workspace.root))

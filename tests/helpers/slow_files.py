@@ -23,7 +23,8 @@ SLOW = {
     "io": "files lease",
     "labels": "by_picture source_classes",
     "legacy": "optical_flow_score tables",
-    "methods": "baselines batch_norm_* davss_training etc frozen_head memory methods published_* stcl temporal_only",
+    "methods": "baselines batch_norm_* davss_training etc frozen_head memory methods published_* stcl temporal_only "
+    "with_detail",
     "metrics": "domain_gap",
     "models": "davss_module encoder_* frame_models hrda plain_vit shipped_model third_party_*",
     "pipeline": "*",

@@ -68,5 +68,5 @@ class WholeFrames:
             first = min(round(int(start) * cells / side), cells - count)
             patches.append(slice(first, first + count))
             pixels.append(slice(round(first * side / cells), round((first + count) * side / cells)))
-        image, labels = frame.now[..., *pixels], frame.labels_now[..., *pixels]
-        return upsample(image, size), features[..., *patches], resized_labels(labels, size)
+        image, labels = frame.now[..., pixels[0], pixels[1]], frame.labels_now[..., pixels[0], pixels[1]]
+        return upsample(image, size), features[..., patches[0], patches[1]], resized_labels(labels, size)
