@@ -1,10 +1,12 @@
 """Join a teacher's probabilities with those of a student that has learned the source down to its pixels.
 
 The teacher knows more about what the target shows, from names, regions and answers, but it decides for cells of 8
-pixels. On the source, where the truth is known, both are scored, and the teacher has as much say in a class as it draws
-that class as well as the student. So it decides about a table, and the student about a cable.
+pixels. The student has a say in a class as far as two things hold. It draws the class better on the source, where the
+truth is known. And it recognizes the class in the target, which shows in its agreeing with the teacher there as much as
+on the source. So the student decides about a cable, and the teacher about real clutter that no simulator has shown.
 """
 
+from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Self
 
@@ -29,8 +31,10 @@ from crossfade.teachers.precision import Precision
 
 SCORED_FRAMES, SEARCHED_FRAMES = 6, 100
 """So many frames of the source are scored, and among so many, one more is sought for each class that these lack."""
-POWER = 3
-"""The teacher's say in a class is the ratio of its IoU to the student's, to this power: half at a ratio of 0.8."""
+COMPARED_FRAMES = 12
+"""The frames of the target on which the student is compared with the teacher."""
+MIN_AGREEMENT = 0.1
+"""Is added to the IoU between the two, which says little where it is small."""
 MIN_FIT = 0.3
 """The IoU on its own source below which a student has not learned a class."""
 
@@ -68,30 +72,42 @@ class Borders:
     """A student, the target at its size, and how it compares with a teacher on the source.
 
     Attributes:
-        teacher_iou, student_iou: (K,) in [0, 1]; NaN for a class that the source does not show.
+        teacher_iou, student_iou: (K,) in [0, 1], on the source; NaN for a class that it does not show.
+        transfer: (K,) in [0, 1], the IoU between the two on the target, as a share of that on the source.
     """
 
     student: Student
     target: Domain
     teacher_iou: Tensor
     student_iou: Tensor
+    transfer: Tensor
 
     @classmethod
-    def of(cls, student: Student, teacher: Teacher, target: Domain, source: Domain) -> Self:
-        """Score both on some frames of the source."""
-        matrices = [ConfusionMatrix(len(source.label_space.classes)) for _ in range(2)]
+    def of(cls, student: Student, teacher: Teacher, source: Domain, target: Domain, places: Sequence[Place]) -> Self:
+        """Compare the two on some frames of the source, and on some of the `places` of the target."""
+
+        def labels(domain: Domain, place: Place) -> list[Tensor]:
+            both = teacher.predict(student.coarse(domain), place), student.predict(domain, place)
+            return [labels_at(each[None].cpu(), domain.size, False)[0] for each in both]
+
+        taught, own, on_source, on_target = (ConfusionMatrix(len(source.label_space.classes)) for _ in range(4))
         for place in _scored_frames(source):
-            truth = torch.from_numpy(source.label_of(*place).copy()).long()
-            both = teacher.predict(student.coarse(source), place), student.predict(source, place)
-            for matrix, probabilities in zip(matrices, both, strict=True):
-                matrix.update(labels_at(probabilities[None].cpu(), source.size, False)[0], truth)
-        absent = matrices[0].counts.sum(1) == 0
-        return cls(student, target, *(matrix.iou().float().masked_fill(absent, torch.nan) for matrix in matrices))
+            truth, (theirs, ours) = torch.from_numpy(source.label_of(*place).copy()).long(), labels(source, place)
+            taught.update(theirs, truth)
+            own.update(ours, truth)
+            on_source.update(ours, theirs)
+        for place in spread_evenly(places, COMPARED_FRAMES):
+            on_target.update(*labels(target, place))
+        absent = own.counts.sum(1) == 0
+        teacher_iou, student_iou = (matrix.iou().float().masked_fill(absent, torch.nan) for matrix in (taught, own))
+        transfer = (on_target.iou().nan_to_num() + MIN_AGREEMENT) / (on_source.iou().nan_to_num() + MIN_AGREEMENT)
+        return cls(student, target, teacher_iou, student_iou, transfer.float().clamp(max=1))
 
     @property
-    def say(self) -> Tensor:
-        """The teacher's share (K,) in the decision about each class, in [0, 1]."""
-        return (self.teacher_iou / self.student_iou).nan_to_num(1.0).clamp(max=1) ** POWER
+    def lead(self) -> Tensor:
+        """How clearly (K,) the student draws each class better: 1 with half as many wrong pixels for each right one."""
+        odds = (self.student_iou.logit(1e-3) - self.teacher_iou.logit(1e-3)).exp()
+        return (odds - 1).nan_to_num(0.0).clamp(0, 1).square()
 
     def labels(self, scores: Tensor, place: Place, answered: Tensor | None = None) -> NDArray[np.uint8]:
         """Return the class ids (H, W) of a frame of the target, given the teacher's `scores` (K, h, w).
@@ -102,8 +118,9 @@ class Borders:
         grid = own.shape[1], own.shape[2]
         taught = upsample(F.normalize(scores.cpu(), 1, 0)[None], grid)[0]
         ours, theirs = own.max(0).indices, taught.max(0).indices
-        # The student cannot object to a class that it has never seen.
-        say = torch.where(self.student_iou[theirs].isnan(), 1.0, self.say[ours].minimum(self.say[theirs]))
+        # A dispute is about a thin class if either names one. The student has to recognize both classes in the target.
+        weight = self.lead[ours].maximum(self.lead[theirs]) * self.transfer[ours].minimum(self.transfer[theirs])
+        say = torch.where(self.student_iou[theirs].isnan(), 1.0, 1 - weight)  # it cannot object to what it never saw
         if answered is not None:
             say = say.maximum(upsample(answered.cpu()[None, None], grid)[0, 0])
         return labels_at(own.lerp(taught, say)[None], self.target.size, False)[0].to(torch.uint8).numpy()
@@ -117,10 +134,12 @@ class Borders:
             scores = {k: " against ".join(f"{100 * each[k]:.0f}" for each in columns) for k in range(len(classes))}
             return ", ".join(f"{classes[k]} ({scores[k]})" for k in chosen.nonzero().flatten().tolist())
 
-        drawn = listed(self.say < 0.5, self.student_iou, self.teacher_iou)
+        drawn = listed(self.lead * self.transfer > 0.5, self.student_iou, self.teacher_iou)
         unfit = listed(self.student_iou < MIN_FIT, self.student_iou)
         notes = (
-            [f"The student outvotes the teacher where its IoU on the source is far higher: {drawn}."] if drawn else []
+            [f"The student outvotes the teacher where its IoU on the source is clearly higher: {drawn}."]
+            if drawn
+            else []
         )
         if unfit:
             notes.append(

@@ -144,7 +144,7 @@ def label_target(
         outlines = teacher.outlines(options, context, fitted)
     borders = None
     if student is not None and source is not None:
-        borders = Borders.of(Student.of(student, context), teacher, target, source)
+        borders = Borders.of(Student.of(student, context), teacher, source, target, places)
     labeled = write_pseudo_labels(teacher, start, target, places, refine, folder, "pseudo-labels", outlines, borders)
     summary = {
         "teacher": None if options is None else options.title,

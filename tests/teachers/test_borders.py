@@ -1,5 +1,6 @@
 """Who decides a pixel of a pseudo-label: the teacher, or a student with a detail branch."""
 
+from dataclasses import replace
 from types import SimpleNamespace
 
 import numpy as np
@@ -26,31 +27,44 @@ def blunt(k):
     return np.where((scene(k) == BLUE) & (np.arange(32)[:, None] >= 14), GREEN, scene(k))
 
 
+def compared(student, teacher, source, target=None):
+    target = target or source
+    return Borders.of(student, teacher, source, target, [(target.videos[0], k) for k in range(4)])
+
+
 @pytest.fixture
 def domain(tmp_path):
     return video_on_disk(tmp_path)
 
 
 def test_the_student_draws_what_the_teacher_cannot_and_the_teacher_decides_the_rest(domain):
-    borders, place = Borders.of(saying(scene), saying(blunt), domain, domain), (domain.videos[0], 0)
+    scores = torch.tensor([[0.9, 0.9, 0.33, torch.nan], [0.9, 0.9, 0.8, torch.nan]])
+    borders, place = Borders(saying(scene), domain, *scores, torch.ones(4)), (domain.videos[0], 0)
     taught = blunt(0)
     taught[:4, 30:], taught[12, 6] = GREEN, NEVER
     expected = scene(0)
     expected[:4, 30:], expected[12, 6] = GREEN, NEVER  # the source has no such class, so the student has no say
     assert np.array_equal(borders.labels(sure(taught), place), expected)
     assert borders.notes == [
-        "The student outvotes the teacher where its IoU on the source is far higher: Blue (100 against 33)."
+        "The student outvotes the teacher where its IoU on the source is clearly higher: Blue (80 against 33)."
     ]
 
 
+def test_a_student_that_is_lost_in_the_target_has_little_say_however_well_it_draws_the_source(domain):
+    target, student = replace(domain), saying(scene)
+    student.predict = lambda seen, place: sure(np.roll(scene(place[1]), 20 * (seen is target), 1))
+    labels = compared(student, saying(blunt), domain, target).labels(sure(blunt(0)), (domain.videos[0], 0))
+    assert np.array_equal(labels == BLUE, blunt(0) == BLUE)
+
+
 def test_what_an_answer_has_changed_is_the_teachers(domain):
-    borders, answered = Borders.of(saying(scene), saying(blunt), domain, domain), torch.zeros(32, 48)
+    borders, answered = compared(saying(scene), saying(blunt), domain), torch.zeros(32, 48)
     answered[18:] = 1
     labels = borders.labels(sure(blunt(0)), (domain.videos[0], 0), answered)
     assert (labels[16, 8], labels[20, 8]) == (BLUE, GREEN)
 
 
 def test_a_class_that_the_student_has_not_learned_is_named_and_left_to_the_teacher(domain):
-    borders = Borders.of(saying(lambda k: np.minimum(scene(k), GREEN)), saying(scene), domain, domain)
+    borders = compared(saying(lambda k: np.minimum(scene(k), GREEN)), saying(scene), domain)
     assert "low IoU even on its own source: Blue (0)" in borders.notes[0]
     assert np.array_equal(borders.labels(sure(scene(3)), (domain.videos[0], 3)), scene(3))
