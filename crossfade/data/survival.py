@@ -3,7 +3,7 @@
 import math
 from collections.abc import Sequence
 from dataclasses import dataclass
-from itertools import compress
+from itertools import compress, pairwise
 from typing import Self
 
 import numpy as np
@@ -37,13 +37,10 @@ class InputPlan:
     ) -> Self:
         """Plan for frames of `shape`, of which the encoder reads `base`, by some labels (H, W) of the source.
 
-        A size that the user has `given` holds. Otherwise frames are not enlarged beyond `base`.
+        A size that the user has `given` holds.
         """
-        factors = [each for each in FACTORS if each == 1 or each**2 * math.prod(base) <= math.prod(shape)]
-        for size in [given] if given else [(round(each * base[0]), round(each * base[1])) for each in factors]:
-            iou = survival(labels, len(classes), size)
-            if not (iou < ENOUGH).any():
-                break
+        size = given or _smallest_size(labels, len(classes), shape, base)
+        iou = survival(labels, len(classes), size)
         shrink = max(1.0, round(math.sqrt(math.prod(size) / math.prod(base)), 2))
         read, sentences = f"{size[1]} by {size[0]} pixels", []
         if shrink > 1 and not given:
@@ -54,8 +51,8 @@ class InputPlan:
         if lost := ", ".join(
             f"{name} ({100 * kept:.0f})" for name, kept in zip(classes, iou, strict=True) if kept < LOST
         ):
-            more = math.prod(shape) > math.prod(size)
-            advice = "choose a larger size" if more else "the target's frames have no more pixels"
+            is_limit = math.prod(size) >= math.prod(shape) and not given and shrink < FACTORS[-1]
+            advice = "the target's frames are too small for them" if is_limit else "choose a larger size"
             sentences.append(
                 f"warning: small things will be lost at {read}, where even the source's own labels keep an IoU of "
                 f"only: {lost}; {advice}"
@@ -66,6 +63,17 @@ class InputPlan:
         """Return the training crop, in whole patches, that takes about the time of a `side` without any `shrink`."""
         side = round(32 * self.shrink * max(1, round(side / 32 / math.sqrt(self.shrink))))
         return min(side, self.size[0]), min(side, self.size[1])
+
+
+def _smallest_size(labels: Sequence[NDArray[np.uint8]], classes: int, shape: Size, base: Size) -> Size:
+    """Find the first size that is enough. Frames are enlarged only for what their pixels show and the logits lose."""
+    in_pixels = survival(labels, classes, (STRIDE * shape[0], STRIDE * shape[1]))
+    sizes = [(round(factor * base[0]), round(factor * base[1])) for factor in FACTORS]
+    for size, larger in pairwise(sizes):
+        needed = ENOUGH if math.prod(larger) <= math.prod(shape) else LOST * in_pixels
+        if not (survival(labels, classes, size) < needed).any():
+            return size
+    return sizes[-1]
 
 
 def survival(labels: Sequence[NDArray[np.uint8]], classes: int, size: Size) -> NDArray[np.float64]:

@@ -33,8 +33,6 @@ SCORED_FRAMES, SEARCHED_FRAMES = 6, 100
 """So many frames of the source are scored, and among so many, one more is sought for each class that these lack."""
 COMPARED_FRAMES = 12
 """The frames of the target on which the student is compared with the teacher."""
-MIN_AGREEMENT = 0.1
-"""Is added to the IoU between the two, which says little where it is small."""
 MIN_FIT = 0.3
 """The IoU on its own source below which a student has not learned a class."""
 
@@ -73,7 +71,8 @@ class Borders:
 
     Attributes:
         teacher_iou, student_iou: (K,) in [0, 1], on the source; NaN for a class that it does not show.
-        transfer: (K,) in [0, 1], the IoU between the two on the target, as a share of that on the source.
+        transfer: (K,) in [0, 1], 1 less what the IoU between the two loses from the source to the target. A teacher
+            that hardly finds a class on the source thus cannot object to it.
     """
 
     student: Student
@@ -100,7 +99,7 @@ class Borders:
             on_target.update(*labels(target, place))
         absent = own.counts.sum(1) == 0
         teacher_iou, student_iou = (matrix.iou().float().masked_fill(absent, torch.nan) for matrix in (taught, own))
-        transfer = (on_target.iou().nan_to_num() + MIN_AGREEMENT) / (on_source.iou().nan_to_num() + MIN_AGREEMENT)
+        transfer = 1 - (on_source.iou().nan_to_num() - on_target.iou().nan_to_num())
         return cls(student, target, teacher_iou, student_iou, transfer.float().clamp(max=1))
 
     @property

@@ -95,6 +95,7 @@ def test_a_name_with_a_halo_does_not_ruin_a_good_source(tmp_path):
             write_png(tmp_path / f"sim/{part}/{k}.png", picture)
         write_png(tmp_path / f"real/{k}.png", draw_cells(10 + k, 25, 9)[0])
     options = {"source": tmp_path / "sim", "size": TEACHER["size"], "teacher": FoundationOptions(**NAMED), "steps": 100}
+    options["student"] = "dinov2-small"  # which shows the teacher's labels as they are
     classes = ["dark fluid", "cell nucleus"]
     model = cf.adapt(tmp_path / "real", classes=classes, out=tmp_path / "out", device="cpu", **options).model
     image, truth = draw_cells(99, 25, 9)
@@ -104,16 +105,17 @@ def test_a_name_with_a_halo_does_not_ruin_a_good_source(tmp_path):
 
 def test_thin_lines_are_learned_down_to_the_pixel(tmp_path):
     """The teacher, which decides for cells of 8 pixels, stands for a model without a detail branch."""
-    toy_lines.write_source(tmp_path / "sim", SIZE, count=8)
+    size, look = (128, 160), {"width": 3, "light": 0.7, "noise": 6}
+    toy_lines.write_source(tmp_path / "sim", size, count=8, width=3)
     for k in range(6):
-        write_png(tmp_path / f"real/{k}.png", toy_lines.draw_lines(10 + k, SIZE, light=0.7, noise=6)[0])
-    teacher = FoundationOptions(**TEACHER | {"size": SIZE, "head": {"source_steps": 60, "target_steps": 10}})
-    options = {"source": tmp_path / "sim", "size": SIZE, "teacher": teacher, "steps": 30, "device": "cpu"}
+        write_png(tmp_path / f"real/{k}.png", toy_lines.draw_lines(10 + k, size, **look)[0])
+    teacher = FoundationOptions(encoder="dinov2-small", size=size, head={"source_steps": 60, "target_steps": 10})
+    options = {"source": tmp_path / "sim", "size": size, "teacher": teacher, "steps": 30, "device": "cpu"}
     student = cf.adapt(tmp_path / "real", classes=toy_lines.CLASSES, out=tmp_path / "out", **options).model
-    image, truth = toy_lines.draw_lines(99, SIZE, light=0.7, noise=6)
+    image, truth = toy_lines.draw_lines(99, size, **look)
     found = [
         cf.predict(each, image, device="cpu").labels
         for each in (student, cf.load_model(tmp_path / "out/models/teacher"))
     ]
     fine, coarse = ((labels & truth).sum() / (labels | truth).sum() for labels in found)
-    assert fine > max(0.4, 2 * coarse)
+    assert fine > max(0.6, 2 * coarse)

@@ -1,5 +1,7 @@
 """The input size follows what the source's labels show."""
 
+from unittest.mock import ANY
+
 import numpy as np
 import pytest
 from helpers.toy_lines import CLASSES, draw_lines
@@ -28,9 +30,14 @@ def test_thinner_things_get_a_larger_size(width, shrink):
     assert any("will be lost" in said for said in found.sentences) == (width == 3)
 
 
-def test_frames_are_not_enlarged_for_it_and_a_given_size_holds():
-    assert plan(3, shape=(150, 200)).size == (144, 192)
-    assert "have no more pixels" in plan(3, shape=BASE).sentences[0]
+def test_frames_are_enlarged_only_for_lines_that_their_own_pixels_show():
+    assert plan(12, shape=BASE).size == BASE
+    assert "frames are too small for them" in plan(8, shape=BASE).sentences[0]
+    fine = [draw_lines(k, BASE, width=2)[1] for k in range(3)]
+    assert InputPlan.of(fine, CLASSES, BASE, BASE, None) == InputPlan((192, 256), 2, ANY)
+
+
+def test_a_given_size_holds():
     assert [(each.size, each.shrink) for each in (plan(3, given=SHAPE), plan(3, given=(48, 64)))] == [
         (SHAPE, 5),
         ((48, 64), 1),

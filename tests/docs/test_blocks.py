@@ -27,7 +27,7 @@ NEEDS = {
     "crossfade adapt": "minutes: tests/adaptation/test_adapt.py",
     "crossfade pick": "an adaptation: tests/adaptation/test_pick.py",
     "crossfade review": "a person at a browser: tests/review/test_command.py",
-    "crossfade evaluate own/dinov2_stcl/seed-0 --frames": "the project of docs/simulator-to-table.md",
+    "crossfade evaluate own/detail_stcl/seed-0 --frames": "the project of docs/simulator-to-table.md",
     "crossfade compare": "results of all recipes: tests/test_smallest.py",
     "crossfade predict drive.mp4 --model unet": "a model of smp: tests/adaptation/test_model_families.py",
     "crossfade promote": "registered models: tests/adaptation/test_promote.py",

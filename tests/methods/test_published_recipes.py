@@ -24,6 +24,7 @@ QUADMIX = {
 TERMS = {
     "source_only": SUPERVISED,
     "oracle": SUPERVISED,
+    "detail_source": SUPERVISED,
     "calibrated": SUPERVISED,
     "averaged": SUPERVISED,
     "self_training": MIXED,
@@ -39,6 +40,7 @@ TERMS = {
     "tps_deep": {"source", "source_aux", "target", "target_aux"},
     "stcl": {"source", "source_aux"} | FUSED,
     "dinov2_stcl": {"target_fused", "self_training", "self_training_aux"},  # the last step is one of T~
+    "detail_stcl": {"target_fused", "self_training", "self_training_aux"},  # the last step is one of T~
     **dict.fromkeys(("quadmix", "quadmix_mit_b5"), QUADMIX),
     "source_only_mit_b5": SUPERVISED,
     "etc": {"source", "source_aux", "source_temporal"},

@@ -35,6 +35,7 @@ SMALL = {
     "daformer": {"encoder": "mit_b0", "channels": 16},
     "fcn": {"encoder": "resnet18", "pretrained": False, "channels": 16},
     "frozen_vit": {"encoder": "vit_tiny_patch16_224", "pretrained": False, "channels": 16},
+    "detailed_vit": {"encoder": "vit_tiny_patch16_224", "pretrained": False, "channels": 16},
     "own": {"library": "module", "config": {"name": "small"}, "mean": [0.5, 0.5, 0.5]},
 }
 EDITED = {
@@ -48,6 +49,7 @@ EDITED = {
     "fcn": (2, 4),  # its head sits on the stage before the last, which is the one at stride 8
     "hrda": (8, 16, 32),
     "frozen_vit": (16,),
+    "detailed_vit": (16,),
     "own": (),
 }
 

@@ -53,8 +53,16 @@ def test_the_student_draws_what_the_teacher_cannot_and_the_teacher_decides_the_r
 def test_a_student_that_is_lost_in_the_target_has_little_say_however_well_it_draws_the_source(domain):
     target, student = replace(domain), saying(scene)
     student.predict = lambda seen, place: sure(np.roll(scene(place[1]), 20 * (seen is target), 1))
-    labels = compared(student, saying(blunt), domain, target).labels(sure(blunt(0)), (domain.videos[0], 0))
-    assert np.array_equal(labels == BLUE, blunt(0) == BLUE)
+    teacher = saying(lambda k: np.roll(scene(k), 1, 1))
+    labels = compared(student, teacher, domain, target).labels(teacher.predict(target, (0, 0)), (0, 0))
+    assert np.array_equal(labels, np.roll(scene(0), 1, 1))
+
+
+def test_a_teacher_that_hardly_finds_a_class_in_the_source_cannot_erase_it_in_the_target(domain):
+    target, teacher = replace(domain), saying(blunt)
+    teacher.predict = lambda seen, place: sure(np.minimum(blunt(place[1]), GREEN if seen is target else BLUE))
+    labels = compared(saying(scene), teacher, domain, target).labels(teacher.predict(target, (0, 0)), (0, 0))
+    assert np.array_equal(labels, scene(0))
 
 
 def test_what_an_answer_has_changed_is_the_teachers(domain):

@@ -51,7 +51,9 @@ def test_only_instructions_that_the_cpu_has_are_used(monkeypatch):
     monkeypatch.setattr(torch.cpu, "get_capabilities", lambda: {"avx2": True})
     assert Precision.fastest(torch.device("cpu")).int8
     assert not Precision.fastest(torch.device("cpu")).bf16
-    assert Precision.fastest(torch.device("cuda")) == Precision()
+    for native in (False, True):
+        monkeypatch.setattr("crossfade.teachers.precision.has_native_bf16", lambda _, native=native: native)
+        assert Precision.fastest(torch.device("cuda")) == Precision(bf16=native)
     monkeypatch.setattr(torch.cpu, "get_capabilities", lambda: {"neon": True})
     assert Precision.fastest(torch.device("cpu")) == Precision()
 
