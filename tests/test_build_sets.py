@@ -59,3 +59,17 @@ def test_shrinking_invents_no_ids():
     frame = LabeledFrame("wide", np.zeros((6, 960, 3), np.uint8), ids).shrunk()
     assert frame.image.shape[:2] == frame.ids.shape == (4, 640)
     assert set(frame.ids.flat) == {0, 7}
+
+
+def test_a_render_without_a_mask_is_left_out_and_a_mask_is_thresholded(tmp_path):
+    folder = tmp_path / "pablomalvido/cables_segmentation/synthetic_images/far"
+    for name in ("1", "2"):
+        save(folder / f"images/{name}.png", [[(9, 9, 9)] * 3])
+    save(folder / "masks/1.png", [[0, 127, 128]])
+    (label,) = (build(tmp_path, "cables_sim") / "labels").iterdir()
+    assert (label.name, np.array(Image.open(label)).tolist()) == ("far_1.png", [[0, 0, 1]])
+
+
+def test_a_set_that_is_in_no_repository_names_its_download(tmp_path):
+    with pytest.raises(UserError, match=r"unpack leftImg8bit/ and gtFine/ from cityscapes-dataset\.com"):
+        build(tmp_path, "cityscapes")

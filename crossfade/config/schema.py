@@ -179,6 +179,13 @@ class Pretraining(_Section):
     training: TrainingConfig
 
 
+class OwnPretraining(_Section):
+    """What a network replaces of the section `pretraining`; None: it takes that of the section."""
+
+    method: AnyMethod | None = None
+    training: TrainingConfig | None = None
+
+
 class Network(FrameModelConfig):
     """A frame model and the temporal module that is pretrained together with it.
 
@@ -194,15 +201,17 @@ class Network(FrameModelConfig):
 
     start: str | None = None
     optional: bool = False
-    pretraining: FrozenHeadConfig | Pretraining | None = None
+    pretraining: FrozenHeadConfig | OwnPretraining | None = None
     temporal: TemporalModuleConfig = TemporalModuleConfig()
 
     @field_validator("pretraining", mode="before")
     @classmethod
     def _one_form(cls, given: Any) -> Any:
         """Choose the form by its keys, so that a mistake is reported for that one alone."""
-        is_whole = isinstance(given, Pretraining) or (isinstance(given, Mapping) and {"method", "training"} & {*given})
-        return None if given is None else (Pretraining if is_whole else FrozenHeadConfig).model_validate(given)
+        is_whole = isinstance(given, OwnPretraining) or (
+            isinstance(given, Mapping) and {"method", "training"} & {*given}
+        )
+        return None if given is None else (OwnPretraining if is_whole else FrozenHeadConfig).model_validate(given)
 
     @property
     def model(self) -> VideoNetworkConfig:
@@ -303,8 +312,8 @@ class Params(_Section):
     def pretraining_of(self, network: str) -> tuple[MethodConfig, TrainingConfig]:
         """Return the method and the training that pretrain a network."""
         own = self.networks[network].pretraining
-        if isinstance(own, Pretraining):
-            return own.method, own.training
+        if isinstance(own, OwnPretraining):
+            return own.method or self.pretraining.method, own.training or self.pretraining.training
         return own or self.pretraining.method, self.pretraining.training
 
     def training_of(self, recipe: str) -> TrainingConfig:
@@ -425,7 +434,7 @@ def _check_references(params: Params) -> None:
     _check_data_sets(params)
     for name, network in params.networks.items():
         _check_network(f"networks.{name}", network)
-    _check_pretraining("pretraining", params.pretraining)
+    _check_pretraining("pretraining", params.pretraining.method)
     for name, recipe in params.recipes.items():
         _check_recipe(params, f"recipes.{name}", recipe)
         teacher = recipe.method.other_teacher
@@ -495,8 +504,8 @@ def _check_without_source(params: Params, pair: str) -> None:
         raise UserError(f"pretraining.training.steps: the pair '{pair}' has no source to train on: set it to 0")
 
 
-def _check_pretraining(where: str, pretraining: Pretraining) -> None:
-    if pretraining.method.name != "supervised" or getattr(pretraining.method, "domain", None) != "source":
+def _check_pretraining(where: str, method: MethodConfig | None) -> None:
+    if method is not None and (method.name != "supervised" or getattr(method, "domain", None) != "source"):
         raise UserError(
             f"{where}.method must be {{name: supervised, domain: source}}: put other methods into `recipes`"
         )
@@ -510,8 +519,8 @@ def _check_network(where: str, network: Network) -> None:
             raise UserError(unknown_key(f"{where}.{key}", [*config.model_fields, "temporal"]))
     _check_at(where, lambda: validated(config, network.arguments))
     _check_temporal(f"{where}.temporal", network.temporal)
-    if isinstance(network.pretraining, Pretraining):
-        _check_pretraining(f"{where}.pretraining", network.pretraining)
+    if isinstance(network.pretraining, OwnPretraining):
+        _check_pretraining(f"{where}.pretraining", network.pretraining.method)
     elif network.pretraining is not None and (network.kind != "frozen_vit" or network.pretraining.teacher is not None):
         raise UserError(f"{where}.pretraining is for the kind frozen_vit, and learns from the source without a teacher")
     method = TEMPORAL_MODULES[network.temporal.kind].trained_by

@@ -42,7 +42,7 @@ class OptimizerConfig(Section):
     lr: PositiveFloat = 5e-4
     encoder_multiplier: PositiveFloat = 1.0
     head_multiplier: PositiveFloat = 4.0
-    detail_multiplier: PositiveFloat = 5.0
+    detail_multiplier: PositiveFloat = Field(default=5.0, repr=False)  # few networks have such a branch
     frozen_stride: NonNegativeInt = 0
     weight_decay: NonNegativeFloat = 0.01
     norm_decay: bool = True

@@ -7,7 +7,9 @@ from helpers.toy_video import COLORS, SPACE, ColorReader, reader, scene, video_o
 from torch import nn
 
 import crossfade as cf
+from crossfade.data.video.writer import VideoWriter
 from crossfade.inference.bounded import BoundedStream, spans
+from crossfade.inference.predict import Request, predict_video
 from crossfade.models.checkpoint_io import Model
 from crossfade.models.frame.base import FrameOutput
 
@@ -46,3 +48,12 @@ def test_predict_and_evaluate_never_give_the_network_a_whole_large_frame(seen, t
     assert np.mean(labels[1] == scene(1, size)) > 0.999
     assert cf.evaluate(model.network, video_on_disk(tmp_path, 2, size), device="cpu").metrics["miou"] > 0.99
     assert max(map(max, seen)) <= 160
+
+
+@pytest.mark.parametrize(("size", "is_said"), [((32, 48), True), ((64, 96), False)])
+def test_video_that_is_shrunk_much_gets_a_note(tmp_path, size, is_said):
+    with VideoWriter(tmp_path / "large.mp4", 12.0) as writer:
+        writer.add(COLORS[scene(0, (128, 192))])
+    model = Model(reader(), size, SPACE.name, SPACE.classes, COLORS, {})
+    notes = predict_video(Request(tmp_path / "large.mp4", model, labels=tmp_path / "ids", device="cpu"), False).notes
+    assert any("give a larger --size, up to 128 192" in note for note in notes) == is_said
