@@ -11,7 +11,7 @@ vars:
   - teachers: {}   # for a params.yaml without that section
 
 stages:
-  versions:   # records inputs outside params.yaml: data paths and contents, the renderer, label spaces, source models
+  versions:   # records inputs outside params.yaml: the content of data, the renderer, label spaces, source models
     cmd: python -m stages.versions
     always_changed: true   # the check takes a second; other stages rerun only if it finds a change
     meta: {local: true}
@@ -173,11 +173,11 @@ stages:
       - artifacts/evaluations/${item.pair}
     outs:
       - artifacts/reports/${item.pair}
+    plots:   # for dvc plots show
+      - artifacts/plots/${item.pair}.csv:
+          cache: false
+          template: bar_horizontal
+          title: mIoU, or without labels temporal consistency
+          x: percent
+          y: recipe
     meta: {local: true}   # it reads all metrics on this machine, including those of removed recipes
-
-plots:
-  - artifacts/reports/street/comparison.csv:
-      title: mIoU by recipe, pair street
-      template: bar_horizontal
-      x: miou
-      y: recipe

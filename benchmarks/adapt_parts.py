@@ -32,7 +32,7 @@ from benchmarks.drives import (
 from crossfade.adaptation.config import DEFAULT_MODEL, updated
 from crossfade.adaptation.settings import NO_SOURCE, Given, resolve
 from crossfade.adaptation.start import Start
-from crossfade.adaptation.steps import Work, fit_student, label, select_frames, teach
+from crossfade.adaptation.steps import Work
 from crossfade.cli.command import run
 from crossfade.methods.components.ema_teacher import update_ema
 from crossfade.models.checkpoint_io import Model
@@ -82,10 +82,11 @@ def _student(name: str, drives: Mapping[str, Drive], work: Path) -> dict[str, An
         teacher=updated(config.teacher, frames=KEY_FRAMES, **STUDENTS[name]),
         method=updated(config.method, guards={"start_share": 0.0}),
     )
-    place = Work(work / "parts" / name, 0, Runtime(device="cpu", track=False))
-    frames = select_frames(config, place)
-    labels = label(teach(frames, config, place), start, frames, config, place)
-    trained = replace(start, network=fit_student(start, frames, labels, config, place), size=config.size)
+    place = Work(work / "parts" / name, config, start, 0, Runtime(device="cpu", track=False))
+    place.prepare([video])
+    place.teach()
+    place.label()
+    trained = replace(start, network=place.train().network, size=config.size)
     final = replace(trained, network=copy.deepcopy(trained.network))
     update_ema(final.network, start.network, 1.0 - share, buffers=True)  # as the method does after its last step
     models = {"source model": start, name: final, "no_interpolation": trained} if name == "whole" else {name: final}

@@ -15,7 +15,7 @@ import random
 import shutil
 import sys
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -31,8 +31,9 @@ from benchmarks.boundary_iou import boundary_counts
 from benchmarks.domain_sets import LabeledSet, add_arguments, find_sets
 from benchmarks.drives import as_teacher, print_table
 from crossfade import visualization
-from crossfade.adaptation import compare, page
+from crossfade.adaptation import adapt, compare, page
 from crossfade.adaptation.adapt import WORK
+from crossfade.adaptation.settings import resolve
 from crossfade.cli.command import run
 from crossfade.config.students import FROZEN, LITE
 from crossfade.data.clip import IGNORE
@@ -130,7 +131,7 @@ def main(words: Sequence[str] | None = None) -> int:
 def student_alone() -> Iterator[None]:
     """Let an adaptation skip what changes no weight of the student: its memory, most of its page, and its messages."""
     with (
-        patch("crossfade.adaptation.adapt.with_memory", lambda student, *_: student),
+        patch.object(adapt, "resolve", lambda given: replace(resolve(given), memory=None)),
         patch.object(page, "VIDEO_FRAMES", 1),
         patch.multiple(compare, MAX_HELD_OUT_FRAMES=1, MAX_SOURCE_FRAMES=1),
         contextlib.redirect_stdout(io.StringIO()),

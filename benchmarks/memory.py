@@ -17,6 +17,7 @@ from dataclasses import dataclass, field, replace
 from functools import cached_property, partial
 from typing import Any, final
 
+import torch
 from safetensors.torch import load_file, save_file
 from torch import Tensor
 
@@ -28,13 +29,13 @@ from benchmarks.video_sets import STREET, VIDEO_SETS, VideoSet
 from crossfade.adaptation.config import AdaptConfig
 from crossfade.adaptation.footage import FOOTAGE, video_number
 from crossfade.adaptation.layout import WORK
-from crossfade.adaptation.memory import with_new_memory
 from crossfade.adaptation.start import Start
 from crossfade.cli.command import run
 from crossfade.data.dataset import Domain
 from crossfade.data.manifest import Manifest
 from crossfade.io.files import atomic_path
 from crossfade.methods.memory import TrainMemory, TrainMemoryConfig
+from crossfade.models.starting_weights import network_with_weights
 from crossfade.models.temporal import TemporalModuleConfig
 from crossfade.models.temporal.base import KeyFrameMemory
 from crossfade.models.video_network import VideoNetwork
@@ -98,7 +99,10 @@ class Student:
 
     def trained(self, name: str) -> cf.Model:
         row, file = ROWS[name], self.videos.memories / f"{self.videos.name}-{name}-{self.seed}.safetensors"
-        model = with_new_memory(self.head, TemporalModuleConfig(kind="memory", **row.module), self.seed)
+        config = self.head.config.model_copy(update={"temporal": TemporalModuleConfig(kind="memory", **row.module)})
+        torch.manual_seed(self.seed)
+        description = self.head.description | {"model": config.model_dump()}
+        model = replace(self.head, network=network_with_weights(config, self.head).eval(), description=description)
         if not file.is_file():
             self._train(model, row)
             with atomic_path(file) as temporary:

@@ -9,7 +9,7 @@ from collections.abc import Generator, Iterable, Iterator, Sequence
 from contextlib import ExitStack, closing
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Generic, TypedDict, TypeVar, Unpack, final, overload
+from typing import TYPE_CHECKING, Any, Generic, TypedDict, TypeVar, Unpack, overload
 
 import numpy as np
 from PIL import Image
@@ -29,6 +29,7 @@ from crossfade.inference.key_frames import KeyFrameTeacher
 from crossfade.inference.outputs.base import Segmented
 from crossfade.inference.outputs.overlay import overlay_writer
 from crossfade.inference.predict import check_not_input, open_video
+from crossfade.inference.serving import ServedModel
 from crossfade.inference.stream import segment, segment_live
 from crossfade.io.files import expanded
 from crossfade.methods import METHODS, build_method
@@ -404,6 +405,7 @@ class _AdaptOptions(TypedDict, total=False):
     labels: str | Path | None
     table: str | Path | None
     student: str | None
+    budget: str | None
 
 
 @overload
@@ -441,6 +443,7 @@ def adapt(
     labels: str | Path | None = None,
     table: str | Path | None = None,
     student: str | None = None,
+    budget: str | None = None,
 ) -> AdaptedModel[Any]:
     """Adapt a model to unlabeled videos and estimate whether that made it better, or make one from class names.
 
@@ -453,7 +456,7 @@ def adapt(
         classes: without a model, the classes to learn, each as "fish", "fish = shark, ray" (with synonyms) or
             "weed: small wild plants" (with a description); or a file that lists them.
         out: the folder for the adapted model, in the format that the model came in, and for a page about it. Called
-            again with the same arguments, an interrupted adaptation resumes.
+            again with the same arguments, an interrupted adaptation resumes; with other videos, it goes on from there.
         minutes: the time budget of the training steps; for the students on DINOv2, it scales their number.
         seed: the random seed.
         device: a torch device; None: a GPU if there is one.
@@ -469,6 +472,8 @@ def adapt(
         student: "dinov2-small" (a head on that frozen encoder), "dinov2-detail" (also a branch on the pixels, which
             learns from `source`) or "lite0"; None: a copy of the model, and if there is none, "dinov2-detail" with a
             source and "dinov2-small" with classes alone.
+        budget: "laptop", or "gpu" for more frames, more steps and a larger encoder; None: that of the last adaptation
+            in `out`, or else that of the device.
 
     Returns:
         The model with new weights, and a report. A new student is a `Model`, also if a module was given.
@@ -508,24 +513,14 @@ def adapt(
         paths, expanded(out), minutes, seed, Runtime(device=device), force=force, model=start,
         steps=steps, teacher=teacher, source=source, labels=None if labels is None else expanded(labels),
         model_options=given if start is None else None, table=None if table is None else str(table), student=student,
+        budget=budget,
     )  # fmt: skip
     frame = report.loaded.network.frame
     is_module = isinstance(model, nn.Module) and isinstance(frame, OwnModel)
     return AdaptedModel(frame.module if is_module else replace(report.loaded, folder=expanded(out).resolve()), report)
 
 
-@final
-class _RegisteredModel:
-    """Wraps a model in the interface that `mlflow.pyfunc.load_model` expects."""
-
-    def __init__(self, model: Model) -> None:
-        self._model = model
-
-    def predict(self, frames: np.ndarray) -> np.ndarray:
-        """Predict class ids, (T, H, W) uint8, for the frames of one video, (T, H, W, 3) uint8 RGB."""
-        return np.stack([frame.labels for frame in predict(self._model, frames)])
-
-
-def _load_pyfunc(folder: str) -> _RegisteredModel:
-    """Load a model that `tasks/register.py` has uploaded; MLflow calls this function by its name."""
-    return _RegisteredModel(load_model(folder))
+def _load_pyfunc(folder: str) -> ServedModel:
+    """Load a model that was logged to MLflow, which calls this function by its name."""
+    model = load_model(folder)
+    return ServedModel(lambda frames: (frame.labels for frame in predict(model, frames)))

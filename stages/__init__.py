@@ -141,6 +141,21 @@ def load(options: argparse.Namespace) -> "Params":
     return params
 
 
+def restore_outputs() -> bool:
+    """Bring back the outputs that DVC has removed before this stage, so that it can keep them; returns whether it has.
+
+    dvc.yaml cannot say which network or teacher a recipe reads, so DVC starts it after a change to any of them. If
+    nothing has changed, the user has forced the stage, and nothing is brought back.
+    """
+    stage = _running()
+    outputs = [] if stage is None else [output for output in stage.outs if output.use_cache]
+    if not outputs or any(output.changed_cache() for output in outputs) or not stage.changed_deps():
+        return False
+    for output in outputs:
+        output.checkout(force=True)
+    return True
+
+
 def declared() -> list[str] | None:
     """Return the dotted keys of params.yaml that dvc.yaml declares for the running stage, or None outside DVC.
 

@@ -1,16 +1,18 @@
 """Adapt a source model to a pair's target domain with a recipe → artifacts/models/<pair>/<recipe>/seed-<n>/."""
 
-from crossfade.pipeline.train import adapt
+from crossfade.pipeline.train import adapt, is_newer_than_its_start
 from crossfade.pipeline.workspace import Workspace
-from stages import arguments, load, run, runtime
+from stages import arguments, load, restore_outputs, run, runtime
 
 
 def main() -> None:
     """Run the stage: `python -m stages.adapt --pair NAME --recipe NAME --seed N`."""
     options = arguments(__doc__ or "", "pair", "recipe", "seed")
     params = load(options)
-    folder = adapt(Workspace(), params, options.pair, options.recipe, options.seed, runtime(options))
-    print(f"wrote {folder}")
+    place = Workspace()
+    keep = restore_outputs() and is_newer_than_its_start(place, place.model(options.pair, options.recipe, options.seed))
+    folder = adapt(place, params, options.pair, options.recipe, options.seed, runtime(options), keep)
+    print(f"model: {folder}")
 
 
 if __name__ == "__main__":

@@ -2,14 +2,14 @@
 
 from crossfade.pipeline.evaluate import score
 from crossfade.pipeline.workspace import Workspace
-from stages import arguments, load, run
+from stages import arguments, load, restore_outputs, run
 
 
 def main() -> None:
     """Run the stage: `python -m stages.evaluate --pair NAME --recipe NAME --seed N`."""
     options = arguments(__doc__ or "", "pair", "recipe", "seed")
     params = load(options)
-    print(score(Workspace(), params, options.pair, options.recipe, options.seed, options.device))
+    print(score(Workspace(), params, options.pair, options.recipe, options.seed, options.device, restore_outputs()))
 
 
 if __name__ == "__main__":

@@ -1,44 +1,49 @@
 """Adapt a model to videos of the user, or make one from class names, without labels (`crossfade adapt`).
 
-This is the experiment `footage` without a project: a teacher on DINOv2 labels some frames, and a student learns from
-them, with the source mixed in so that it does not forget. The student is a copy of the source model, or a new network.
-The result keeps both models, and `crossfade.adaptation.report` decides which of them the folder loads as.
+It writes a params.yaml and runs its stages without DVC: a teacher on DINOv2 labels some frames, and a student learns
+from them, with the source mixed in so that it does not forget. The student is a copy of the source model, or a new
+network. The result keeps both models, and `crossfade.adaptation.report` decides which of them the folder loads as.
 """
 
+import logging
 import math
 import os
+import shlex
+import shutil
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
 from crossfade.adaptation.answered import answers_with_pictures, learned, locate_answers
-from crossfade.adaptation.arguments import record_arguments
-from crossfade.adaptation.compare import compare, encoding_ahead
+from crossfade.adaptation.arguments import (
+    DATA,
+    flat,
+    link_features,
+    record_arguments,
+    recorded_arguments,
+    recorded_budget,
+    with_recorded,
+)
+from crossfade.adaptation.compare import compare, encoding_ahead, log_findings
 from crossfade.adaptation.config import RECIPE
-from crossfade.adaptation.detail import fitted_to_source, with_shrink
+from crossfade.adaptation.footage import with_earlier_videos
 from crossfade.adaptation.forecast import Forecast
 from crossfade.adaptation.label_check import check_labels, source_labels
-from crossfade.adaptation.layout import PAGE, VIDEO
+from crossfade.adaptation.layout import LEARNED, PAGE, VIDEO, model_folder
 from crossfade.adaptation.layout import WORK as WORK
-from crossfade.adaptation.memory import with_memory
 from crossfade.adaptation.page import describe_teacher, show_teacher, write_before_after, write_first_look
+from crossfade.adaptation.params import SETTINGS, write_settings
 from crossfade.adaptation.result import is_result, replacing_result, write_result
 from crossfade.adaptation.settings import DEFAULT_MINUTES as DEFAULT_MINUTES
-from crossfade.adaptation.settings import (
-    NO_SOURCE,
-    SETTINGS,
-    Given,
-    resolve,
-    size_notes,
-    with_final_steps,
-    write_settings,
-)
+from crossfade.adaptation.settings import NO_SOURCE, Given, fitted_to_source, resolve, size_notes, with_final_steps
 from crossfade.adaptation.start import DEFAULT_MODEL as DEFAULT_MODEL
 from crossfade.adaptation.start import Start
-from crossfade.adaptation.steps import Work, fit_student, label, pretrain, select_frames, steps_within, teach
+from crossfade.adaptation.steps import Work
 from crossfade.adaptation.verdict import Verdict
-from crossfade.adaptation.write import describe_adapted, write_models, write_teacher
+from crossfade.adaptation.write import as_adapted, keep_previous, write_models, write_teacher
+from crossfade.config.load import FILE as PARAMS
+from crossfade.config.students import BUDGETS
 from crossfade.data.dataset import fitted_size
 from crossfade.data.folders import is_hidden
 from crossfade.data.video.addresses import is_address
@@ -46,16 +51,23 @@ from crossfade.data.video.sizes import usual_shape
 from crossfade.datasets.footage.files import open_videos
 from crossfade.datasets.footage.index import SELECTION
 from crossfade.device import choose_device
-from crossfade.errors import UserError
-from crossfade.io.files import expanded, read_json
+from crossfade.errors import UserError, unknown_name
+from crossfade.io.files import expanded, read_json, write_json
 from crossfade.io.results import locked
+from crossfade.labels.classes.formats.typed import as_typed
 from crossfade.labels.overview import SHEET
 from crossfade.legacy.verdicts import WithEarlierRecipes
-from crossfade.models.checkpoint_io import Model
-from crossfade.teachers.answers.file import ANSWERS, added_classes, mark_taught, read_answers
+from crossfade.models.checkpoint_io import DESCRIPTION, Model, read_description
+from crossfade.pipeline.teach import as_inputs
+from crossfade.review.predictions import PREDICTIONS, Predictions
+from crossfade.teachers.answers.file import ANSWERS, added_classes, mark_taught, read_answers, write_answers
 from crossfade.teachers.config import TeacherOptions
 from crossfade.training.config import Runtime
 
+_log = logging.getLogger(__name__)
+
+NOT_OF_THE_MODEL = ("minutes", "steps", "model", "teacher", "student")
+"""The arguments that `crossfade.load_model` does not take, besides the labels."""
 RECIPES = (RECIPE,)
 """The key of `Adapted.verdicts`, unless the student is the one on DINOv2."""
 
@@ -111,12 +123,15 @@ def adapt_footage(
     model_options: Mapping[str, Any] | None = None,
     table: str | None = None,
     student: str | None = None,
+    budget: str | None = None,
 ) -> Adapted:
     """Adapt a model to videos and write it, with a page and a before/after video, to a folder.
 
     The source model's predictions for the first frames, `first_look.png`, and some pseudo-labels,
     `teacher_preview.jpg`, are written before the training. If `out` holds answers of `crossfade review`, the teacher
-    learns from them. An earlier result in `out` stays until the new one is complete.
+    learns from them. An earlier result in `out` stays until the new one is complete, and its model is then kept in
+    `models/previous`. Its footage and its labels stay among the inputs, and a call that names neither classes nor a
+    model takes all arguments that it lacks from the last one.
 
     Args:
         videos: videos, photos, folders or patterns; they need no labels.
@@ -139,87 +154,149 @@ def adapt_footage(
         model_options: arguments of `crossfade.load_model`, such as `size` and `mean`, for a model given by its name.
         labels: label images or an export for some frames of the videos, from which teacher and student learn.
         table: what the ids of `labels`, or else of `source`, mean: a list of classes, or a built-in table.
-        student: as in `crossfade.adapt`.
+        student, budget: as in `crossfade.adapt`.
 
     Raises:
         UserError: a video cannot be read, `out` holds something else or another process works in it, there is too
             little footage, or nothing can teach the classes.
     """
     _check_out(out, model)
-    is_mapped = table is not None and labels is None  # then the source's own list of classes is not read
-    added = added_classes(read_answers(out / ANSWERS))
-    options, has_source = {"classes": classes, **(model_options or {})}, source not in (None, NO_SOURCE)
-    start = Start.of(model, options, student, None if is_mapped else source, added, has_source)
+    typed = {
+        "minutes": None if minutes == DEFAULT_MINUTES else minutes, "steps": steps, "model": model, "classes": classes,
+        "model_options": model_options, "teacher": teacher, "source": source, "labels": labels, "table": table,
+        "student": student,
+    }  # fmt: skip
+    earlier, values = _going_on(out, flat(typed))
+    minutes, steps = values.get("minutes", DEFAULT_MINUTES), values.get("steps")
+    start = _start(values, earlier or out)
+    _check_classes(out, start, values)
     patterns = [video if is_address(str(video)) else str(expanded(video).absolute()) for video in videos]
+    patterns, batches = with_earlier_videos(patterns, earlier or out)
     opened, _ = open_videos(patterns)
-    paths, shape = [*opened], usual_shape(each.size for each in opened.values())
-
-    has_model, on_gpu = start.model is not None, choose_device(runtime.device).type == "cuda"
-    given = Given(
-        patterns, start, shape, on_gpu, source, labels, table, teacher, minutes, steps, out / WORK / "converted"
+    paths, has_model = [*opened], start.model is not None
+    # The first batch decides, so that its frames are read at the same size again.
+    shape = usual_shape(
+        each.size for k, each in enumerate(opened.values()) if not batches or batches[k] == min(batches)
     )
+    given = Given(
+        patterns, start, shape, _budget(budget, earlier or out, runtime), minutes=minutes, steps=steps, batches=batches,
+        copies=out / WORK / "converted", **{name: values.get(name) for name in ("teacher", *DATA)},
+    )  # fmt: skip
     config = resolve(given)
     config.check_teachable(has_model)
     runtime = replace(runtime, track="MLFLOW_TRACKING_URI" in os.environ)  # else a database would appear beside `out`
-    work = Work(out / WORK, seed, runtime, workers)
-    first = start.first_weights(config.size, seed, given.detail)
     with locked(out):
-        answers = answers_with_pictures(out)
+        answers_with_pictures(out)
         check_labels(config, start.model, out / SHEET)
-        if config.detail is not None:
-            config = fitted_to_source(config, start, source_labels(config), shape)
-            first = with_shrink(first, config)
+        if config.pretraining is not None:
+            config = fitted_to_source(config, given, source_labels(config))
         for note in size_notes(config, shape):
             print(f"note: {note}", flush=True)
-        work.folder.mkdir(exist_ok=True)
-        record_arguments(
-            out, minutes=minutes, seed=seed, force=force, model=model, classes=classes, steps=steps, teacher=teacher,
-            source=source, labels=labels, model_options=model_options, table=table, student=student,
-        )  # fmt: skip
+        (out / WORK).mkdir(exist_ok=True)
+        options = {name: value for name, value in values.items() if name not in typed}
+        own = {name: values.get(name) for name in typed} | {"minutes": minutes, "model_options": options}
+        record_arguments(out, config.budget, own | {"seed": seed, "force": force})
+        work = Work(out / WORK, config, start.model, seed, runtime, workers)
+        if earlier is not None:
+            link_features(earlier, work.place.predictions)
+            if (earlier / ANSWERS).is_file() and not (out / ANSWERS).exists():
+                write_answers(out / ANSWERS, read_answers(earlier / ANSWERS))
         if start.model is not None:
             write_first_look(paths[:4], start.model, out / "first_look.png", runtime.device)
-        forecast = Forecast.of(config, first, [*opened.values()], math.inf if steps else minutes, work)
-        work = replace(work, announce=forecast.announce)
+        forecast = Forecast.of(work, [*opened.values()], math.inf if steps else minutes)
+        work.runtime = replace(runtime, announce=forecast.announce)
 
-        frames = select_frames(config, work)
-        located = locate_answers(out, answers, paths, frames.target, config.teacher)
+        work.prepare(paths)
+        target = work.pair.target
+        located = locate_answers(out, read_answers(out / ANSWERS), paths, target, config.teacher)
         points = located.labeled
-        fitted = teach(frames, config, work, [*points.values()], start.model)
-        if config.detail is not None:
-            first = replace(first, network=pretrain(first, frames, config, work))
-        pseudo_labels = label(fitted, start.model, frames, config, work, first if config.detail else None)
+        fitted = work.teach([*points.values()])
+        pseudo_labels = work.label()
         show_teacher(pseudo_labels, out)
-        config = with_final_steps(config, steps or steps_within(minutes, first, frames, pseudo_labels, config, work))
+        config = work.config = with_final_steps(work.config, steps or work.steps_within(minutes))
 
         answered = [point.place for point in points.values()]
-        with encoding_ahead(fitted, frames, answered, work.context(config)):
-            trained = fit_student(first, frames, pseudo_labels, config, work)
-
+        with encoding_ahead(fitted, work.pair.evaluation, answered, work.context):
+            trained = work.train()
         before = start.model and replace(start.model, size=fitted_size(shape, start.model.size))
-        description = describe_adapted(first, paths, pseudo_labels, config, work)
-        after = replace(first, network=trained, size=config.size, description=description)
-        after = with_memory(after, frames, config, work)
+        after = as_adapted(trained, start, paths, pseudo_labels, work)
 
         forecast.announce("compare")
-        findings, predictions = compare(before, after, fitted, frames, paths, config, work, answered)
+        findings, predictions = compare(before, after, fitted, paths, work, answered)
         title = paths[0].name + (f" and {len(paths) - 1} more" if len(paths) > 1 else "")
-        footage = read_json(frames.target.manifest.root / SELECTION)["sentences"] + located.sentences
+        footage = read_json(target.manifest.root / SELECTION)["sentences"] + located.sentences
         taught = describe_teacher(pseudo_labels.summary, config, has_model)
-        used = learned(points, frames.target.manifest, pseudo_labels.summary)
+        used = learned(points, target.manifest, pseudo_labels.summary)
         with replacing_result(out) as new:
             shown = write_before_after(paths[0], before, after, new / VIDEO, runtime.device, paths[1:])
             loaded = write_models(new, before, after, start.given, work)
             write_teacher(new, fitted)
             write_settings(new / SETTINGS, config)
+            shutil.copyfile(work.place.root / PARAMS, new / PARAMS)
             report = write_result(
                 out, new, findings, predictions, shown, title, footage, taught, force, pseudo_labels, used
             )
+            is_replaced = keep_previous(out, new)
         mark_taught(out / ANSWERS, used)
+        write_json(out / WORK / LEARNED, as_inputs(points.values()), checked=True)
+        if is_replaced:
+            print(f"the previous model is kept in {model_folder(out, 'previous')}", flush=True)
+        if runtime.track and trained.folder is not None:
+            log_findings(trained.folder, findings, out / PAGE, work)
     return Adapted(
         out, out / PAGE, out / VIDEO, config.recipe, report.kept == "adapted",
         WithEarlierRecipes({config.recipe: report.verdict}), shown.shares, loaded[report.kept],
         "" if has_model else report.summary,
     )  # fmt: skip
+
+
+def _going_on(out: Path, given: dict[str, Any]) -> tuple[Path | None, dict[str, Any]]:
+    """Find the other result that the model is from, unless `out` has a history of its own; complete the arguments."""
+    model = given.get("model")
+    other = model.folder if isinstance(model, Model) else model and expanded(model)
+    if not other or not (other / WORK).is_dir() or not (other / DESCRIPTION).is_file():
+        other = None
+    is_new = not (out / WORK).is_dir()
+    if other is not None and "classes" in given and recorded_arguments(other) is not None:
+        given = with_recorded({name: value for name, value in given.items() if name != "model"}, other, True)
+    else:
+        given = with_recorded(given, other if other is not None and is_new else out)
+    return other if is_new else None, given | ({"labels": Path(given["labels"])} if "labels" in given else {})
+
+
+def _start(values: Mapping[str, Any], result: Path) -> Start:
+    """Load the source model or read the classes, to which those come that the answers of a result have added."""
+    source = values.get("source")
+    is_mapped = "table" in values and "labels" not in values  # then the source's own list of classes is not read
+    options = {name: value for name, value in values.items() if name not in (*DATA, *NOT_OF_THE_MODEL)}
+    added, has_source = added_classes(read_answers(result / ANSWERS)), source not in (None, NO_SOURCE)
+    return Start.of(
+        values.get("model"), options, values.get("student"), None if is_mapped else source, added, has_source
+    )
+
+
+def _check_classes(out: Path, start: Start, values: Mapping[str, Any]) -> None:
+    """Raise a UserError if the street model, which nobody has asked for, would replace a model of other classes."""
+    if start.model is None or "model" in values or not is_result(out):
+        return
+    if (known := Predictions.load(out / PREDICTIONS).classes) != start.model.classes:
+        words = read_description(out).get("words", {}) if (out / DESCRIPTION).is_file() else {}
+        classes = (as_typed(name, words.get(name) or [name]) for name in known)
+        raise UserError(
+            f"{out} holds a model of other classes than {DEFAULT_MODEL}, and how it was made is not recorded: name its "
+            f"--model again, or add --classes {shlex.join(classes)}, or choose a new --out"
+        )
+
+
+def _budget(given: str | None, result: Path, runtime: Runtime) -> str:
+    """Choose the budget: the given one, that of the result's last adaptation, or else that of the device."""
+    if given is not None and given not in BUDGETS:
+        raise unknown_name("budget", given, BUDGETS)
+    fitting = BUDGETS[choose_device(runtime.device).type == "cuda"]
+    budget = given or recorded_budget(result) or fitting
+    if given is None and budget != fitting:
+        _log.warning("%s keeps the %s budget that it was made with; --budget %s changes it", result, budget, fitting)
+    return budget
 
 
 def _check_out(out: Path, model: str | Model | None) -> None:
@@ -229,7 +306,7 @@ def _check_out(out: Path, model: str | Model | None) -> None:
         if folder == out.resolve() or (folder.exists() and folder.is_relative_to(out.resolve())):
             raise UserError(
                 "--model and --out are the same folder, or --out contains the model: choose a new --out, so that the "
-                "source model is kept"
+                "source model is kept, or leave out --model to go on with that result"
             )
     if not out.exists() or (out / WORK).is_dir() or is_result(out):
         return

@@ -2,7 +2,7 @@
 
 import logging
 from collections import Counter
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -19,7 +19,6 @@ from crossfade.teachers.answers.locating import Located, Locator
 from crossfade.teachers.base import LabeledPoint
 from crossfade.teachers.config import TeacherOptions
 from crossfade.teachers.model import ModelOptions
-from crossfade.versions import CORRECTION
 
 _log = logging.getLogger(__name__)
 
@@ -60,12 +59,6 @@ def locate_answers(
             "the model in %s has learned from %d of these, and the new one will not: Ctrl-C keeps it", out, lost
         )
     return located
-
-
-def as_inputs(points: Collection[LabeledPoint]) -> dict[str, Any]:
-    """Describe answers as inputs of the teacher's step."""
-    rows = [[p.place[0].name, p.place[1], p.x, p.y, p.label, p.region, *map(list, p.stroke)] for p in points]
-    return {"answers": rows, "correction": CORRECTION} if rows else {}
 
 
 def learned(points: Mapping[Answer, LabeledPoint], clips: Manifest, summary: Mapping[str, Any]) -> dict[Answer, str]:

@@ -1,15 +1,21 @@
-"""The arguments of the last adaptation, which are kept so that `crossfade review --teach` can repeat it."""
+"""The arguments of a result's last adaptation, from which the next one goes on: next week's, or that after a lesson."""
 
 import os
+import shutil
 from collections.abc import Mapping
 from pathlib import Path
+from shlex import join
 from typing import Any, NamedTuple
 
-from crossfade.adaptation.layout import WORK
+from crossfade.adaptation.layout import WORK, ResultWorkspace
+from crossfade.config.load import parse, read_text
 from crossfade.io.files import read_note, write_json
+from crossfade.teachers.features import FEATURES
 
 FILE = "arguments.json"
 """The file in `WORK`."""
+DATA = ("source", "labels", "table")
+"""The arguments that name labels. Like the footage, they stay when a call states its classes or its model again."""
 
 
 class Arguments(NamedTuple):
@@ -18,25 +24,85 @@ class Arguments(NamedTuple):
     values: dict[str, Any]
     directory: Path
 
+    def from_here(self) -> dict[str, Any]:
+        """Return the values that were given, with the model's options among them, and with paths that hold here."""
 
-def record_arguments(out: Path, **values: Any) -> None:
-    """Note the arguments of an adaptation. Objects, such as a loaded model, cannot be noted, and then none is."""
+        def found(value: Any) -> Any:
+            if isinstance(value, list):
+                return [*map(found, value)]
+            is_elsewhere = isinstance(value, str) and self.directory != Path.cwd()
+            return str(self.directory / value) if is_elsewhere and os.path.lexists(self.directory / value) else value
+
+        return {name: found(value) for name, value in flat(self.values).items()}
+
+
+def flat(values: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the arguments that are given, with those in `model_options` among them."""
+    parts = values, values.get("model_options") or {}
+    return {name: each for part in parts for name, each in part.items() if each is not None and name != "model_options"}
+
+
+def record_arguments(out: Path, budget: str, values: Mapping[str, Any]) -> None:
+    """Note the arguments of an adaptation. If one is an object, such as a loaded model, only the budget is noted."""
     file, directory = out / WORK / FILE, Path.cwd()
+    known: dict[str, Any] = {"directories": [str(directory), os.path.relpath(directory, out.resolve())]}
     try:
-        known = {"values": _plain(values), "directories": [str(directory), os.path.relpath(directory, out.resolve())]}
+        known |= {"budget": budget, "values": _plain(values)}
     except TypeError:
-        file.unlink(missing_ok=True)
-        return
+        known = {"budget": budget}
     if read_note(file) != known:
         write_json(file, known, checked=True)
 
 
 def recorded_arguments(out: Path) -> Arguments | None:
     """Read the arguments of a result's last adaptation; None if they are not known."""
-    if (known := read_note(out / WORK / FILE)) is None:
+    if "values" not in (known := read_note(out / WORK / FILE) or {}):
         return None
     places = [*(out.resolve() / each for each in known["directories"]), Path.cwd()]  # it may have moved with the result
-    return Arguments(known["values"], next(filter(Path.is_dir, places)))
+    return Arguments(known["values"], next(filter(Path.is_dir, places)).resolve())
+
+
+def recorded_budget(out: Path) -> str | None:
+    """Return the budget of a result's last adaptation; None if there was none."""
+    if budget := (read_note(out / WORK / FILE) or {}).get("budget"):
+        return str(budget)
+    if not (settings := out / "settings.yaml").is_file():
+        return None
+    return "gpu" if "gpu" in parse(read_text(settings), settings.name).get("presets", ()) else "laptop"
+
+
+def with_recorded(given: Mapping[str, Any], result: Path, as_a_whole: bool = False) -> dict[str, Any]:
+    """Complete the `given` arguments by those of a result's last adaptation, and say which were taken.
+
+    A call that names neither classes nor a model, or that goes on from the result `as_a_whole`, takes all that it
+    lacks. Any other says itself how to train, and takes only the labels.
+    """
+    known = arguments.from_here() if (arguments := recorded_arguments(result)) else {}
+    is_silent = not given.keys() & {"classes", "model"} and bool(known.keys() & {"classes", "model", "source"})
+    left = {"seed", "force", *given} | ({"minutes"} if "steps" in known else set())
+    left |= {"minutes", "steps"} if given.keys() & {"minutes", "steps"} else set()
+    left |= {"table"} if given.keys() & {"source", "labels"} else set()
+    left |= {"model", "mean", "std", "bgr"} if "classes" in given else set()
+    taken = {
+        name: value
+        for name, value in known.items()
+        if name not in left and (is_silent or as_a_whole or (name in DATA and value != "none"))
+    }
+    if taken:
+        words = ([f"--{name}", *map(str, each if isinstance(each, list) else [each])] for name, each in taken.items())
+        print(f"as in the last adaptation of {result}: {' '.join(map(join, words))}", flush=True)
+    return taken | dict(given)
+
+
+def link_features(result: Path, cache: Path) -> None:
+    """Give another cache the features that a result has, without a second copy where the disk allows that."""
+    for file in sorted((ResultWorkspace(result / WORK).predictions / FEATURES).glob("*.npz")):
+        if not (link := cache / FEATURES / file.name).exists():
+            link.parent.mkdir(parents=True, exist_ok=True)
+            try:
+                link.hardlink_to(file)
+            except OSError:  # on another disk
+                shutil.copyfile(file, link)
 
 
 def _plain(value: Any) -> Any:

@@ -10,10 +10,9 @@ from pathlib import Path
 import numpy as np
 import torch
 
-from crossfade.adaptation.config import AdaptConfig
 from crossfade.adaptation.footage import moment_of, thumbnail_of
 from crossfade.adaptation.report import Findings, Scores, Shrunk, verdict_by_agreement
-from crossfade.adaptation.steps import Frames, Work
+from crossfade.adaptation.steps import Work
 from crossfade.adaptation.verdict import Verdict
 from crossfade.data.clip import IGNORE
 from crossfade.data.dataset import Domain, Place
@@ -28,6 +27,8 @@ from crossfade.review.predictions import Predictions, Reviewed, contents_of, fin
 from crossfade.teachers.base import Teacher, TeacherContext
 from crossfade.teachers.teach import fitted_version, load_fitted
 from crossfade.threads import in_background, parallel_map, per_thread
+from crossfade.tracking.mlflow import open_tracker
+from crossfade.tracking.provenance import read_run
 
 MAX_HELD_OUT_FRAMES, MAX_SOURCE_FRAMES = 8, 4
 """The largest numbers of held-out frames and of source frames that the two models are compared on."""
@@ -46,7 +47,7 @@ def _compared_frames(held_out: Domain, taught: Sequence[Place] = ()) -> list[Pla
 
 
 def encoding_ahead(
-    fitted: Path, frames: Frames, taught: Sequence[Place], context: TeacherContext
+    fitted: Path, held_out: Domain, taught: Sequence[Place], context: TeacherContext
 ) -> AbstractContextManager[None]:
     """Cache the teacher's features of the compared frames during a `with` block; a GPU has no time to spare for it."""
     teacher = load_fitted(fitted, context) if context.device.type == "cpu" else None
@@ -54,9 +55,9 @@ def encoding_ahead(
         return nullcontext()
 
     def encode(check: Callable[[], None]) -> None:
-        for place in _compared_frames(frames.held_out, taught):
+        for place in _compared_frames(held_out, taught):
             check()
-            teacher.embed(frames.held_out, place)
+            teacher.embed(held_out, place)
 
     return in_background(encode)
 
@@ -65,9 +66,7 @@ def compare(
     before: Model | None,
     after: Model,
     fitted: Path,
-    frames: Frames,
     videos: Sequence[Path],
-    config: AdaptConfig,
     work: Work,
     taught: Sequence[Place] = (),
 ) -> tuple[Findings, Predictions]:
@@ -78,10 +77,11 @@ def compare(
     """
     whole, device = [after] if before is None else [before, after], work.runtime.device
     models = [model.without_memory() for model in whole]
-    classes, domain, places = after.classes, frames.held_out, _compared_frames(frames.held_out, taught)
+    classes, domain = after.classes, work.pair.evaluation
+    places = _compared_frames(domain, taught)
     clips = [_frames_until(domain, place, whole) for place in places]
     labels, reference, agreement, other_light = _segment(models, clips, device), None, None, None
-    if (teacher := load_fitted(fitted, work.context(config))) is not None:
+    if (teacher := load_fitted(fitted, work.context)) is not None:
         reference = _reference(teacher, domain, places, labels[0])
         agreement = _mean_iou(labels, reference, len(classes))
         relit = [[_change_light(frame, k) for frame in clip] for k, clip in enumerate(clips)]
@@ -101,7 +101,7 @@ def compare(
         changed=float((other != labels[-1]).mean()),
         agreement=agreement,
         other_light=other_light,
-        source=_score_on_source(models, frames, config, work),
+        source=_score_on_source(models, work),
         shrunk=[] if before is None else _shrunk_classes(labels, reference, classes),
     )
     if any(model.network.memory is not None for model in whole):
@@ -113,12 +113,23 @@ def compare(
         classes=classes,
         colors=after.colors,
         moments=tuple(moments),
-        rate=config.footage.rate,
+        rate=work.config.footage.rate,
         thumbnails=np.stack([thumbnail_of(place, domain.manifest) for place in places]),
         labels=np.stack([labels[-1], other]),
         teacher=None if before is None else reference,  # it cannot be the judge of itself
         contents=contents_of(moments),
     )
+
+
+def log_findings(trained: Path, findings: Findings, page: Path, work: Work) -> None:
+    """Add the findings and the page of a result to the MLflow run that has trained the model in a folder."""
+    run = read_run(trained)
+    if run.get("mlflow_run") is not None:
+        tracker = open_tracker(work.place.experiment(run["pair"]), run["recipe"], run["mlflow_run"])
+        scores = {name: getattr(findings, name) for name in ("agreement", "other_light", "source")}
+        tracker.metrics({f"eval/{name}": each.after for name, each in scores.items() if each is not None})
+        tracker.file(page)
+        tracker.close()
 
 
 def judge(before: Model, after: Model, teacher: Teacher, held_out: Domain, device: str | None = None) -> Verdict:
@@ -162,11 +173,11 @@ def _change_light(frame: np.ndarray, turn: int) -> np.ndarray:
     return np.asarray(table.clip(0, 255).astype(np.uint8)[frame, np.arange(3)])
 
 
-def _score_on_source(models: Sequence[Model], frames: Frames, config: AdaptConfig, work: Work) -> Scores | None:
+def _score_on_source(models: Sequence[Model], work: Work) -> Scores | None:
     """Score the models on the labeled source, or on rendered towns if there is none and the source model is theirs."""
-    source = frames.source
+    source, config = work.pair.source, work.config
     if source is None and len(models) > 1 and TOWNS.fits(config.label_space):
-        folder = work.context(config).cache / "compared_towns"
+        folder = work.context.cache / "compared_towns"
         source = rendered_towns(MAX_SOURCE_FRAMES, config.label_space, folder, work.workers)
     if source is None:
         return None

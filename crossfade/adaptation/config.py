@@ -1,15 +1,15 @@
-"""The settings that the steps of `crossfade adapt` read; settings.py resolves them."""
+"""The settings of `crossfade adapt`: settings.py resolves them, and params.py writes them for the stages."""
 
-from collections.abc import Sequence
-from dataclasses import dataclass, replace
-from typing import Any, NamedTuple, Self, TypeVar
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from typing import Any, Self, TypeVar
 
 from pydantic import BaseModel
 
 from crossfade.adaptation.start import DEFAULT_MODEL as DEFAULT_MODEL
 from crossfade.config.experiments import experiment_text
 from crossfade.config.schema import Pretraining, check_params
-from crossfade.config.students import FROZEN, STUDENTS
+from crossfade.config.students import BUDGETS
 from crossfade.data.label_space import LabelSpace
 from crossfade.datasets.folder.config import OwnFolderConfig
 from crossfade.datasets.footage.config import FootageConfig
@@ -19,7 +19,6 @@ from crossfade.errors import UserError
 from crossfade.methods.frozen_head import FrozenHeadConfig
 from crossfade.methods.memory import TrainMemoryConfig
 from crossfade.methods.stcl import STCLConfig
-from crossfade.models.frame.detailed_vit import reduced_size
 from crossfade.optical_flow.config import OpticalFlowConfig
 from crossfade.teachers.config import TeacherOptions
 from crossfade.teachers.foundation import FoundationOptions
@@ -29,14 +28,6 @@ from crossfade.training.config import TrainingConfig
 EXPERIMENT, PAIR, RECIPE = "footage", "street_footage", "dinov2_stcl"
 
 Config = TypeVar("Config", bound=BaseModel)
-
-
-class Detail(NamedTuple):
-    """A student with a detail branch: its recipe, how it learns the source first, and its network's `shrink`."""
-
-    recipe: str
-    pretraining: Pretraining
-    shrink: float = 1.0
 
 
 @dataclass(frozen=True)
@@ -54,7 +45,10 @@ class AdaptConfig:
         past: how many frames before the present one the source model reads.
         memory: how a student on a frozen transformer then gets a memory of key frames.
         presets: the names of those that were applied.
-        detail: None for the other students, which have no pretraining.
+        recipe: the name of the recipe that trains the student.
+        network: the student's entry of `networks` in params.yaml.
+        pretraining: how a student with a detail branch first learns the source; None for the others.
+        budget: the kind of machine that the sizes and numbers are meant for.
     """
 
     label_space: LabelSpace
@@ -68,7 +62,10 @@ class AdaptConfig:
     past: int = 0
     memory: TrainMemoryConfig | None = None
     presets: tuple[str, ...] = ()
-    detail: Detail | None = None
+    recipe: str = RECIPE
+    network: Mapping[str, Any] = field(default_factory=dict)
+    pretraining: Pretraining | None = None
+    budget: str = BUDGETS[0]
 
     @classmethod
     def of_recipe(cls, videos: Sequence[str]) -> Self:
@@ -83,18 +80,6 @@ class AdaptConfig:
         return cls(pair.space, pair.size, footage, flow, source, teacher, method, params.training_of(RECIPE))
 
     @property
-    def recipe(self) -> str:
-        """The name of the recipe that trains the student."""
-        if self.detail is not None:
-            return self.detail.recipe
-        return STUDENTS[FROZEN].recipe if isinstance(self.method, FrozenHeadConfig) else RECIPE
-
-    @property
-    def encoder_size(self) -> tuple[int, int]:
-        """(H, W) at which the student's encoder reads frames, and at which the teacher works."""
-        return self.size if self.detail is None else reduced_size(self.size, self.detail.shrink)
-
-    @property
     def steps(self) -> int:
         """The number of the student's training steps."""
         return self.method.steps if isinstance(self.method, FrozenHeadConfig) else self.training.steps
@@ -102,13 +87,10 @@ class AdaptConfig:
     def with_steps(self, steps: int) -> Self:
         """Set the number of training steps, and that of the pretraining if there is one."""
         if isinstance(self.method, FrozenHeadConfig):
-            frames = max(self.method.frames, self.teacher.frames)
+            frames = max(self.method.frames, self.teacher.frames * max(1, len({*self.footage.batches})))
             return replace(self, method=updated(self.method, steps=steps, frames=frames))
-        detail = self.detail
-        if detail is not None:
-            training = updated(detail.pretraining.training, steps=steps)
-            detail = detail._replace(pretraining=updated(detail.pretraining, training=training))
-        return replace(self, training=updated(self.training, steps=steps), detail=detail)
+        first = self.pretraining and updated(self.pretraining, training=updated(self.pretraining.training, steps=steps))
+        return replace(self, training=updated(self.training, steps=steps), pretraining=first)
 
     def check_teachable(self, has_model: bool = True) -> None:
         """Say which classes only clicks can teach; raise a UserError if the teacher has nothing to start from."""

@@ -1,20 +1,25 @@
 """Which videos the clips of an adaptation were taken from, so that both are found again after a move."""
 
+import logging
 from collections.abc import Sequence
 from pathlib import Path
 from typing import NamedTuple
 
 from crossfade.adaptation.layout import WORK
 from crossfade.data.dataset import Place
+from crossfade.data.folders import real_path
 from crossfade.data.manifest import Manifest, Video
 from crossfade.data.thumbnails import Thumbnail, thumbnail
-from crossfade.data.video.identity import likeness, possible_paths
+from crossfade.data.video.identity import content_id, find_video, likeness, possible_paths
 from crossfade.data.video.moments import Moment
 from crossfade.datasets.footage.files import open_videos
 from crossfade.errors import UserError
 from crossfade.io.files import read_note, write_json
 from crossfade.io.steps import inputs_of
+from crossfade.labels.matches import counted
 from crossfade.teachers.answers.frames import FrameFinder
+
+_log = logging.getLogger(__name__)
 
 FOOTAGE, VIDEOS = "footage", "videos.json"
 """The folder of the clips in `WORK`, and the file there with the paths that the videos had in the last adaptation."""
@@ -43,6 +48,39 @@ def recorded_videos(result: Path) -> list[Recorded]:
     if (known := read_note(folder / VIDEOS)) is None:
         raise UserError(f"{folder / VIDEOS} is damaged or missing: repeat crossfade adapt, which makes it again")
     return [Recorded(Path(path), content) for path, content in zip(known["paths"], inputs["contents"], strict=True)]
+
+
+def present_videos(result: Path) -> list[Path]:
+    """Find the videos of a result, also after a move; raises UserError if one is gone."""
+    return [find_video(*video, result, lambda _: True).absolute() for video in recorded_videos(result)]
+
+
+def with_earlier_videos(patterns: Sequence[str], result: Path) -> tuple[list[str], tuple[int, ...]]:
+    """Add the videos of a result's last adaptation to some patterns, and return these with their `batches`."""
+    try:
+        recorded, known = recorded_videos(result), inputs_of(result / WORK / FOOTAGE)["options"].get("batches")
+    except UserError:  # it has kept no footage yet, or the record of it is damaged
+        return [*patterns], ()
+    named, batch_of, gone = [*open_videos(patterns)[0]], dict[Path, int](), []
+    by_content = {content_id(video): video for video in reversed(named)}
+    for video, batch in zip(recorded, known or [0] * len(recorded), strict=False):
+        try:
+            path = by_content.get(video.content or "") or find_video(*video, result, lambda _: True).absolute()
+            batch_of[real_path(path)] = batch
+        except UserError:
+            gone.append(video.path)
+    if gone:
+        _log.warning(
+            "earlier footage is no longer among the inputs, because it cannot be found: %s, first %s. The new model "
+            "may forget what only that shows: to keep it, stop now, and put it back", counted(len(gone), "video"), gone[0],
+        )  # fmt: skip
+    given = [*map(real_path, named)]
+    if kept := [video for video in batch_of if video not in given]:
+        said = f"the earlier footage of {result} stays among the inputs: {counted(len(kept), 'video')}, first {kept[0]}"
+        print(f"{said}; a new --out starts without it", flush=True)
+    new = max(batch_of.values(), default=-1) + 1
+    batches = tuple(batch_of.get(video, new) for video in (*kept, *given))
+    return [*map(str, kept), *patterns], batches if any(batches) else ()
 
 
 def video_number(clip: Video) -> int:

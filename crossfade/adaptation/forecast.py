@@ -15,24 +15,26 @@ from typing import Self
 import torch
 
 from crossfade.adaptation.config import AdaptConfig
+from crossfade.adaptation.params import NETWORK
 from crossfade.adaptation.steps import Work
 from crossfade.data.video.reader import FrameSource
 from crossfade.datasets.street.dataset import StreetConfig
 from crossfade.datasets.street.towns import TOWNS
 from crossfade.device import choose_device
 from crossfade.methods.frozen_head import FrozenHeadConfig
-from crossfade.models.checkpoint_io import Model
+from crossfade.models.video_network import VideoNetwork
+from crossfade.pipeline.run import Run
 from crossfade.teachers.foundation import FoundationOptions
 from crossfade.teachers.precision import Precision
 
 _log = logging.getLogger(__name__)
 
 STEPS = {
-    "select": "select frames and prepare the source",
+    "download": "select frames and prepare the source",
     "teach": "fit the teacher",
     "pretrain": "pretrain the student on the source",
     "label": "write pseudo-labels",
-    "fit": "train the student",
+    "adapt": "train the student",
     "compare": "check the result and write the report",
 }
 TRANSFORMERS = {"dinov2": (12, 384), "dinov2-small": (12, 384), "dinov2-base": (12, 768), "dinov2-large": (24, 1024)}
@@ -54,10 +56,11 @@ class Forecast:
     announced: set[str] = field(default_factory=set)
 
     @classmethod
-    def of(cls, config: AdaptConfig, start: Model, videos: Sequence[FrameSource], minutes: float, work: Work) -> Self:
+    def of(cls, work: Work, videos: Sequence[FrameSource], minutes: float) -> Self:
         """Probe the machine and estimate the steps; `minutes` limits the training."""
+        config, student = work.config, Run.pretraining(work.pair, work.params, NETWORK, work.seed).built_network()
         device, teacher, training = choose_device(work.runtime.device), config.teacher, config.training
-        forward = _forward_seconds(start, config.size, device)
+        forward = _forward_seconds(student, config.size, device)
         frames = sum(video.count or 0 for video in videos)
         sampled = sum((video.count or 0) * min(1.0, config.footage.rate / (video.rate or 1e-9)) for video in videos)
         kept = min(sampled, config.footage.clips * config.footage.clip_frames)
@@ -72,7 +75,9 @@ class Forecast:
         if isinstance(config.method, FrozenHeadConfig):
             fit, passes = read * forward / _speedup(Precision.fastest(device)) + SECONDS_FOR_HEAD, 0
         pretrain = {}
-        if config.detail is not None:  # the frozen encoder has no backward pass, and reads half of the student's crops
+        if (
+            config.pretraining is not None
+        ):  # the frozen encoder has no backward pass, and reads half of the student's crops
             fit, passes = training.steps * crops * PASSES_PER_FROZEN_CROP * forward, 1
             pretrain = {"pretrain": 2 / 3 * fit}
         if config.memory is not None:
@@ -82,18 +87,18 @@ class Forecast:
             )
         return cls(
             {
-                "select": 2 * frames * _decoding_seconds(videos[0]) + prepare,  # each video is read twice
+                "download": 2 * frames * _decoding_seconds(videos[0]) + prepare,  # each video is read twice
                 "teach": read * encode + labeled * helped + (2 if helped else 1) * SECONDS_FOR_HEAD,
                 **pretrain,
                 "label": labeled * (passes * forward + SECONDS_PER_REFINEMENT),
-                "fit": fit,
+                "adapt": fit,
                 "compare": PASSES_TO_COMPARE * forward / (1 if config.memory is None else 2),
             }
         )
 
     def announce(self, step: str) -> None:
         """Say once that a step begins, and how long it and all later ones will take."""
-        if step in self.announced:
+        if step in self.announced or step not in self.seconds:
             return
         self.announced.add(step)
         steps = [*self.seconds]
@@ -113,8 +118,8 @@ def _seconds(work: Callable[[], object]) -> float:
 
 
 @torch.no_grad()
-def _forward_seconds(model: Model, size: tuple[int, int], device: torch.device) -> float:
-    frame, image = model.network.to(device).eval().frame, torch.zeros(1, 3, *size, device=device)
+def _forward_seconds(network: VideoNetwork, size: tuple[int, int], device: torch.device) -> float:
+    frame, image = network.to(device).eval().frame, torch.zeros(1, 3, *size, device=device)
     image = image.contiguous(memory_format=torch.channels_last)
     return _seconds(lambda: float(frame(image).logits.sum()))
 

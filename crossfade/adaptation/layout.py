@@ -1,12 +1,19 @@
 """Where the parts of an adaptation lie in the result's folder."""
 
 from pathlib import Path
-from typing import Literal
+from typing import Any, Literal, final
+
+from crossfade.config.students import MEMORY_RECIPE
+from crossfade.io.steps import inputs_of
+from crossfade.models.checkpoint_io import read_description
+from crossfade.pipeline.workspace import Workspace
 
 WORK = ".work"
 """The folder of the intermediate results."""
 UNCORRECTED = "uncorrected_teacher"
 """The folder in `WORK` with the teacher as it was before it learned from answers."""
+LEARNED = "learned.json"
+"""The file in `WORK` with the points that the model of the result has learned from."""
 MODELS = "models"
 """The folder that holds the models, each in a folder of its own."""
 PAGE, VIDEO = "index.html", "before_after.mp4"
@@ -14,6 +21,72 @@ PAGE, VIDEO = "index.html", "before_after.mp4"
 Choice = Literal["adapted", "source"]
 
 
-def model_folder(out: Path, which: Choice | Literal["teacher"]) -> Path:
-    """Return the folder of one of the two models of a result, or of the teacher beside them."""
+def model_folder(out: Path, which: Choice | Literal["teacher", "previous"]) -> Path:
+    """Return the folder of one of the two models of a result, of their teacher, or of the model that they replaced."""
     return out / MODELS / which
+
+
+@final
+class ResultWorkspace(Workspace):
+    """The folder `WORK` as a project of one pair, teacher, network and seed, which need no folders of their own."""
+
+    @property
+    def artifacts(self) -> Path:
+        """See Workspace."""
+        return self.root
+
+    @property
+    def user_files(self) -> Path:
+        """Return the current folder, in which the command was typed."""
+        return Path()
+
+    @property
+    def shards(self) -> None:
+        """Return None, because only projects have shards."""
+
+    @property
+    def predictions(self) -> Path:
+        """See Workspace."""
+        return self.root / "cache"
+
+    def experiment(self, pair: str) -> str:
+        """Name the experiment after the result's folder."""
+        return self.root.absolute().parent.name
+
+    def data(self, data_set: str) -> Path:
+        """See Workspace."""
+        return self.root / data_set
+
+    def pretrained(self, pair: str, network: str, seed: int) -> Path:
+        """See Workspace."""
+        return self.root / "pretrained"
+
+    def teacher(self, pair: str, teacher: str, seed: int) -> Path:
+        """See Workspace."""
+        return self.root / "teacher"
+
+    def uncorrected_teacher(self, pair: str, teacher: str, seed: int) -> Path:
+        """See Workspace."""
+        return self.root / UNCORRECTED
+
+    def pseudo_labels(self, pair: str, teacher: str, network: str, seed: int) -> Path:
+        """See Workspace."""
+        return self.root / "labels"
+
+    def model(self, pair: str, recipe: str, seed: int) -> Path:
+        """See Workspace."""
+        return self.root / ("memory" if recipe == MEMORY_RECIPE else "student")
+
+
+def teacher_inputs(teacher: Path) -> dict[str, Any]:
+    """Read what a teacher in `WORK` was fitted with: its "teacher" options, "version", "data", "classes" and "size"."""
+    inputs = inputs_of(teacher)
+    if "parameters" not in inputs:  # results without a params.yaml have these keys
+        return dict(inputs)
+    return {
+        "teacher": inputs["parameters"]["teacher"],
+        "version": inputs["versions"]["teacher"],
+        "data": [side["data_hash"] for side in inputs["data"].values()],
+        "classes": read_description(teacher.with_name("pretrained"))["classes"],
+        "size": inputs["parameters"]["pair"]["size"],
+    }

@@ -19,7 +19,7 @@ from numpy.typing import NDArray
 
 from crossfade.adaptation.coverage import FramePatches, most_covering
 from crossfade.adaptation.footage import FOOTAGE, recorded_videos, thumbnail_of, video_number
-from crossfade.adaptation.layout import WORK
+from crossfade.adaptation.layout import WORK, teacher_inputs
 from crossfade.adaptation.without_checksums import data_set_seems_whole, labels_seem_whole, teacher_seems_whole
 from crossfade.data.dataset import Domain, Place, frame_to_tensor
 from crossfade.data.folders import is_hidden
@@ -144,9 +144,8 @@ def _opened(result: Path, device: str | None) -> Iterator["_Adaptation"]:
         for step, seems_whole in STEPS.items():
             if (damaged := find_damage(work / step, seems_whole)) is not None:
                 raise UserError(f"{damaged} is damaged, missing or unfinished: repeat crossfade adapt, and then pick")
-        teacher = inputs_of(work / "teacher")
-        is_current = read_about(work / FOOTAGE)["content"] in teacher["data"]
-        if not is_current or inputs_of(work / "labels")["teacher"] != teacher:
+        is_current = read_about(work / FOOTAGE)["content"] in teacher_inputs(work / "teacher")["data"]
+        if not is_current or inputs_of(work / "labels")["teacher"] != inputs_of(work / "teacher"):
             raise UserError(f"the last adaptation in {result} was interrupted: repeat crossfade adapt, and then pick")
         yield _Adaptation(result, device)
 
@@ -157,7 +156,7 @@ class _Adaptation:
 
     def __init__(self, result: Path, device: str | None) -> None:
         work = result / WORK
-        inputs = inputs_of(work / "teacher")
+        inputs = teacher_inputs(work / "teacher")
         self._rate: float = inputs_of(work / FOOTAGE)["options"]["rate"]
         manifest, space = Manifest.load(work / FOOTAGE), _label_space(inputs["classes"])
         height, width = inputs["size"]
@@ -248,7 +247,7 @@ def _load_teacher(result: Path, version: str, context: TeacherContext) -> Teache
     options = fitted_options(result / WORK / "teacher")
     if isinstance(options, ModelOptions) and Path(options.folder).is_absolute():
         for folder in filter(is_whole, (*possible_paths(Path(options.folder), result), *shipped_models().values())):
-            if teacher_code(moved := options.model_copy(update={"folder": str(folder)}), Path()) == version:
+            if teacher_code(moved := options.model_copy(update={"folder": str(folder)}), Path()) in version:
                 return ModelTeacher.load(moved, context, folder)
         raise UserError(
             f"the teacher {options.folder} is missing or has changed: put it back or beside {result}, or repeat "

@@ -4,12 +4,15 @@ import shlex
 from dataclasses import replace
 
 from crossfade.adaptation.compare import judge
-from crossfade.adaptation.verdict import Verdict
+from crossfade.adaptation.verdict import Answer, Verdict
 from crossfade.config.schema import Params
 from crossfade.device import choose_device
 from crossfade.errors import UserError
+from crossfade.evaluation.difference import NO_DIFFERENCE, difference
 from crossfade.models.checkpoint_io import Model, load_model
+from crossfade.pipeline.candidate import register_candidate
 from crossfade.pipeline.domain_pair import DomainPair, indexed_pair
+from crossfade.pipeline.evaluate import score_model
 from crossfade.pipeline.workspace import Workspace
 from crossfade.review.estimate import Estimate
 from crossfade.review.predictions import fingerprint
@@ -17,27 +20,30 @@ from crossfade.teachers.base import TeacherContext
 from crossfade.teachers.model import ModelOptions, ModelTeacher
 from crossfade.teachers.teach import TEACHER, load_fitted
 from crossfade.tracking.provenance import read_run
-from crossfade.tracking.registry import aliases, download_model, set_alias
+from crossfade.tracking.registry import CANDIDATE, CHAMPION, aliases, download_model, set_alias
 from crossfade.tracking.reviews import find_review
 
-CANDIDATE, CHAMPION = "candidate", "champion"
 DEFAULT_TEACHER = "street-dinov2"
 """The model that takes the teacher's place in a project that has fitted none."""
 
 
-def promote(workspace: Workspace, params: Params, name: str) -> str:
-    """Compare the newest registered model of a pair with the champion, and promote it if it is better.
+def promote(workspace: Workspace, params: Params, name: str, model: str | None = None) -> str:
+    """Register a model of a pair, compare it with the champion, and promote it if it is better.
 
-    The first version is compared with the model that its training started from. If MLflow has a `crossfade review` of
-    the two models, its answers decide, and otherwise the agreement with a teacher does, as in `crossfade adapt`.
+    Without a `model`, which is named as for `crossfade.load_model`, that is the project's model of the recipe that was
+    registered last, or else of the best one. The first version is compared with the model that its training started
+    from. If MLflow has a `crossfade review` of the two models, its answers decide. Otherwise the labels of the pair's
+    evaluation do, or without any, the agreement with a teacher, as in `crossfade adapt`.
 
     Returns:
         What was decided, and why.
 
     Raises:
-        UserError: no model is registered, or the pair is not indexed.
+        UserError: there is no model, or the pair is not indexed.
     """
-    pair, known = indexed_pair(workspace, params, name), aliases(name)
+    pair = indexed_pair(workspace, params, name)
+    register_candidate(pair, params, model)
+    known = aliases(name)
     if CANDIDATE not in known:
         raise UserError(f"no version of {name} has the alias '{CANDIDATE}' in MLflow: give it to the one to promote")
     if known[CANDIDATE] == known.get(CHAMPION):
@@ -48,18 +54,36 @@ def promote(workspace: Workspace, params: Params, name: str) -> str:
         before = download_model(rival := f"models:/{name}/{known[CHAMPION]}")
     else:
         rival = str(before := workspace.pretrained(name, run["network"], run["seed"]))
-    champion = load_model(before, pair.label_space)
+    champion = load_model(before)
+    if champion.classes != candidate.classes:
+        if model is None:
+            raise UserError(
+                f"the champion has other classes than {name} version {known[CANDIDATE]}: to replace it all the same, "
+                f"add --model models:/{name}/{known[CANDIDATE]}"
+            )
+        set_alias(name, CHAMPION, known[CANDIDATE])
+        return f"{name} version {known[CANDIDATE]} is the champion now: {rival} has other classes, and is not compared."
     if (review := find_review(fingerprint(candidate), fingerprint(champion))) is not None:
         verdict = Verdict.of_review(Estimate(review["gain"], review["margin"], round(review["answers"])))
-        checked = f"The gain is {verdict.points} points of mIoU."
     else:
-        verdict = judge_on_pair(pair, params, run["seed"], champion, candidate)
-        command = shlex.join(["crossfade", "review", f"models:/{name}@{CANDIDATE}", "VIDEO", "--beside", rival])
-        checked = f"The gain in mIoU is not checked. To check it: {command}"
+        verdict = _by_labels(pair, champion, candidate) or judge_on_pair(pair, params, run["seed"], champion, candidate)
+    command = shlex.join(["crossfade", "review", f"models:/{name}@{CANDIDATE}", "VIDEO", "--beside", rival])
+    checked = f"The gain in mIoU is not checked. To check it: {command}"
+    checked = f"The gain is {verdict.points} points of mIoU." if verdict.checked else checked
     if verdict.deploy:
         set_alias(name, CHAMPION, known[CANDIDATE])
     outcome = "is the champion now" if verdict.deploy else "is not promoted"
     return f"{name} version {known[CANDIDATE]} {outcome}: {verdict.words} ({'; '.join(verdict.reasons)}). {checked}"
+
+
+def _by_labels(pair: DomainPair, before: Model, after: Model) -> Verdict | None:
+    """Compare two models by their mIoU; None if the pair's evaluation has fewer than two labeled frames."""
+    labeled = sum(frame.label is not None for video in pair.evaluation.videos for frame in video.frames)
+    if labeled < 2:
+        return None
+    found = difference(*(score_model(each, pair.evaluation, choose_device(None)) for each in (after, before)))
+    answer: Answer = "no clear difference" if found.words == NO_DIFFERENCE else "better" if found.gain > 0 else "worse"
+    return Verdict(answer, found.gain, found.margin, (f"{labeled} labeled frames of '{pair.config.evaluate_on}'",))
 
 
 def judge_on_pair(pair: DomainPair, params: Params, seed: int, before: Model, after: Model) -> Verdict:

@@ -50,7 +50,7 @@ def compared_folders(out: Path) -> tuple[Path, Path]:
 
 def replacing_result(out: Path) -> AbstractContextManager[Path]:
     """Yield the folder for a new result, which then replaces all of the earlier one in the locked folder `out`."""
-    models = [model_folder(Path(), which).as_posix() for which in ("adapted", "source", "teacher")]
+    models = [model_folder(Path(), which).as_posix() for which in ("adapted", "source", "teacher", "previous")]
     return replacing(out, [REPORT, *MODEL_FILES, *models])
 
 

@@ -13,30 +13,33 @@ from functools import reduce
 from pathlib import Path
 from typing import Any
 
-import yaml
-from pydantic import BaseModel
+import numpy as np
+from numpy.typing import NDArray
 from torch import nn
 
-from crossfade.adaptation.config import AdaptConfig, Detail, updated
+from crossfade.adaptation.config import AdaptConfig, updated
+from crossfade.adaptation.params import START
 from crossfade.adaptation.start import Start, is_default_model
 from crossfade.config.presets import KEY, merged, preset, read_presets, resolved_network
 from crossfade.config.schema import Pretraining
-from crossfade.config.students import DETAILED, DETAILED_ON_GPU, FROZEN, MEMORY_RECIPE, STUDENTS, Student
+from crossfade.config.students import BUDGETS, DETAILED, DETAILED_ON_GPU, FROZEN, MEMORY_RECIPE, STUDENTS, Student
 from crossfade.data.dataset import fitted_size, shrinking_note
 from crossfade.data.folders import existing_folder
 from crossfade.data.label_space import OWN
+from crossfade.data.survival import InputPlan
 from crossfade.datasets.folder.config import OwnFolderConfig
 from crossfade.datasets.footage.config import FootageConfig, FootageLabels
 from crossfade.datasets.street.dataset import StreetConfig
-from crossfade.datasets.street.towns import TOWNS, street_classes
+from crossfade.datasets.street.towns import street_classes
 from crossfade.errors import UserError, error_context
-from crossfade.io.files import atomic_path, expanded
+from crossfade.io.files import expanded
 from crossfade.labels.classes.class_list import find_classes
 from crossfade.methods.frozen_head import FrozenHeadConfig
 from crossfade.methods.memory import TrainMemoryConfig
 from crossfade.methods.stcl import STCLConfig
 from crossfade.models.checkpoint_io import Model
 from crossfade.models.frame.base import FrameModel
+from crossfade.models.frame.detailed_vit import find_detailed
 from crossfade.models.frame.frozen_vit import FrozenViT
 from crossfade.models.frame.third_party import OwnModel
 from crossfade.models.temporal.schedule import KeyFrames
@@ -47,8 +50,6 @@ from crossfade.teachers.foundation import FoundationOptions
 from crossfade.teachers.model import ModelOptions
 from crossfade.training.config import TrainingConfig
 
-SETTINGS = "settings.yaml"
-"""The file of a result that shows them."""
 NO_SOURCE = "none"
 """What `--source` takes for a training without any source."""
 DEFAULT_MINUTES = 3.0
@@ -72,19 +73,21 @@ class Given:
 
     Attributes:
         shape: (H, W) of the frames.
+        batches: as in `FootageConfig`.
         copies: the folder into which a teacher of another library is converted.
     """
 
     videos: Sequence[str]
     start: Start
     shape: tuple[int, int]
-    on_gpu: bool = False
+    budget: str = BUDGETS[0]
     source: str | Path | None = None
     labels: Path | None = None
     table: str | None = None
     teacher: str | TeacherOptions | None = None
     minutes: float = DEFAULT_MINUTES
     steps: int | None = None
+    batches: tuple[int, ...] = ()
     copies: Path = Path()
 
     @property
@@ -101,19 +104,19 @@ class Given:
             return (
                 DETAILED_ON_GPU if self.start.model.config.frame.arguments.get("trained_blocks") else STUDENTS[DETAILED]
             )
-        return DETAILED_ON_GPU if self.on_gpu else STUDENTS[DETAILED]
+        return DETAILED_ON_GPU if self.budget == "gpu" else STUDENTS[DETAILED]
 
     @property
     def mixes_towns(self) -> bool:
         """Whether rendered towns are the source. They would label a class that they lack, such as a lane, as road."""
-        return self.source is None and self.start.model is not None and all(street_classes(self.start.space))
+        return self.source is None and self.start.is_street and all(street_classes(self.start.space))
 
 
 def applying_presets(given: Given) -> list[str]:
     """Name the presets that apply, in the order in which they override each other."""
     start, model = given.start, given.fine_tuned
     frame = None if model is None or is_default_model(model) else model.network.frame
-    is_street = start.model is not None and TOWNS.fits(start.space)
+    is_street = start.is_street
     has_labels = given.mixes_towns or given.source not in (None, NO_SOURCE) or given.labels is not None
     applies = {
         "any_classes": not given.mixes_towns and not is_street,
@@ -125,7 +128,7 @@ def applying_presets(given: Given) -> list[str]:
         "other_model": frame is not None,
         "transformer": frame is not None and any(isinstance(layer, nn.LayerNorm) for layer in frame.modules()),
         "other_library": isinstance(frame, OwnModel),
-        "gpu": given.on_gpu,
+        "gpu": given.budget == "gpu",
     }
     return [name for name, holds in applies.items() if holds]
 
@@ -142,10 +145,11 @@ def resolve(given: Given) -> AdaptConfig:
     values = merged(values, _for_size(given, values))
 
     teacher = _teacher(given, FoundationOptions(**values["teacher"]))
+    teacher = teacher if start.model is None else updated(teacher, source_model=START)
     config = AdaptConfig(
         label_space=start.space,
         size=values["size"],
-        footage=FootageConfig(**values["footage"], **_train_labels(given)),
+        footage=FootageConfig(**values["footage"], **_train_labels(given), batches=given.batches),
         optical_flow=recipe.optical_flow,
         source=_source(given, values),
         teacher=teacher,
@@ -154,12 +158,15 @@ def resolve(given: Given) -> AdaptConfig:
         past=0 if given.fine_tuned is None else given.fine_tuned.network.past,
         memory=TrainMemoryConfig(**values["memory"]) if start.is_frozen else None,
         presets=tuple(names),
+        recipe=STUDENTS[FROZEN].recipe if start.is_frozen else recipe.recipe,
+        network=_network(given),
+        budget=given.budget,
     )
     config = config if given.detail is None else _with_detail(config, given.detail)
     factor = given.minutes / DEFAULT_MINUTES if given.steps is None else given.steps / config.steps
     # A longer training gets more pseudo-labels too.
     config = replace(config, teacher=updated(teacher, frames=round(teacher.frames * max(1.0, factor) ** 0.5)))
-    if config.detail is None:  # a trial or the seconds of a frozen head leave no need for fewer steps
+    if config.pretraining is None:  # a trial or the seconds of a frozen head leave no need for fewer steps
         return config.with_steps(given.steps or round(config.steps * max(1.0, factor)))
     config = config.with_steps(given.steps or max(1, round(config.steps * factor)))
     assert isinstance(config.source, OwnFolderConfig)
@@ -169,7 +176,7 @@ def resolve(given: Given) -> AdaptConfig:
 
 def size_notes(config: AdaptConfig, shape: tuple[int, int]) -> list[str]:
     """Say what of frames of (H, W) is too small for the student or for the teacher."""
-    if config.detail is not None:  # the source's labels tell more
+    if config.pretraining is not None:  # the source's labels tell more
         return []
     notes = [shrinking_note(shape, config.size)]
     read = fitted_size(shape, config.teacher.size) if isinstance(config.teacher, FoundationOptions) else config.size
@@ -191,19 +198,32 @@ def with_final_steps(config: AdaptConfig, steps: int) -> AdaptConfig:
     return replace(config, method=method, presets=(*config.presets, "long"))
 
 
-def write_settings(file: Path, config: AdaptConfig) -> None:
-    """Write every value that the steps read, with the keys of params.yaml."""
-    parts: Values = {
-        name: part.model_dump(mode="json") for name, part in vars(config).items() if isinstance(part, BaseModel)
-    }
-    if isinstance(config.method, FrozenHeadConfig):  # which has its own steps and learning rate
-        del parts["training"]
-    if config.detail is not None:
-        parts |= {"shrink": config.detail.shrink, "pretraining": config.detail.pretraining.model_dump(mode="json")}
-    shown = {"recipe": config.recipe, "presets": [*config.presets], "size": [*config.size], **parts}
-    text = yaml.safe_dump(shown, sort_keys=False, default_flow_style=None, allow_unicode=True, width=120)
-    with atomic_path(file) as temporary:
-        temporary.write_text(f"# What crossfade adapt has used. Editing it changes nothing.\n{text}", encoding="utf-8")
+def fitted_to_source(config: AdaptConfig, given: Given, labels: Sequence[NDArray[np.uint8]]) -> AdaptConfig:
+    """Set the input size of a student with a detail branch by some labels of the source, and say why."""
+    start, first = given.start, config.pretraining
+    assert first is not None
+    assert config.source is not None
+    known = start.student is None and start.model and find_detailed(start.model.network.frame)
+    chosen = config.size if known or start.is_sized else None
+    base = fitted_size(given.shape, AdaptConfig.of_recipe(given.videos).size) if chosen else config.size
+    plan = InputPlan.of(labels, config.label_space.classes, given.shape, base, chosen)
+    plan = replace(plan, shrink=known.shrink) if known else plan
+    for sentence in plan.sentences:
+        print(sentence, flush=True)
+
+    def cropped(training: TrainingConfig) -> TrainingConfig:
+        return updated(training, crop=plan.crop(min(training.crop or plan.size)))
+
+    height = max(config.footage.height, plan.size[0])
+    return replace(
+        config,
+        size=plan.size,
+        footage=updated(config.footage, height=height),
+        source=updated(config.source, height=height),
+        training=cropped(config.training),
+        pretraining=updated(first, training=cropped(first.training)),
+        network=config.network if known else {**config.network, "shrink": plan.shrink},
+    )
 
 
 def _values_of(recipe: AdaptConfig) -> Values:
@@ -269,12 +289,21 @@ def _for_size(given: Given, values: Mapping[str, Any]) -> Values:
 
 def _with_detail(config: AdaptConfig, student: Student) -> AdaptConfig:
     """Replace the training of the frozen head by those of the student with a detail branch."""
-    recipe, pretraining = (
-        preset("recipes", student.recipe),
-        Pretraining(**resolved_network(student.network)["pretraining"]),
-    )
+    recipe = preset("recipes", student.recipe)
     method, training = STCLConfig(**recipe["method"]), TrainingConfig(**recipe["training"])
-    return replace(config, method=method, training=training, detail=Detail(student.recipe, pretraining))
+    pretraining = Pretraining(**resolved_network(student.network)["pretraining"])
+    return replace(config, recipe=student.recipe, method=method, training=training, pretraining=pretraining)
+
+
+def _network(given: Given) -> Values:
+    """Describe the student: a copy of the source model, a new network, or one that starts from a street model."""
+    if given.start.student is None:
+        return {"start": START}
+    student = given.detail or STUDENTS[given.start.student]
+    new = {key: value for key, value in resolved_network(student.network).items() if key != "pretraining"}
+    if not all(street_classes(given.start.space)):
+        return new
+    return {"start": student.for_streets} | (new if given.detail else {})
 
 
 def _check_trainable(model: Model) -> None:

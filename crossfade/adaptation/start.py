@@ -1,4 +1,4 @@
-"""What an adaptation starts from: the classes, the source model if there is one, and the student's first weights."""
+"""What an adaptation starts from: the classes, the source model if there is one, and the kind of student."""
 
 import copy
 import logging
@@ -7,26 +7,20 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any, Self
 
-import torch
-
-from crossfade.config.presets import resolved_network
-from crossfade.config.students import DETAILED, FROZEN, LITE, STUDENTS, Student
+from crossfade.config.students import DETAILED, FROZEN, LITE, STUDENTS
 from crossfade.data.label_space import OWN, VOID, LabelSpace, label_space_names, load_label_space, plain
 from crossfade.data.rest import rest_class
 from crossfade.datasets.street.dataset import LABELS
-from crossfade.datasets.street.towns import street_classes, street_synonyms, with_street_table
+from crossfade.datasets.street.towns import ROAD, TOWNS, street_classes, street_synonyms, with_street_table
 from crossfade.errors import DownloadError, UserError, unknown_name
 from crossfade.io.files import expanded
 from crossfade.labels.classes.class_list import ClassList, OwnClass, find_classes, read_classes, typed_classes
 from crossfade.labels.classes.id_table import read_table
 from crossfade.labels.classes.synonyms import with_synonyms
 from crossfade.models.checkpoint_io import Model, read_description
-from crossfade.models.factory import VideoNetworkConfig, build_video_network
-from crossfade.models.frame import FrameModelConfig
 from crossfade.models.frame.detailed_vit import find_detailed
 from crossfade.models.settings_summary import understood
 from crossfade.models.shipped import model_path
-from crossfade.models.starting_weights import class_merging, with_classes, with_detail
 from crossfade.models.third_party import with_distinct_classes
 from crossfade.pipeline.named_models import load_named_model
 from crossfade.teachers.encoded import find_frozen_vit
@@ -128,30 +122,12 @@ class Start:
         """Whether the student has no weights worth keeping; only a source model shows that the videos are streets."""
         return self.student is not None and (self.model is None or not all(street_classes(self.space)))
 
-    def first_weights(self, size: tuple[int, int], seed: int, variant: Student | None = None) -> Model:
-        """Return the model that the student's training starts from.
-
-        `size` is its input size if it is a new one, and `variant` then replaces its entry of `STUDENTS`.
-        """
-        if self.student is None:
-            assert self.model is not None
-            return self.model.without_memory()  # which would not fit the head after its training
-        space, student = self.space, variant or STUDENTS[self.student]
-        frame = FrameModelConfig(
-            **{key: value for key, value in resolved_network(student.network).items() if key != "pretraining"}
-        )
-        if not all(street_classes(space)):
-            torch.manual_seed(seed)
-            config = VideoNetworkConfig(frame=frame)
-            network, licenses = build_video_network(config, len(space.classes)).eval(), dict[str, str]()
-        else:
-            street = load_named_model(student.for_streets)
-            if self.has_detail:
-                street = with_detail(street, space, frame, seed)
-            config = street.config.model_copy(update={"merging": class_merging(street, space)})
-            network, licenses = with_classes(street, space), street.description["licenses"]
-        description = {"model": config.model_dump(), "licenses": licenses}
-        return Model(network, size, space.name, space.classes, space.overlay_colors, description)
+    @property
+    def is_street(self) -> bool:
+        """Whether the source model is one for streets: people and cars are seen elsewhere too, so it needs a road."""
+        parts, rest = street_classes(self.space), rest_class(self.space.classes)
+        has_road = any(ROAD in ids for k, ids in enumerate(parts) if k != rest)
+        return self.model is not None and TOWNS.fits(self.space) and has_road
 
 
 def is_default_model(model: Model) -> bool:
@@ -200,4 +176,5 @@ def _label_space(model: Model) -> LabelSpace:
     if model.label_space in label_space_names() and load_label_space(model.label_space).knows(LABELS):
         return load_label_space(model.label_space)
     space = with_synonyms(model.classes, model.colors.tolist()).label_space(OWN)
-    return with_street_table(replace(space, phrases={}))  # these synonyms are other data sets', and not the user's
+    words = {name: tuple(phrases) for name, phrases in model.description.get("words", {}).items()}
+    return with_street_table(replace(space, phrases=words))  # the other synonyms are data sets', and not the user's

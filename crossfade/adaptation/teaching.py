@@ -9,21 +9,22 @@ from pathlib import Path
 import numpy as np
 
 from crossfade.adaptation.adapt import Adapted, adapt_footage
-from crossfade.adaptation.answered import as_inputs, locator
+from crossfade.adaptation.answered import locator
 from crossfade.adaptation.arguments import Arguments
-from crossfade.adaptation.footage import FOOTAGE, recorded_videos
-from crossfade.adaptation.layout import UNCORRECTED, WORK
+from crossfade.adaptation.footage import FOOTAGE, present_videos
+from crossfade.adaptation.layout import LEARNED, UNCORRECTED, WORK, teacher_inputs
 from crossfade.adaptation.report import Report
 from crossfade.adaptation.without_checksums import data_set_seems_whole, teacher_seems_whole
 from crossfade.data.dataset import Domain
 from crossfade.data.label_space import LabelSpace
 from crossfade.data.manifest import Manifest
-from crossfade.data.video.identity import find_video
 from crossfade.device import choose_device
 from crossfade.errors import DownloadError, UserError
+from crossfade.io.files import read_note
 from crossfade.io.results import locked
 from crossfade.io.steps import find_damage, inputs_of
 from crossfade.models.checkpoint_io import read_description
+from crossfade.pipeline.teach import as_inputs
 from crossfade.teachers.answers.correction import Corrector
 from crossfade.teachers.answers.file import ANSWERS
 from crossfade.teachers.answers.lesson import Lesson
@@ -59,7 +60,7 @@ def open_lesson(out: Path, device: str | None = None) -> Lesson:
             described["label_space"], tuple(described["classes"]), np.array(described["colors"], np.uint8), {}
         )
         space = replace(space, phrases=Understood.read(work / "teacher").given)
-        target = Domain(clips, None, space, tuple(inputs_of(folder)["size"]), ("train",))
+        target = Domain(clips, None, space, tuple(teacher_inputs(folder)["size"]), ("train",))
         context = TeacherContext(space, Path(), work / "cache", choose_device(device))
         footage = locator(out, present_videos(out), target)
         outlines = FoundationTeacher.load(options, context, folder).outlines(options, context, folder)
@@ -70,16 +71,9 @@ def open_lesson(out: Path, device: str | None = None) -> Lesson:
 
 def has_learned(out: Path, lesson: Lesson) -> bool:
     """Tell whether the model of a result was trained on exactly the answers that there are now."""
-    points, student = lesson.taught().located.labeled, out / WORK / "student"
-    if find_damage(student) is not None:
-        return False
-    is_same = inputs_of(student)["labels"]["teacher"].get("answers") == as_inputs(points.values()).get("answers")
+    points, known = lesson.taught().located.labeled, read_note(out / WORK / LEARNED)
+    is_same = known is None or known.get("answers") == as_inputs(points.values()).get("answers")
     return is_same and all(answer.taught for answer, point in points.items() if point.label not in lesson.fixed)
-
-
-def present_videos(out: Path) -> list[Path]:
-    """Find the videos of a result, also after a move; raises UserError if one is gone."""
-    return [find_video(video.path, video.content, out, lambda _: True).absolute() for video in recorded_videos(out)]
 
 
 def adapt_again(out: Path, videos: Sequence[Path], arguments: Arguments, runtime: Runtime, workers: int = 1) -> Adapted:

@@ -2,13 +2,12 @@
 
 from pathlib import Path
 
-from crossfade.adaptation.layout import model_folder
 from crossfade.data.checks import check_hashes
 from crossfade.data.manifest import Manifest
 from crossfade.errors import UserError
-from crossfade.io.files import read_note, sha256
+from crossfade.io.files import read_note
 from crossfade.io.readable import is_readable, unreadable_files
-from crossfade.models.checkpoint_io import CARD, DESCRIPTION, WEIGHTS, is_whole
+from crossfade.models.checkpoint_io import CARD, DESCRIPTION, is_whole
 from crossfade.pipeline.named_models import load_named_model
 from crossfade.review.predictions import fingerprint
 from crossfade.teachers.teach import LABELS, TEACHER
@@ -34,14 +33,6 @@ def labels_seem_whole(folder: Path) -> bool:
     summary = read_note(folder / LABELS) or {}
     written = summary.get("frames", -1) + summary.get("propagated", 0)
     return len([*folder.glob("[0-9]*.png")]) == written and not unreadable_files(folder)
-
-
-def student_seems_whole(folder: Path) -> bool:
-    """Compare a student's weights with their copy in the result, if that has the format of crossfade."""
-    adapted = model_folder(folder.parent.parent, "adapted")
-    if not (folder / WEIGHTS).is_file() or not (folder / "run.json").is_file() or unreadable_files(folder):
-        return False
-    return not is_whole(adapted) or sha256(folder / WEIGHTS) == sha256(adapted / WEIGHTS)
 
 
 def model_seems_whole(folder: Path, reviewed: str) -> bool:

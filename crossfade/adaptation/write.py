@@ -2,21 +2,23 @@
 
 import shutil
 from collections.abc import Sequence
+from dataclasses import replace
 from pathlib import Path
-from typing import Any
 
-from crossfade.adaptation.config import AdaptConfig
 from crossfade.adaptation.layout import Choice, model_folder
+from crossfade.adaptation.params import PAIR
+from crossfade.adaptation.start import Start
 from crossfade.adaptation.steps import PseudoLabels, Work
+from crossfade.config.students import MEMORY_RECIPE
 from crossfade.data.label_space import LabelSpace
 from crossfade.datasets.folder.config import OwnFolderConfig
 from crossfade.device import choose_device
-from crossfade.methods.stcl import STCLConfig
-from crossfade.models.checkpoint_io import CARD, DESCRIPTION, WEIGHTS, Model, load_model, save_model
+from crossfade.io.files import sha256
+from crossfade.models.checkpoint_io import CARD, DESCRIPTION, WEIGHTS, Model, load_model, read_description, save_model
 from crossfade.models.frame.third_party import OwnModel
+from crossfade.models.shipped import model_path
 from crossfade.models.third_party import CONFIG, NOTES, PREPROCESSING_FILES, SETTINGS, save_own_model, trained_own_model
 from crossfade.tracking.provenance import read_run, write_run
-from crossfade.versions import options_of
 
 MODEL_FILES = (DESCRIPTION, CONFIG, WEIGHTS, CARD, SETTINGS, *PREPROCESSING_FILES, "run.json")
 """The files of the model in use, in any format; the first two mark a model folder."""
@@ -60,16 +62,32 @@ def put_in_use(model: Path, new: Path) -> None:
             shutil.copyfile(file, new / file.name)
 
 
-def describe_adapted(
-    start: Model, videos: Sequence[Path], labels: PseudoLabels, config: AdaptConfig, work: Work
-) -> dict[str, Any]:
-    """Describe an adapted model by the description of its source model and the facts of the adaptation."""
+def keep_previous(out: Path, new: Path) -> bool:
+    """Copy the model in use in `out` into a new result, if that uses other weights; returns whether it does.
+
+    Otherwise the model before that one stays.
+    """
+    weights = [sha256(file) for folder in (out, new) if (file := folder / WEIGHTS).is_file()]
+    is_replaced = len({*weights}) == 2
+    earlier = out if is_replaced else model_folder(out, "previous")
+    for name in MODEL_FILES:
+        if (earlier / name).is_file():
+            model_folder(new, "previous").mkdir(exist_ok=True)
+            shutil.copyfile(earlier / name, model_folder(new, "previous") / name)
+    return is_replaced
+
+
+def as_adapted(trained: Model, start: Start, videos: Sequence[Path], labels: PseudoLabels, work: Work) -> Model:
+    """Give the model that the stages have trained the classes of its source model, and a card in the user's terms."""
+    config = work.config
+    first = start.model if start.student is None else None
+    if first is None and "start" in config.network:
+        first = load_model(model_path(config.network["start"]))
     names = ", ".join(video.name for video in videos[:10]) + (", …" if len(videos) > 10 else "")
     with_labels = "without labels" if config.footage.train_labels is None else "with the labels of a few frames"
     own = isinstance(config.source, OwnFolderConfig)
     source = f"{config.source.root.name}" if isinstance(config.source, OwnFolderConfig) else "rendered towns"
-    share = config.method.guards.start_share if isinstance(config.method, STCLConfig) else 0.0
-    rule = f"last step, with {share:.0%} of the source model's weights" if share else "last step"
+    student = work.place.model(PAIR, config.recipe, work.seed)
     trained_on = {
         **({} if config.source is None else {"source": f"{source}, with labels"}),
         "target": f"{names}, {with_labels}",
@@ -77,18 +95,25 @@ def describe_adapted(
         "recipe": config.recipe,
         "steps": config.steps,
         "seed": work.seed,
+        **({"pretraining": f"{config.pretraining.training.steps} steps on the source"} if config.pretraining else {}),
+        **(
+            {"memory": f"{MEMORY_RECIPE}, {config.memory.steps} steps"}
+            if config.memory and trained.network.memory
+            else {}
+        ),
     }
-    licenses = dict(start.description.get("licenses", {"data of the source model": "not recorded"}) or {})
+    known = {} if first is None else first.description
+    licenses = dict(known.get("licenses", {"data of the source model": "not recorded"} if first else {}) or {})
     licenses |= {"footage": "the license of your videos"} | ({source: "the license of your source"} if own else {})
-    parameters = {name: options_of(getattr(config, name)) for name in ("teacher", "method", "training")}
-    if config.detail is not None:
-        trained_on["pretraining"] = f"{config.detail.pretraining.training.steps} steps on the source"
-        parameters["pretraining"] = options_of(config.detail.pretraining)
-    run = {"stage": "adapt", "recipe": config.recipe, "seed": work.seed, "parameters": parameters}
-    return {key: value for key, value in start.description.items() if key not in ("imported", "weights")} | {
+    description = {key: value for key, value in known.items() if key not in ("imported", "weights")} | {
+        "model": trained.description["model"],
         "trained_on": trained_on,
-        "checkpoint": {"which": f"step {config.steps}", "rule": rule},
+        "checkpoint": read_description(student)["checkpoint"],
         "licenses": licenses,
         "steady": True,
-        "run": run | read_run(work.folder / "student"),
+        "words": {name: [*phrases] for name, phrases in start.space.phrases.items()},
+        "run": {key: read_run(student)[key] for key in ("stage", "recipe", "seed", "parameters", "mlflow_run")},
     }
+    if start.student is None and start.model is not None:
+        return replace(start.model, network=trained.network, size=config.size, description=description, folder=None)
+    return replace(trained, size=config.size, colors=start.space.overlay_colors, description=description, folder=None)

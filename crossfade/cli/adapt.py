@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 from crossfade.cli.options import (
     a_path,
     above_zero,
+    add_budget,
     add_model_options,
     add_runtime,
     at_least,
@@ -40,6 +41,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         help="the time budget of the training steps; default: 3",
     )
     parser.add_argument("--steps", type=at_least(1), help="the number of training steps, in place of --minutes")
+    add_budget(parser, "that of the last adaptation in --out, or of this machine")
     parser.add_argument(
         "--teacher", help="writes the pseudo-labels: dinov2-small, dinov2-base, dinov2-large, or a model"
     )
@@ -76,6 +78,7 @@ def main(options: argparse.Namespace) -> int:
         labels=options.labels,
         table=options.table,
         student=options.student,
+        budget=options.budget,
     )
     print_result(result)
     return 0
@@ -84,7 +87,7 @@ def main(options: argparse.Namespace) -> int:
 def print_result(result: "Adapted") -> None:
     """Print how the adapted model compares, which model the folder holds, and what to do next."""
     from crossfade.adaptation.report import Report
-    from crossfade.adaptation.settings import SETTINGS
+    from crossfade.config.load import FILE
     from crossfade.labels.matches import counted
 
     findings = Report.read(result.model).findings
@@ -96,7 +99,7 @@ def print_result(result: "Adapted") -> None:
     print(result.summary)
     print(f"model:         {result.model}")
     print(f"report:        {result.page}")
-    print(f"settings:      {result.model / SETTINGS}")
+    print(f"settings:      {result.model / FILE}")
     print(f"check it:      crossfade review {quote(str(result.model))}")
     print(f"correct it:    crossfade review {quote(str(result.model))} --teach")
     print(f"use it:        crossfade predict VIDEO --model {quote(str(result.model))} --out overlay.mp4")

@@ -5,7 +5,7 @@ from pathlib import Path
 from shlex import quote
 from typing import TYPE_CHECKING, Any, Literal
 
-from crossfade.cli.options import a_path
+from crossfade.cli.options import a_path, add_budget
 from crossfade.errors import UserError
 
 if TYPE_CHECKING:
@@ -16,6 +16,9 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     """Declare the options of `crossfade init`."""
     parser.add_argument("folder", type=a_path, metavar="DIR", help="the folder to create")
     parser.add_argument("--experiment", default="street", metavar="NAME", help="its params.yaml (default: street)")
+    parser.add_argument(
+        "--from", type=a_path, dest="result", metavar="RESULT", help="take the recipe and data of a result of adapt"
+    )
     own = parser.add_argument_group("data of your own, in place of --experiment")
     own.add_argument("--source", type=a_path, metavar="DIR", help="labeled images")
     own.add_argument("--target", type=a_path, metavar="DIR", help="images or videos to adapt to, which need no labels")
@@ -30,6 +33,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     own.add_argument(
         "--target-classes", metavar="FILE", help="the target's label mapping, if its ids differ from the source's"
     )
+    add_budget(own, "laptop")
 
 
 def main(options: argparse.Namespace) -> int:
@@ -43,13 +47,18 @@ def main(options: argparse.Namespace) -> int:
     if _uses_own_data(options):
         own = _plan(options)
         text, paths = own.text, {key: _portable(entry, options.folder) for key, entry in own.paths.items()}
-    files = create_project(options.folder, name, text)
+    if options.result is not None:
+        from crossfade.adaptation.params import project_from
+
+        files = project_from(options.result, options.folder)
+    else:
+        files = create_project(options.folder, name, text)
     if paths:
         write_paths(paths, options.folder / FILE)
     update_versions(Workspace(options.folder))
-    print(
-        f"{options.folder}: {len(files)} files, params.yaml is {'for your data' if text else f'the experiment {name}'}"
-    )
+    is_own = text is not None or options.result is not None
+    content = "for your data" if is_own else f"the experiment {name}"
+    print(f"{options.folder}: {len(files)} files, params.yaml is {content}")
     if own is not None:
         from crossfade.io.files import write_png
         from crossfade.labels.overview import SHEET
@@ -57,7 +66,7 @@ def main(options: argparse.Namespace) -> int:
         write_png(options.folder / SHEET, own.sheet)
         print(f"check the labels:     {options.folder / SHEET}")
     print(f"run it:               cd {quote(str(options.folder))} && crossfade run")
-    if text:
+    if is_own:
         print("see the table again:  crossfade compare")
     else:
         print("choose another one:   crossfade use   (lists all experiments)")
@@ -72,7 +81,7 @@ def _plan(options: argparse.Namespace) -> "Experiment":
 
     labels: Path | Literal[False] | None = False if str(options.target_labels) == "none" else options.target_labels
     source, target = Side(options.source, options.source_labels), Side(options.target, labels, options.target_classes)
-    own = plan_experiment(source, target, options.classes)
+    own = plan_experiment(source, target, options.classes, options.budget == "gpu")
     said = [*own.sentences]
     if own.street_space is not None:
         said += check_domains(load_named_model("street-lite0"), own.street_space, own.source, own.assumed_target)
@@ -90,8 +99,13 @@ def _uses_own_data(options: argparse.Namespace) -> bool:
     """Tell whether the project is for data of the user's own; UserError for options that do not go together."""
     from crossfade.config.experiments import DEFAULT
 
-    given = [key for key in ("classes", "source_labels", "target_labels", "target_classes") if getattr(options, key)]
-    if options.source is None and options.target is None and not given:
+    keys = ("source", "target", "classes", "source_labels", "target_labels", "target_classes", "budget")
+    given = any(getattr(options, key) for key in keys)
+    if options.result is not None and (given or options.experiment != DEFAULT):
+        raise UserError(
+            "--from takes all from the result: leave out the other options, and edit params.yaml afterwards"
+        )
+    if not given:
         return False
     if options.source is None or options.target is None:
         raise UserError(

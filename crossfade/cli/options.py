@@ -7,6 +7,7 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, overload
 
+from crossfade.config.students import BUDGETS
 from crossfade.errors import unknown_name
 from crossfade.io.cores import available_cores
 from crossfade.io.files import expanded
@@ -156,6 +157,11 @@ def add_runtime(parser: argparse.ArgumentParser) -> None:
     add_device(parser)
     workers = os.environ.get("CROSSFADE_WORKERS", str(available_cores()))  # checked like a typed value
     parser.add_argument("--workers", type=at_least(0), default=workers, help="processes that read or render data")
+
+
+def add_budget(parser: argparse._ActionsContainer, default: str) -> None:
+    """Declare `--budget`, whose `default` is described in words."""
+    parser.add_argument("--budget", type=one_of(*BUDGETS), help=f"laptop or gpu; default: {default}")
 
 
 def runtime_of(options: argparse.Namespace) -> "Runtime":

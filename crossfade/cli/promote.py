@@ -1,4 +1,4 @@
-"""`crossfade promote`: make the newest registered model of a pair the champion, if it is better."""
+"""`crossfade promote`: register a model of a pair in MLflow, and make it the champion, if it is better."""
 
 import argparse
 
@@ -6,13 +6,19 @@ import argparse
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     """Declare the options of `crossfade promote`."""
     parser.add_argument("pair", metavar="PAIR", help="a pair of params.yaml, after which the registered model is named")
+    parser.add_argument(
+        "--model",
+        help="PAIR/RECIPE/seed-N or runs:/ID/model; default: the recipe that was registered last, or the best",
+    )
 
 
 def main(options: argparse.Namespace) -> int:
-    """Make the pair's newest registered model the champion if it is better, and print the decision and its reason."""
+    """Register the model, make it the champion if it is better, and print the decision and its reason."""
     from crossfade.adaptation.promote import promote
     from crossfade.config.schema import read_params
+    from crossfade.pipeline.versions import update_versions
     from crossfade.pipeline.workspace import Workspace
 
-    print(promote(Workspace(), read_params(), options.pair))
+    update_versions(Workspace())  # which also notes where the data are, as a new clone has to
+    print(promote(Workspace(), read_params(), options.pair, options.model))
     return 0

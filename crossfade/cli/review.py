@@ -142,7 +142,8 @@ def _predict(options: argparse.Namespace, result: Path | None, out: Path) -> "Pr
 def _teach(folder: Path, options: argparse.Namespace) -> int:
     """Serve a lesson for the teacher of a result, and adapt again if the user finishes it."""
     from crossfade.adaptation.arguments import recorded_arguments
-    from crossfade.adaptation.teaching import adapt_again, has_learned, open_lesson, present_videos
+    from crossfade.adaptation.footage import present_videos
+    from crossfade.adaptation.teaching import adapt_again, has_learned, open_lesson
     from crossfade.cli.adapt import print_result
     from crossfade.io.cores import available_cores
     from crossfade.review.lesson_server import LessonServer

@@ -5,8 +5,8 @@ Some images and labels of both domains are read before anything is written, so t
 
 import json
 import os
-from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, replace
 from pathlib import Path
 from string import Template
 from typing import Any, Literal, NamedTuple
@@ -16,9 +16,9 @@ import yaml
 
 from crossfade import visualization
 from crossfade.config.paths import Paths
+from crossfade.config.presets import preset, read_presets
 from crossfade.config.schema import check_params
-from crossfade.config.students import DETAILED, LITE, STUDENTS
-from crossfade.data.clip import IGNORE
+from crossfade.config.students import DETAILED, DETAILED_ON_GPU, LITE, STUDENTS
 from crossfade.data.dataset import fitted_size
 from crossfade.data.folders import existing_folder
 from crossfade.data.images import image_size, read_image
@@ -33,6 +33,7 @@ from crossfade.datasets.frames_with_labels import open_footage
 from crossfade.datasets.street.towns import TOWNS, street_classes, street_synonyms
 from crossfade.errors import UserError, error_context
 from crossfade.labels.classes.class_list import CLASS_LIST_SUFFIXES
+from crossfade.labels.classes.class_list import listed as listed_classes
 from crossfade.labels.classes.source_classes import source_classes
 from crossfade.labels.masks.reader import LabelReader
 from crossfade.labels.matches import Label, short
@@ -87,12 +88,25 @@ WITH_TOWNS = {
 }
 WITHOUT_TOWNS = {"towns": "0           # rendered street scenes would not fit your classes", "islands": ""}
 """Settings of the teacher if most of the classes are those of a street, and otherwise."""
+LAPTOP = {
+    "budget": "laptop",
+    "network_name": "dinov2_small",
+    "detail_network": "dinov2_detail",
+    "detail_recipe": "detail_stcl",
+    "detail_steps": 240,
+    "batch": "",
+    "source_images": 1200,
+    "source_frames": 24,
+    "teacher_frames": 40,
+    "teacher": "",
+}
+"""Settings of the default budget."""
 ORACLE = """\
   oracle:              # learns from the labels of the target's split "train": the upper bound
     network: lite0
     method: {name: supervised, domain: target}
 """
-MEMORY = "{name: dinov2_memory, preset: dinov2_memory, start: detail_stcl, network: dinov2_detail}"
+MEMORY = "{name: dinov2_memory, preset: dinov2_memory, start: detail_stcl, network: $network_name}"
 TARGET_IMAGES_RANGE = (96, 200)
 """Minimum and maximum number of target images per split; large images get fewer, as their optical flow is slow."""
 LARGE_IMAGE_PIXELS = 480 * 640
@@ -172,10 +186,11 @@ def own_experiment(source: Side, target: Side, classes: Path | None) -> tuple[st
     return plan_experiment(source, target, classes)[:3]
 
 
-def plan_experiment(source: Side, target: Side, classes: Path | None) -> Experiment:
+def plan_experiment(source: Side, target: Side, classes: Path | None, on_gpu: bool = False) -> Experiment:
     """Plan the adaptation from labeled images to images or videos whose labels, if any, are only used for scores.
 
-    `classes` is the file that lists the classes; with None, they are read from the source's files.
+    `classes` is the file that lists the classes; with None, they are read from the source's files. `on_gpu` gives
+    the default recipe the budget that `crossfade adapt` has on a GPU.
 
     Raises:
         UserError: something is missing, or labels and classes do not fit.
@@ -203,7 +218,11 @@ def plan_experiment(source: Side, target: Side, classes: Path | None) -> Experim
     labels = read_classes_at_full_size(known.labels, known.reader, space)
     plan = InputPlan.of(labels, space.classes, found.size, fitted_size(found.size, SIZE), None)
     said += plan.sentences
-    values = {
+    # The colors are written out, and the teacher reads the street's synonyms like the user's own.
+    entries = listed_classes(replace(space, uncolored=frozenset()))
+    for entry in entries["classes"]:
+        entry.pop("words", None)
+    values: dict[str, Any] = {
         "size": [*plan.size],
         "shrink": plan.shrink,
         "crop": [*fitted_size(found.size, CROP)],
@@ -215,13 +234,13 @@ def plan_experiment(source: Side, target: Side, classes: Path | None) -> Experim
             min(TARGET_IMAGES_RANGE[1], TARGET_IMAGES_RANGE[1] * LARGE_IMAGE_PIXELS // (found.size[0] * found.size[1])),
         ),
         "scored": "" if "val" in found.splits else ", evaluate_on: test",
-        "continued": f"\n  - {MEMORY}" if found.has_videos else f"[]   # for frames of video: [{MEMORY}]",
         "oracle": ORACLE if found.reader else "",
-        "classes": "\n".join(f"      - {_inline_yaml(entry)}" for entry in _entries(space)),
-        "ignored": _inline_yaml(
-            [k for table in (space.tables[OWN], space.also) for k, to in table.items() if to == IGNORE]
-        ),
+        "classes": "\n".join(f"      - {_inline_yaml(entry)}" for entry in entries["classes"]),
+        "ignored": _inline_yaml(entries["ignored"]),
     }
+    values |= _for_gpu(plan, len(street) == len(space.classes)) if on_gpu else LAPTOP
+    memory = Template(MEMORY).substitute(values)
+    values["continued"] = f"\n  - {memory}" if found.has_videos else f"[]   # for frames of video: [{memory}]"
     for name, each in (("source", known), ("target", found)):
         section = sections[name]
         if each.has_videos and min(each.size[0], plan.size[0]) > OwnFolderConfig.model_fields["height"].default:
@@ -254,6 +273,27 @@ def plan_experiment(source: Side, target: Side, classes: Path | None) -> Experim
     ]
     sheet = visualization.stacked(rows, gap=12)
     return Experiment(text, paths, said, sheet, space if street else None, (known.examples, known.reader), assumed)
+
+
+def _for_gpu(plan: InputPlan, is_street: bool) -> dict[str, Any]:
+    """Return what the preset `gpu` and the student for a GPU change in the template."""
+    more, student = read_presets()["adapt"]["gpu"], DETAILED_ON_GPU
+    training, teacher = preset("recipes", student.recipe)["training"], dict(more["teacher"])
+    return {
+        "budget": "gpu",
+        "network_name": "dinov2_base",
+        "detail_network": student.network["preset"],
+        "detail_recipe": student.recipe,
+        "detail_steps": training["steps"],
+        "detail_crop": [*plan.crop(min(training["crop"]))],
+        "batch": f", batch: {training['batch']}",
+        "head": f"\n    start: {student.for_streets}   # its head, which knows all of your classes" * is_street,
+        "frames": more["footage"]["clips"] * 4,
+        "source_images": 2 * training["steps"] * training["batch"],
+        "source_frames": teacher.pop("source_frames"),
+        "teacher_frames": teacher.pop("frames"),
+        "teacher": f"\n    {_yaml_block(teacher)}",
+    }
 
 
 def _describe_teacher(space: LabelSpace, street: Sequence[str], synonyms: Mapping[str, str]) -> str:
@@ -345,17 +385,6 @@ def _describe_domain(name: str, found: _DomainSummary, space: LabelSpace) -> lis
         raise UserError(f"{name}: {error}{options}") from error
     first, *others = *found.notes, *mapping
     return [f"{name}: {first}", *(f"  {sentence}" for sentence in others)]
-
-
-def _entries(space: LabelSpace) -> Iterator[dict[str, Any]]:
-    """Yield each class of a label space as an entry for params.yaml: its name, ids, color, synonyms and description."""
-    for k, name in enumerate(space.classes):
-        ids = [raw for raw, to in space.tables[OWN].items() if to == k]
-        entry = {"name": name, "id": ids[0] if len(ids) == 1 else ids, "color": space.colors[k].tolist()}
-        first, *written = space.phrases.get(name, (name,))  # a teacher reads synonyms as the user wrote them
-        spelling = {plain(other): other for other in written}
-        others = [spelling.get(other, other) for other, to in space.also.items() if to == k]
-        yield entry | ({"also": others} if others else {}) | ({} if first == name else {"description": first})
 
 
 def _inline_yaml(value: Any) -> str:

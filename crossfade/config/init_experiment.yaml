@@ -1,6 +1,6 @@
 # From your labeled images to your unlabeled ones, in your own classes.
 #
-# Written by crossfade init, small enough for a first table on two CPU cores. Lines marked
+# Written by crossfade init with --budget $budget; that of a laptop gives a first table on two CPU cores. Lines marked
 # "for real" say what to change after it. docs/params.md in crossfade's repository explains the keys.
 
 seeds: [0]             # for real: [0, 1, 2], which shows how much a result varies
@@ -9,7 +9,7 @@ pairs:
   own: {source: source, target: target, label_space: own, size: $size$scored}   # height, width
 
 data_sets:             # paths.yaml says where they are
-  source: {kind: folder, frames: 1200$source}   # for real: without `frames`
+  source: {kind: folder, frames: $source_images$source}   # for real: without `frames`
   target: {kind: folder, frames: $frames$target}   # for real: without `frames`
 
 optical_flow:
@@ -18,18 +18,18 @@ optical_flow:
 
 networks:
   lite0: $network
-  dinov2_detail:       # a head on DINOv2 and a branch on the pixels: slower than lite0, and far more accurate
-    preset: dinov2_detail   # with its own pretraining; for a GPU: dinov2_base_detail, and the recipe base_detail_stcl$head
+  $network_name:       # a head on DINOv2 and a branch on the pixels: slower than lite0, and far more accurate
+    preset: $detail_network   # with its own pretraining$head
     shrink: $shrink   # DINOv2 reads frames so many times smaller than `size`
-    pretraining: {training: {steps: 240, crop: $detail_crop}}   # for real: 5000 steps
+    pretraining: {training: {steps: $detail_steps, crop: $detail_crop}}   # for real: 5000 steps
     optional: true     # if it cannot be downloaded, its recipes are left out
 
 teachers:              # teachers write pseudo-labels for the target before a recipe is trained
   dinov2:
     preset: dinov2_names   # a head on a frozen DINOv2, which learns from the source and the names of the classes
-    source_frames: 24  # for real: 400
+    source_frames: $source_frames  # for real: 400
     towns: $towns
-    frames: 40         # number of target frames to pseudo-label, chosen for diversity; for real: 300$islands
+    frames: $teacher_frames   # number of target frames to pseudo-label, chosen for diversity; for real: 300$islands$teacher
 
 pretraining:           # trains the source model on the augmented source; the report lists it as source_only
   method: {name: supervised, domain: source$method}
@@ -59,13 +59,13 @@ recipes:
       steps: 300       # for real: $student_steps
       optimizer: {lr: $student_lr}
   detail_stcl:         # the default recipe: the same teacher adapts the network with the detail branch
-    preset: detail_stcl
-    network: dinov2_detail
-    training: {steps: 240, crop: $detail_crop}   # for real: 5000 steps
+    preset: $detail_recipe
+    network: $network_name
+    training: {steps: $detail_steps, crop: $detail_crop}   # for real: 5000 steps
   detail_source:       # its control: as many further steps on the source alone
     preset: detail_source
-    network: dinov2_detail
-    training: {steps: 240, crop: $detail_crop}
+    network: $network_name
+    training: {steps: $detail_steps, crop: $detail_crop$batch}
   adabn_half:          # AdaBN that blends source and target BatchNorm statistics equally
     network: lite0
     method: {name: adabn, batch_norm: {statistics: blend}}

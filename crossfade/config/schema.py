@@ -106,7 +106,7 @@ class Pair(_Section):
 
     Attributes:
         source, target: keys of `data_sets`. `source: none`: there is no source data, and every network starts from a
-            model (`start`).
+            model (`start`), or learns from a teacher alone.
         label_space: one of `label_space_names()`, an entry of `label_spaces`, or a file that lists classes.
         size: the input size [H, W] in pixels, to which frames are resized.
         source_split: the split of the source that is trained on.
@@ -369,6 +369,7 @@ def check_params(text: str, paths: Paths | None = None, root: Path = Path()) -> 
         params = validated(Params, raw)
         _find_label_spaces(params, root)
         _check_references(params)
+        check_places(params.data_sets, root)
     except UserError as error:
         raise UserError(f"{FILE}: {error}") from error
     return params
@@ -482,7 +483,6 @@ def _check_data_sets(params: Params) -> None:
                 data_set_spec(vars(config)).check_classes(config, pair.space)
         if len(pair.data_sets) == 1:
             _check_without_source(params, name)
-    check_places(params.data_sets)
     for name in params.data_sets:
         if name not in params.optical_flow:
             raise UserError(
@@ -491,11 +491,11 @@ def _check_data_sets(params: Params) -> None:
 
 
 def _check_without_source(params: Params, pair: str) -> None:
-    """Check a source-free pair: every network needs a `start` model, and pretraining must have zero steps."""
+    """Check a source-free pair: a network needs a `start` model or a teacher, and pretraining has zero steps."""
     for name, network in params.networks.items():
         if network.pretraining is not None:
             raise UserError(f"networks.{name}.pretraining: the pair '{pair}' has no source to train on: remove the key")
-        if network.start is None:
+        if network.start is None and not params.teachers:
             raise UserError(
                 f"networks.{name}: the pair '{pair}' has no source to train a network on: add `start`, a model folder "
                 "or the name of a model that comes with crossfade"
@@ -552,7 +552,8 @@ def _check_recipe(params: Params, where: str, recipe: Recipe) -> None:
     kind = params.temporal_of(recipe).kind
     _check_trainable(where, recipe.method.name, kind)
     training = validated(TrainingConfig, params.training_values(recipe), f"{where}.training")
-    if recipe.train_labels is not None and (training.steps == 0 or not METHODS[recipe.method.name].trains):
+    has_steps = training.steps > 0 and METHODS[recipe.method.name].trains
+    if recipe.train_labels is not None and not has_steps and not isinstance(recipe.method, FrozenHeadConfig):
         raise UserError(f"{where}.train_labels: this recipe has no training steps and uses no labels; remove it")
     before = params.networks[recipe.network].temporal if start is None else params.temporal_of(start)
     has_no_steps = METHODS[recipe.method.name].trains and training.steps == 0

@@ -37,6 +37,8 @@ STUDENTS = {
 }
 """The students by the values of `--student`."""
 DETAILED_ON_GPU = Student("base_detail_stcl", {"preset": "dinov2_base_detail"}, "street-dinov2-base")
-"""What takes the place of the first of them on a CUDA GPU."""
+"""What takes the place of the first of them with the budget of a GPU."""
+BUDGETS = ("laptop", "gpu")
+"""The values of `--budget`. The second applies the preset of that name."""
 MEMORY_RECIPE = "dinov2_memory"
 """The preset that adds a memory of key frames to those on DINOv2."""

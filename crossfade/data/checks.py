@@ -16,6 +16,7 @@ from crossfade.optical_flow.archive import OpticalFlowArchive, check_fits
 
 def check_files(manifest: Manifest) -> None:
     """Raise a UserError if a file of the manifest is missing or has another size than when it was indexed."""
+    manifest.check_present()
     for file, known in (manifest.files or {}).items():
         path = manifest.root / file
         size = path.stat().st_size if path.is_file() else None

@@ -20,6 +20,9 @@ from crossfade.io.files import read_json, read_note, write_json
 GENERATED = ("artifacts", "dvc.lock", "mlflow.db", "mlartifacts", "mlruns")
 """Files and folders that a project generates; they are skipped if the user's data are in the project's folder."""
 
+VERSION_DIGITS = 16
+"""The length of a version that is a hash of the content; a shorter one is a hash of the times of change."""
+
 FileState = tuple[str, int, int, str]
 """A snapshot of a file: (name relative to the listed path, size in bytes, modification time in ns, full path)."""
 
@@ -58,7 +61,7 @@ def have_changed(folder: Path, files: Sequence[FileState], result: str = FRAMES)
 
 
 def files_version(folder: Path, files: Sequence[FileState], recorded: str | None = None) -> str:
-    """Return a version string that changes whenever the content of a data set's files does.
+    """Return a version string that changes whenever the content of a data set's files does, and is the same anywhere.
 
     Files that are not on this machine are absent from `files` and count as unchanged. `recorded` is the version at the
     time when they were read; it is used if no version is stored beside `folder`.
@@ -66,8 +69,11 @@ def files_version(folder: Path, files: Sequence[FileState], recorded: str | None
     note = _note_path(folder)
     known = read_json(note) if note.is_file() else None
     version = recorded if known is None else known["version"]
-    if version is None or (files and have_changed(folder, files)):
-        known, version = None, _hash_states(files)[:12]
+    is_comparable = known is None and len(version or "") == VERSION_DIGITS
+    if version is None or (files and (is_comparable or have_changed(folder, files))):
+        hashes = hash_files({path: path for _, _, _, path in files}, hash_cache(folder))
+        content = [_hash_sizes(files), *(each["sha256"] for each in hashes.values())]
+        known, version = None, _digest(content)[:VERSION_DIGITS]
     if known is None:
         _write(note, {"version": version, "content": None, "state": _hash_states(files), "sizes": _hash_sizes(files)})
     return str(version)

@@ -56,7 +56,7 @@ def real_path(path: Path) -> Path:
     return Path(os.path.realpath(path))  # Path.resolve raises an error for such links before Python 3.13
 
 
-def existing_folder(root: Path, key: str = "this data set's `root`") -> Path:
+def existing_folder(root: Path, key: str = "this data set's `root` in paths.yaml") -> Path:
     """Return the absolute path of a folder that the user has named under `key`; UserError if there is none."""
     found = real_path(expanded(root))
     if not found.is_dir():

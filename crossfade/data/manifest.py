@@ -9,6 +9,7 @@ import hashlib
 import json
 import os
 from collections.abc import Collection, Iterator, Mapping
+from contextlib import contextmanager
 from dataclasses import asdict, dataclass, field, replace
 from functools import partial
 from itertools import islice
@@ -20,7 +21,7 @@ import numpy as np
 
 from crossfade.data.images import LabelForm, read_image, read_label, split_ref
 from crossfade.data.manifest_io import FRAMES, FileTable, damaged, hash_cache, hash_files, read_frames, write_tables
-from crossfade.data.manifest_places import present_place, project_of
+from crossfade.data.manifest_places import loaded_place, noted_root, project_of, saved_place
 from crossfade.errors import UserError
 
 UNLABELED = "none"
@@ -44,6 +45,7 @@ class Video:
         name: unique within its split ("train", "val", …).
         truth: file reference of an archive with the exact optical flow, where it is known.
         content: hash of its frames, so that optical flow of other frames is detected; None until the manifest is saved.
+        batch: the number of the batch of footage that it was added with.
     """
 
     name: str
@@ -52,6 +54,7 @@ class Video:
     frames: tuple[Frame, ...]
     truth: str | None = None
     content: str | None = field(default=None, compare=False)
+    batch: int = field(default=0, repr=False)
 
 
 @dataclass(frozen=True)
@@ -102,14 +105,33 @@ class Manifest:
 
     def image(self, ref: str, shrink: int = 1) -> np.ndarray:
         """Read the image file `ref` as (H, W, 3) uint8 RGB; `shrink` and the errors are as in `read_image`."""
-        image = read_image(self.root, ref, 1 if self.reading.crop_bottom else shrink)
+        with self._naming_missing_data():
+            image = read_image(self.root, ref, 1 if self.reading.crop_bottom else shrink)
         return image[: image.shape[0] - self.reading.crop_bottom]
 
     def label(self, ref: str) -> np.ndarray:
         """Read one label image as `read_label` does, with 255 (ignored) on the ego vehicle."""
-        label = read_label(self.root, ref, self.reading.labels)
+        with self._naming_missing_data():
+            label = read_label(self.root, ref, self.reading.labels)
         label = label[: label.shape[0] - self.reading.crop_bottom]
         return label if self.reading.ego_class is None else _mask_ego_vehicle(label, self.reading.ego_class)
+
+    def check_present(self) -> None:
+        """Raise a UserError if the user's files are not on this machine."""
+        for place in (self.root, *self.bases.values()):
+            if not place.exists():
+                raise UserError(
+                    f"the files of the data set '{self.data_set}' are not in {place}, and DVC does not store them: say "
+                    f"in paths.yaml where they are on this machine, or run crossfade use {self.data_set}=PATH"
+                )
+
+    @contextmanager
+    def _naming_missing_data(self) -> Iterator[None]:
+        try:
+            yield
+        except UserError:
+            self.check_present()
+            raise
 
     def split(self, *names: str) -> tuple[Video, ...]:
         """Return the videos of the named splits; raises UserError for an unknown split."""
@@ -130,17 +152,19 @@ class Manifest:
 
     def save(self, folder: Path) -> "Manifest":
         """Write manifest.parquet and files.parquet (file sizes and hashes) to `folder`, and return the result."""
-        inside = self.root.resolve() == folder.resolve()
+        inside, root = self.root.resolve() == folder.resolve(), noted_root(folder)
         about: dict[str, Any] = {
             "data_set": self.data_set,
             "labels": self.labels,
-            "root": "." if inside else str(self.root.resolve()),
-            "bases": {name: str(base) for name, base in self.bases.items()},
+            "root": "." if inside else saved_place(self.root.resolve(), root),
+            "bases": {name: saved_place(base, root) for name, base in self.bases.items()},
             "ego_mask": self.saved_ref(self.ego_mask),
             "reading": asdict(self.reading),
             "videos": [[v.name, v.split, *v.size, self.saved_ref(v.truth), len(v.frames)] for v in self.videos],
         }
-        if (self.bases or not inside) and (project := project_of(folder)):
+        if any(video.batch for video in self.videos):
+            about["batches"] = [video.batch for video in self.videos]
+        if root is None and (self.bases or not inside) and (project := project_of(folder)):
             about["project"] = str(project)
         every = [(video, frame) for video in self.videos for frame in video.frames]
         frames: dict[str, list[Any]] = {
@@ -169,16 +193,17 @@ class Manifest:
         """Load a manifest from `folder`; file sizes and hashes are read lazily. Raises UserError if it is damaged."""
         about, (images, labels, times) = read_frames(folder, ["image", "label", "time"])
         try:
-            present = partial(present_place, folder=folder, saved_in=about.get("project"))
-            bases = {name: present(Path(base)) for name, base in about.get("bases", {}).items()}
+            present = partial(loaded_place, folder=folder, saved_in=about.get("project"))
+            bases = {name: present(base) for name, base in about.get("bases", {}).items()}
             resolve = partial(_resolve_ref, {f"@{name}": str(base) for name, base in bases.items()})
             frames = map(Frame, map(resolve, images), map(resolve, labels), times)
             contents = about.get("videos_content", [None] * len(about["videos"]))
+            rows = zip(about["videos"], contents, about.get("batches", [0] * len(contents)), strict=True)
             videos = tuple(
-                Video(name, split, (height, width), tuple(islice(frames, count)), resolve(truth), content)
-                for (name, split, height, width, truth, count), content in zip(about["videos"], contents, strict=True)
+                Video(name, split, (height, width), tuple(islice(frames, count)), resolve(truth), content, batch)
+                for (name, split, height, width, truth, count), content, batch in rows
             )
-            root = folder if about["root"] == "." else present(Path(about["root"]))
+            root = folder if about["root"] == "." else present(about["root"])
             reading, files = Reading(**about["reading"]), FileTable(folder, about["content"], resolve)
             ego_mask = resolve(about["ego_mask"])
             return Manifest(about["data_set"], about["labels"], root, videos, ego_mask, files, reading, bases)

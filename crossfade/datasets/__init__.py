@@ -109,11 +109,11 @@ def _is_unchanged_since_extraction(archive: Path, extracted: Path) -> bool:
     return extracted.is_file() and (not archive.is_file() or archive.stat().st_ctime <= extracted.stat().st_mtime)
 
 
-def check_places(data_sets: Mapping[str, BaseModel]) -> None:
+def check_places(data_sets: Mapping[str, BaseModel], project: Path = Path()) -> None:
     """Raise a UserError if any of the user's data are in `ARTIFACTS`, which the pipeline deletes and rewrites."""
     for name, config in data_sets.items():
         for key, path in data_set_spec(vars(config)).inputs(config):
-            if _is_below(path, ARTIFACTS):
+            if _is_below(path, project / ARTIFACTS):
                 raise UserError(
                     f"data_sets.{name}.{key}: {path} is in {ARTIFACTS}/, where the pipeline deletes and "
                     f"rewrites files: move the data elsewhere, for example to data/{name}"

@@ -11,13 +11,16 @@ The trainer (`crossfade.training.trainer`) and a method share the work as follow
    it can, and `step` sets the train and eval modes itself.
 4. A method whose `finished` becomes true ends the run early. After the last step the trainer calls `finish`, then saves
    `deployed()`.
+
+A method with a `schedule` caches features in `prepare`, and its steps draw from these and get no clips. Such a training
+takes seconds and has no checkpoints: an interrupted one starts again.
 """
 
 from abc import ABC, abstractmethod
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any, ClassVar, Self
+from typing import Any, ClassVar, NamedTuple, Self
 
 import numpy as np
 import torch
@@ -114,6 +117,14 @@ class StepOutput:
     pseudo_label_record: PseudoLabelRecord | None = None
 
 
+class Schedule(NamedTuple):
+    """A training on cached features, by AdamW at a rate that rises for `warmup` steps and falls linearly from `lr`."""
+
+    steps: int
+    lr: float
+    warmup: int = 0
+
+
 class Method(ABC):
     """A training objective. The module's docstring gives the order in which the trainer calls its methods."""
 
@@ -121,7 +132,7 @@ class Method(ABC):
     """The pydantic model of the method's options."""
 
     trains: ClassVar[bool] = True
-    """False: there is nothing to optimize; `prepare` does all the work, and `step` is never called."""
+    """False: it takes no steps on clips. It has a `schedule` of its own, or else `prepare` does all the work."""
 
     trains_key_frames: ClassVar[bool] = False
     """Whether the method can train a network that runs a light network on the frames between key frames."""
@@ -194,6 +205,11 @@ class Method(ABC):
         """
         return ClipNeeds.of(self.network.past, labels=False, optical_flow=self.network.uses_optical_flow)
 
+    @property
+    def schedule(self) -> Schedule | None:
+        """The steps of a method that trains on cached features, in place of those of the recipe's `training`."""
+        return None
+
     def prepare(self, source: Iterable[Clip] | None, target: Iterable[Clip] | None) -> None:  # noqa: B027
         """Run before step 0 of a fresh training; gets an endless stream of batches for each domain in use."""
 
@@ -241,6 +257,8 @@ class Method(ABC):
 
     def kept_step(self, total: int) -> int:
         """Return the step, out of `total`, whose weights are deployed; 0 if nothing is trained."""
+        if self.schedule is not None:
+            return self.schedule.steps
         return total if self.trains else 0
 
     @property

@@ -17,14 +17,14 @@ from pydantic import Field, NonNegativeFloat, PositiveFloat, PositiveInt, field_
 
 from crossfade.data.clip import Clip, ClipNeeds
 from crossfade.errors import UserError
-from crossfade.methods.base import Method, MethodConfig, StepOutput
+from crossfade.methods.base import Method, MethodConfig, Schedule, StepOutput
 from crossfade.methods.components.forward import for_encoder
 from crossfade.models.video_network import VideoNetwork
 from crossfade.progress import ProgressBar
 from crossfade.teachers.config import TeacherSource
 from crossfade.teachers.encoded import find_frozen_vit, frozen_vit
 from crossfade.teachers.features import FeatureCache
-from crossfade.teachers.head import MAX_PATCHES, HeadConfig, Patches, supervise
+from crossfade.teachers.head import MAX_PATCHES, WARMUP_STEPS, HeadConfig, Patches, labeled_loss
 from crossfade.teachers.precision import Precision
 from crossfade.threads import parallel_map
 
@@ -71,7 +71,7 @@ class FrozenHeadConfig(MethodConfig):
 
 @final
 class FrozenHead(Method):
-    """Trains the head of a `frozen_vit` in `prepare`; that is too short to need checkpoints."""
+    """Trains the head of a `frozen_vit`."""
 
     config_class = FrozenHeadConfig
     config: FrozenHeadConfig
@@ -97,12 +97,17 @@ class FrozenHead(Method):
         """Single frames, which come with their pseudo-labels; None without a teacher."""
         return None if self.config.teacher is None else ClipNeeds()
 
+    @property
+    def schedule(self) -> Schedule:
+        """See Method."""
+        return Schedule(self.config.steps, self.config.lr, WARMUP_STEPS)
+
     def share_features(self, folder: Path) -> None:
         """See Method."""
         self.cache = folder
 
     def prepare(self, source: Iterable[Clip] | None, target: Iterable[Clip] | None) -> None:
-        """Encode the frames, and train the head on their patches."""
+        """Encode the frames, and keep their patches."""
         config, model = self.config, frozen_vit(self.network.eval())
         sides = {"target": (target, config.frames, 1.0), "source": (source, config.source_frames, config.source_weight)}
         labeled, shares, precision = [], [], Precision.fastest(model.mean.device)
@@ -112,17 +117,17 @@ class FrozenHead(Method):
                 labeled.append(_patches(_distinct_frames(for_encoder(self.network, clips), count), features, name))
                 shares.append(1.0 if target is None else share)
         model.normalize.requires_grad_(False)  # its gradient would cost as much as all others, and add nothing
-        head = HeadConfig(source_steps=config.steps, batch=BATCH, lr=config.lr, class_balance=config.class_power)
+        head = HeadConfig(batch=BATCH, class_balance=config.class_power)
         is_new = not config.keep_statistics
-        supervise(self.network.frame, labeled, head, is_new, lambda values, step: None, shares, bf16=precision.bf16)
+        self._loss = labeled_loss(self.network.frame, labeled, head, is_new, shares, precision.bf16)
 
     def step(self, step: int, total: int, source: Clip | None, target: Clip | None, draw: bool = False) -> StepOutput:
-        """Raise a RuntimeError; the trainer never calls this, because `trains` is False."""
-        raise RuntimeError("frozen_head trains in `prepare`")
+        """Compute the cross-entropy of a sample of the patches."""
+        return StepOutput({"patches": self._loss()})
 
-    def kept_step(self, total: int) -> int:
-        """See Method."""
-        return self.config.steps
+    def finish(self, source: Iterable[Clip] | None, target: Iterable[Clip] | None) -> None:
+        """Leave the network in eval mode."""
+        self.network.eval()
 
 
 LabeledFrame = tuple[NDArray[np.uint8], NDArray[np.uint8]]

@@ -16,7 +16,7 @@ from torch import Tensor
 from crossfade.data.clip import Clip, ClipNeeds
 from crossfade.data.spacing import spread_evenly
 from crossfade.errors import NoVideoError, UserError
-from crossfade.methods.base import Method, MethodConfig, StepOutput
+from crossfade.methods.base import Method, MethodConfig, Schedule, StepOutput
 from crossfade.methods.components.forward import for_encoder
 from crossfade.methods.components.memory_examples import End, Shot, Target, continuous_shots, ends_of, with_source
 from crossfade.models.checkpoint_io import load_model
@@ -67,7 +67,7 @@ class TrainMemoryConfig(MethodConfig):
 
 @final
 class TrainMemory(Method):
-    """Trains the memory in `prepare`; that is too short to need checkpoints. The frame model stays as it is."""
+    """Trains the memory. The frame model stays as it is."""
 
     config_class = TrainMemoryConfig
     config: TrainMemoryConfig
@@ -96,27 +96,40 @@ class TrainMemory(Method):
         """Short clips; their motion is estimated here, as it is at inference."""
         return ClipNeeds.of(CLIP_FRAMES - 1, labels=False, optical_flow=False)
 
+    @property
+    def schedule(self) -> Schedule:
+        """See Method."""
+        return Schedule(self.config.steps, self.config.lr)
+
     def share_features(self, folder: Path) -> None:
         """See Method."""
         self.cache = folder
 
     def prepare(self, source: Iterable[Clip] | None, target: Iterable[Clip] | None) -> None:
-        """Segment both ends of some clips, and learn each from the other; raises NoVideoError for photos."""
+        """Segment both ends of some clips, to learn each from the other; raises NoVideoError for photos."""
         assert target is not None
         self.network.eval()
         if not (shots := continuous_shots(for_encoder(self.network, target), self.config.clips)):
             raise NoVideoError("optical flow links too few of the target's frames, so they are taken to be photos")
         if (detailed := find_detailed(self.network.frame)) is not None and self.memory.detail is not None:
             self.memory.detail.load_state_dict(detailed.detail.state_dict())
-        self.fit(self.examples(shots, source and for_encoder(self.network, source)), shots[0].frames.shape[-2:])
+        ends = self._ends = self.examples(shots, source and for_encoder(self.network, source))
+        shares = torch.cat([end.target.probabilities for end in ends]).mean((0, 2, 3)).clamp(min=0.005)
+        # Rare classes and their surroundings are drawn more often, because mIoU weighs all classes alike.
+        smoothed = (F.avg_pool2d(end.target.probabilities, 7, 1, 3) for end in ends)
+        self._chances = [(rows_of(each) @ shares.rsqrt()).cpu() for each in smoothed]
+        shapes = self.memory.carried_shapes(grid_of(shots[0].frames.shape[-2:]))
+        self._empty = [shares.new_zeros(FRAMES, *shape) for shape in shapes.values()]
 
     def step(self, step: int, total: int, source: Clip | None, target: Clip | None, draw: bool = False) -> StepOutput:
-        """Raise a RuntimeError; the trainer never calls this, because `trains` is False."""
-        raise RuntimeError("memory trains in `prepare`")
-
-    def kept_step(self, total: int) -> int:
-        """See Method."""
-        return self.config.steps
+        """Segment some cells of a few frames, each with the other end of its clip as the key frame."""
+        ends, states = self._ends, self._empty
+        chosen = torch.randint(len(ends), (FRAMES,)).tolist()
+        keys = [ends[k ^ 1] for k in chosen]
+        if step % 2:  # in all but the first frames of a shot, there is an earlier key frame too
+            states = self._stored([ends[(k ^ 1) - 2] for k in chosen], states)
+        drawn = torch.cat([self._chances[k] for k in chosen]).multinomial(CELLS, True).to(ends[0].features.device)
+        return StepOutput(self._terms([ends[k] for k in chosen], drawn, keys, self._stored(keys, states)))
 
     @torch.no_grad()
     def examples(self, shots: Sequence[Shot], source: Iterable[Clip] | None) -> list[End]:
@@ -150,53 +163,32 @@ class TrainMemory(Method):
                 bar.advance()
         return [targets[k : k + 2] for k in range(0, len(targets), 2)]
 
-    def fit(self, ends: Sequence[End], size: Sequence[int]) -> None:
-        """Train on the `examples` of frames of (H, W), as the transformer reads them."""
-        config, memory = self.config, self.memory
-        shares = torch.cat([end.target.probabilities for end in ends]).mean((0, 2, 3)).clamp(min=0.005)
-        # Rare classes and their surroundings are drawn more often, because mIoU weighs all classes alike.
-        chances = [(rows_of(F.avg_pool2d(end.target.probabilities, 7, 1, 3)) @ shares.rsqrt()).cpu() for end in ends]
-        empty = [shares.new_zeros(FRAMES, *shape) for shape in memory.carried_shapes(grid_of(size)).values()]
-        optimizer = torch.optim.AdamW([each for each in memory.parameters() if each.requires_grad], config.lr)
-        schedule = torch.optim.lr_scheduler.LinearLR(optimizer, 1.0, 0.0, config.steps)
-        with ProgressBar("memory: training", config.steps) as bar:
-            for step in range(config.steps):
-                chosen = torch.randint(len(ends), (FRAMES,)).tolist()
-                keys, states = [ends[k ^ 1] for k in chosen], empty
-                if step % 2:  # in all but the first frames of a shot, there is an earlier key frame too
-                    states = self._stored([ends[(k ^ 1) - 2] for k in chosen], states)
-                drawn = torch.cat([chances[k] for k in chosen]).multinomial(CELLS, True).to(shares.device)
-                optimizer.zero_grad()
-                loss = self._loss([ends[k] for k in chosen], drawn, keys, self._stored(keys, states))
-                loss.backward()
-                optimizer.step()
-                schedule.step()
-                bar.advance()
-
     def _stored(self, keys: Sequence[End], states: Sequence[Tensor]) -> list[Tensor]:
         features = torch.cat([key.features for key in keys]).float()
         return self.memory.store(features, torch.cat([key.target.probabilities for key in keys]), states)
 
-    def _loss(self, ends: Sequence[End], drawn: Tensor, keys: Sequence[End], states: Sequence[Tensor]) -> Tensor:
-        """Compute the loss of the cells `drawn` (B, N) of some frames, whose `keys` are the latest in the `states`."""
+    def _terms(
+        self, ends: Sequence[End], drawn: Tensor, keys: Sequence[End], states: Sequence[Tensor]
+    ) -> dict[str, Tensor]:
+        """Compute losses for the cells `drawn` (B, N) of some frames, whose `keys` are the latest in `states`."""
         config, memory = self.config, self.memory
         cells = self._cells([end.features for end in ends], [end.motion for end in ends], drawn)
         logits, own = memory.classify(cells, states)
         wanted = _picked([end.target.probabilities for end in ends], drawn)
-        loss = -(wanted * (logits.log_softmax(2) + OWN_WEIGHT * own.log_softmax(2))).sum(2).mean()
+        terms = {"cells": -(wanted * (logits.log_softmax(2) + OWN_WEIGHT * own.log_softmax(2))).sum(2).mean()}
         if config.temporal_weight:
             (rows, columns), (x, y, likeness) = cells.grid, _picked([end.step for end in ends], drawn).unbind(2)
             row, column = (drawn // columns + y).round().clamp(0, rows - 1), (drawn % columns + x).round()
             reached = (row * columns + column.clamp(0, columns - 1)).long()
             others = self._cells([end.neighbor for end in ends], [end.neighbor_motion for end in ends], reached)
             change = logits.softmax(2) - memory.classify(others, states)[0].softmax(2)
-            loss = loss + config.temporal_weight * (likeness * change.square().sum(2)).mean()
+            terms["temporal"] = config.temporal_weight * (likeness * change.square().sum(2)).mean()
         if config.pair_weight:
             found = cells.embedding @ memory.embed(torch.cat([sampled(key.features) for key in keys]).float()).mT
             theirs = torch.cat([sampled(key.target.embedding) for key in keys]).float()
             taught = _picked([end.target.embedding for end in ends], drawn) @ theirs.mT
-            loss = loss + config.pair_weight * ((found - taught).square() * (taught != 0)).mean()  # 0: pasted cells
-        return loss
+            terms["pairs"] = config.pair_weight * ((found - taught).square() * (taught != 0)).mean()  # 0: pasted cells
+        return terms
 
     def _cells(self, features: Sequence[Tensor], motions: Sequence[Tensor], drawn: Tensor) -> Cells:
         grid = features[0].shape[2], features[0].shape[3]

@@ -131,6 +131,13 @@ def save_head(
     _save(folder, network, config, label_space, size, notes, with_encoder=not _has_published_encoder(config))
 
 
+def published_tensors(folder: Path) -> tuple[str, ...]:
+    """Return the prefixes of the tensors in a model folder that `load_model` could download instead."""
+    description = read_description(folder)
+    is_stored = "encoder" not in description["weights"]
+    return ENCODER if is_stored and _has_published_encoder(_parse_config(folder, description)) else ()
+
+
 def _has_published_encoder(config: VideoNetworkConfig) -> bool:
     frame, options = config.frame, config.frame.arguments
     is_frozen = frame.kind in ("frozen_vit", "detailed_vit") and not options.get("trained_blocks")

@@ -5,6 +5,7 @@ from pathlib import Path
 
 from crossfade.config.published import read_published
 from crossfade.config.schema import Params
+from crossfade.io.files import atomic_path
 from crossfade.pipeline.workspace import Workspace
 from crossfade.report import Comparison, print_table, read_results, write_report
 from crossfade.tracking.mlflow import tracked_run
@@ -29,8 +30,17 @@ def compare_pair(workspace: Workspace, params: Params, name: str) -> Path:
     """Write a pair's report, print its table and return its folder; raises the errors of `read_comparison`."""
     comparison, folder = read_comparison(workspace, params, name), workspace.report(name)
     write_report(comparison, workspace.pair_evaluations(name), folder, params.pairs[name].space)
+    _write_plot(comparison, workspace.plot(name))
     print_table(comparison)
     return folder
+
+
+def _write_plot(comparison: Comparison, file: Path) -> None:
+    """Write each recipe's mean mIoU, or without labels its temporal consistency, for `dvc plots show`."""
+    values = {r.name: r.value("miou" if comparison.scored else "temporal_consistency") for r in comparison.recipes}
+    rows = [f"{name},{100 * value.mean:.2f}" if value.seeds else f"{name}," for name, value in values.items()]
+    with atomic_path(file) as temporary:
+        temporary.write_text("\n".join(["recipe,percent", *rows, ""]), encoding="utf-8")
 
 
 def record_report(name: str, folder: Path) -> None:

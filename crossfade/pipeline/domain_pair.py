@@ -1,6 +1,5 @@
 """Open an indexed domain pair: its source and target domains, their splits, hashes and class counts."""
 
-import os
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from functools import cached_property
@@ -157,16 +156,17 @@ class DomainPair:
         return replace(self._unsharded(side, splits), shards=self._shards(side))
 
     def _unsharded(self, side: str, splits: tuple[str, ...]) -> Domain:
-        optical_flow = self.workspace.root / self._index(side)["optical_flow"]
+        folder = self._index(side)["optical_flow"]
+        optical_flow = None if folder is None else self.workspace.root / folder
         return Domain(self._manifest(side), optical_flow, self.label_space, self.config.size, splits)
 
     def _shards(self, side: str) -> Path | None:
         """Return the folder of a domain's resized frame copies (shards), or None if CROSSFADE_SHARDS is unset."""
-        root = os.environ.get("CROSSFADE_SHARDS")
+        root = self.workspace.shards
         if root is None:
             return None
         index, (height, width) = self._index(side), self.config.size
-        folder = shards_folder(Path(root), index["data_hash"], self.config.size)
+        folder = shards_folder(root, index["data_hash"], self.config.size)
         if not folder.is_dir():
             raise UserError(
                 f"the environment variable CROSSFADE_SHARDS names {root}, which has no shards of the current files of "

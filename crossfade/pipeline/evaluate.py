@@ -7,6 +7,7 @@ from dataclasses import replace
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
+import cv2
 import numpy as np
 import torch
 
@@ -21,11 +22,11 @@ from crossfade.evaluation.evaluator import Options, evaluate
 from crossfade.evaluation.keyframes import with_distances
 from crossfade.evaluation.labeled_frames import LabeledFrames, find_labeled_frames
 from crossfade.evaluation.result import Evaluation
-from crossfade.io.files import DAMAGED_ZIP, atomic_folder, atomic_path, read_json, sha256, write_json
+from crossfade.io.files import DAMAGED_ZIP, atomic_folder, atomic_path, read_json, read_note, sha256, write_json
 from crossfade.losses.alignment import class_centroids
 from crossfade.metrics.domain_gap import FOLDS, CategoryFeatures, domain_gap
 from crossfade.metrics.numbers import NUMBERS
-from crossfade.models.checkpoint_io import Model, load_model
+from crossfade.models.checkpoint_io import DESCRIPTION, Model, load_model
 from crossfade.models.frame.base import best_classes
 from crossfade.models.starting_weights import with_classes
 from crossfade.models.video_network import VideoNetwork
@@ -34,12 +35,14 @@ from crossfade.pipeline.prepare import prepare_pair
 from crossfade.pipeline.workspace import LEFT_OUT, SOURCE, TARGET, Workspace
 from crossfade.tracking.base import NoTracker, Tracker
 from crossfade.tracking.mlflow import open_tracker
-from crossfade.tracking.provenance import read_run
+from crossfade.tracking.provenance import is_untrained, read_run
 from crossfade.training.checkpoint import fingerprint
 from crossfade.versions import TRAINED_BY
 
 SCORES = ("miou", "temporal_consistency")
 """The metrics that `dvc metrics show` lists; all others are only in the metrics file."""
+SCORED = "scored.json"
+"""The file of an evaluation with its metrics, and with what they were computed from."""
 DOMAIN_GAP_FRAMES = 48
 """Number of frames per domain on which the domain gap is measured."""
 BATCH_PIXELS = 2**17
@@ -52,11 +55,18 @@ Gaps = tuple[dict[str, float | None], dict[str, np.ndarray]]
 
 
 def score(
-    workspace: Workspace, params: Params, pair_name: str, recipe: str, seed: int, device: str | None = None
+    workspace: Workspace,
+    params: Params,
+    pair_name: str,
+    recipe: str,
+    seed: int,
+    device: str | None = None,
+    keep: bool = False,
 ) -> str:
     """Evaluate a recipe's model on the pair's evaluation split, and return a summary line.
 
-    The sample frames and the video also show the source model of the same network and seed.
+    The sample frames and the video also show the source model of the same network and seed. With `keep`, an
+    evaluation of the same two models on the same data is reused.
     """
     folder = workspace.model(pair_name, recipe, seed)
     metrics_file, pictures = workspace.metrics(pair_name, recipe, seed), workspace.evaluation(pair_name, recipe, seed)
@@ -69,33 +79,46 @@ def score(
         return f"{pair_name} {recipe} seed {seed}: left out ({reason})"
     pair = indexed_pair(workspace, params, pair_name)
     run = read_run(folder)
-    model = load_model(folder, pair.label_space)
     if "network" not in run:
+        load_model(folder, pair.label_space)  # says so if there is no model at all
         raise UserError(
             f"no recipe trained the model in {folder} (there is no run.json): score it with "
             f"crossfade evaluate {folder} --pair {pair_name}"
         )
-    reference = load_model(workspace.pretrained(pair_name, run["network"], seed), pair.label_space)
-    # The recipe `source_only` is its own source model, but not that of a recipe with another network.
-    options = Options(recipe=recipe) if recipe == Options.reference else Options(recipe, reference="source model")
-    chosen = choose_device(device)
-    result = _evaluate_network(model, model.network, pair.evaluation, chosen, reference.network, options)
-    gap, features = measure_gaps(pair, reference, model, chosen) if pair.source else ({}, {})
-    facts = {"network": run["network"], "domain_gap": gap, "code": {"trained": run.get("code"), "scored": TRAINED_BY}}
-    result = replace(result, metrics=result.metrics | facts, features=features)
-    result.save(pictures)
-    write_json(metrics_file, result.metrics)
-    scores = {name: NUMBERS[name].read(result.metrics) for name in SCORES}
+    start = workspace.pretrained(pair_name, run["network"], seed)
+    read = [folder / "run.json", start / DESCRIPTION, *(workspace.side(pair_name, side) for side in pair.sides)]
+    inputs = [*(sha256(file) for file in read if file.is_file()), pair.config.model_dump(mode="json"), TRAINED_BY]
+    if (known := read_note(pictures / SCORED) if keep else None) and known["inputs"] == inputs:
+        metrics = known["metrics"]
+    else:
+        result = _scored(pair, recipe, folder, start, choose_device(device))
+        result.save(pictures)
+        write_json(pictures / SCORED, {"inputs": inputs, "metrics": (metrics := result.metrics)}, checked=True)
+        # MLflow receives complete evaluations only; DVC reports a failed one.
+        tracker = open_tracker(pair_name, f"{recipe} seed-{seed}", run.get("mlflow_run") or fingerprint(run))
+        _record(tracker, result, pictures)
+        tracker.close()
+    write_json(metrics_file, metrics)
+    scores = {name: NUMBERS[name].read(metrics) for name in SCORES}
     write_json(
         workspace.scores(pair_name, recipe, seed), {name: value for name, value in scores.items() if value is not None}
     )
-    # MLflow receives complete evaluations only; DVC reports a failed one.
-    tracker = open_tracker(pair_name, f"{recipe} seed-{seed}", run.get("mlflow_run") or fingerprint(run))
-    _record(tracker, result, pictures)
-    tracker.close()
-    miou, entropy = result.metrics["miou"], result.metrics["label_free"]["entropy"]
+    miou, entropy = metrics["miou"], metrics["label_free"]["entropy"]
     said = f"no labels; entropy {entropy:.1%}" if miou is None else f"mIoU {miou:.1%}"
     return f"{pair_name} {recipe} seed {seed}: {said}"
+
+
+def _scored(pair: DomainPair, recipe: str, folder: Path, start: Path, device: torch.device) -> Evaluation:
+    """Evaluate the model in a folder beside the one that it has started from, unless that has learned nothing."""
+    model, run = load_model(folder, pair.label_space), read_run(folder)
+    reference = None if is_untrained(start) else load_model(start, pair.label_space)
+    # The recipe `source_only` is its own source model, but not that of a recipe with another network.
+    options = Options(recipe=recipe) if recipe == Options.reference else Options(recipe, reference="source model")
+    shown = None if reference is None else reference.network
+    result = _evaluate_network(model, model.network, pair.evaluation, device, shown, options)
+    gap, features = measure_gaps(pair, reference, model, device) if pair.source and reference else ({}, {})
+    facts = {"network": run["network"], "domain_gap": gap, "code": {"trained": run.get("code"), "scored": TRAINED_BY}}
+    return replace(result, metrics=result.metrics | facts, features=features)
 
 
 def score_folder(
@@ -311,6 +334,9 @@ def _record(tracker: Tracker, result: Evaluation, pictures: Path) -> None:
     scored = result.metrics["frames"] > 0
     if scored:
         tracker.table("per_class", result.per_class())
+    for k, strip in enumerate(result.strips):  # all runs of a pair have the same frames under the same keys
+        frame, *_, prediction = strip.panels.values()
+        tracker.figure(f"overlay-{k}", cv2.addWeighted(frame, 0.5, prediction, 0.5, 0))
     for path in sorted((pictures / "strips").glob("*.png")):
         tracker.file(path, "strips")
     for name in ("confusion.csv", "side_by_side.mp4") if scored else ("side_by_side.mp4",):

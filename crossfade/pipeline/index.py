@@ -14,17 +14,21 @@ from crossfade.pipeline.versions import adaptation_versions, table_version
 from crossfade.pipeline.workspace import SOURCE, TARGET, Workspace
 from crossfade.versions import INDEX, up_to_date
 
-NO_COMMON_CLASS = "no pixel of '{}' has a class of label space '{}': choose another label space for the pair"
+NO_COMMON_CLASS = "no pixel of '{}' has a class of label space '{}': check the ids of its labels, or list other classes"
 
 
-def index_pair(workspace: Workspace, name: str, pair: Pair) -> list[str]:
+def index_pair(workspace: Workspace, name: str, pair: Pair, check_frames: bool = True) -> list[str]:
     """Check a pair's source and target data, write source.json and target.json, and return the lines to print.
 
     Class statistics are recorded for the source only. The target's labels are checked for unknown ids, and nothing
-    about them is recorded. The first problem found raises a UserError.
+    about them is recorded. The first problem found raises a UserError. `check_frames` also reads every frame and its
+    optical flow, so that no training on a cluster fails late.
     """
     space, domains = pair.space, _domains(workspace, pair)
-    counts, target = [_check(workspace, domain) for domain in domains], domains[-1].manifest
+    for domain in domains if check_frames else ():
+        _check(workspace, domain)
+    counts = [count_classes(domain.manifest, domain.splits, space).tolist() for domain in domains]
+    target = domains[-1].manifest
     class_pixels = dict(zip(space.classes, counts[0], strict=True)) if len(domains) > 1 else {}
     _check_no_leakage(pair, domains)
     absent = [c for c, n in class_pixels.items() if n == 0]
@@ -58,15 +62,13 @@ def _domains(workspace: Workspace, pair: Pair) -> list[Domain]:
     ]
 
 
-def _check(workspace: Workspace, domain: Domain) -> list[int]:
-    """Check the files, labels and optical flow of a domain, and count the pixels of each class."""
+def _check(workspace: Workspace, domain: Domain) -> None:
+    """Check the files and the optical flow of a domain."""
     manifest = domain.manifest
     check_files(manifest)
     check_hashes(manifest)
     check_videos(manifest, domain.splits)
-    counts: list[int] = count_classes(manifest, domain.splits, domain.label_space).tolist()
     check_optical_flow(manifest, domain.splits, workspace.optical_flow(manifest.data_set))
-    return counts
 
 
 def _check_no_leakage(pair: Pair, domains: Sequence[Domain]) -> None:
@@ -101,13 +103,14 @@ def _records(workspace: Workspace, pair: Pair, domains: Sequence[Domain]) -> lis
         if domain is not None:
             manifest, name = domain.manifest, domain.manifest.data_set
             folder, optical_flow, ids = workspace.data(name), workspace.optical_flow(name), manifest.labels
+            estimated = read_json(optical_flow / "index.json")
             record = {
                 "data_set": name,
                 "data": str(folder.relative_to(workspace.root)),
-                "optical_flow": str(optical_flow.relative_to(workspace.root)),
+                "optical_flow": str(optical_flow.relative_to(workspace.root)) if estimated["videos"] else None,
                 "data_hash": read_about(folder)["content"],
                 "optical_flow_hash": sha256(optical_flow / "index.json"),
-                "estimator": read_json(optical_flow / "index.json")["estimator"],
+                "estimator": estimated["estimator"],
                 "splits": {s: sum(len(v.frames) for v in manifest.split(s)) for s in domain.splits},
             }
         record["label_space_hash"] = table_version(pair.space, None if ids == UNLABELED else ids)

@@ -21,7 +21,7 @@ from crossfade.models.shipped import shipped_models
 from crossfade.models.third_party import is_own, is_repository, load_own_model, own_model_folder
 from crossfade.models.third_party.facts import GIVEN, as_input_size
 from crossfade.pipeline.workspace import Workspace
-from crossfade.tracking.registry import MODEL_URI_PREFIX, download_model
+from crossfade.tracking.registry import MODEL_URI_PREFIXES, download_model
 
 TINY = "tiny-random"
 """Name of a small model with random weights; it shows how the API works and segments nothing."""
@@ -111,13 +111,13 @@ def own_source(name: str | Path, workspace: Workspace) -> str | None:
     """Find the folder or the repository of a model of another library; return None for a model of crossfade."""
     if is_repository(str(name)) and str(name) not in named_models(workspace):
         return str(name)
-    folder = None if str(name).startswith(MODEL_URI_PREFIX) else _find(name, workspace)
+    folder = None if str(name).startswith(MODEL_URI_PREFIXES) else _find(name, workspace)
     return str(folder) if folder is not None and is_own(folder) else None
 
 
 def _find(name: str | Path, workspace: Workspace) -> Path | None:
     """Find the path that a model name stands for; return None for "tiny-random", which has no files."""
-    if str(name).startswith(MODEL_URI_PREFIX):
+    if str(name).startswith(MODEL_URI_PREFIXES):
         return download_model(str(name))
     path = expanded(name)
     for result in (path, path.parent.parent):  # the result of an adaptation, or one of the models in it

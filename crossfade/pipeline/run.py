@@ -11,7 +11,7 @@ import torch
 
 from crossfade.config.schema import Continued, Params
 from crossfade.data.label_space import OWN
-from crossfade.io.files import read_json
+from crossfade.io.files import read_json, read_note
 from crossfade.legacy.projects import WITHOUT_TEACHERS, lacks_teachers
 from crossfade.methods import MethodConfig
 from crossfade.methods.base import Method
@@ -23,6 +23,7 @@ from crossfade.models.starting_weights import class_merging, network_with_weight
 from crossfade.models.video_network import VideoNetwork
 from crossfade.models.weight_files import weights_hash
 from crossfade.pipeline.domain_pair import DomainPair
+from crossfade.pipeline.logged import log_data
 from crossfade.pipeline.offline import runnable_recipe
 from crossfade.pipeline.teachers import LoadedTeacher, load_teacher
 from crossfade.pipeline.versions import label_space_version
@@ -176,7 +177,7 @@ class Run:
 
     def is_done(self) -> bool:
         """Return whether the model folder already holds the complete result of an identical run."""
-        facts, known = self.facts() | {"code": TRAINED_BY}, read_run(self.folder)
+        facts, known = self.facts() | {"code": TRAINED_BY}, read_note(self.folder / "run.json") or {}
         return up_to_date({key: known[key] for key in facts if key in known}, facts) and is_whole(self.folder)
 
     def facts(self) -> dict[str, Any]:
@@ -255,9 +256,7 @@ class Run:
         tags = {key: str(facts[key]) for key in ("stage", "pair", "recipe", "network", "seed") if key in facts}
         origin = (self.pretrained or {}).get("mlflow_run")
         tracker.tags(tags | ({"pretrained_run": origin} if origin else {}))
-        for role, data in facts["data"].items():
-            folder = self.pair.workspace.data(data["data_set"]).relative_to(self.pair.workspace.root)
-            tracker.data_set(data["data_set"], data["data_hash"], role, str(folder))
+        log_data(tracker, self.pair, facts["data"])
 
 
 class LeftOutError(Exception):

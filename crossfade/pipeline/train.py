@@ -14,6 +14,7 @@ from crossfade.methods import build_method
 from crossfade.methods.base import Method
 from crossfade.models.checkpoint_io import save_model
 from crossfade.pipeline.domain_pair import DomainPair, indexed_pair
+from crossfade.pipeline.logged import log_model
 from crossfade.pipeline.offline import offline_teacher, teacher_without_stages
 from crossfade.pipeline.prepare import prepare_pair
 from crossfade.pipeline.run import LeftOutError, Run
@@ -24,7 +25,7 @@ from crossfade.pipeline.workspace import LEFT_OUT, Workspace
 from crossfade.teachers.features import FEATURES
 from crossfade.tracking.base import NoTracker, Tracker
 from crossfade.tracking.mlflow import open_tracker
-from crossfade.tracking.provenance import write_run
+from crossfade.tracking.provenance import read_run, write_run
 from crossfade.training.checkpoint import fingerprint, training_inputs
 from crossfade.training.config import Runtime
 from crossfade.training.diagnosis import PseudoLabelMonitor
@@ -144,13 +145,19 @@ def train_run(run: Run, runtime: Runtime, keep: bool = False) -> Path:
     """
     if keep and run.is_done():
         return run.folder
+    runtime.announce(run.stage)
     trainer = Trainer(run.training, runtime)
+    return train(run, trainer, *method_and_domains(run, trainer))
+
+
+def method_and_domains(run: Run, trainer: Trainer) -> tuple[Method, TrainingPair]:
+    """Build a run's method around its initial network, and the domains that it trains on."""
     method = build_method(run.method, run.built_network().to(trainer.accelerator.device), run.pair.classes)
     method.share_features(run.pair.workspace.predictions / FEATURES)
     if run.pair.source is None and run.train_labels is None and run.training.steps > 0:
         check_source(method)
     domains, teacher = _labeled_domains(run.pair, method, run.train_labels), _teacher(run, method, trainer)
-    return train(run, trainer, method, domains if teacher is None else _taught(method, domains, teacher))
+    return method, domains if teacher is None else _taught(method, domains, teacher)
 
 
 def _teacher(run: Run, method: Method, trainer: Trainer) -> LoadedTeacher | None:
@@ -222,24 +229,41 @@ def train(run: Run, trainer: Trainer, method: Method, domains: TrainingPair) -> 
         tracker: Tracker = NoTracker()
         if trainer.runtime.track:
             memo = run.checkpoints / f"mlflow-{digest}.txt"
-            tracker = open_tracker(run.pair.name, f"{run.prefix}{run.name} seed-{run.seed}", memo=memo)
+            tracker = open_tracker(
+                run.pair.workspace.experiment(run.pair.name), f"{run.prefix}{run.name} seed-{run.seed}", memo=memo
+            )
         trainer = replace(trainer, tracker=tracker, runtime=replace(trainer.runtime, title=run.title))
         try:
             run.announce(tracker)
             trainer.fit(method, domains, run.seed, run.checkpoints, inputs)
+            trainer.accelerator.wait_for_everyone()
+            if trainer.accelerator.is_main_process:
+                _write_model(run, method, trainer)
         except Exception:
             tracker.close("FAILED")
             raise
         except BaseException:  # a request to stop
             tracker.close("KILLED")
             raise
-        trainer.accelerator.wait_for_everyone()
         if trainer.accelerator.is_main_process:
-            pair, facts = run.pair, run.facts() | {"mlflow_run": tracker.close()}
-            with atomic_folder(run.folder) as temporary:
-                size = pair.config.size
-                save_model(temporary, method.deployed(), run.model, pair.label_space, size, **run.card(method))
-                write_run(temporary, trainer.accelerator.device, **facts)
-            keep_until_recorded(pair.workspace, run.checkpoints, digest, run.folder)
+            if (name := tracker.close()) != tracker.name:
+                write_run(run.folder, trainer.accelerator.device, **run.facts(), mlflow_run=name)
+            keep_until_recorded(run.pair.workspace, run.checkpoints, digest, run.folder)
         trainer.accelerator.wait_for_everyone()
     return run.folder
+
+
+def _write_model(run: Run, method: Method, trainer: Trainer) -> None:
+    """Write a run's model folder, and log it. The run still has its provisional name."""
+    pair = run.pair
+    with atomic_folder(run.folder) as temporary:
+        save_model(temporary, method.deployed(), run.model, pair.label_space, pair.config.size, **run.card(method))
+        write_run(temporary, trainer.accelerator.device, **run.facts(), mlflow_run=trainer.tracker.name)
+    log_model(trainer.tracker, run.folder)
+
+
+def is_newer_than_its_start(workspace: Workspace, folder: Path) -> bool:
+    """Tell whether an adapted model was made after its pretrained network, which `dvc repro --force` makes anew."""
+    run = read_run(folder)
+    start = read_run(workspace.pretrained(run["pair"], run["network"], run["seed"])) if "network" in run else {}
+    return "finished" in start and bool(start["finished"] <= run["finished"])

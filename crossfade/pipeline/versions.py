@@ -1,6 +1,6 @@
 """Write artifacts/versions.json, which lets DVC track what results depend on besides params.yaml.
 
-For a data set, it holds hashes of the files' location and content, and the version of the code that reads or renders
+For a data set, it holds a hash of the files' content, and the version of the code that reads or renders
 them. For a label space, it holds hashes of the classes and label mappings. For a network, it holds the hash of the
 initial weights and the version of the training code. Because of this file, dvc.yaml needs no path inside the library
 and dvc.lock no path of this machine. The stage `versions` and the commands write it; every other stage checks it before
@@ -29,11 +29,13 @@ from crossfade.config.schema import NO_SOURCE, Network, read_params
 from crossfade.data.estimate_optical_flow import is_estimated
 from crossfade.data.files import files_version
 from crossfade.data.label_space import LabelSpace, label_space_names, load_label_space
+from crossfade.data.manifest_places import note_place
 from crossfade.datasets import data_set_spec, input_states
 from crossfade.io.files import expanded, read_json, write_json
 from crossfade.models.checkpoint_io import read_description
 from crossfade.models.shipped import model_path
 from crossfade.models.weight_files import weights_hash
+from crossfade.pipeline.dvc_lock import recorded_stages
 from crossfade.pipeline.workspace import Workspace
 from crossfade.teachers.config import TeacherOptions
 from crossfade.teachers.label import reading_version
@@ -89,24 +91,35 @@ def update_versions(workspace: Workspace) -> bool:
 
 
 def data_set_version(workspace: Workspace, name: str, config: BaseModel) -> str:
-    """Return a data set's version, which covers its reader or renderer, its location and the content of its files."""
+    """Return a data set's version, which covers its reader or renderer and the content of its files, not their place.
+
+    If the files are not on this machine, it is the recorded version, so that a clone that has pulled is up to date.
+    """
     kind, number = vars(config)["kind"], data_set_spec(vars(config)).version
     if not location_keys(type(config).model_fields):
         return name_of(kind, number)
-    entry = read_paths(workspace.root / PATHS.name).get(name, {})
+    folder, known = workspace.data(name), _recorded_data_set(workspace, name)
+    entry, root = read_paths(workspace.root / PATHS.name).get(name, {}), vars(config).get("root")
+    if root is not None:
+        note_place(folder, expanded(root))
+    files = input_states(config) if root is None or expanded(root).exists() or entry.get("archives") else []
     place = hashlib.sha256(json.dumps(entry, sort_keys=True).encode()).hexdigest()
-    head = place if number == 1 else f"{name_of(kind, number)} {place}"
-    known, files = _recorded(workspace).get("data_sets", {}).get(name, ""), input_states(config)
-    same = f"{known} ".startswith(f"{head} ")
-    if not files and same:  # the files are on another machine
+    with_place = place if number == 1 else f"{name_of(kind, number)} {place}"
+    # What is still to be downloaded or unpacked is known by its place. So is a data set whose manifest names that.
+    is_placed = bool(entry.get("fetch") or entry.get("archives")) or known.startswith(with_place)
+    head = with_place if is_placed else name_of(kind, number)
+    words = known.removeprefix(head).split() if known.startswith(head) else None
+    if not files and known and (words is not None or (number == 1 and not is_placed)):
         return known
-    content = files_version(workspace.data(name), files, known.removeprefix(head).strip() if same else None)
-    return f"{head} {content}".strip()
+    return f"{head} {files_version(folder, files, words[0] if words and len(words) == 1 else None)}"
 
 
 def teacher_version(config: TeacherOptions, workspace: Workspace) -> str:
     """Return a teacher's version, which covers the training code and the files that its options name."""
-    return f"{TRAINED_BY} {teacher_code(config, workspace.root)}"
+    version = f"{TRAINED_BY} {teacher_code(config, workspace.user_files)}"
+    if config.source_model is None:
+        return version
+    return f"{version} {read_description(model_path(config.source_model, workspace.root))['weights']['sha256']}"
 
 
 def adaptation_versions(workspace: Workspace, space: LabelSpace) -> dict[str, str]:
@@ -132,7 +145,8 @@ def table_version(space: LabelSpace, ids: str | None) -> str:
     """Hash a label space's classes and the label mapping named `ids` (None for a data set without labels)."""
     table = sorted(space.tables.get(ids, {}).items()) if ids else []
     content = [space.classes, space.colors.tolist(), space.unscored, ids, table, *sorted(space.also.items())]
-    content += [[name, first] for name, (first, *_) in space.phrases.items() if first != name]  # the descriptions
+    described = {name: phrases or ("",) for name, phrases in space.phrases.items()}
+    content += [[name, first] for name, (first, *_) in described.items() if first != name]
     digest = hashlib.sha256(json.dumps(content).encode()).hexdigest()[:8]
     return next((name for name, known in RELEASED_LABEL_SPACES.items() if digest in known.split()), digest)
 
@@ -155,9 +169,17 @@ def _recorded(workspace: Workspace) -> Versions:
     return read_json(workspace.versions) if workspace.versions.is_file() else {}
 
 
+def _recorded_data_set(workspace: Workspace, name: str) -> str:
+    """Return the last version of a data set, which dvc.lock has in a clone that lacks versions.json; or else ""."""
+    if known := _recorded(workspace).get("data_sets", {}).get(name):
+        return str(known)
+    stage = recorded_stages(workspace).get(f"download@{name}", {})
+    return str(stage.get("params", {}).get("artifacts/versions.json", {}).get(f"data_sets.{name}", ""))
+
+
 def _copy_hashes_from_original(workspace: Workspace) -> None:
     """Copy the cached file hashes from the original project into a copy that git or DVC has made of it."""
-    for original in [] if workspace.versions.is_file() else originals(workspace.root):
+    for original in originals(workspace.root):
         known = Workspace(original)
         for file in (known.versions, *known.data("").glob(".*.files.json")):
             copy = workspace.root / file.relative_to(original)

@@ -30,6 +30,21 @@ class Workspace:
         return self.root / "artifacts"
 
     @property
+    def user_files(self) -> Path:
+        """Return the folder that paths in a teacher's own options start from."""
+        return self.root
+
+    @property
+    def shards(self) -> Path | None:
+        """Return the folder of resized copies of the frames, which CROSSFADE_SHARDS names; None if it is unset."""
+        folder = os.environ.get("CROSSFADE_SHARDS")
+        return None if folder is None else Path(folder)
+
+    def experiment(self, pair: str) -> str:
+        """Return the name of a pair's experiment in MLflow."""
+        return pair
+
+    @property
     def versions(self) -> Path:
         """Return the JSON file with hashes of what results depend on besides params.yaml."""
         return self.artifacts / "versions.json"
@@ -63,6 +78,10 @@ class Workspace:
         """Return a fitted teacher's folder, which is beside the source models so that recipes depend on it."""
         return self.pretrained(pair, f"{teacher}.teacher", seed)
 
+    def uncorrected_teacher(self, pair: str, teacher: str, seed: int) -> Path:
+        """Return the folder that keeps a teacher as it was before it learned from labeled points."""
+        return self.checkpoints("uncorrected", pair, f"{teacher}-{seed}")
+
     def pseudo_labels(self, pair: str, teacher: str, network: str, seed: int) -> Path:
         """Return the folder of the target pseudo-labels made by a teacher together with the source model `network`."""
         return self.pretrained(pair, f"{teacher}.{network}.labels", seed)
@@ -94,6 +113,10 @@ class Workspace:
     def report(self, pair: str) -> Path:
         """Return the folder of the report that compares all recipes of a domain pair."""
         return self.artifacts / "reports" / pair
+
+    def plot(self, pair: str) -> Path:
+        """Return the table that `dvc plots show` draws for a domain pair."""
+        return self.artifacts / "plots" / f"{pair}.csv"
 
     @property
     def predictions(self) -> Path:

@@ -121,13 +121,16 @@ class TeacherOptions(Section):
 
     Attributes:
         kind: A key of `TEACHERS`; each kind narrows its type to that one literal.
-        frames: The largest number of target frames that the teacher reads. They are chosen for their variety.
+        frames: The largest number of frames that the teacher reads of the target, or of each of its `batches`. They
+            are chosen for their variety.
         train_labels: How many labeled frames of the target the teacher learns from; null: none.
         refine: How its probabilities become pseudo-labels.
         propagate: Over how many frames before and after each labeled one the pseudo-labels are warped along optical
             flow; 0: they are not.
         optional: If the teacher cannot be downloaded, fall back to a smaller variant, and then to the source model,
             with a warning.
+        source_model: The folder or name of the model that is adapted, if the recipe trains another network or the
+            teacher is to learn from it. It teaches the classes that no labels show, and takes part in `refine`.
     """
 
     kind: str
@@ -136,6 +139,7 @@ class TeacherOptions(Section):
     refine: RefinementConfig = RefinementConfig()
     propagate: NonNegativeInt = 2
     optional: bool = False
+    source_model: str | None = Field(default=None, repr=False)
 
     @property
     def title(self) -> str:

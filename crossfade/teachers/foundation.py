@@ -20,6 +20,7 @@ from torch import Tensor
 
 from crossfade.data.dataset import Domain, Place, fitted_size
 from crossfade.data.label_space import LabelSpace
+from crossfade.data.manifest import UNLABELED
 from crossfade.errors import DownloadError, UserError
 from crossfade.io.files import atomic_path, expanded, write_png
 from crossfade.models.checkpoint_io import DESCRIPTION, load_model, read_description, save_head
@@ -65,7 +66,7 @@ class FoundationOptions(TeacherOptions):
         precision: "fastest": the encoder computes in int8 and bfloat16 on devices that have instructions for them, so
             its features depend on the device; "fp32": it computes in float32 everywhere.
         answers: An answers.json of `crossfade review --teach`, relative to the project. Its answers correct the
-            teacher, except those about frames that the target holds out of training.
+            teacher, except those about frames that a target with labels holds out of training.
     """
 
     kind: Literal["foundation"] = "foundation"
@@ -133,7 +134,8 @@ class FoundationTeacher(Teacher):
             UserError: there is nothing that it could learn the classes from.
         """
         if config.answers is not None:
-            points = read_points(_answers_file(config, context.root), data.target, context.cache)
+            scored = data.target.manifest.labels != UNLABELED
+            points = read_points(_answers_file(config, context.root), data.target, context.cache, scored)
             data = replace(data, points=[*data.points, *points])
         fitting = Fitting(config, data, context, seed, log)
         notes = {"learned_from": fitting.train(), "trained_on": fitting.trained_on}

@@ -4,7 +4,7 @@ The head reads each patch by itself. A batch is therefore a sample of patches of
 onto a target frame, as STCL's mixing does, comes down to having patches of both domains in one batch.
 """
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 
 import numpy as np
@@ -99,6 +99,31 @@ class Patches:
         return weights[self.labels].mean((1, 2))
 
 
+def labeled_loss(
+    model: FrameModel, labeled: Sequence[Patches], config: HeadConfig, new: bool, shares: Sequence[float], bf16: bool
+) -> Callable[[], Tensor]:
+    """Put the head into train mode, and return a function that draws a batch and computes its loss.
+
+    A batch has patches of each labeled domain, `shares` times `config.batch` of them. A `new` head estimates its
+    batch-norm statistics; a trained one keeps those of its many training frames. With `bf16`, a CPU computes the head
+    in bfloat16.
+    """
+    model.train()
+    for layer in batch_norms(model):
+        layer.train(new)
+    groups = [max(1, round(share * config.batch / DROPOUT_GROUPS)) for share in shares]
+    domains = [
+        (each, each.weights(config.class_balance), DROPOUT_GROUPS * n) for each, n in zip(labeled, groups, strict=True)
+    ]
+
+    def loss() -> Tensor:
+        batch = Patches.joined([_sample(*domain) for domain in domains])
+        with torch.autocast("cpu", torch.bfloat16, bf16):
+            return _loss(model, batch)[0]
+
+    return loss
+
+
 def supervise(
     model: FrameModel,
     labeled: Sequence[Patches],
@@ -109,23 +134,11 @@ def supervise(
     term: str = "source",
     bf16: bool = False,
 ) -> None:
-    """Train the head with patches of each labeled domain in every step, `shares` times `config.batch` of them.
-
-    A `new` head estimates its batch-norm statistics; a trained one keeps those of its many training frames. The loss
-    is logged under the name `term`. With `bf16`, a CPU computes the head in bfloat16.
-    """
-    model.train()
-    for layer in batch_norms(model):
-        layer.train(new)
-    groups = [max(1, round(share * config.batch / DROPOUT_GROUPS)) for share in shares or [1.0] * len(labeled)]
-    domains = [
-        (each, each.weights(config.class_balance), DROPOUT_GROUPS * n) for each, n in zip(labeled, groups, strict=True)
-    ]
+    """Train the head on the `labeled_loss`, by default with equal shares, and log it under the name `term`."""
+    loss = labeled_loss(model, labeled, config, new, shares or [1.0] * len(labeled), bf16)
     optimizer = _optimizer(model)
     for step in range(config.source_steps):
-        batch = Patches.joined([_sample(*domain) for domain in domains])
-        with torch.autocast("cpu", torch.bfloat16, bf16):
-            terms = {term: _loss(model, batch)[0]}
+        terms = {term: loss()}
         _update(optimizer, terms, config.lr, step, config.source_steps)
         _report(terms, step + 1, log)
     model.eval()

@@ -18,8 +18,18 @@ THUMBNAIL, GRID = (128, 96), (16, 12)
 
 
 def varied_frames(domain: Domain, count: int, labeled: bool = False) -> list[Place]:
-    """Choose at most `count` varied frames of a domain, in order; with `labeled`, only labeled ones."""
-    places = [(v, k) for v in domain.videos for k, frame in enumerate(v.frames) if frame.label or not labeled]
+    """Choose at most `count` varied frames of each batch of a domain, in order; with `labeled`, only labeled ones.
+
+    A new batch of footage thus leaves the frames of the earlier ones as they are.
+    """
+    batches: dict[int, list[Place]] = {}
+    for video in domain.videos:
+        own = [(video, k) for k, frame in enumerate(video.frames) if frame.label or not labeled]
+        batches.setdefault(video.batch, []).extend(own)
+    return [place for places in batches.values() for place in _typical(domain, places, count)]
+
+
+def _typical(domain: Domain, places: list[Place], count: int) -> list[Place]:
     if len(places) <= count:
         return places
     from sklearn.cluster import KMeans  # imported here because it takes a while to load

@@ -16,6 +16,9 @@ class Tracker:
     Methods return immediately and never raise errors of the tracking server.
     """
 
+    name: str | None = None
+    """What `close` returns if the server does not answer."""
+
     def metrics(self, values: Mapping[str, float], step: int = 0) -> None:
         """Log scalars for a step."""
 
@@ -36,6 +39,9 @@ class Tracker:
 
     def file(self, path: Path, folder: str = "") -> None:
         """Upload a file to a folder of the run."""
+
+    def model(self, folder: Path, weights: str, frozen: Sequence[str]) -> None:
+        """Upload a model folder whose weights have this checksum, without the tensors that begin with `frozen`."""
 
     def close(self, status: Status = "FINISHED") -> str | None:
         """End the run, waiting a bounded time for the server.

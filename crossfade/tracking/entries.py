@@ -9,6 +9,7 @@ from typing import Any
 
 from crossfade.io.lease import lease
 from crossfade.tracking.database import ARTIFACTS
+from crossfade.tracking.model import upload_model
 from crossfade.tracking.spool import Spool, project
 
 PROVISIONAL_NAME_TAG = "crossfade.run"
@@ -25,6 +26,7 @@ def _run(
     id: str | None = None,
     memo: str | None = None,
     time: int | None = None,
+    tags: dict[str, str] | None = None,
 ) -> None:
     """Start an MLflow run, or continue the one whose id, or locally assigned provisional name, is `id`.
 
@@ -39,7 +41,9 @@ def _run(
     else:
         with lease(spool.path.parent):  # otherwise two processes could both create the run
             found = client.search_runs([place], f"tags.`{PROVISIONAL_NAME_TAG}` = '{id}'", max_results=1)
-            run = found[0] if found else client.create_run(place, time, {PROVISIONAL_NAME_TAG: id}, name)
+            run = (
+                found[0] if found else client.create_run(place, time, {PROVISIONAL_NAME_TAG: id, **(tags or {})}, name)
+            )
         spool.run = run.info.run_id
     client.update_run(spool.run, status="RUNNING")
 
@@ -112,12 +116,16 @@ def _file(client: Any, spool: Spool, path: str, folder: str | None) -> None:
     client.log_artifact(spool.run, str(project() / path), folder)
 
 
+def _model(client: Any, spool: Spool, path: str, weights: str, frozen: list[str]) -> None:
+    upload_model(client, str(spool.run), project() / path, weights, frozen)
+
+
 def _end(client: Any, spool: Spool, status: str, time: int | None = None) -> None:
     client.set_terminated(spool.run, status, time or client.get_run(spool.run).info.end_time)
 
 
 SEND: dict[str, Callable[..., None]] = {
     "run": _run, "metrics": _metrics, "parameters": _parameters, "tags": _tags, "data_set": _data_set,
-    "figure": _figure, "table": _table, "file": _file, "end": _end,
+    "figure": _figure, "table": _table, "file": _file, "model": _model, "end": _end,
 }  # fmt: skip
 """The function that sends each kind of entry."""

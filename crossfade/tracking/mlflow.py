@@ -26,6 +26,7 @@ from crossfade.io.environment import is_on
 from crossfade.io.files import atomic_path, png_bytes
 from crossfade.tracking.base import NoTracker, Status, Tracker, flattened
 from crossfade.tracking.database import DATABASE, tracking_uri
+from crossfade.tracking.origin import EXPERIMENT_TAG, origin_tags
 from crossfade.tracking.spool import SPOOLS, Spool, new_path, project, spools
 
 _log = logging.getLogger(__name__)
@@ -59,7 +60,9 @@ class MlflowTracker(Tracker):
         self._spool, self._warned = Spool(new_path(spools(uri))), False
         self._continues = run_id is not None
         self._run = run_id or (secrets.token_hex(16) if memo is None else _name(memo))
-        self._add("run", experiment=experiment, name=run_name, id=self._run, time=_now())
+        self.name, tags = self._run, origin_tags()
+        title = f"{run_name} ({tags[EXPERIMENT_TAG]})" if EXPERIMENT_TAG in tags else run_name
+        self._add("run", experiment=experiment, name=title, id=self._run, time=_now(), tags=tags)
         self._sender = subprocess.Popen(
             [sys.executable, "-m", "crossfade.tracking.send", str(self._spool.path)],
             env={**os.environ, "MLFLOW_TRACKING_URI": uri},
@@ -97,9 +100,11 @@ class MlflowTracker(Tracker):
 
     def file(self, path: Path, folder: str = "") -> None:
         """Queue a file for upload to a folder of the run's artifacts."""
-        path = path.resolve()
-        path = path.relative_to(project()) if path.is_relative_to(project()) else path  # the project may move meanwhile
-        self._add("file", path=str(path), folder=folder or None)
+        self._add("file", path=_in_project(path), folder=folder or None)
+
+    def model(self, folder: Path, weights: str, frozen: Sequence[str]) -> None:
+        """Queue a model folder for upload."""
+        self._add("model", path=_in_project(folder), weights=weights, frozen=[*frozen])
 
     def close(self, status: Status = "FINISHED") -> str | None:
         """End the run, wait a bounded time for the upload, and return the run's id or provisional name."""
@@ -123,6 +128,12 @@ class MlflowTracker(Tracker):
                 _log.warning("some entries of this run will be missing in MLflow: %s", error)
             return False
         return True
+
+
+def _in_project(path: Path) -> str:
+    """Name a file relative to the project, which may move before the upload."""
+    path = path.resolve()
+    return str(path.relative_to(project()) if path.is_relative_to(project()) else path)
 
 
 def _now() -> int:

@@ -2,7 +2,6 @@
 
 import importlib.metadata
 import platform
-import subprocess
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
@@ -11,6 +10,7 @@ import torch
 
 from crossfade.device import device_name
 from crossfade.io.files import read_json, write_json
+from crossfade.tracking.origin import git_revision as git_revision
 from crossfade.versions import TRAINED_BY
 
 LIBRARIES = ("torch", "torchvision", "timm", "kornia", "numpy", "opencv-python-headless", "accelerate")
@@ -27,6 +27,14 @@ def read_run(folder: Path) -> dict[str, Any]:
     return dict(read_json(path)) if path.exists() else {}
 
 
+def is_untrained(folder: Path) -> bool:
+    """Return whether a folder of the stage `pretrain` holds a new network that has taken no step."""
+    run = read_run(folder)
+    pretraining = run.get("parameters", {}).get("pretraining", {})
+    has_no_steps = pretraining.get("training", {}).get("steps") == 0 and pretraining["method"]["name"] == "supervised"
+    return bool(has_no_steps) and "start" not in run.get("pretrained", {})
+
+
 def environment(device: torch.device) -> dict[str, Any]:
     """Describe the environment: git revision, versions of code and libraries, device and current time."""
     return {
@@ -37,19 +45,6 @@ def environment(device: torch.device) -> dict[str, Any]:
         "device": device_name(device),
         "finished": datetime.now(UTC).isoformat(timespec="seconds"),
     }
-
-
-def git_revision() -> dict[str, Any] | None:
-    """Return {"revision", "dirty"} for the current git repository, or None outside a repository."""
-    try:
-        revision = _git("rev-parse", "HEAD")
-        return {"revision": revision, "dirty": bool(_git("status", "--porcelain", "--untracked-files=no"))}
-    except (OSError, subprocess.CalledProcessError):
-        return None
-
-
-def _git(*arguments: str) -> str:
-    return subprocess.run(["git", *arguments], capture_output=True, text=True, check=True).stdout.strip()
 
 
 def _version(library: str) -> str | None:

@@ -1,26 +1,32 @@
-"""Download models from MLflow's model registry, and manage their aliases."""
+"""Register models in MLflow, download them, and manage their aliases."""
 
 import atexit
 import os
+from collections.abc import Sequence
 from importlib.util import find_spec
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any
 
 from crossfade.errors import UserError, first_line
+from crossfade.tracking.entries import PROVISIONAL_NAME_TAG
 from crossfade.tracking.mlflow import DEFAULT_URI
+from crossfade.tracking.model import WEIGHTS_TAG, upload_model
 from crossfade.tracking.relocation import follow_project
 from crossfade.tracking.send import quiet_environment
 
 MODEL_URI_PREFIX = "models:/"
-"""The prefix of a registered model's URI."""
+MODEL_URI_PREFIXES = (MODEL_URI_PREFIX, "runs:/")
+"""The prefixes of the URIs of a registered model and of the model of a run."""
+CANDIDATE, CHAMPION = "candidate", "champion"
+"""The aliases of the newest version and of the one in use."""
 
 
 def download_model(address: str) -> Path:
     """Download a registered model into a folder that is deleted when this process ends.
 
-    `address` is "models:/street@champion" or "models:/street/3", in the registry at $MLFLOW_TRACKING_URI (default: a
-    SQLite file in the current folder).
+    `address` is "models:/street@champion", "models:/street/3" or "runs:/ID/model", in MLflow at
+    $MLFLOW_TRACKING_URI (default: a SQLite file in the current folder).
     """
     if find_spec("mlflow") is None:
         raise UserError(f"{address} is registered in MLflow: pip install 'crossfade[pipeline]'")
@@ -37,7 +43,8 @@ def download_model(address: str) -> Path:
     except Exception as error:  # those of MLflow, requests and the stores have no common base
         raise UserError(
             f"{address} cannot be loaded from MLflow at {uri} ({first_line(error)}): write models:/NAME@candidate for "
-            "the newest version, models:/NAME@champion for the one with that alias, or models:/NAME/NUMBER"
+            "the newest version, models:/NAME@champion for the one with that alias, models:/NAME/NUMBER, or "
+            "runs:/ID/model"
         ) from error
     described = sorted((folder / "data").glob("*/model.json"))
     if not described:
@@ -52,9 +59,44 @@ def aliases(name: str) -> dict[str, str]:
         return {alias: str(version) for alias, version in _client(uri).get_registered_model(name).aliases.items()}
     except Exception as error:  # those of MLflow and its stores have no common base
         raise UserError(
-            f"no model '{name}' is registered in MLflow at {uri} ({first_line(error)}): python -m flows.adapt_footage "
-            "registers one"
+            f"no model '{name}' is registered in MLflow at {uri} ({first_line(error)}): crossfade promote {name} "
+            "--model MODEL registers one"
         ) from error
+
+
+def versions(name: str) -> dict[str, dict[str, str]]:
+    """Return the tags of each version of a model, the newest last; empty if there is no such model."""
+    uri = os.environ.get("MLFLOW_TRACKING_URI", DEFAULT_URI)
+    try:
+        found = _client(uri).search_model_versions(f"name = '{name}'", order_by=["version_number ASC"])
+    except Exception as error:  # those of MLflow and its stores have no common base
+        raise UserError(f"MLflow at {uri} does not answer ({first_line(error)}): check the server") from error
+    return {str(each.version): dict(each.tags) for each in found}
+
+
+def register_model(name: str, run: str, folder: Path, frozen: Sequence[str], place: str, tags: dict[str, str]) -> str:
+    """Upload a model folder to `place` in a run, and make it the candidate of the model `name`; returns its version.
+
+    `run` is an id or a provisional name, and `frozen` is as in `upload_model`. Raises a UserError if MLflow refuses.
+    """
+    try:
+        client = _client(os.environ.get("MLFLOW_TRACKING_URI", DEFAULT_URI))
+        experiments = [experiment.experiment_id for experiment in client.search_experiments()]
+        conditions = f"attributes.run_id = '{run}'", f"tags.`{PROVISIONAL_NAME_TAG}` = '{run}'"
+        found = next((each.info for known in conditions for each in client.search_runs(experiments, known)), None)
+        if found is not None:
+            upload_model(client, found.run_id, folder, tags[WEIGHTS_TAG], frozen, place)
+            if not client.search_registered_models(f"name = '{name}'"):
+                client.create_registered_model(name, description="adapted by crossfade")
+            version = client.create_model_version(name, f"{found.artifact_uri}/{place}", found.run_id, tags=tags)
+            client.set_registered_model_alias(name, CANDIDATE, version.version)
+            return str(version.version)
+    except Exception as error:  # those of MLflow and its stores have no common base
+        raise UserError(f"MLflow refused it ({first_line(error)}): check the server, and try again") from error
+    raise UserError(
+        f"MLflow has no run {run}: if you deleted it, mlflow runs restore --run-id {run}, or mlflow experiments "
+        "restore for its experiment"
+    )
 
 
 def set_alias(name: str, alias: str, version: str) -> None:
@@ -64,6 +106,7 @@ def set_alias(name: str, alias: str, version: str) -> None:
 
 def _client(uri: str) -> Any:
     quiet_environment()
-    from mlflow import MlflowClient
+    import mlflow
 
-    return MlflowClient(uri)
+    mlflow.set_tracking_uri(uri)  # by which MLflow finds the artifacts on a server
+    return mlflow.MlflowClient(uri)

@@ -35,9 +35,13 @@ class DomainBatches:
         self._order = StepSampler(len(dataset), config.batch // self._parts, seed, 0, rank, world, stream)
         self._reader = BatchReader(dataset, workers, self._device.type == "cuda", ahead=self._device.type != "cpu")
 
-    def whole(self, first: int) -> Iterator[Clip]:
-        """Yield batches of uncropped clips endlessly, from number `first` on; with `keep_aspect`, of one clip."""
-        for clip in self._reader.batches(replace(self._order, first_step=first)):
+    def whole(self, first: int, shared: bool = False) -> Iterator[Clip]:
+        """Yield batches of uncropped clips endlessly, from number `first` on; with `keep_aspect`, of one clip.
+
+        If they are `shared`, every process gets the same.
+        """
+        order = replace(self._order, rank=0, world=1) if shared else self._order
+        for clip in self._reader.batches(replace(order, first_step=first)):
             yield clip.to(self._device)
 
     def cropped(self, first: int, weights: np.ndarray | None = None) -> Iterator[tuple[Clip | None, Windows | None]]:

@@ -21,7 +21,7 @@ from crossfade.data.clip import Clip
 from crossfade.data.transforms.crop import Windows
 from crossfade.device import deterministic_algorithms, has_native_bf16, warn_of_emulated_bf16
 from crossfade.errors import UserError, error_context
-from crossfade.methods.base import Method, StepOutput
+from crossfade.methods.base import Method, Schedule, StepOutput
 from crossfade.progress import StepProgress
 from crossfade.teachers.precision import FrozenInInt8
 from crossfade.tracking.base import NoTracker, Tracker
@@ -31,7 +31,7 @@ from crossfade.training.determinism import check_deterministic
 from crossfade.training.distributed import average_over_processes, make_accelerator
 from crossfade.training.domain_batches import DomainBatches
 from crossfade.training.domains import TrainingPair, dataset_for, set_class_pixels
-from crossfade.training.optim import build_optimizer, set_learning_rate
+from crossfade.training.optim import OptimizerConfig, build_optimizer, set_learning_rate
 from crossfade.training.save_points import SavePoints
 
 if TYPE_CHECKING:
@@ -100,10 +100,18 @@ class Trainer:
             method.to(self.accelerator.device)
             inputs = training_inputs(method, self.config, seed, self.accelerator, further or {})
             with (
-                open_checkpoints(checkpoints, inputs, self.accelerator) as opened,
+                open_checkpoints(None if method.schedule else checkpoints, inputs, self.accelerator) as opened,
                 closing(_Training(self, method, pair, seed, opened)) as training,
             ):
                 return training.run()
+
+
+def _on_schedule(config: TrainingConfig, schedule: Schedule) -> TrainingConfig:
+    """Return the training of a method with a schedule of its own, which keeps how clips are read."""
+    optimizer = OptimizerConfig(lr=schedule.lr, head_multiplier=1.0, warmup=schedule.warmup, power=1.0)
+    return config.model_copy(
+        update={"steps": schedule.steps, "optimizer": optimizer, "accumulate": 1, "precision": "fp32"}
+    )
 
 
 class _Update(NamedTuple):
@@ -123,7 +131,9 @@ class _Training:
         self.config, self.runtime, self.tracker = trainer.config, trainer.runtime, trainer.tracker
         self.accelerator, self.method, self.seed, self.checkpoints = trainer.accelerator, method, seed, checkpoints
         self.rank, self.is_main = self.accelerator.process_index, self.accelerator.is_main_process
-        self.total = self.config.steps if method.trains else 0
+        if method.schedule is not None:
+            self.config = _on_schedule(self.config, method.schedule)
+        self.total = self.config.steps if method.trains or method.schedule else 0
         crop = self.config.crop if self.config.keep_aspect and method.trains else None
         source = None if method.source_needs is None else dataset_for(pair.source, method.source_needs, crop)
         target = None if method.target_needs is None else dataset_for(pair.target, method.target_needs, crop)
@@ -140,7 +150,7 @@ class _Training:
 
     def run(self) -> int:
         """Train until the last step, the method's end or a stop request; return the step resumed from (0 if new)."""
-        if self.config.deterministic and self.accelerator.device.type != "cpu" and self.total:
+        if self.config.deterministic and self.accelerator.device.type != "cpu" and self.total and self.method.trains:
             source, target = (side and next(side.cropped(0))[0] for side in (self.source, self.target))
             with self._autocast():
                 check_deterministic(self.method, self.total, source, target)
@@ -148,8 +158,9 @@ class _Training:
         if first == 0:
             self._run_once(self.method.prepare, number=1)
         weights = None if self.source is None else self.method.sampling_weights(self.source.dataset)
-        sources = self.source.cropped(first * self.config.accumulate, weights) if self.source else iter(())
-        targets = self.target.cropped(first * self.config.accumulate) if self.target else iter(())
+        position, reads = first * self.config.accumulate, self.method.trains
+        sources = self.source.cropped(position, weights) if self.source and reads else iter(())
+        targets = self.target.cropped(position) if self.target and reads else iter(())
         points = SavePoints(self.runtime.checkpoint_every, self.accelerator)
         with points, StepProgress(self.runtime.title, first, self.total, self.is_main) as progress:
             for step in range(first, self.total):
@@ -199,9 +210,15 @@ class _Training:
         self._run_once(method.finish, number=2)
 
     def _run_once(self, work: Callable[..., None], number: int) -> None:
-        """Run a method's `prepare` (number 1) or `finish` (number 2) with its own batches and random seed."""
-        self._seed_generators(-number)
-        work(*(side and side.whole(_EXTRA_BATCH_OFFSET * number) for side in (self.source, self.target)))
+        """Run a method's `prepare` (number 1) or `finish` (number 2) with its own batches and random seed.
+
+        All processes cache the same features for a `schedule`, and then draw their own samples of them.
+        """
+        shared = self.method.schedule is not None
+        self._seed_generators(-number, shared)
+        work(*(side and side.whole(_EXTRA_BATCH_OFFSET * number, shared) for side in (self.source, self.target)))
+        if shared and self.rank:
+            self._seed_generators(0)
 
     def _update(self, step: int, sources: _Crops, targets: _Crops) -> _Update:
         """Run the forward and backward passes of one step, and update the weights."""
@@ -210,7 +227,8 @@ class _Training:
         every, passes = self.runtime.figure_every, self.config.accumulate
         draw = every > 0 and (step + 1) % every == 0 and self.is_main
         for part in range(passes):
-            self._seed_generators(step * passes + part)
+            if self.method.trains:  # steps on cached features go on with the generators of `prepare`
+                self._seed_generators(step * passes + part)
             (source, _), (target, windows) = next(sources, (None, None)), next(targets, (None, None))
             with self._autocast():
                 output = self.method.step(step, self.total, source, target, draw=draw and part + 1 == passes)
@@ -255,8 +273,8 @@ class _Training:
         self.checkpoints.save(done, state | {"method": self.method.state_dict()})
         self.accelerator.wait_for_everyone()  # so that processes are never more than one checkpoint apart
 
-    def _seed_generators(self, number: int) -> None:
+    def _seed_generators(self, number: int, shared: bool = False) -> None:
         """Seed torch's global generators from the seed and the forward pass's index across all processes."""
-        number = number * self.accelerator.num_processes + self.rank
+        number = number if shared else number * self.accelerator.num_processes + self.rank
         digest = hashlib.sha256(f"{self.seed} {number} 0".encode()).digest()
         torch.manual_seed(int.from_bytes(digest[:7], "big"))

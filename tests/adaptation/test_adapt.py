@@ -14,7 +14,7 @@ import numpy as np
 import pytest
 import torch
 from helpers.shallow import shorten_resnet
-from helpers.small_adaptation import make_small, small_experiment, write_pan
+from helpers.small_adaptation import finished_steps, make_small, small_experiment, write_pan
 
 import crossfade as cf
 from crossfade.adaptation import adapt, steps
@@ -32,15 +32,18 @@ from crossfade.data.label_space import load_label_space
 from crossfade.data.manifest import Manifest
 from crossfade.data.video.reader import open_frames
 from crossfade.data.video.writer import VideoWriter
+from crossfade.datasets import prepare_data_set
 from crossfade.errors import DownloadError, UserError
 from crossfade.models.checkpoint_io import load_model, save_model
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
 from crossfade.models.frame import FrameModelConfig
 from crossfade.models.weight_files import module_hash
+from crossfade.pipeline import train
 from crossfade.pipeline.train import train_recipe
 from crossfade.pipeline.workspace import Workspace
 from crossfade.review.predictions import PREDICTIONS, Predictions
 from crossfade.teachers.answers.file import ANSWERS, Answer, read_answers, write_answers
+from crossfade.teachers.base import TeacherContext
 from crossfade.teachers.foundation import FoundationTeacher
 from crossfade.teachers.teach import load_fitted
 from crossfade.training.config import Runtime
@@ -77,7 +80,7 @@ def out(place, tmp_path, monkeypatch):
 
 def times(out):
     """When each step has last finished."""
-    return {path.parent.name: path.stat().st_mtime_ns for path in out.glob(".work/*/inputs.json")}
+    return finished_steps(out)
 
 
 def repeated(out, *words):
@@ -129,7 +132,7 @@ def test_the_rendered_source_is_not_called_the_users_labels(out):
 
 def test_promote_compares_two_models_as_adapt_does(out):
     config = AdaptConfig.of_recipe([ADAPT[1]])
-    context = steps.Work(out / ".work", 0, Runtime(device="cpu")).context(config)
+    context = TeacherContext(config.label_space, Path(), out / ".work/cache", torch.device("cpu"))
     before, after = (load_model(out / "models" / which) for which in ("source", "adapted"))
     held_out = Domain(Manifest.load(out / ".work/footage"), None, config.label_space, after.size, ("val",))
     verdict = judge(before, after, load_fitted(out / ".work/teacher", context), held_out)
@@ -144,7 +147,7 @@ def test_the_command_gives_the_weights_of_the_experiment(out, place):
 
 
 def test_steps_make_the_result_independent_of_the_clock(out, monkeypatch):
-    monkeypatch.setattr(adapt, "steps_within", lambda *_: pytest.fail("the training was timed"))
+    monkeypatch.setattr(steps.Work, "steps_within", lambda *_: pytest.fail("the training was timed"))
     four = weights(out)
     assert repeated(out, "--steps", "3", "--minutes", "0.0001") == {"student"}
     assert load_model(out).checkpoint["which"] == "step 3"
@@ -164,15 +167,16 @@ def test_optical_flow_is_estimated_only_in_clips_with_pseudo_labels(out):
     clips = Manifest.load(out / ".work/footage").split("train")
     labeled = {int(file.stem) // 4 for file in out.glob(".work/labels/*.png")}  # a clip has four frames
     assert 0 < len(labeled) < len(clips)
-    assert {file.stem for file in out.glob(".work/optical_flow/*/*")} == {clips[k].name for k in labeled}
+    assert {file.stem for file in out.glob(".work/optical_flow/footage/*/*")} == {clips[k].name for k in labeled}
 
 
 def test_the_verdict_sees_no_frame_that_was_trained_on(out, monkeypatch):
     seen, compare = {}, adapt.compare
 
-    def compared(before, after, fitted, frames, *more):
-        seen.update({name: {video.name for video in getattr(frames, name).videos} for name in ("target", "held_out")})
-        return compare(before, after, fitted, frames, *more)
+    def compared(before, after, fitted, videos, work, *more):
+        domains = {"target": work.pair.target, "held_out": work.pair.evaluation}
+        seen.update({name: {video.name for video in domain.videos} for name, domain in domains.items()})
+        return compare(before, after, fitted, videos, work, *more)
 
     monkeypatch.setattr(adapt, "compare", compared)
     assert main(ADAPT) == 0
@@ -184,8 +188,8 @@ def test_clips_of_every_video_are_held_out(out, place):
     shutil.copy(place / "drive.mp4", "second.mp4")
     config = AdaptConfig.of_recipe([str(place / "drive.mp4"), "second.mp4"])
     config = replace(config, source=None, footage=config.footage.model_copy(update={"validation": 0.2}))
-    frames = steps.select_frames(config, steps.Work(Path("work"), 0, Runtime(device="cpu")))
-    assert [video.name for video in frames.held_out.videos] == ["000-000028", "000-000032", "001-000028", "001-000032"]
+    clips = prepare_data_set(config.footage, Path("footage"))
+    assert [video.name for video in clips.split("val")] == ["000-000028", "000-000032", "001-000028", "001-000032"]
 
 
 def test_earlier_programs_find_the_verdict_under_earlier_recipes(out, place):
@@ -214,16 +218,16 @@ def test_training_takes_at_most_the_given_minutes(out, place, capsys, caplog):
     runpy.run_path(str(ROOT / "examples/adapt_footage.py"))["main"]("adapted", "0.0001", str(place / "drive.mp4"))
     assert "mean confidence on" in capsys.readouterr().out
     assert "1 training steps fit into 0.0001 min, and fewer than 20 hardly change the model: allow" in caplog.text
-    assert json.loads((out / ".work/student/inputs.json").read_text())["inputs"]["training"]["steps"] == 1
+    assert json.loads((out / ".work/student/run.json").read_text())["parameters"]["training"]["steps"] == 1
 
 
 def test_labeled_frames_reach_teacher_and_student(out, monkeypatch):
     Path("labels").mkdir()
     cv2.imwrite("labels/drive_5.png", np.full((72, 96), 13, np.uint8))
-    built, student = [], steps._build_student
-    monkeypatch.setattr(steps, "_build_student", lambda *given: built.append(student(*given)) or built[-1])
+    built, student = [], train.method_and_domains
+    monkeypatch.setattr(train, "method_and_domains", lambda *given: built.append(student(*given)) or built[-1])
     assert repeated(out, "--labels", "labels", "--steps", "2") == {"footage", "teacher", "labels", "student"}
-    few = built[0][1].source.target
+    few = built[-1][1].source.target
     ((video, k),) = [(video, k) for video in few.videos for k, frame in enumerate(video.frames) if frame.label]
     assert (few.label_of(video, k) == 13).all()
     assert "with the labels of a few frames" in (out / ".work/teacher/README.md").read_text()
@@ -254,7 +258,7 @@ def test_answers_teach_without_new_features_and_are_marked_when_the_model_is_wri
     write_answers(out / ANSWERS, [Answer(**point, label=label) for label in ("sky", None, "no such class")])
     features, weights = set(out.glob(".work/cache/features/*")), module_hash(load_model(out / ".work/teacher").network)
     with monkeypatch.context() as patch:
-        patch.setattr(adapt, "fit_student", Mock(side_effect=UserError("interrupted")))
+        patch.setattr(steps.Work, "train", Mock(side_effect=UserError("interrupted")))
         assert main(ADAPT) != 0
     assert not any(answer.taught for answer in read_answers(out / ANSWERS))
     assert repeated(out) == {"student"}
@@ -272,7 +276,7 @@ def test_only_the_steps_that_have_work_to_do_are_announced(out, caplog):
 def test_the_forecast_counts_the_given_steps(out, monkeypatch):
     monkeypatch.setattr(adapt.Forecast, "of", forecast := Mock(side_effect=UserError("enough")))
     assert main([*ADAPT, "--steps", "2"]) == 2
-    assert forecast.call_args.args[0].training.steps == 2
+    assert forecast.call_args.args[0].config.training.steps == 2
 
 
 def test_every_step_is_announced_with_less_time_left(out, caplog):

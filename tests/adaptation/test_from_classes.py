@@ -49,9 +49,9 @@ def video(place, tmp_path, monkeypatch):
 
 
 def test_classes_alone_give_a_model_and_a_page_without_a_comparison(video, capsys):
-    before = Path("adapted/.work/student/inputs.json").stat().st_mtime_ns
+    before = Path("adapted/.work/student/run.json").stat().st_mtime_ns
     assert main(["adapt", video, "--classes", *CLASSES, *OPTIONS]) == 0
-    assert Path("adapted/.work/student/inputs.json").stat().st_mtime_ns == before
+    assert Path("adapted/.work/student/run.json").stat().st_mtime_ns == before
     said = capsys.readouterr().out
     assert "  reef         its name" in said
     assert said.index("teacher_preview.jpg") < said.index("There is no source model")
@@ -120,6 +120,7 @@ def write_source(folder, ids, classes):
 
 
 def test_the_classes_of_a_source_need_not_be_typed_and_their_ids_do_not_matter(video, capsys):
+    shutil.rmtree("adapted")
     write_source("sim", (0, 1), "wall\nsofa\nlamp\n")
     assert main(["adapt", video, "--source", "sim", *OPTIONS]) == 0
     said = capsys.readouterr().out
@@ -149,20 +150,20 @@ def test_a_frozen_student_is_adapted_further_as_a_source_model(video):
 
 
 def test_video_gives_the_student_a_memory_once_and_photos_give_none(video):
-    before = Path("adapted/.work/memory/inputs.json").stat().st_mtime_ns
+    before = Path("adapted/.work/memory/run.json").stat().st_mtime_ns
     assert cf.adapt(video, classes=CLASSES, out="adapted", device="cpu", steps=4).model.config.temporal.kind == "memory"
-    assert Path("adapted/.work/memory/inputs.json").stat().st_mtime_ns == before
+    assert Path("adapted/.work/memory/run.json").stat().st_mtime_ns == before
     Path("photos").mkdir()
     for k, photo in enumerate(np.random.default_rng(0).integers(0, 255, (12, 18, 24, 3), np.uint8)):
         cv2.imwrite(f"photos/{k:02d}.png", cv2.resize(photo, (96, 72)))
-    assert cf.adapt("photos", classes=CLASSES, out="adapted", device="cpu", steps=4).model.network.memory is None
+    assert cf.adapt("photos", classes=CLASSES, out="other", device="cpu", steps=4).model.network.memory is None
 
 
 def test_photos_of_many_sizes_are_footage(video, capsys):
     Path("photos").mkdir()
     for k, frame in enumerate(result.frame for result in cf.predict(cf.load_model("adapted"), video)):
         cv2.imwrite(f"photos/{k:02d}.png", frame[: 60 if k % 3 == 0 else None])
-    assert main(["adapt", "photos", "--classes", *CLASSES, *OPTIONS]) == 0
+    assert main(["adapt", "photos", "--classes", *CLASSES, *OPTIONS, "--out", "other"]) == 0
     assert "found 36 photos, kept 36" in capsys.readouterr().out
 
 

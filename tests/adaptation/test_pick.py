@@ -38,7 +38,7 @@ def run_adapt(videos, *words):
 
     with pytest.MonkeyPatch.context() as patch:
         make_small(patch)
-        patch.setattr(adapt, "fit_student", stop)
+        patch.setattr(adapt.Work, "train", stop)
         with pytest.raises(StoppedError):
             main(["adapt", *map(str, videos), "--out", "adapted", "--steps", "1", "--workers", "0", *words])
 

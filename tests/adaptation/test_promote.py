@@ -21,14 +21,17 @@ def registry(monkeypatch, tmp_path):
     """Aliases in memory, and networks that are numbers: the higher, the better."""
     known = {"candidate": "1"}
     networks = {"start": 0, "models:/street@candidate": 1}
-    pair = SimpleNamespace(source="source", target="target", label_space=None)
+    pair = SimpleNamespace(source="source", target="target", label_space=None, evaluation=SimpleNamespace(videos=()))
+    monkeypatch.setattr(promotion, "register_candidate", lambda *_: None)
     monkeypatch.setattr(promotion, "indexed_pair", lambda *_: pair)
     monkeypatch.setattr(promotion, "aliases", lambda _: known)
     monkeypatch.setattr(promotion, "set_alias", lambda _, alias, version: known.update({alias: version}))
     monkeypatch.setattr(promotion, "download_model", lambda address: address)
     monkeypatch.setattr(promotion, "read_run", lambda _: {"network": "lite0", "seed": 0})
     monkeypatch.setattr(Workspace, "pretrained", lambda *_: "start")
-    monkeypatch.setattr(promotion, "load_model", lambda folder, _: SimpleNamespace(network=networks[folder]))
+    monkeypatch.setattr(
+        promotion, "load_model", lambda folder, *_: SimpleNamespace(network=networks[folder], classes=())
+    )
     monkeypatch.setattr(promotion, "judge_on_pair", lambda *given: by_numbers(*given[-2:]))
     monkeypatch.setattr(promotion, "fingerprint", lambda model: str(model.network))
     monkeypatch.setattr(promotion, "find_review", lambda *_: None)

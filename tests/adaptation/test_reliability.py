@@ -3,21 +3,21 @@
 import json
 import os
 import shutil
-from dataclasses import replace
 from pathlib import Path
 
 import cv2
 import numpy as np
 import pytest
 from helpers.quick_adaptation import adapt, answer, make_quick, pan, write_model, write_video
+from helpers.small_adaptation import finished_steps
 
-from crossfade.adaptation import adapt as adapt_module
-from crossfade.adaptation.config import AdaptConfig
+from crossfade.adaptation.adapt import adapt_footage
 from crossfade.adaptation.pick import pick_frames, write_picked
 from crossfade.adaptation.report import Report
 from crossfade.adaptation.result import keep_model, open_review
-from crossfade.adaptation.steps import Work, select_frames
+from crossfade.adaptation.steps import Work
 from crossfade.cli.main import main
+from crossfade.data.manifest import Manifest
 from crossfade.data.thumbnails import same_picture, thumbnail
 from crossfade.errors import UserError
 from crossfade.io.files import read_json
@@ -100,7 +100,7 @@ def in_first_formats(place):
 
 def finished(place):
     """When each step has last finished."""
-    return {note.parent.name: note.stat().st_mtime_ns for note in place.glob("adapted/.work/*/inputs.json")}
+    return finished_steps(place / "adapted")
 
 
 def redone(place, *videos, **options):
@@ -113,11 +113,11 @@ def redone(place, *videos, **options):
 def taught(place, monkeypatch, *videos):
     """Start an adaptation, and return the number of the video and the seconds of each point that its teacher gets."""
 
-    def stop(frames, config, work, points, model):
+    def stop(work, points):
         raise StoppedError(*[(int(p.place[0].name[:3]), p.place[0].frames[p.place[1]].time) for p in points])
 
     with monkeypatch.context() as patch:
-        patch.setattr(adapt_module, "teach", stop)
+        patch.setattr(Work, "teach", stop)
         with pytest.raises(StoppedError) as stopped:
             adapt(place, *(videos or VIDEOS))
     return [*stopped.value.args]
@@ -145,11 +145,13 @@ DAMAGES = [
     ({"student/model.safetensors": with_zeros, "footage/train/*.zip": truncated}, {"student", "footage"}),
     ({"labels/0*.png": Path.unlink, "source/train/*.zip": with_zeros}, {"labels", "source"}),
     ({"teacher/teacher.json": truncated, "footage/manifest.parquet": Path.unlink}, {"teacher", "footage"}),
-    ({"teacher/model.safetensors": with_zeros, "student/inputs.json": truncated}, {"teacher", "student"}),
+    ({"teacher/model.safetensors": with_zeros, "student/run.json": truncated}, {"teacher", "student"}),
     (
         {
             **dict.fromkeys(["labels/labels.json", "footage/selection.json", ".footage.files.json"], truncated),
-            **dict.fromkeys(["optical_flow/index.json", "optical_flow/*/*", "cache/features/*"], with_zeros),
+            **dict.fromkeys(
+                ["optical_flow/footage/index.json", "optical_flow/footage/*/*", "cache/features/*"], with_zeros
+            ),
         },
         {"labels", "footage"},
     ),
@@ -227,12 +229,13 @@ def test_answers_of_an_earlier_review_get_their_pictures_from_the_clips(here, mo
 
 def test_a_video_of_the_same_name_size_and_time_is_not_the_same(here):
     (folder := here / "bitmaps").mkdir()
-    config, kept = replace(AdaptConfig.of_recipe([str(folder)]), source=None), []
+    kept = []
     for seed in (0, 1):
         for k, frame in enumerate(pan(seed)):
             cv2.imwrite(f"{folder}/{k}.bmp", frame[..., ::-1])
             os.utime(f"{folder}/{k}.bmp", (0, 0))
-        clips = select_frames(config, Work(here / "work", 0, Runtime(device="cpu"))).target.manifest
+        adapt_footage([str(folder)], here / "other", 3.0, 0, Runtime(device="cpu"), model=str(here / "start"), steps=1)
+        clips = Manifest.load(here / "other/.work/footage")
         kept.append(thumbnail(clips.image(clips.videos[0].frames[0].image)))
     assert [same_picture(each, thumbnail(pan(1)[0])) for each in kept] == [False, True]
 

@@ -6,7 +6,8 @@ import pytest
 import yaml
 
 import crossfade as cf
-from crossfade.adaptation.settings import Given, resolve, size_notes, with_final_steps, write_settings
+from crossfade.adaptation.params import write_settings
+from crossfade.adaptation.settings import Given, resolve, size_notes, with_final_steps
 from crossfade.adaptation.start import Start
 from crossfade.config.presets import resolved_network
 from crossfade.errors import UserError
@@ -23,7 +24,7 @@ def settings(model=None, student=None, classes=None, size=None, **options):
     ("options", "presets"),
     [
         ({}, []),
-        ({"source": "none", "on_gpu": True}, ["street_with_names", "gpu"]),
+        ({"source": "none", "budget": "gpu"}, ["street_with_names", "gpu"]),
         ({"student": "dinov2-small"}, ["frozen_student", "trained_head"]),
         ({"classes": ["reef", "fish"]}, ["any_classes", "frozen_student", "target_alone"]),
         ({"classes": ["reef", "fish"], "student": "lite0"}, ["any_classes", "new_student"]),
@@ -48,7 +49,7 @@ def test_a_long_training_with_rendered_towns_keeps_less_of_the_source_model():
 
 
 def test_a_gpu_gets_the_same_teacher_and_more_of_everything():
-    large = settings(on_gpu=True)
+    large = settings(budget="gpu")
     assert (large.teacher.encoder, large.teacher.smaller.encoder) == ("dinov2-base", "dinov2-small")
     assert large.footage.clips > large.teacher.frames >= 200
     assert large.source.splits["train"].videos == large.teacher.source_frames
@@ -96,8 +97,8 @@ def test_with_a_source_the_minutes_scale_both_trainings_and_a_gpu_trains_a_large
     start = Start.of(None, {"classes": ["reef", "fish"]}, None, None, has_source=True)
     given = [
         Given(["dive.mp4"], start, (480, 640), gpu, tmp_path, minutes=m)
-        for gpu, m in ((False, 1), (False, 48), (True, 3))
+        for gpu, m in (("laptop", 1), ("laptop", 48), ("gpu", 3))
     ]
-    found = [(each.steps, each.detail.pretraining.training.steps, each.source.frames) for each in map(resolve, given)]
+    found = [(each.steps, each.pretraining.training.steps, each.source.frames) for each in map(resolve, given)]
     assert found == [(80, 80, 1000), (3840, 3840, 15_360), (4000, 4000, 64_000)]
     assert [resolved_network(each.detail.network).get("trained_blocks") for each in given] == [None, None, 6]

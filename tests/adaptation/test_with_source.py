@@ -55,7 +55,7 @@ def place(made, tmp_path, monkeypatch):
 
 
 def changed(step):
-    return Path(f"adapted/.work/{step}/inputs.json").stat().st_mtime_ns
+    return Path(f"adapted/.work/{step}/run.json").stat().st_mtime_ns
 
 
 def test_the_size_follows_the_source_and_nothing_is_done_twice(place, capsys):

@@ -6,6 +6,7 @@ import cv2
 import numpy as np
 import pytest
 from datasets.test_footage import drive
+from helpers.quick_adaptation import pan, write_video
 from PIL import Image
 
 from crossfade.config.experiments import experiment_text
@@ -243,6 +244,22 @@ def test_a_folder_of_videos(tmp_path):
     manifest = prepared(root, frames=24)
     assert {split for split, shown in matched(manifest).items() if any(shown.values())} == {"train", "val"}
     assert count_classes(manifest, ("train", "val"), SPACE).tolist() == [0, 3 * 72 * 96]
+
+
+@pytest.mark.parametrize("suffix", [".mp4", ""], ids=["videos", "folders of frames"])
+def test_without_labels_a_part_of_every_video_is_trained_on(tmp_path, capsys, suffix):
+    for week in range(1, 6):
+        write_video(tmp_path / f"mine/week{week}{suffix}", pan(week, 36))
+
+    def trained(**options):
+        return len(
+            {video.name[: 3 if suffix else 5] for video in prepared(tmp_path / "mine", **options).split("train")}
+        )
+
+    assert trained() == 5
+    assert "never trained on" not in capsys.readouterr().out
+    assert trained(validation_of_each=False) == 4
+    assert f"never trained on: week5{suffix}; `validation_of_each: true` holds out" in capsys.readouterr().out
 
 
 def test_user_errors(tmp_path):

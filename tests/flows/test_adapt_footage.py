@@ -84,9 +84,10 @@ def test_another_edited_experiment_is_not_overwritten(project, refused):
 
 
 @pytest.fixture
-def uri(tmp_path, empty_database):
+def uri(tmp_path, empty_database, monkeypatch):
     """The address of a store of its own, written out because MLflow keeps the connection to each address."""
     shutil.copy(empty_database, tmp_path)
+    monkeypatch.setenv("PYTHONPATH", str(Path(__file__).parents[2]))  # in place of a project's own `stages`
     return f"sqlite:///{tmp_path}/mlflow.db"
 
 
@@ -111,8 +112,7 @@ def test_a_registered_model_predicts_in_mlflow_and_in_crossfade(tmp_path, monkey
     mlflow.set_tracking_uri("sqlite:///mlflow.db")
     model = mlflow.pyfunc.load_model("models:/street@champion")
     assert (model.predict(frames) == np.stack(labels)).all()
-    assert model.metadata.signature.inputs.inputs[0].shape == (-1, -1, -1, 3)
-    assert model.input_example.shape == (1, 24, 32, 3)
+    assert (model.predict(frames.tolist()) == np.stack(labels)).all()
     with pytest.raises(UserError, match=r"models:/street@adapted cannot be loaded .* models:/NAME@champion"):
         cf.load_model("models:/street@adapted")
 
@@ -124,16 +124,15 @@ def test_a_model_is_registered_with_its_run_and_an_alias(tmp_path, monkeypatch, 
     monkeypatch.setenv("MLFLOW_TRACKING_URI", uri)
     run = new_run(uri)
     folder = tmp_path / "artifacts/models/street_footage/stcl/seed-0"
-    folder.mkdir(parents=True)
-    (folder / "model.safetensors").write_bytes(b"weights")
-    (folder / "run.json").write_text(json.dumps({"mlflow_run": run}))
+    shutil.copytree(shipped_models()["street-lite0"], folder)
+    (folder / "run.json").write_text(json.dumps({"mlflow_run": run, "recipe": "stcl"}))
     assert register.fn("street_footage", "stcl", 0) == "street_footage version 1"
     assert register.fn("street_footage", "stcl", 0) == "street_footage version 2"
     client = mlflow.MlflowClient(uri)
     version = client.get_model_version_by_alias("street_footage", ALIAS)
     assert (int(version.version), version.run_id, version.tags["recipe"]) == (2, run, "stcl")
     kept = mlflow.artifacts.download_artifacts(version.source, dst_path=str(tmp_path / "back"))
-    assert (Path(kept) / "data/seed-0/model.safetensors").read_bytes() == b"weights"
+    assert (Path(kept) / "data/seed-0/model.safetensors").read_bytes() == (folder / "model.safetensors").read_bytes()
     client.set_tag(run, "crossfade.run", "its name while MLflow was away")
     (folder / "run.json").write_text(json.dumps({"mlflow_run": "its name while MLflow was away"}))
     assert register.fn("street_footage", "stcl", 0) == "street_footage version 3"
@@ -143,6 +142,6 @@ def test_a_model_is_registered_with_its_run_and_an_alias(tmp_path, monkeypatch, 
     (folder / "run.json").write_text(json.dumps({"mlflow_run": run}))
     assert f"mlflow runs restore --run-id {run}" in register.fn("street_footage", "stcl", 0)
     (folder / "run.json").write_text(json.dumps({"mlflow_run": None}))
-    assert register.fn("street_footage", "stcl", 0) == "not registered: the run was not recorded"
+    assert register.fn("street_footage", "stcl", 0).startswith("not registered: the run was not recorded")
     (folder / "run.json").unlink()
     assert register.fn("street_footage", "stcl", 0) == "not registered: stcl was left out"

@@ -76,6 +76,13 @@ def make_small(patch):
     patch.setattr(page, "BROWSER_CODEC", FAST_CODEC)
 
 
+def finished_steps(out):
+    """When each step of an adaptation has last finished, without the copies that a source model passes through."""
+    notes = [out / ".work" / step / "inputs.json" for step in ("footage", "source", "teacher", "labels")]
+    notes += [out / ".work" / step / "run.json" for step in ("student", "memory")]
+    return {note.parent.name: note.stat().st_mtime_ns for note in notes if note.is_file()}
+
+
 def write_pan(path, frames):
     """A video of a pan over a smooth random picture, at 12 frames a second."""
     wide = np.random.default_rng(0).integers(0, 255, (5, 24), np.uint8)

@@ -9,6 +9,7 @@ from crossfade.data.clip import Clip
 from crossfade.methods import build_method
 from crossfade.models.checkpoint_io import Model
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
+from crossfade.training.optim import OptimizerConfig, build_optimizer, set_learning_rate
 
 SIZE, SPEED = (96, 128), 4
 
@@ -33,14 +34,27 @@ def labeled():
         yield as_clip(frames, str(seed), torch.from_numpy(classes)[None])
 
 
+def train(method, source, target):
+    """Follow a method's schedule as the trainer does, on clips in memory."""
+    method.prepare(source, target)
+    steps, lr, warmup = method.schedule
+    config = OptimizerConfig(lr=lr, head_multiplier=1.0, warmup=warmup, power=1.0)
+    optimizer = build_optimizer(method.network, config)
+    for step in range(steps):
+        set_learning_rate(optimizer, config, step, steps)
+        optimizer.zero_grad()
+        sum(method.step(step, steps, None, None).terms.values()).backward()
+        optimizer.step()
+    method.finish(None, None)
+
+
 def remembering_model(carriers=("davss", "tmanet", "dtern"), **options):
     torch.manual_seed(0)
     frame = {"kind": "frozen_vit", "encoder": "test_vit", "pretrained": False, "channels": 32}
     config = VideoNetworkConfig(frame=frame, temporal={"kind": "memory", "carriers": list(carriers), "interval": 6})
     network = build_video_network(config, len(SPACE.classes))
-    build_method("frozen_head", network.without_memory(), SPACE.classes, steps=60, lr=0.02).prepare(labeled(), None)
+    train(build_method("frozen_head", network.without_memory(), SPACE.classes, steps=60, lr=0.02), labeled(), None)
     method = build_method("memory", network, SPACE.classes, **{"steps": 20} | options)
-    method.prepare(
-        method.source_needs and labeled(), [as_clip(squares(4, seed)[0], str(seed)) for seed in (20, 21, 22)]
-    )
+    clips = [as_clip(squares(4, seed)[0], str(seed)) for seed in (20, 21, 22)]
+    train(method, method.source_needs and labeled(), clips)
     return Model(network.eval(), SIZE, SPACE.name, SPACE.classes, COLORS, {"model": config.model_dump()})

@@ -1,6 +1,7 @@
 """A head on a frozen transformer learns from cached features: by itself, and as a recipe of a project."""
 
 from dataclasses import replace
+from unittest.mock import Mock
 
 import pytest
 import torch
@@ -43,6 +44,15 @@ def test_each_frame_is_encoded_once_and_only_the_head_learns(tmp_path, monkeypat
     assert (len(calls), module_hash(network.frame.encoder), method.kept_step(0)) == (8, before, 30)
     predicted = upsample(network.frame(ClipDataset(domain)[7].now).logits, (32, 48))[0].argmax(0)
     assert (predicted == torch.from_numpy(scene(7))).float().mean() > 0.9
+
+
+def test_its_losses_reach_the_tracker(tmp_path):
+    domain, tracker = video_on_disk(tmp_path).at((128, 192)), Mock()
+    method = build_method("frozen_head", build_video_network(VideoNetworkConfig(frame=NETWORK), 4), CLASSES, steps=30)
+    Trainer(TrainingConfig(steps=0), Runtime(device="cpu"), tracker).fit(method, Domains(domain, domain))
+    curve = {call.args[1]: call.args[0]["loss/total"] for call in tracker.metrics.call_args_list}
+    assert [*curve] == [10, 20, 30]
+    assert curve[30] < curve[10]
 
 
 def test_another_network_is_refused():

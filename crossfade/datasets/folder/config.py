@@ -31,6 +31,8 @@ class OwnFolderConfig(FolderConfig):
         rate: frames per second of sequences and videos.
         frames: the largest number of images in a split, evenly spread, labeled ones first.
         height: larger frames of videos are reduced to this height, pixels; images are read as they are.
+        validation_of_each: whether a fraction in `splits` is taken from the end of each video or sequence, and not from
+            the last ones, which are then never trained on. By default it is if there are no labels to score.
     """
 
     kind: Literal["folder"] = "folder"
@@ -42,6 +44,7 @@ class OwnFolderConfig(FolderConfig):
     rate: PositiveFloat = 12.0
     frames: PositiveInt | None = None
     height: int = Field(default=480, ge=32)
+    validation_of_each: bool | None = Field(default=None, repr=False)
 
     @property
     def table_file(self) -> Path | None:

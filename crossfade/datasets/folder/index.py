@@ -12,7 +12,7 @@ from crossfade.data.video.folder import in_order
 from crossfade.data.video.reader import VIDEO_SUFFIXES
 from crossfade.datasets.folder.config import OwnFolderConfig, input_paths
 from crossfade.datasets.folder.labels import check_classes, id_table, read_labels
-from crossfade.datasets.folder.splits import CLIP_FRAMES, SHARES, Files, find_videos
+from crossfade.datasets.folder.splits import CLIP_FRAMES, SHARES, Files, find_videos, held_out_sequences
 from crossfade.datasets.footage import index as footage
 from crossfade.datasets.footage.config import FootageConfig, FootageLabels
 from crossfade.datasets.spec import DatasetSpec
@@ -35,7 +35,7 @@ def prepare(config: OwnFolderConfig, folder: Path, workers: int = 1) -> Manifest
     found = find_videos(config, files)
     used = [files.labels[image.path] for _, images in found for image in images if image.path in files.labels]
     labels = read_labels([files.matched[path] for path in used], config, folder)
-    for sentence in (*files.notes, *labels.notes):
+    for sentence in (*files.notes, *labels.notes, *footage.describe_held_out(held_out_sequences(config, found))):
         print(f"{folder.name}: {sentence}")
     videos = []
     for split, images in found:
@@ -137,15 +137,15 @@ def as_footage(config: OwnFolderConfig) -> FootageConfig:
     inside = [root / name for name in sorted(others) if describe(f"{name}/0").kind == "label"]
     folder = root / expanded(config.labels) if config.labels else next(iter(inside), None)
     table = str(config.table_file or config.table)
+    has_labels = folder is not None and config.labels is not False
     return FootageConfig(
         videos=tuple(sorted({str((root / video).parent) for video in videos})),
         rate=config.rate,
         clips=max(2, (config.frames or 720) // CLIP_FRAMES),
         height=config.height,
         validation=min(share, 0.9),
-        labels=None
-        if folder is None or config.labels is False
-        else FootageLabels(folder=folder, table=table, for_oracle=1 - share),
+        validation_of_each=not has_labels if config.validation_of_each is None else config.validation_of_each,
+        labels=FootageLabels(folder=folder, table=table, for_oracle=1 - share) if folder and has_labels else None,
     )
 
 

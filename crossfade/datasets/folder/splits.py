@@ -75,6 +75,15 @@ def find_videos(config: OwnFolderConfig, files: Files) -> list[tuple[str, Sequen
     return found
 
 
+def held_out_sequences(config: OwnFolderConfig, found: Sequence[tuple[str, Sequence[Picture]]]) -> list[str]:
+    """Name the sequences of `find_videos` that a fraction, and not the user, has kept out of the split "train"."""
+    is_chosen = any(isinstance(value, str) for value in config.splits.values())
+    if is_chosen or all(len(clip) == 1 or clip[0].split for _, clip in found):
+        return []
+    trained = {_sequence_of(clip[0]) for split, clip in found if split == "train"}
+    return sorted(name.strip("/") for name in {_sequence_of(clip[0]) for _, clip in found} - trained)
+
+
 def _assign_splits(config: OwnFolderConfig, files: Files) -> dict[str, Sequence[Picture]]:
     """Assign the images to splits by `config.splits`, folder names or list files, or else by default fractions."""
     found: dict[str, Sequence[Picture]] = {}
@@ -90,11 +99,25 @@ def _assign_splits(config: OwnFolderConfig, files: Files) -> dict[str, Sequence[
     taken = {picture for pictures in found.values() for picture in pictures}
     left = [picture for picture in files.images if picture not in taken]
     shares = {split: value for split, value in given.items() if not isinstance(value, str)}
-    found |= zip(shares, _divide(left, [*shares.values()], files), strict=True)
+    of_each = not files.labels if config.validation_of_each is None else config.validation_of_each
+    divide = _divide_each if of_each and shares else _divide
+    found |= zip(shares, divide(left, [*shares.values()], files), strict=True)
     for split in given:
         if not found[split]:
             raise UserError(f"the split '{split}' of {files.root} has no image: change `splits`, or add images")
     return found
+
+
+def _divide_each(images: Sequence[Picture], shares: Sequence[float], files: Files) -> list[Sequence[Picture]]:
+    """Divide each sequence by itself. Images that are too few for that, such as single photos, are divided together."""
+    runs = [[*group] for _, group in groupby(images, _sequence_of)]
+    least = 1 / min(shares)
+    groups = [run for run in runs if len(run) >= least]
+    others = [image for run in runs if len(run) < least for image in run]
+    position = dict.fromkeys(others if groups and len(others) < least else (), 0)
+    for group in [*groups, others] if others and not position else groups:
+        position |= {image: k for k, part in enumerate(_divide(group, shares, files)) for image in part}
+    return [[image for image in images if position.get(image) == k] for k in range(len(shares))]
 
 
 def _divide(images: Sequence[Picture], shares: Sequence[float], files: Files) -> list[Sequence[Picture]]:

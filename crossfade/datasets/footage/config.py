@@ -4,7 +4,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Literal, Self
 
-from pydantic import BaseModel, ConfigDict, Field, model_validator
+from pydantic import BaseModel, ConfigDict, Field, NonNegativeInt, model_validator
 
 from crossfade.data.video.moments import CLIP_RATE
 from crossfade.data.video.tracks import file_of
@@ -56,6 +56,9 @@ class FootageConfig(BaseModel):
             overlaps them.
         train_labels: label images for other frames, on which a recipe with `train_labels` trains. Clips around these
             are in split "train"; `for_oracle` has no effect here.
+        batches: for each video in order, the number of the batch that it came with, such as its week; videos beyond
+            the list are a new batch. Each batch gets its own `clips`, and a teacher's `frames`. So new footage takes
+            nothing from the old, and only its own frames are encoded.
     """
 
     model_config = ConfigDict(extra="forbid", frozen=True)
@@ -73,12 +76,17 @@ class FootageConfig(BaseModel):
     validation_of_each: bool = False
     labels: FootageLabels | None = None
     train_labels: FootageLabels | None = None
+    batches: tuple[NonNegativeInt, ...] = Field(default=(), repr=False)
 
     @model_validator(mode="after")
     def _check_same_mapping(self) -> Self:
         if self.labels and self.train_labels and self.labels.table != self.train_labels.table:
             raise ValueError("labels and train_labels have different tables: use the same ids in both folders")
         return self
+
+    def batch_of(self, video: int) -> int:
+        """Return the batch of the video at a position."""
+        return self.batches[video] if video < len(self.batches) else max(self.batches, default=-1) + 1
 
     @property
     def patterns(self) -> tuple[str, ...]:

@@ -7,7 +7,7 @@ each. Memory does not grow with the length of the footage.
 
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
 from itertools import groupby
 from pathlib import Path
@@ -90,15 +90,13 @@ def prepare(config: FootageConfig, folder: Path, workers: int = 1) -> Manifest:
         found = _find_unlabeled_clips(config, surveys, labeled)
     if len(found) < least:
         raise _too_short_error(config, surveys, least)
-    selected = _select(found, config.clips)
-    held_out = min(max(least - 1, round(config.validation * len(selected))), len(selected) - 1)
-    splits = _assign_splits([stretch.video if config.validation_of_each else 0 for stretch in selected], held_out)
-    kept = [clip.video for clip in labeled]
+    selected, splits = _select_batches(found, config, least - 1)
+    kept = [replace(clip.video, batch=config.batch_of(clip.source)) for clip in labeled]
     with ProgressBar(f"writing clips of {folder.name}", len(selected)) as bar:
         for v, source in enumerate(sources):
             wanted = [(s, split) for s, split in zip(selected, splits, strict=True) if s.video == v]
             for video in _write_stretches(source, surveys[v], wanted, config, folder):
-                kept.append(video)
+                kept.append(replace(video, batch=config.batch_of(v)))
                 bar.advance()
     known = sum(frame.label is not None for clip in labeled for frame in clip.video.frames)
     summary = (
@@ -108,6 +106,10 @@ def prepare(config: FootageConfig, folder: Path, workers: int = 1) -> Manifest:
     )
     used = {stretch.video for stretch in selected} | {clip.source for clip in labeled}
     unused = _describe_unused([*footage], used, {stretch.video for stretch in found}, config)
+    trained = {stretch.video for stretch, split in zip(selected, splits, strict=True) if split == "train"}
+    trained |= {clip.source for clip in labeled if clip.video.split == "train"}
+    if not config.validation_of_each:
+        unused += describe_held_out([path.name for v, path in enumerate(footage) if v in used - trained])
     for sentence in (summary, *unused):
         print(f"{folder.name}: {sentence}")
     write_json(folder / SELECTION, {"sentences": [summary, *unused, *sentences]})
@@ -135,10 +137,31 @@ def _describe_unused(paths: Sequence[Path], used: set[int], with_clips: set[int]
     }
     return [
         f"left out {counted(len(videos), 'photo' if is_photo(paths[min(videos)]) else 'video')} {reason}, "
-        f"first {paths[min(videos)]}"
+        f"first {paths[min(videos)].name}"
         for reason, videos in reasons.items()
         if videos
     ]
+
+
+def describe_held_out(names: Sequence[str]) -> list[str]:
+    """Name the videos that are never trained on."""
+    shown = ", ".join(names[:5]) + (", …" if len(names) > 5 else "")
+    way = "`validation_of_each: true` holds out the end of each video instead"
+    return [f"held out for validation, and never trained on: {shown}; {way}"] if names else []
+
+
+def _select_batches(found: Sequence[Stretch], config: FootageConfig, least: int) -> tuple[list[Stretch], list[str]]:
+    """Choose the clips of each batch by itself, and their splits; at least `least` of all clips are held out."""
+    selected: list[Stretch] = []
+    splits: list[str] = []
+    for batch in sorted({config.batch_of(stretch.video) for stretch in found}):
+        own = _select([stretch for stretch in found if config.batch_of(stretch.video) == batch], config.clips)
+        held_out = min(max(least, round(config.validation * len(own))), len(own) - 1)
+        splits += _assign_splits([stretch.video if config.validation_of_each else 0 for stretch in own], held_out)
+        selected += own
+    if splits.count("val") < least:  # each batch has a single clip
+        splits[-1] = "val"
+    return selected, splits
 
 
 def _select(found: Sequence[Stretch], count: int) -> list[Stretch]:

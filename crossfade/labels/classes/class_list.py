@@ -57,6 +57,7 @@ class OwnClass(BaseModel):
             class of this name.
         also: synonyms: names that other data sets have for it, or for parts of it. A teacher reads them, too.
         description: a few words on how it looks, which a teacher reads in place of its name.
+        words: all that a teacher reads, in place of name, description and synonyms; empty: only answers teach it.
     """
 
     model_config = ConfigDict(extra="forbid", frozen=True)
@@ -66,10 +67,13 @@ class OwnClass(BaseModel):
     color: tuple[Id, Id, Id] | None = None
     also: tuple[str, ...] = ()
     description: str | None = Field(default=None, min_length=1)
+    words: tuple[str, ...] | None = Field(default=None, repr=False)
 
     @property
     def phrases(self) -> tuple[str, ...]:
-        """Its description or else its name, and the synonyms that are not colors."""
+        """Its `words`; by default its description or else its name, and the synonyms that are not colors."""
+        if self.words is not None:
+            return self.words
         return self.description or self.name, *(name for name in self.also if not HEX_COLOR.fullmatch(name))
 
 
@@ -134,6 +138,24 @@ class ClassList(BaseModel):
         phrases = {entry.name: entry.phrases for entry in kept if entry.phrases != (entry.name,)}
         uncolored = frozenset(k for k, entry in enumerate(kept) if entry.color is None)
         return LabelSpace(name, tuple(position), np.array(colors, np.uint8), {OWN: table}, (), also, phrases, uncolored)
+
+
+def listed(space: LabelSpace) -> dict[str, Any]:
+    """Write a user-defined label space as an entry of `label_spaces` in params.yaml, which gives it again."""
+    entries = []
+    for k, name in enumerate(space.classes):
+        ids, words = [raw for raw, to in space.tables[OWN].items() if to == k], space.phrases.get(name, (name,))
+        spelling = {plain(other): other for other in words[1:]}  # a teacher reads synonyms as the user wrote them
+        entry: dict[str, Any] = {
+            "name": name,
+            "id": ids[0] if len(ids) == 1 else ids,
+            **({} if k in space.uncolored else {"color": space.colors[k].tolist()}),
+            **({"also": also} if (also := [spelling.get(o, o) for o, to in space.also.items() if to == k]) else {}),
+            **({"description": words[0]} if words and words[0] != name else {}),
+        }
+        entries.append(entry if OwnClass(**entry).phrases == words else entry | {"words": [*words]})
+    ignored = [key for table in (space.tables[OWN], space.also) for key, to in table.items() if to == IGNORE]
+    return {"classes": entries, "ignored": ignored}
 
 
 def read_classes(path: Path) -> ClassList:

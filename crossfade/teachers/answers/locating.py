@@ -148,15 +148,17 @@ class Locator:
         return found
 
 
-def read_points(file: Path, target: Domain, cache: Path) -> list[LabeledPoint]:
-    """Locate the answers of a project, whose other splits are scored. Its videos are those that the answers name.
+def read_points(file: Path, target: Domain, cache: Path, scored: bool = True) -> list[LabeledPoint]:
+    """Locate the answers of a project. Its videos are those that the answers name.
+
+    If its other splits are `scored` with labels, answers about their frames are left out.
 
     Raises:
         UserError: the file cannot be read, or none of its answers can be used.
     """
     answers = read_answers(file)
     videos = [video for name in dict.fromkeys(each.video for each in answers) for video in _present(name, file.parent)]
-    located = Locator(target, videos, cache).locate(answers, target.label_space, target.splits)
+    located = Locator(target, videos, cache).locate(answers, target.label_space, target.splits if scored else None)
     if not located.labeled:
         raise UserError(
             "; ".join([f"{file} has no answer that the teacher can use", *located.sentences])

@@ -1,6 +1,7 @@
 """Reads a class as it is typed: `fish`, `fish = shark, ray` or `weed: small wild plants`."""
 
 import re
+from collections.abc import Sequence
 
 from crossfade.data.label_space import plain
 from crossfade.labels.classes.formats.table import SEPARATOR, Entry, synonyms
@@ -13,6 +14,12 @@ def from_typed(text: str) -> Entry:
     names, _, description = text.partition(":")
     name, _, others = names.partition("=")
     return {"name": name.strip(" ,;"), "also": synonyms(others), "description": description.strip() or None}
+
+
+def as_typed(name: str, phrases: Sequence[str]) -> str:
+    """Write a class as it is typed, given its description or else its name, and then its synonyms."""
+    first, *others = phrases
+    return name + (f" = {', '.join(others)}" if others else "") + ("" if first == name else f": {first}")
 
 
 def several(text: str) -> list[str]:

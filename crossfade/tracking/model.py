@@ -1,0 +1,88 @@
+"""Upload a model folder to a run as an `mlflow.pyfunc` model, with crossfade's code and without published weights."""
+
+import importlib.metadata
+import re
+import shutil
+from collections.abc import Mapping, Sequence
+from fnmatch import fnmatch
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import Any
+from zipfile import ZIP_DEFLATED, ZipFile
+
+from safetensors.numpy import load_file, save_file
+
+from crossfade.errors import UserError
+from crossfade.io.files import read_json, sha256, write_json
+from crossfade.tracking import loader
+
+PLACE, LOADER = "model", "crossfade_loader"
+"""The model's folder among the artifacts of its run, and the name of its copy of loader.py."""
+WEIGHTS_TAG = "weights_sha256"
+"""The tag of a run and of a registered version that holds the checksum of the weights in the model's own folder."""
+LIBRARY = Path(__file__).parents[1]
+NOT_CODE = ("project/*", "models/shipped/*/*", "*__pycache__*")
+"""The files of the library that no prediction needs."""
+
+
+def whole_weights(description: Mapping[str, Any]) -> str:
+    """Return the checksum by which a model is known, which stays that of its own folder when an encoder is left out."""
+    return str(description["weights"].get("with_encoder", description["weights"]["sha256"]))
+
+
+def upload_model(client: Any, run: str, folder: Path, weights: str, frozen: Sequence[str], place: str = PLACE) -> None:
+    """Upload a model to the artifacts of a run.
+
+    Args:
+        weights: the checksum that its weights must have, since the folder may have been trained again meanwhile.
+        frozen: the prefixes of the tensors that are left out, because loading the model downloads them.
+    """
+    from mlflow import pyfunc
+
+    description = read_json(folder / "model.json")
+    if whole_weights(description) != weights:
+        raise UserError(f"{folder} holds another model now")
+    with TemporaryDirectory() as name:
+        data, code, model = Path(name, "data", folder.name), Path(name, "code"), Path(name, "model")
+        _copy_without(folder, data, description, tuple(frozen))
+        pyfunc.save_model(
+            model, loader_module=LOADER, data_path=str(data), code_paths=_write_code(code),
+            pip_requirements=_requirements(description),
+        )  # fmt: skip
+        client.log_artifacts(run, str(model), place)
+
+
+def _copy_without(folder: Path, copy: Path, description: dict[str, Any], frozen: tuple[str, ...]) -> None:
+    copy.mkdir(parents=True)
+    weights = description["weights"]["file"]
+    for file in (folder / name for name in ("model.json", "README.md", "run.json", *[weights] * (not frozen))):
+        if file.is_file():
+            shutil.copyfile(file, copy / file.name)
+    if frozen:
+        save_file(
+            {k: each for k, each in load_file(folder / weights).items() if not k.startswith(frozen)}, copy / weights
+        )
+        known = {"file": weights, "sha256": sha256(copy / weights), "encoder": "published"}
+        known["with_encoder"] = whole_weights(description)
+        write_json(copy / "model.json", description | {"weights": known}, checked=True)
+
+
+def _write_code(folder: Path) -> list[str]:
+    """Write the loader, and the library as one archive, which is uploaded far faster than its hundreds of files."""
+    folder.mkdir()
+    shutil.copyfile(loader.__file__, folder / f"{LOADER}.py")
+    with ZipFile(folder / loader.ARCHIVE, "w", ZIP_DEFLATED, strict_timestamps=False) as archive:
+        for file in sorted(filter(Path.is_file, LIBRARY.rglob("*"))):
+            name = file.relative_to(LIBRARY).as_posix()
+            if not any(fnmatch(name, pattern) for pattern in NOT_CODE):
+                archive.write(file, f"crossfade/{name}")
+    return [*map(str, sorted(folder.iterdir()))]
+
+
+def _requirements(description: dict[str, Any]) -> list[str]:
+    """Pin the libraries that crossfade needs. Its own name is left out: PyPI's package of that name is another."""
+    needed = [line for line in importlib.metadata.requires("crossfade") or () if "extra ==" not in line]
+    names = [re.split(r"[^\w.-]", line, maxsplit=1)[0] for line in needed]
+    names += ["segmentation-models-pytorch"] * (description["model"]["frame"].get("library") == "smp")
+    installed = {each.name.lower().replace("_", "-"): each.version for each in importlib.metadata.distributions()}
+    return [f"{name}=={installed[name].partition('+')[0]}" if name in installed else name for name in names]
