@@ -64,6 +64,7 @@ nav:
       - Install: install.md
       - From videos to a model: own-footage.md
       - From a simulator to a table: simulator-to-table.md
+      - Next week: next-week.md
       - Thirty runs on a cluster: clusters.md
   - How to:
       - Check and improve a model:

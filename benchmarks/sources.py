@@ -140,12 +140,12 @@ class Trial:
         source = self.source.as_source(work / "sources" / PAIRS[self.name].source)
         frames = self.target.first_half.as_videos(work / "frames" / self.name)
         given = ["--source", source, "--classes", *self.target.classes, "--out", out, "--seed", self.seed, *more]
-        times = _crossfade(checkout, "adapt", *frames, *given)
+        times = run_crossfade(checkout, "adapt", *frames, *given)
         return self._predicted(row, checkout) | times | {"size": read_json(out / "model.json")["size"]}
 
     def _predicted(self, row: str, checkout: Path | None) -> dict[str, Any]:
         images, model = [image for image, _ in self.scored], self.folder("models", row)
-        times = _crossfade(checkout, "predict", *images, "--model", model, "--labels", self.folder("masks", row))
+        times = run_crossfade(checkout, "predict", *images, "--model", model, "--labels", self.folder("masks", row))
         return self._scores(row) | {"predict_seconds": times["seconds"]}
 
     def _scores(self, row: str) -> dict[str, Any]:
@@ -171,7 +171,7 @@ class Trial:
             write_png(self.options.work / f"sheets/{self.name}-{k}.png", visualization.strip(panels, rows, len(image)))
 
 
-def _crossfade(checkout: Path | None, *words: object) -> dict[str, float]:
+def run_crossfade(checkout: Path | None, *words: object) -> dict[str, float]:
     """Run a command of the crossfade in a checkout, by default the installed one, and return its times."""
 
     def cpu() -> float:

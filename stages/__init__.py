@@ -149,7 +149,9 @@ def restore_outputs() -> bool:
     """
     stage = _running()
     outputs = [] if stage is None else [output for output in stage.outs if output.use_cache]
-    if not outputs or any(output.changed_cache() for output in outputs) or not stage.changed_deps():
+    if not outputs or any(output.changed_cache() for output in outputs):
+        return False
+    if not any(dependency.status() for dependency in stage.deps):
         return False
     for output in outputs:
         output.checkout(force=True)

@@ -72,7 +72,8 @@ def with_earlier_videos(patterns: Sequence[str], result: Path) -> tuple[list[str
     if gone:
         _log.warning(
             "earlier footage is no longer among the inputs, because it cannot be found: %s, first %s. The new model "
-            "may forget what only that shows: to keep it, stop now, and put it back", counted(len(gone), "video"), gone[0],
+            "may forget what only that shows: to keep it, stop now, and put it back",
+            counted(len(gone), "video"), gone[0],
         )  # fmt: skip
     given = [*map(real_path, named)]
     if kept := [video for video in batch_of if video not in given]:

@@ -152,7 +152,8 @@ def test_a_result_and_its_project_have_equal_weights(start):
     elif start != "names":
         write_source(Path("sim"), (72, 96))
         words = ["--source", "sim", "--classes", "wire"] if start == "source" else ["--model", "mine/models/adapted"]
-        assert adapt("week1.mp4", *words, "--steps", "3", "--force", out=(out := "other")) == 0
+        out = "other"
+        assert adapt("week1.mp4", *words, "--steps", "3", "--force", out=out) == 0
     expected = weights(out)
     assert main(["init", "project", "--from", out]) == 0
     shutil.rmtree(out)

@@ -73,7 +73,7 @@ def test_towns_join_the_source_as_far_as_classes_have_the_names_of_a_street(here
         assert said in capsys.readouterr().out
         params = read_params(here / "mine/params.yaml")
         assert params.recipe_names[:3] == ["source_only", "dinov2_stcl", "detail_stcl"]
-        assert (params.networks["lite0"].start, params.networks["dinov2_detail"].start) == (
+        assert (params.networks["lite0"].start, params.networks["dinov2_small"].start) == (
             start,
             start and "street-dinov2",
         )
