@@ -11,6 +11,7 @@ import cv2
 import numpy as np
 import torch
 
+from crossfade import visualization
 from crossfade.config.schema import Params
 from crossfade.data.dataset import Domain, fitted_size, frame_to_tensor, resize_labels
 from crossfade.data.input_size import InputSize
@@ -22,7 +23,16 @@ from crossfade.evaluation.evaluator import Options, evaluate
 from crossfade.evaluation.keyframes import with_distances
 from crossfade.evaluation.labeled_frames import LabeledFrames, find_labeled_frames
 from crossfade.evaluation.result import Evaluation
-from crossfade.io.files import DAMAGED_ZIP, atomic_folder, atomic_path, read_json, read_note, sha256, write_json
+from crossfade.io.files import (
+    DAMAGED_ZIP,
+    atomic_folder,
+    atomic_path,
+    read_json,
+    read_note,
+    sha256,
+    write_json,
+    write_png,
+)
 from crossfade.losses.alignment import class_centroids
 from crossfade.metrics.domain_gap import FOLDS, CategoryFeatures, domain_gap
 from crossfade.metrics.numbers import NUMBERS
@@ -41,6 +51,8 @@ from crossfade.versions import TRAINED_BY
 
 SCORES = ("miou", "temporal_consistency")
 """The metrics that `dvc metrics show` lists; all others are only in the metrics file."""
+OVERLAYS = "overlays.png"
+"""The picture of an evaluation with the model's masks over some frames, which are the same for all of a pair."""
 SCORED = "scored.json"
 """The file of an evaluation with its metrics, and with what they were computed from."""
 DOMAIN_GAP_FRAMES = 48
@@ -93,6 +105,10 @@ def score(
     else:
         result = _scored(pair, recipe, folder, start, choose_device(device))
         result.save(pictures)
+        if result.strips:
+            panels = ([*strip.panels.values()] for strip in result.strips)
+            overlays = [cv2.addWeighted(frame, 0.5, prediction, 0.5, 0) for frame, *_, prediction in panels]
+            write_png(pictures / OVERLAYS, visualization.stacked(overlays))
         write_json(pictures / SCORED, {"inputs": inputs, "metrics": (metrics := result.metrics)}, checked=True)
         # MLflow receives complete evaluations only; DVC reports a failed one.
         tracker = open_tracker(pair_name, f"{recipe} seed-{seed}", run.get("mlflow_run") or fingerprint(run))
@@ -334,9 +350,8 @@ def _record(tracker: Tracker, result: Evaluation, pictures: Path) -> None:
     scored = result.metrics["frames"] > 0
     if scored:
         tracker.table("per_class", result.per_class())
-    for k, strip in enumerate(result.strips):  # all runs of a pair have the same frames under the same keys
-        frame, *_, prediction = strip.panels.values()
-        tracker.figure(f"overlay-{k}", cv2.addWeighted(frame, 0.5, prediction, 0.5, 0))
+    if result.strips:  # MLflow compares only files at the top of the runs' artifacts, and by their names
+        tracker.file(pictures / OVERLAYS)
     for path in sorted((pictures / "strips").glob("*.png")):
         tracker.file(path, "strips")
     for name in ("confusion.csv", "side_by_side.mp4") if scored else ("side_by_side.mp4",):

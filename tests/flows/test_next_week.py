@@ -77,6 +77,7 @@ def test_from_init_to_a_served_model(tmp_path, monkeypatch, empty_database):
         database = f"sqlite:///{shutil.copy(empty_database, tmp_path / 'mlflow.db')}"
         uri = f"http://127.0.0.1:{servers.enter_context(mlflow_server(tmp_path, database))}"
         variables = settings(MLFLOW_TRACKING_URI=uri, CROSSFADE_TRACKING="on", PYTHONPATH="")
+        monkeypatch.setenv("MLFLOW_TRACKING_URI", uri)
         client = mlflow.MlflowClient(uri)
 
         def call(folder, *command, status=0):
@@ -143,6 +144,8 @@ def test_from_init_to_a_served_model(tmp_path, monkeypatch, empty_database):
         first, *_, last = runs("dinov2_stcl")
         assert first.data.tags["target_sha256"] != last.data.tags["target_sha256"]
         assert first.data.tags["source_sha256"] == last.data.tags["source_sha256"]
+        for run in (first, last):
+            assert {"model", "overlays.png"} <= {each.path for each in client.list_artifacts(run.info.run_id)}
         said = call(clone, "crossfade", "promote", "own", "--model", f"runs:/{last.info.run_id}/model")
         assert "as own version 2" in said
         assert client.get_model_version_by_alias("own", "candidate").run_id == last.info.run_id
