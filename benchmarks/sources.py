@@ -16,6 +16,7 @@ processes may share `--work` if they have other `--pairs`.
 
 import argparse
 import resource
+import shutil
 import subprocess
 import sys
 import time
@@ -144,6 +145,7 @@ class Trial:
         return self._predicted(row, checkout) | times | {"size": read_json(out / "model.json")["size"]}
 
     def _predicted(self, row: str, checkout: Path | None) -> dict[str, Any]:
+        shutil.rmtree(self.folder("masks", row), ignore_errors=True)  # of an interrupted run
         images, model = [image for image, _ in self.scored], self.folder("models", row)
         times = run_crossfade(checkout, "predict", *images, "--model", model, "--labels", self.folder("masks", row))
         return self._scores(row) | {"predict_seconds": times["seconds"]}

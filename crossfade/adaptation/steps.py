@@ -1,6 +1,7 @@
 """Run the stages of the pipeline in a result's `.work`, without DVC: each skips itself if its folder is up to date."""
 
 import logging
+import shutil
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -137,6 +138,7 @@ class Work:
     def train(self) -> Model:
         """Train the student and then its memory, if it gets one; returns the last of these models."""
         folder = train.adapt(self.place, self.params, PAIR, self.config.recipe, self.seed, self.runtime, keep=True)
+        shutil.rmtree(self.place.checkpoints(), ignore_errors=True)  # within a user's DVC stage, they are left for DVC
         if self.config.memory is not None:
             memory = train.adapt(self.place, self.params, PAIR, MEMORY_RECIPE, self.seed, self.runtime, keep=True)
             if not (memory / LEFT_OUT).is_file():

@@ -368,8 +368,7 @@ def check_params(text: str, paths: Paths | None = None, root: Path = Path()) -> 
         _add_start_models(raw, root)
         params = validated(Params, raw)
         _find_label_spaces(params, root)
-        _check_references(params)
-        check_places(params.data_sets, root)
+        _check_references(params, root)
     except UserError as error:
         raise UserError(f"{FILE}: {error}") from error
     return params
@@ -426,12 +425,13 @@ def _restricted(sections: Mapping[str, Any], only: Iterable[str]) -> dict[str, A
     return kept
 
 
-def _check_references(params: Params) -> None:
+def _check_references(params: Params, root: Path = Path()) -> None:
     """Check everything that involves more than one section.
 
     The first problem is a UserError: "<section>.<entry>.<key>: …".
     """
     _check_names(params)
+    check_places(params.data_sets, root)
     _check_data_sets(params)
     for name, network in params.networks.items():
         _check_network(f"networks.{name}", network)

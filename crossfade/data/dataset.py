@@ -251,8 +251,11 @@ class ClipDataset(Dataset[Clip]):
         if not self.labels:
             raise ValueError("classes cannot be counted in an unlabeled data set")
         classes = len(self.domain.label_space.classes)
-        labels = (self._reader.label(v, now).flatten() for v, now in self.items)
-        return np.stack([torch.bincount(one, minlength=256)[:classes].numpy() for one in labels])
+        # One array, because a small one for each label would keep the heap from reusing that label's memory.
+        counts = np.zeros((len(self.items), classes), np.int64)
+        for row, (v, now) in zip(counts, self.items, strict=True):
+            row[:] = torch.bincount(self._reader.label(v, now).flatten(), minlength=256)[:classes].numpy()
+        return counts
 
     def _frames(self, v: int, now: int) -> list[int]:
         """List the frame indices of the clip whose newest frame is `now`, oldest first."""

@@ -26,6 +26,8 @@ TITLES = {
 
 _log = logging.getLogger(__name__)
 
+ROOT_KEY = "this data set's `root`"
+
 
 def is_hidden(name: str) -> bool:
     """Return whether a file name starts with a dot, as "._a.png" (macOS) does, or is one of `SYSTEM_NAMES`."""
@@ -56,10 +58,11 @@ def real_path(path: Path) -> Path:
     return Path(os.path.realpath(path))  # Path.resolve raises an error for such links before Python 3.13
 
 
-def existing_folder(root: Path, key: str = "this data set's `root` in paths.yaml") -> Path:
+def existing_folder(root: Path, key: str = ROOT_KEY) -> Path:
     """Return the absolute path of a folder that the user has named under `key`; UserError if there is none."""
     found = real_path(expanded(root))
     if not found.is_dir():
+        key += " in paths.yaml" * (key == ROOT_KEY)
         raise UserError(f"there is no folder {found}: set {key} to the folder that contains the files")
     return found
 

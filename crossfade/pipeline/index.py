@@ -107,7 +107,9 @@ def _records(workspace: Workspace, pair: Pair, domains: Sequence[Domain]) -> lis
             record = {
                 "data_set": name,
                 "data": str(folder.relative_to(workspace.root)),
-                "optical_flow": str(optical_flow.relative_to(workspace.root)) if estimated["videos"] else None,
+                "optical_flow": None
+                if estimated.get("videos") == {}
+                else str(optical_flow.relative_to(workspace.root)),
                 "data_hash": read_about(folder)["content"],
                 "optical_flow_hash": sha256(optical_flow / "index.json"),
                 "estimator": estimated["estimator"],

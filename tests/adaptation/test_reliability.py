@@ -12,6 +12,7 @@ from helpers.quick_adaptation import adapt, answer, make_quick, pan, write_model
 from helpers.small_adaptation import finished_steps
 
 from crossfade.adaptation.adapt import adapt_footage
+from crossfade.adaptation.layout import teacher_inputs
 from crossfade.adaptation.pick import pick_frames, write_picked
 from crossfade.adaptation.report import Report
 from crossfade.adaptation.result import keep_model, open_review
@@ -83,6 +84,9 @@ def in_first_formats(place):
         inputs["options"]["videos"] = [str(place / video) for video in VIDEOS]
         return note | {"inputs": inputs}
 
+    known = teacher_inputs(out / ".work/teacher")
+    rewrite(out / ".work/teacher/inputs.json", lambda note: note | {"inputs": known})
+    rewrite(out / ".work/labels/inputs.json", lambda note: note | {"inputs": {"teacher": known}})
     for note in out.glob(".work/*/inputs.json"):
         rewrite(note, lambda content: without(content, "format", "files"))
     rewrite(out / ".work/footage/inputs.json", footage)
@@ -96,6 +100,11 @@ def in_first_formats(place):
     if (out / "answers.json").exists():
         entries = [without(each, "picture") | {"review": name} for each in read_json(out / "answers.json")["answers"]]
         (out / "answers.json").write_text(json.dumps({"format": 1, "answers": entries}))
+
+
+def outdated(age):
+    """The steps whose inputs an earlier version has noted in other words, so that they are done again."""
+    return {"teacher", "labels"} if age is in_first_formats else set()
 
 
 def finished(place):
@@ -164,7 +173,7 @@ def test_a_damaged_step_is_done_again_and_gives_the_same_model(here, age, damage
     age(here)
     for pattern, damage in damages.items():
         damage(min(here.glob(f"adapted/.work/{pattern}")))
-    assert redone(here) | {"footage"} == expected | {"footage"}
+    assert redone(here) | {"footage"} == expected | {"footage"} | outdated(age)
     assert (here / "adapted/model.safetensors").read_bytes() == weights
 
 
@@ -177,7 +186,7 @@ def test_a_move_repeats_no_step_and_the_videos_are_found_beside_the_result(here,
     assert pick_frames(there / "adapted", 12) == [(there / video.relative_to(here), k) for video, k in picked]
     assert taught(there, monkeypatch) == points
     (there / "adapted/answers.json").unlink()
-    assert redone(there) == set()
+    assert redone(there) == outdated(age)
 
 
 def test_a_copy_of_a_video_is_the_video_under_any_name_and_in_any_order(here, monkeypatch):
@@ -242,6 +251,7 @@ def test_a_video_of_the_same_name_size_and_time_is_not_the_same(here):
 
 def test_pick_finds_a_teacher_that_has_moved_with_the_result(here):
     write_model(here / "teacher", seed=1)
+    shutil.rmtree(here / "adapted")
     adapt(here, VIDEOS[0], teacher=str(here / "teacher"))
     ((_, index),) = pick_frames(here / "adapted", 1)
     there = here.rename(here.with_name("there"))

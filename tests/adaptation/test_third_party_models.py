@@ -80,7 +80,7 @@ def test_the_example_adapts_a_module(place):
     assert doctest.DocTestRunner().run(example, clear_globs=False).failed == 0
     assert isinstance(example.globs["adapted"].model, nn.Sequential)
     names = {"before_after.mp4", "first_look.png", "index.html", "model.safetensors"}
-    names |= {"models", "predictions.npz", "report.json", "settings.yaml", "teacher_preview.jpg"}
+    names |= {"models", "params.yaml", "predictions.npz", "report.json", "settings.yaml", "teacher_preview.jpg"}
     assert {path.name for path in place.glob("adapted/[!.]*")} == names
 
 

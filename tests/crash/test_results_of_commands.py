@@ -15,7 +15,7 @@ from crash.commands import COMMANDS, answers_in, last_answer, prepare, result_in
 from crash.tracing import ERRORS, SYNC, Call, restore, run, start, temporaries, wait
 from helpers.quick_adaptation import make_quick
 
-from crossfade.adaptation import compare, steps
+from crossfade.adaptation import compare
 from crossfade.data import manifest_io
 from crossfade.io import lease
 from crossfade.review.server import ReviewServer
@@ -56,8 +56,7 @@ def place(tmp_path_factory):
     cv2.setNumThreads(1)
     with pytest.MonkeyPatch.context() as patch:
         make_quick(patch)
-        for module in (steps, compare):
-            patch.setattr(module, "in_background", in_turn)
+        patch.setattr(compare, "in_background", in_turn)
         patch.setattr(manifest_io, "MIN_FILE_AGE_SECONDS", 0.0)  # or the clock would decide what is written
         patch.setattr(ReviewServer, "serve_forever", last_answer)
         patch.setenv("SSH_CONNECTION", "")  # no browser opens

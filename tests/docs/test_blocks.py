@@ -33,6 +33,8 @@ NEEDS = {
     "crossfade promote": "registered models: tests/adaptation/test_promote.py",
     "pytest": "the clone, in which these tests run anyway",
     "crossfade init mine": "labeled images: tests/config/test_init_experiment.py",
+    "crossfade init project --from": "an adaptation: tests/adaptation/test_next_week.py",
+    "mlflow models serve": "a registered model: tests/flows/test_next_week.py",
     "crossfade init ../walk": "the rendered belt: tests/docs/test_programs.py",
     "crossfade import-weights": "a published checkpoint: tests/pretrained/test_import_weights.py",
     "cp": "a clone of crossfade next to the project",

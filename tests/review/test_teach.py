@@ -296,7 +296,7 @@ def test_answers_last_through_a_trimmed_video_further_footage_and_new_names(monk
     lesson = open_lesson(Path("adapted"))
     assert len({*map(lesson.frame_of, lesson.taught().own)} - {None}) == 3
 
-    monkeypatch.setattr("crossfade.adaptation.adapt.teach", Mock(side_effect=UserError("stopped")))
+    monkeypatch.setattr("crossfade.adaptation.steps.Work.teach", Mock(side_effect=UserError("stopped")))
     Path("classes.txt").write_text("coral\nwater")
     assert main(ADAPT) == 2
     assert '"NEW = reef"' in caplog.text

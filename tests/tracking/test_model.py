@@ -8,7 +8,6 @@ import sys
 import cv2
 import mlflow
 import numpy as np
-import pandas as pd
 import pytest
 from helpers.weights import missing
 
@@ -74,7 +73,7 @@ def test_a_frozen_encoder_is_not_stored_again(logged, tmp_path):
         TEXT,
         [JPEG],
         np.array([TEXT]),
-        pd.DataFrame({"image": [TEXT]}),
+        np.array([[TEXT]], object),
         {"image": [f"data:image/jpeg;base64,{TEXT}"]},
     ],
     ids=["bytes", "text", "list", "array", "table", "data address"],
