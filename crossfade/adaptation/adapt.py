@@ -27,7 +27,7 @@ from crossfade.adaptation.arguments import (
 )
 from crossfade.adaptation.compare import compare, encoding_ahead, log_findings
 from crossfade.adaptation.config import RECIPE
-from crossfade.adaptation.footage import with_earlier_videos
+from crossfade.adaptation.footage import remember_videos, with_earlier_videos
 from crossfade.adaptation.forecast import Forecast
 from crossfade.adaptation.label_check import check_labels, source_labels
 from crossfade.adaptation.layout import LEARNED, PAGE, VIDEO, model_folder
@@ -193,6 +193,7 @@ def adapt_footage(
         for note in size_notes(config, shape):
             print(f"note: {note}", flush=True)
         (out / WORK).mkdir(exist_ok=True)
+        remember_videos(out, again=False)
         options = {name: value for name, value in values.items() if name not in typed}
         own = {name: values.get(name) for name in typed} | {"minutes": minutes, "model_options": options}
         record_arguments(out, config.budget, own | {"seed": seed, "force": force})
@@ -239,6 +240,7 @@ def adapt_footage(
             is_replaced = keep_previous(out, new)
         mark_taught(out / ANSWERS, used)
         write_json(out / WORK / LEARNED, as_inputs(points.values()), checked=True)
+        remember_videos(out)
         if is_replaced:
             print(f"the previous model is kept in {model_folder(out, 'previous')}", flush=True)
         if runtime.track and trained.folder is not None:

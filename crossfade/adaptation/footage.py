@@ -23,6 +23,8 @@ _log = logging.getLogger(__name__)
 
 FOOTAGE, VIDEOS = "footage", "videos.json"
 """The folder of the clips in `WORK`, and the file there with the paths that the videos had in the last adaptation."""
+HISTORY = "history.json"
+"""The file in `WORK` with the videos of the last finished adaptation."""
 
 
 class Recorded(NamedTuple):
@@ -55,20 +57,34 @@ def present_videos(result: Path) -> list[Path]:
     return [find_video(*video, result, lambda _: True).absolute() for video in recorded_videos(result)]
 
 
-def with_earlier_videos(patterns: Sequence[str], result: Path) -> tuple[list[str], tuple[int, ...]]:
-    """Add the videos of a result's last adaptation to some patterns, and return these with their `batches`."""
+def remember_videos(result: Path, again: bool = True) -> None:
+    """Note the videos that a result's model is from, since an interrupted adaptation replaces their clips."""
+    if again or not (result / WORK / HISTORY).is_file():
+        write_json(result / WORK / HISTORY, {"videos": _kept_videos(result)}, checked=True)
+
+
+def _kept_videos(result: Path) -> list[tuple[str, str | None, int]]:
+    """List the path, the content and the batch of each video of the clips; none if their record is damaged."""
     try:
-        recorded, known = recorded_videos(result), inputs_of(result / WORK / FOOTAGE)["options"].get("batches")
-    except UserError:  # it has kept no footage yet, or the record of it is damaged
+        videos, batches = recorded_videos(result), inputs_of(result / WORK / FOOTAGE)["options"].get("batches")
+    except UserError:
+        return []
+    return [(str(each.path), each.content, batches[k] if batches else 0) for k, each in enumerate(videos)]
+
+
+def with_earlier_videos(patterns: Sequence[str], result: Path) -> tuple[list[str], tuple[int, ...]]:
+    """Add the videos that a result's model is from to some patterns, and return these with their `batches`."""
+    known = read_note(result / WORK / HISTORY)
+    if not (earlier := _kept_videos(result) if known is None else known["videos"]):
         return [*patterns], ()
     named, batch_of, gone = [*open_videos(patterns)[0]], dict[Path, int](), []
     by_content = {content_id(video): video for video in reversed(named)}
-    for video, batch in zip(recorded, known or [0] * len(recorded), strict=False):
+    for former, content, batch in earlier:
         try:
-            path = by_content.get(video.content or "") or find_video(*video, result, lambda _: True).absolute()
+            path = by_content.get(content or "") or find_video(Path(former), content, result, lambda _: True)
             batch_of[real_path(path)] = batch
         except UserError:
-            gone.append(video.path)
+            gone.append(former)
     if gone:
         _log.warning(
             "earlier footage is no longer among the inputs, because it cannot be found: %s, first %s. The new model "

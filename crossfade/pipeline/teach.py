@@ -11,7 +11,8 @@ from crossfade.config.schema import Params
 from crossfade.device import choose_device
 from crossfade.errors import UserError
 from crossfade.inference.averaging import ONCE
-from crossfade.io.files import read_json, read_note
+from crossfade.io.files import atomic_path, read_json, read_note
+from crossfade.io.results import checksums
 from crossfade.io.steps import NOTE, inputs_of, make_once
 from crossfade.models.checkpoint_io import DESCRIPTION, Model, load_model, read_description
 from crossfade.models.frame.detailed_vit import find_detailed
@@ -93,7 +94,9 @@ def teach(
 
     def correct() -> None:
         make_once(uncorrected, inputs, partial(fit, uncorrected, ()))
-        shutil.copytree(uncorrected, folder, ignore=shutil.ignore_patterns(NOTE), dirs_exist_ok=True)
+        for name in checksums(uncorrected, without=[NOTE]):
+            with atomic_path(folder / name) as copy:
+                shutil.copyfile(uncorrected / name, copy)
         if isinstance(options := fitted_options(folder), FoundationOptions):  # unless none could be downloaded
             data = TeacherData(pair.source, pair.target, varied_frames(pair.target, config.frames), None, [*points])
             FoundationTeacher.correct(options, data, context, folder, seed, lambda values, step: None)
