@@ -27,10 +27,10 @@ from crossfade.adaptation.arguments import (
 )
 from crossfade.adaptation.compare import compare, encoding_ahead, log_findings
 from crossfade.adaptation.config import RECIPE
-from crossfade.adaptation.footage import remember_videos, with_earlier_videos
+from crossfade.adaptation.footage import with_earlier_videos, write_history
 from crossfade.adaptation.forecast import Forecast
 from crossfade.adaptation.label_check import check_labels, source_labels
-from crossfade.adaptation.layout import LEARNED, PAGE, VIDEO, model_folder
+from crossfade.adaptation.layout import HISTORY, PAGE, VIDEO, model_folder
 from crossfade.adaptation.layout import WORK as WORK
 from crossfade.adaptation.page import describe_teacher, show_teacher, write_before_after, write_first_look
 from crossfade.adaptation.params import SETTINGS, write_settings
@@ -52,7 +52,7 @@ from crossfade.datasets.footage.files import open_videos
 from crossfade.datasets.footage.index import SELECTION
 from crossfade.device import choose_device
 from crossfade.errors import UserError, unknown_name
-from crossfade.io.files import expanded, read_json, write_json
+from crossfade.io.files import expanded, read_json
 from crossfade.io.results import locked
 from crossfade.labels.classes.formats.typed import as_typed
 from crossfade.labels.overview import SHEET
@@ -193,7 +193,8 @@ def adapt_footage(
         for note in size_notes(config, shape):
             print(f"note: {note}", flush=True)
         (out / WORK).mkdir(exist_ok=True)
-        remember_videos(out, again=False)
+        if not (out / WORK / HISTORY).is_file():
+            write_history(out, out)
         options = {name: value for name, value in values.items() if name not in typed}
         own = {name: values.get(name) for name in typed} | {"minutes": minutes, "model_options": options}
         record_arguments(out, config.budget, own | {"seed": seed, "force": force})
@@ -237,10 +238,9 @@ def adapt_footage(
             report = write_result(
                 out, new, findings, predictions, shown, title, footage, taught, force, pseudo_labels, used
             )
+            write_history(out, new, as_inputs(points.values()))
             is_replaced = keep_previous(out, new)
         mark_taught(out / ANSWERS, used)
-        write_json(out / WORK / LEARNED, as_inputs(points.values()), checked=True)
-        remember_videos(out)
         if is_replaced:
             print(f"the previous model is kept in {model_folder(out, 'previous')}", flush=True)
         if runtime.track and trained.folder is not None:

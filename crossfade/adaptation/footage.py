@@ -1,11 +1,11 @@
 """Which videos the clips of an adaptation were taken from, so that both are found again after a move."""
 
 import logging
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from pathlib import Path
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
-from crossfade.adaptation.layout import WORK
+from crossfade.adaptation.layout import HISTORY, WORK
 from crossfade.data.dataset import Place
 from crossfade.data.folders import real_path
 from crossfade.data.manifest import Manifest, Video
@@ -23,8 +23,6 @@ _log = logging.getLogger(__name__)
 
 FOOTAGE, VIDEOS = "footage", "videos.json"
 """The folder of the clips in `WORK`, and the file there with the paths that the videos had in the last adaptation."""
-HISTORY = "history.json"
-"""The file in `WORK` with the videos of the last finished adaptation."""
 
 
 class Recorded(NamedTuple):
@@ -57,10 +55,10 @@ def present_videos(result: Path) -> list[Path]:
     return [find_video(*video, result, lambda _: True).absolute() for video in recorded_videos(result)]
 
 
-def remember_videos(result: Path, again: bool = True) -> None:
-    """Note the videos that a result's model is from, since an interrupted adaptation replaces their clips."""
-    if again or not (result / WORK / HISTORY).is_file():
-        write_json(result / WORK / HISTORY, {"videos": _kept_videos(result)}, checked=True)
+def write_history(result: Path, new: Path, answers: Mapping[str, Any] | None = None) -> None:
+    """Note the videos of a result's clips below the folder `new`, and the `answers` if they are known."""
+    known = {} if answers is None else {"learned": answers}
+    write_json(new / WORK / HISTORY, {"videos": _kept_videos(result), **known}, checked=True)
 
 
 def _kept_videos(result: Path) -> list[tuple[str, str | None, int]]:

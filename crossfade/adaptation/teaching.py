@@ -12,7 +12,7 @@ from crossfade.adaptation.adapt import Adapted, adapt_footage
 from crossfade.adaptation.answered import locator
 from crossfade.adaptation.arguments import Arguments
 from crossfade.adaptation.footage import FOOTAGE, present_videos
-from crossfade.adaptation.layout import LEARNED, UNCORRECTED, WORK, teacher_inputs
+from crossfade.adaptation.layout import HISTORY, UNCORRECTED, WORK, teacher_inputs
 from crossfade.adaptation.report import Report
 from crossfade.adaptation.without_checksums import data_set_seems_whole, teacher_seems_whole
 from crossfade.data.dataset import Domain
@@ -71,7 +71,7 @@ def open_lesson(out: Path, device: str | None = None) -> Lesson:
 
 def has_learned(out: Path, lesson: Lesson) -> bool:
     """Tell whether the model of a result was trained on exactly the answers that there are now."""
-    points, known = lesson.taught().located.labeled, read_note(out / WORK / LEARNED)
+    points, known = lesson.taught().located.labeled, (read_note(out / WORK / HISTORY) or {}).get("learned")
     is_same = known is None or known.get("answers") == as_inputs(points.values()).get("answers")
     return is_same and all(answer.taught for answer, point in points.items() if point.label not in lesson.fixed)
 

@@ -104,12 +104,11 @@ def _records(workspace: Workspace, pair: Pair, domains: Sequence[Domain]) -> lis
             manifest, name = domain.manifest, domain.manifest.data_set
             folder, optical_flow, ids = workspace.data(name), workspace.optical_flow(name), manifest.labels
             estimated = read_json(optical_flow / "index.json")
+            has_none = estimated.get("videos") == {}
             record = {
                 "data_set": name,
                 "data": str(folder.relative_to(workspace.root)),
-                "optical_flow": None
-                if estimated.get("videos") == {}
-                else str(optical_flow.relative_to(workspace.root)),
+                "optical_flow": None if has_none else str(optical_flow.relative_to(workspace.root)),
                 "data_hash": read_about(folder)["content"],
                 "optical_flow_hash": sha256(optical_flow / "index.json"),
                 "estimator": estimated["estimator"],

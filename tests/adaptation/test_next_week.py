@@ -4,6 +4,7 @@ import shutil
 from contextlib import chdir
 from dataclasses import replace
 from pathlib import Path
+from unittest.mock import Mock
 
 import numpy as np
 import pytest
@@ -91,6 +92,16 @@ def test_a_folder_that_has_grown_keeps_its_old_frames_whatever_the_new_video_is_
     assert adapt("*.mp4") == 0
     assert yaml.safe_load(Path("mine/params.yaml").read_text())["data_sets"]["footage"]["batches"] == [1, 0]
     assert frames < taught_frames()
+
+
+def test_an_interrupted_adaptation_neither_adds_nor_loses_footage(monkeypatch):
+    frames = taught_frames()
+    write_video("mistake.mp4", pan(3, 24))
+    with monkeypatch.context() as patch:
+        patch.setattr("crossfade.adaptation.steps.prepare_data_set", Mock(side_effect=KeyboardInterrupt))
+        assert adapt("mistake.mp4") == 130
+    assert adapt("week2.mp4") == 0
+    assert (frames < taught_frames(), len(taught_frames())) == (True, 2 * len(frames))
 
 
 def test_footage_that_is_gone_is_named(caplog):

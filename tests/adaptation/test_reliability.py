@@ -90,7 +90,8 @@ def in_first_formats(place):
     for note in out.glob(".work/*/inputs.json"):
         rewrite(note, lambda content: without(content, "format", "files"))
     rewrite(out / ".work/footage/inputs.json", footage)
-    (out / ".work/footage/videos.json").unlink()
+    for name in ("footage/videos.json", "history.json"):
+        (out / ".work" / name).unlink()
     name = Predictions.load(out / "predictions.npz").id_by_paths
     arrays = dict(np.load(out / "predictions.npz"))
     arrays["about"] = json.dumps(without(json.loads(str(arrays["about"])), "format", "contents", "former_id"))

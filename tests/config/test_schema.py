@@ -224,7 +224,8 @@ INSIDE = {
 
 
 @pytest.mark.parametrize("case", INSIDE)
-def test_user_data_inside_artifacts_are_refused(case, tmp_path):
+def test_user_data_inside_artifacts_are_refused(case, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
     section, entry = INSIDE[case]
     path = edited(tmp_path, with_entries(data_sets={"mine": section, "x": {"kind": "camvid"}}))
     path.with_name("paths.yaml").write_text(yaml.safe_dump({"mine": entry}))
