@@ -21,7 +21,6 @@ from crossfade.adaptation.arguments import (
     flat,
     link_features,
     record_arguments,
-    recorded_arguments,
     recorded_budget,
     with_recorded,
 )
@@ -258,8 +257,8 @@ def _going_on(out: Path, given: dict[str, Any]) -> tuple[Path | None, dict[str, 
     other = model.folder if isinstance(model, Model) else model and expanded(model)
     if not other or not (other / WORK).is_dir() or not (other / DESCRIPTION).is_file():
         other = None
-    is_new = not (out / WORK).is_dir()
-    if other is not None and "classes" in given and recorded_arguments(other) is not None:
+    is_new = not is_result(out)
+    if other is not None and "classes" in given:
         given = with_recorded({name: value for name, value in given.items() if name != "model"}, other, True)
     else:
         given = with_recorded(given, other if other is not None and is_new else out)

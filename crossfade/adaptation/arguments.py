@@ -2,7 +2,7 @@
 
 import os
 import shutil
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from shlex import join
 from typing import Any, NamedTuple
@@ -19,21 +19,23 @@ DATA = ("source", "labels", "table")
 
 
 class Arguments(NamedTuple):
-    """The named `values` that `adapt_footage` was called with, and the `directory` that paths in them start from."""
+    """The named `values` that `adapt_footage` was called with, and the `directory` that paths in them start from.
+
+    `objects` names the arguments that cannot be noted, such as a loaded model.
+    """
 
     values: dict[str, Any]
     directory: Path
+    objects: Sequence[str] = ()
 
     def from_here(self) -> dict[str, Any]:
         """Return the values that were given, with the model's options among them, and with paths that hold here."""
-
-        def found(value: Any) -> Any:
-            if isinstance(value, list):
-                return [*map(found, value)]
-            is_elsewhere = isinstance(value, str) and self.directory != Path.cwd()
-            return str(self.directory / value) if is_elsewhere and os.path.lexists(self.directory / value) else value
-
-        return {name: found(value) for name, value in flat(self.values).items()}
+        values = flat(self.values)
+        for name in values.keys() & {"model", "teacher", "classes", *DATA} if self.directory != Path.cwd() else ():
+            path, *others = values[name] if isinstance(values[name], list) else [values[name]]
+            if not others and (name != "classes" or Path(path).suffix) and os.path.lexists(self.directory / path):
+                values[name] = [str(self.directory / path)] if name == "classes" else str(self.directory / path)
+        return values
 
 
 def flat(values: Mapping[str, Any]) -> dict[str, Any]:
@@ -43,23 +45,26 @@ def flat(values: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def record_arguments(out: Path, budget: str, values: Mapping[str, Any]) -> None:
-    """Note the arguments of an adaptation. If one is an object, such as a loaded model, only the budget is noted."""
+    """Note the budget and the arguments of an adaptation."""
     file, directory = out / WORK / FILE, Path.cwd()
-    known: dict[str, Any] = {"directories": [str(directory), os.path.relpath(directory, out.resolve())]}
-    try:
-        known |= {"budget": budget, "values": _plain(values)}
-    except TypeError:
-        known = {"budget": budget}
+    directories = [str(directory), os.path.relpath(directory, out.resolve())]
+    known: dict[str, Any] = {"budget": budget, "values": {}, "objects": [], "directories": directories}
+    for name, value in values.items():
+        try:
+            known["values"][name] = _plain(value)
+        except TypeError:
+            known["objects"].append(name)
     if read_note(file) != known:
         write_json(file, known, checked=True)
 
 
-def recorded_arguments(out: Path) -> Arguments | None:
-    """Read the arguments of a result's last adaptation; None if they are not known."""
-    if "values" not in (known := read_note(out / WORK / FILE) or {}):
+def recorded_arguments(out: Path, partly: bool = False) -> Arguments | None:
+    """Read the arguments of a result's last adaptation; None if they are not known, or unless `partly`, not all."""
+    known = read_note(out / WORK / FILE)
+    if known is None or (known.get("objects") and not partly):
         return None
     places = [*(out.resolve() / each for each in known["directories"]), Path.cwd()]  # it may have moved with the result
-    return Arguments(known["values"], next(filter(Path.is_dir, places)).resolve())
+    return Arguments(known["values"], next(filter(Path.is_dir, places)).resolve(), known.get("objects", ()))
 
 
 def recorded_budget(out: Path) -> str | None:
@@ -77,7 +82,9 @@ def with_recorded(given: Mapping[str, Any], result: Path, as_a_whole: bool = Fal
     A call that names neither classes nor a model, or that goes on from the result `as_a_whole`, takes all that it
     lacks. Any other says itself how to train, and takes only the labels.
     """
-    known = arguments.from_here() if (arguments := recorded_arguments(result)) else {}
+    if (arguments := recorded_arguments(result, partly=True)) is None:
+        return dict(given)
+    known = arguments.from_here()
     is_silent = not given.keys() & {"classes", "model"} and bool(known.keys() & {"classes", "model", "source"})
     left = {"seed", "force", *given} | ({"minutes"} if "steps" in known else set())
     left |= {"minutes", "steps"} if given.keys() & {"minutes", "steps"} else set()
@@ -91,6 +98,8 @@ def with_recorded(given: Mapping[str, Any], result: Path, as_a_whole: bool = Fal
     if taken:
         words = ([f"--{name}", *map(str, each if isinstance(each, list) else [each])] for name, each in taken.items())
         print(f"as in the last adaptation of {result}: {' '.join(map(join, words))}", flush=True)
+    if (is_silent or as_a_whole) and "teacher" in arguments.objects and "teacher" not in given:
+        print(f"assumed: the default teacher, because that of {result} was given as an object in Python", flush=True)
     return taken | dict(given)
 
 

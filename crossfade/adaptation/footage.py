@@ -94,8 +94,8 @@ def with_earlier_videos(patterns: Sequence[str], result: Path) -> tuple[list[str
         said = f"the earlier footage of {result} stays among the inputs: {counted(len(kept), 'video')}, first {kept[0]}"
         print(f"{said}; a new --out starts without it", flush=True)
     new = max(batch_of.values(), default=-1) + 1
-    batches = tuple(batch_of.get(video, new) for video in (*kept, *given))
-    return [*map(str, kept), *patterns], batches if any(batches) else ()
+    batches = tuple(batch_of.get(video, new) for video in (*given, *kept))
+    return [*patterns, *map(str, kept)], batches if any(batches) else ()
 
 
 def video_number(clip: Video) -> int:

@@ -60,7 +60,7 @@ def project_from(result: Path, folder: Path) -> list[Path]:
     Raises:
         UserError: the result lacks its intermediate results or its videos, or the folder is a project already.
     """
-    work, arguments = result / WORK, recorded_arguments(result)
+    work, arguments = result / WORK, recorded_arguments(result, partly=True)
     if not (result / FILE).is_file() or not (work / paths.FILE).is_file():
         raise UserError(f"{result} has no {FILE} or no folder {WORK}: repeat crossfade adapt, which writes both")
     sections, places = parse(read_text(result / FILE)), paths.read_paths(work / paths.FILE)

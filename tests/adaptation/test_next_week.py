@@ -10,7 +10,7 @@ import numpy as np
 import pytest
 import yaml
 from helpers.quick_adaptation import make_quick, pan, write_video
-from helpers.small_adaptation import finished_steps
+from helpers.small_adaptation import TEACHER, finished_steps
 from helpers.toy_lines import write_source
 
 import crossfade as cf
@@ -26,6 +26,7 @@ from crossfade.models.weight_files import module_hash
 from crossfade.pipeline.train import train_recipe
 from crossfade.pipeline.workspace import Workspace
 from crossfade.teachers.answers.file import Answer, read_answers, write_answers
+from crossfade.teachers.foundation import FoundationOptions
 from crossfade.teachers.select import varied_frames
 from crossfade.training.config import Runtime
 
@@ -116,6 +117,22 @@ def test_without_a_record_the_street_model_does_not_replace_other_classes(capsys
     assert adapt("week2.mp4") == 2
     assert "add --classes water 'reef = coral, rock' 'fish: a small fish', or" in capsys.readouterr().err
     assert weights("mine") == before
+
+
+def test_a_teacher_that_was_an_object_does_not_keep_the_rest_from_going_on(tmp_path, capsys):
+    cf.adapt(
+        "week1.mp4",
+        classes=CLASSES,
+        teacher=FoundationOptions(**TEACHER, names="siglip2-base", towns=0),
+        steps=2,
+        out="mine",
+    )
+    here = Path.cwd()
+    (here / "water").mkdir()  # which is no list of classes
+    with chdir(tmp_path):
+        assert adapt(str(here / "week2.mp4"), out=str(here / "mine")) == 0
+    assert "assumed: the default teacher" in capsys.readouterr().out
+    assert cf.load_model("mine").classes == NAMES
 
 
 @pytest.mark.parametrize(("words", "out"), [((), "mine"), (("--model", "mine"), "next")])
