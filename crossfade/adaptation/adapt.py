@@ -29,7 +29,7 @@ from crossfade.adaptation.config import RECIPE
 from crossfade.adaptation.footage import with_earlier_videos, write_history
 from crossfade.adaptation.forecast import Forecast
 from crossfade.adaptation.label_check import check_labels, source_labels
-from crossfade.adaptation.layout import HISTORY, PAGE, VIDEO, model_folder
+from crossfade.adaptation.layout import HISTORY, PAGE, VIDEO
 from crossfade.adaptation.layout import WORK as WORK
 from crossfade.adaptation.page import describe_teacher, show_teacher, write_before_after, write_first_look
 from crossfade.adaptation.params import SETTINGS, write_settings
@@ -238,10 +238,8 @@ def adapt_footage(
                 out, new, findings, predictions, shown, title, footage, taught, force, pseudo_labels, used
             )
             write_history(out, new, as_inputs(points.values()))
-            is_replaced = keep_previous(out, new)
+            keep_previous(out, new)
         mark_taught(out / ANSWERS, used)
-        if is_replaced:
-            print(f"the previous model is kept in {model_folder(out, 'previous')}", flush=True)
         if runtime.track and trained.folder is not None:
             log_findings(trained.folder, findings, out / PAGE, work)
     return Adapted(

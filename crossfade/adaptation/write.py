@@ -62,19 +62,14 @@ def put_in_use(model: Path, new: Path) -> None:
             shutil.copyfile(file, new / file.name)
 
 
-def keep_previous(out: Path, new: Path) -> bool:
-    """Copy the model in use in `out` into a new result, if that uses other weights; returns whether it does.
-
-    Otherwise the model before that one stays.
-    """
+def keep_previous(out: Path, new: Path) -> None:
+    """Copy the model in use in `out` into a new result; if that uses the same weights, the model before it stays."""
     weights = [sha256(file) for folder in (out, new) if (file := folder / WEIGHTS).is_file()]
-    is_replaced = len({*weights}) == 2
-    earlier = out if is_replaced else model_folder(out, "previous")
+    earlier = out if len({*weights}) == 2 else model_folder(out, "previous")
     for name in MODEL_FILES:
         if (earlier / name).is_file():
             model_folder(new, "previous").mkdir(exist_ok=True)
             shutil.copyfile(earlier / name, model_folder(new, "previous") / name)
-    return is_replaced
 
 
 def as_adapted(trained: Model, start: Start, videos: Sequence[Path], labels: PseudoLabels, work: Work) -> Model:

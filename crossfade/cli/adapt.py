@@ -86,6 +86,7 @@ def main(options: argparse.Namespace) -> int:
 
 def print_result(result: "Adapted") -> None:
     """Print how the adapted model compares, which model the folder holds, and what to do next."""
+    from crossfade.adaptation.layout import model_folder
     from crossfade.adaptation.report import Report
     from crossfade.config.load import FILE
     from crossfade.labels.matches import counted
@@ -98,6 +99,8 @@ def print_result(result: "Adapted") -> None:
         print(f"Agreement is the mean IoU with the teacher on {frames}; the report explains each row.")
     print(result.summary)
     print(f"model:         {result.model}")
+    if (previous := model_folder(result.model, "previous")).is_dir():
+        print(f"the last one:  {previous}")
     print(f"report:        {result.page}")
     print(f"settings:      {result.model / FILE}")
     print(f"check it:      crossfade review {quote(str(result.model))}")

@@ -278,7 +278,7 @@ def test_a_damaged_or_foreign_model_is_not_put_in_use(here, age, capsys):
 
 def test_predictions_of_another_adaptation_are_not_reviewed(here):
     old = (here / "adapted/predictions.npz").read_bytes()
-    adapt(here, VIDEOS[0])
+    adapt(here, VIDEOS[0], steps=2)
     (here / "adapted/predictions.npz").write_bytes(old)
     with pytest.raises(UserError, match=r"does not belong to .*report\.json: repeat crossfade adapt"):
         open_review(here / "adapted")
