@@ -239,7 +239,7 @@ def adapt_footage(
             )
             write_history(out, new, as_inputs(points.values()))
             keep_previous(out, new)
-        mark_taught(out / ANSWERS, used)
+            mark_taught(out / ANSWERS, used)  # before the exchange, after which nothing may fail
         if runtime.track and trained.folder is not None:
             log_findings(trained.folder, findings, out / PAGE, work)
     return Adapted(
