@@ -93,7 +93,7 @@ stages:
       - artifacts/pairs/${item.pair}
     outs:
       - artifacts/pretrained/${item.pair}/seed-${item.seed}/${item.teacher}.teacher
-    meta: {gpu: 1, resumes: true}   # from its feature cache
+    meta: {gpu: 1, memory: 8, resumes: true}   # from its feature cache
 
   label:
     matrix: {pair: "${pairs}", teacher: "${teachers}", network: "${networks}", seed: "${seeds}"}

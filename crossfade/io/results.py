@@ -124,7 +124,7 @@ def _close(journal: Path) -> None:
     if (journal / MOVES).is_file():
         moves = read_json(journal / MOVES)
         if left := _present(new, moves["coming"]):
-            _move([name for name in moves["coming"] if name not in left], folder, new)
+            _move(_present(folder, [name for name in moves["coming"] if name not in left]), folder, new)
             _move(_present(old, moves["going"][::-1]), old, folder)
         (journal / MOVES).unlink()
         sync(journal)

@@ -1,12 +1,17 @@
 """The alias `champion` moves only to a better model."""
 
+import shutil
+from pathlib import Path
 from types import SimpleNamespace
 from unittest.mock import Mock
 
 import pytest
+import yaml
+from helpers.toy_towns import TOWNS
 
 from crossfade.adaptation import promote as promotion
 from crossfade.adaptation.verdict import Verdict
+from crossfade.cli.main import main
 from crossfade.errors import DownloadError
 from crossfade.io.files import write_json
 from crossfade.pipeline.workspace import Workspace
@@ -78,3 +83,26 @@ def test_a_pair_is_judged_by_its_first_fitted_teacher_or_else_by_a_bundled_model
     for name in ("fitted", "later"):
         write_json(place.teacher("street", name, 0) / "teacher.json", {})
     assert promotion.judge_on_pair(pair, params, 0, None, None).reasons == ("fitted.teacher", "the teacher is fitted")
+
+
+def test_any_pair_is_registered_and_its_labels_decide(tmp_path, monkeypatch, empty_database, capsys):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("CROSSFADE_TRACKING", "on")
+    monkeypatch.setenv("MLFLOW_TRACKING_URI", f"sqlite:///{shutil.copy(empty_database, tmp_path / 'mlflow.db')}")
+    oracle = {"network": "small", "method": {"name": "supervised", "domain": "target"}}
+    training = {"steps": 40, "optimizer": {"lr": 0.01, "warmup": 1}}
+    sections = {
+        "networks": {"small": TOWNS["networks"]["small"]},
+        "recipes": {"oracle": oracle | {"training": training}},
+    }
+    Path("params.yaml").write_text(yaml.safe_dump(TOWNS | sections))
+    assert main(["train", "--pair", "town", "--recipe", "oracle", "--device", "cpu", "--workers", "1"]) == 0
+    capsys.readouterr()
+    assert main(["promote", "town", "--model", "town/oracle/seed-0"]) == 0
+    said = capsys.readouterr().out
+    assert "registered town/oracle/seed-0 as town version 1" in said
+    assert "version 1 is the champion now: better (3 labeled frames of 'val'). The gain is +" in said
+    assert main(["promote", "town"]) == 0
+    assert capsys.readouterr().out == "town version 1 is the champion already\n"
+    assert main(["promote", "town", "--model", "street-lite0"]) == 2
+    assert "has other classes than the pair town" in capsys.readouterr().err
