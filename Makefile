@@ -43,7 +43,7 @@ weights: $(READY)   ## download DINOv2-small, SigLIP 2 and SAM 2.1 (1.8 GB), wit
 
 lowest: $(READY)   ## test the library with the lowest versions that pyproject.toml allows, in an environment of its own
 	uv venv --quiet --clear --python $(BIN)/python $(LOWEST)
-	uv pip install --quiet --python $(LOWEST) $(TORCH:%=--torch-backend %) --resolution lowest-direct -e '.[openvino,renders,ros,smp]'
+	uv pip install --quiet --python $(LOWEST) $(TORCH:%=--torch-backend %) --resolution lowest-direct -e '.[onnx,openvino,renders,ros,smp]'
 	uv pip install --quiet --python $(LOWEST) pytest pytest-timeout pytest-xdist tifffile
 	OMP_NUM_THREADS=1 $(LOWEST)/bin/pytest $(LOWEST_TESTS) -k 'not in_opencv'   # only OpenCV 5 runs exported graphs
 

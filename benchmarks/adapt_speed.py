@@ -26,10 +26,10 @@ from benchmarks.drives import PREDICTED, SCORED, Drive, print_table, score
 from benchmarks.measure import median_and_range
 from crossfade.cli.command import run
 from crossfade.data.spacing import spread_evenly
+from crossfade.frozen.precision import Precision, ReducedEncoder
 from crossfade.teachers.base import TeacherContext
 from crossfade.teachers.encoded import EncodedNetwork, frozen_vit
 from crossfade.teachers.foundation import FoundationOptions, FoundationTeacher
-from crossfade.teachers.precision import Precision, ReducedEncoder
 
 PROJECT = Path(__file__).parents[1]
 REPEATS = (10, 100)

@@ -8,6 +8,7 @@ import logging
 from collections.abc import Generator, Iterable, Iterator, Sequence
 from contextlib import ExitStack, closing
 from dataclasses import dataclass, replace
+from itertools import count
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Generic, TypedDict, TypeVar, Unpack, overload
 
@@ -25,12 +26,13 @@ from crossfade.errors import UserError
 from crossfade.evaluation import evaluator
 from crossfade.evaluation.result import Evaluation
 from crossfade.inference.averaging import AveragingConfig
+from crossfade.inference.inputs import find_inputs, open_inputs
 from crossfade.inference.key_frames import KeyFrameTeacher
-from crossfade.inference.outputs.base import Segmented
+from crossfade.inference.outputs.base import Segmented, Video
 from crossfade.inference.outputs.overlay import overlay_writer
-from crossfade.inference.predict import check_not_input, open_video
+from crossfade.inference.request import check_not_input, check_recorded
 from crossfade.inference.serving import ServedModel
-from crossfade.inference.stream import segment, segment_live
+from crossfade.inference.stream import Segmenter, live_predictions
 from crossfade.io.files import expanded
 from crossfade.methods import METHODS, build_method
 from crossfade.metrics import METRICS
@@ -244,8 +246,8 @@ def predict(
     """Segment a video frame by frame, or one image; memory does not grow with the length of the video.
 
     Args:
-        model: from `load_model`; its network is moved to the device. If it has a memory of key frames, like frames are
-            taken to be video: give `model.without_memory()` for the photos of a fixed camera.
+        model: from `load_model`; its network is moved to the device. If it has a memory, like frames of an iterable are
+            taken to be video. `model.without_memory()` reads each in full, and `model.with_interval(8)` every eighth.
         video: a file, a folder, a pattern, a ROS bag ("drive.bag#/front/image_raw"), any iterable of frames,
             (H, W, 3) uint8 RGB or images of PIL, or a single such image. For live video, give a camera's number, the
             address of a stream, or "-" for standard input.
@@ -306,24 +308,38 @@ def _predict_frames(
     if isinstance(target, Path):
         check_not_input(target, source)
     with ExitStack() as stack:
-        frames = (
-            _validate_frames(video)
-            if source is None
-            else stack.enter_context(open_video(source, drop_frames, reconnect, out=target))
-        )
-        write = None
-        if target is not None:
-            write = stack.enter_context(overlay_writer(target, frames, [model], reconnect=reconnect))
-        if isinstance(frames, LiveVideo):
-            predictions = (found for (found,) in segment_live([model], frames, *how, confidence=True, teacher=teacher))
+        videos: Sequence[Video]
+        if isinstance(source, Path):
+            videos = _recordings(source, target, drop_frames)
         else:
-            predictions = segment(model, frames, *how, confidence=True, teacher=teacher)
-        for k, found in enumerate(stack.enter_context(closing(predictions))):
-            if write is not None:
-                write(Segmented.of([found], frames, k))
-            assert found.confidence is not None
-            place = (k, 0) if found.position is None else (found.position.index, found.position.dropped)
-            yield PredictedFrame(found.frame, found.labels, found.confidence, *place, model.classes)
+            videos = [
+                stack.enter_context(LiveVideo(source, drop_frames, reconnect)) if source else _validate_frames(video)
+            ]
+        writers = [] if target is None else [overlay_writer(target, videos, [model], reconnect=reconnect)]
+        writes, numbers = [*map(stack.enter_context, writers)], count()
+        segmenter = Segmenter(model, *how, confidence=True, teacher=teacher)
+        for frames in videos:
+            if isinstance(frames, LiveVideo):
+                predictions = (found for (found,) in live_predictions([segmenter], frames))
+            else:
+                predictions = segmenter(frames)
+            with closing(predictions):
+                for k, found in enumerate(predictions):
+                    for write in writes:
+                        write(Segmented.of([found], frames, k))
+                    assert found.confidence is not None
+                    position = found.position
+                    place = (next(numbers), 0) if position is None else (position.index, position.dropped)
+                    yield PredictedFrame(found.frame, found.labels, found.confidence, *place, model.classes)
+
+
+def _recordings(source: Path, target: Path | str | None, drop_frames: bool | None) -> Sequence[Video]:
+    check_recorded(source, drop_frames)
+    inputs = find_inputs([str(source)])
+    if isinstance(target, Path):
+        for each in inputs:
+            check_not_input(target, each.path)
+    return open_inputs(inputs)
 
 
 def _validate_frames(video: Iterable[np.ndarray | Image.Image]) -> Iterator[np.ndarray]:

@@ -18,7 +18,7 @@ COPY . /build
 RUN pip install --no-cache-dir uv \
  && if [ "$TORCH" = cu128 ]; then sed -i -E '/^(torch|torchvision|setuptools)==/d' /build/constraints.txt; fi \
  && uv pip install --system --no-cache --torch-backend "$TORCH" --constraint /build/constraints.txt \
-    '/build[pipeline,ray,servers]' \
+    '/build[onnx,pipeline,ray,servers]' \
  && rm -rf /build
 
 USER crossfade

@@ -8,7 +8,6 @@ skipped stages. The next run does only what is missing, and after a complete run
 
 import argparse
 import gc
-import logging
 import os
 import signal
 import sys
@@ -74,11 +73,10 @@ if __name__ == "__main__":  # Prefect, which the rest of this file needs, is loa
 
 from prefect import flow
 from prefect.client.schemas.objects import State
-from prefect.futures import PrefectFuture, wait
 from prefect.states import Completed, Failed
 
 from tasks.publish import load_mlflow, publish
-from tasks.stage import run_stage
+from tasks.stage import cause_of, run_stages
 
 
 @flow(name="benchmark", validate_parameters=False)
@@ -103,7 +101,6 @@ def benchmark(
             results travel through DVC's remote.
         expect: a copy of .prefect/timeline.csv of an earlier run of the same stages; the log then has the time left.
     """
-    runs: dict[str, PrefectFuture[Any]] = {}
     try:
         engine = choose(on, workers, gpus, threads, shared_disk)
         update_versions()  # also where a deployment or another flow calls this one
@@ -113,31 +110,13 @@ def benchmark(
     except (GraphError, EngineError) as error:
         return Failed(message=str(error))
     with engine.prepared():
-        try:
-            for stage in stages:
-                after = [runs[name] for name in stage.after]
-                runs[stage.name] = run_stage.submit(stage, engine, timeline, wait_for=after, return_state=False)
-            wait(list(runs.values())[:-1])
-            load_mlflow()
-            wait(list(runs.values()))
-        except KeyboardInterrupt:
-            logging.getLogger("prefect.task_runs").setLevel(logging.CRITICAL)  # each would report its end as an error
-            engine.stop()
-            wait(list(runs.values()))
+        if (runs := run_stages(stages, engine, timeline, before_last=load_mlflow)) is None:
             return Failed(name="Interrupted", message=INTERRUPTED)
-        except BaseException:
-            engine.stop()
-            raise
     timeline.save()
     states = {name: str(run.state.name) for name, run in runs.items()}
     publish(states)
     unfinished = [f"{name} ({state})" for name, state in states.items() if state != "Completed"]
     if unfinished:
-        causes = [f"{name}: {_first_line(runs[name])}" for name, run in runs.items() if run.state.is_failed()]
+        causes = [f"{name}: {cause_of(run)}" for name, run in runs.items() if run.state.is_failed()]
         return Failed(message="\n".join([*causes, f"failed or not reached: {', '.join(unfinished)}"]))
     return Completed(message=f"{len(states)} stages are up to date")
-
-
-def _first_line(run: PrefectFuture[Any]) -> str:
-    """Return the first line of a failed stage's error message."""
-    return (run.state.message or "no message").splitlines()[0].removeprefix("error: ")

@@ -44,7 +44,7 @@ class Engine(ABC):
     def run(self, stage: Stage) -> Iterator[str]:
         """Run a stage to its end, yielding the lines that it prints.
 
-        Returning does not mean that the stage succeeded; `is_done` tells that.
+        Returning does not mean that the stage succeeded; `Stage.is_done` tells that.
 
         Raises:
             EngineError: the stage was canceled, or its resources do not exist.

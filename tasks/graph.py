@@ -81,7 +81,7 @@ class Resources:
 
 @dataclass(frozen=True)
 class Stage:
-    """One stage of dvc.yaml.
+    """One stage of dvc.yaml, or other work for an engine.
 
     Attributes:
         name: its address, for example `adapt@street-stcl-0`.
@@ -91,6 +91,7 @@ class Stage:
         resources: what it requests on a cluster.
         local: whether it reads files outside the project, which other machines may not have.
         alone: whether every other stage is upstream or downstream of it, so that none can run in parallel.
+        command, result: for work that DVC does not know, its Python command, and the file that this writes last.
     """
 
     name: str
@@ -100,6 +101,17 @@ class Stage:
     resources: Resources
     local: bool
     alone: bool
+    command: tuple[str, ...] = ()
+    result: str = ""
+
+    def is_done(self) -> bool:
+        """Return whether it need not run."""
+        return Path(self.result).exists() if self.command else is_done(self.name)
+
+    def release(self) -> None:
+        """Release the locks of DVC that it has left if it was killed."""
+        if not self.command:
+            release(self.name)
 
 
 def update_versions() -> None:

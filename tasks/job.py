@@ -1,4 +1,4 @@
-"""Runs one stage on a cluster node: ``python -m tasks.job STAGE``. Slurm jobs and Ray tasks start it.
+"""Runs one stage on a cluster node: ``python -m tasks.job STAGE [COMMAND …]``, for Slurm and Ray.
 
 It exits only after all processes of the stage have. A scheduler kills whatever remains when its job ends, which could
 be a training that is writing a checkpoint.
@@ -17,14 +17,15 @@ from tasks.threads import ended_with_this
 
 def main() -> None:
     """Run the stage. The first stop signal interrupts it; if the signal announced a time limit, the job is requeued."""
-    (name,) = sys.argv[1:]
+    name, *command = sys.argv[1:]
     # The stage inherits how interrupts are received; Ray blocks them, and background processes of a shell ignore them.
     signal.signal(signal.SIGINT, signal.default_int_handler)
     signal.pthread_sigmask(signal.SIG_UNBLOCK, {signal.SIGINT})
-    release(name)  # this job may have been started before, on a node that was lost
+    if not command:
+        release(name)  # this job may have been started before, on a node that was lost
     variables = environment(int(os.environ.get("SLURM_CPUS_PER_TASK", "1")))
     stage = subprocess.Popen(
-        ended_with_this([*REPRO, name]), env=variables, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
+        ended_with_this(command or [*REPRO, name]), env=variables, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
         stderr=subprocess.STDOUT, start_new_session=True, text=True, errors="replace",
     )  # fmt: skip
     requests: list[int] = []

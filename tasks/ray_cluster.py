@@ -15,7 +15,7 @@ from typing import Any, final
 
 from tasks.engine import POLL_SECONDS, Engine, EngineError, Log, environment
 from tasks.exchange import Parcel, pack, pack_inputs, pull, push, unpack
-from tasks.graph import Stage, is_done, release
+from tasks.graph import Stage
 from tasks.threads import Threads, ended_with_this
 
 STOP_TIMEOUT_SECONDS = 60.0
@@ -105,7 +105,7 @@ class Ray(Engine):
         """Run the stage as a Ray task and yield its output; without a shared disk, transfer its files through DVC."""
         if stage.local and not self._shared_disk:
             yield from self._here.run(stage)
-            if is_done(stage.name):
+            if stage.is_done():
                 yield from self._here.call(push([stage.name]), dict(os.environ))
             return
         needs = stage.resources
@@ -135,7 +135,7 @@ class Ray(Engine):
                 return
             finally:
                 self._running.discard(job)
-                release(stage.name)
+                stage.release()
         if result is not None:
             unpack(result)
             done = subprocess.run(pull([stage.name]), capture_output=True, text=True, check=False)
@@ -164,7 +164,7 @@ def _run(stage: Stage, folder: str, printed: Any, variables: dict[str, str], inp
         inputs: the stage's inputs if no disk is shared; its outputs are then returned, unless it failed.
     """
     os.chdir(folder)
-    commands = [[sys.executable, "-m", "tasks.job", stage.name]]
+    commands = [[sys.executable, "-m", "tasks.job", stage.name, *stage.command]]
     if inputs is not None:
         unpack(inputs)
         commands = [*([pull(inputs.recorded)] if inputs.recorded else []), *commands, push([stage.name])]

@@ -20,7 +20,7 @@ from pathlib import Path
 from typing import final
 
 from tasks.engine import LOGS, POLL_SECONDS, Engine, EngineError, Log
-from tasks.graph import Stage, is_done, release
+from tasks.graph import Stage
 
 CHECKPOINT_NOTICE_SECONDS = 120
 """Seconds before its time limit at which a resumable stage is told to write a checkpoint."""
@@ -104,7 +104,7 @@ class Slurm(Engine):
                 number = self._find(stage.name) or (yield from self._submit(stage))
                 log = Log(LOGS / f"{number}.log")
                 state = yield from self._follow(stage, number, log)
-                release(stage.name)
+                stage.release()
                 if state.startswith("CANCEL"):
                     raise EngineError(f"job {number} was canceled")
                 if state != "TIMEOUT" and not (state == "PREEMPTED" and stage.resources.resumes):
@@ -114,7 +114,7 @@ class Slurm(Engine):
                         f"job {number} reached its time limit: give {stage.name} more `hours` in dvc.yaml"
                     )
             deadline = time.monotonic() + MAX_WAIT_SECONDS
-            while not (done := is_done(stage.name)) and state == "COMPLETED" and time.monotonic() < deadline:
+            while not (done := stage.is_done()) and state == "COMPLETED" and time.monotonic() < deadline:
                 time.sleep(POLL_SECONDS)
             if done:
                 log.path.unlink(missing_ok=True)
@@ -164,7 +164,7 @@ class Slurm(Engine):
     def _submit(self, stage: Stage) -> Generator[str, None, str]:
         """Submit a job and return its id; yields a notice if Slurm keeps rejecting it temporarily."""
         LOGS.mkdir(parents=True, exist_ok=True)
-        command = shlex.join([sys.executable, "-m", "tasks.job", stage.name])
+        command = shlex.join([sys.executable, "-m", "tasks.job", stage.name, *stage.command])
         for attempt in count():
             with self._submitting:  # so that Slurm is asked no more often if many stages wait
                 if self._stopped.is_set():

@@ -1,14 +1,17 @@
-"""Run one DVC stage as a Prefect task."""
+"""Run stages as Prefect tasks."""
 
+import logging
+from collections.abc import Callable, Sequence
 from typing import Any
 
 from prefect import get_run_logger, task
 from prefect.cache_policies import NO_CACHE
 from prefect.client.schemas.objects import State
+from prefect.futures import PrefectFuture, wait
 from prefect.states import Completed, Failed
 
 from tasks.engine import Engine, EngineError
-from tasks.graph import Stage, is_done
+from tasks.graph import Stage
 from tasks.timeline import Timeline
 
 RETRIES = 1
@@ -43,11 +46,11 @@ def run_stage(stage: Stage, engine: Engine, timeline: Timeline | None = None) ->
     """Run a stage unless it is up to date, and record it in the run's timeline.
 
     Returns:
-        Completed if dvc.lock records the stage as it is now, whatever the exit status of a process on another machine
-        is; otherwise Failed with the last lines that the stage printed.
+        Completed if the stage is done, whatever the exit status of a process on another machine is; otherwise Failed
+        with the last lines that the stage printed.
     """
     timeline = timeline or Timeline([stage.name])
-    if is_done(stage.name):
+    if stage.is_done():
         timeline.skip()
         return Completed(message=f"{stage.name} was up to date")
     log = get_run_logger()
@@ -60,15 +63,50 @@ def run_stage(stage: Stage, engine: Engine, timeline: Timeline | None = None) ->
                 log.info(line)
     except EngineError as error:
         return Failed(name=REFUSED, message=str(error))
-    if not is_done(stage.name):
-        return Failed(message=_failure(stage.name, lines))
+    if not stage.is_done():
+        return Failed(message=_failure(stage, lines))
     log.info(timeline.end(stage.name))
     return Completed(message=stage.name)
 
 
-def _failure(name: str, lines: list[str]) -> str:
+def run_stages(
+    stages: Sequence[Stage],
+    engine: Engine,
+    timeline: Timeline | None = None,
+    before_last: Callable[[], object] = lambda: None,
+) -> dict[str, PrefectFuture[Any]] | None:
+    """Run stages, each after those that it needs, and return their ended runs by name; None after Ctrl-C.
+
+    `before_last` is called while only the last stage may still be running.
+    """
+    runs: dict[str, PrefectFuture[Any]] = {}
+    try:
+        for stage in stages:
+            after = [runs[name] for name in stage.after]
+            runs[stage.name] = run_stage.submit(stage, engine, timeline, wait_for=after, return_state=False)
+        wait(list(runs.values())[:-1])
+        before_last()
+        wait(list(runs.values()))
+    except KeyboardInterrupt:
+        logging.getLogger("prefect.task_runs").setLevel(logging.CRITICAL)  # each would report its end as an error
+        engine.stop()
+        wait(list(runs.values()))
+        return None
+    except BaseException:
+        engine.stop()
+        raise
+    return runs
+
+
+def cause_of(run: PrefectFuture[Any]) -> str:
+    """Return the first line of a failed stage's error message."""
+    return (run.state.message or "no message").splitlines()[0].removeprefix("error: ")
+
+
+def _failure(stage: Stage, lines: list[str]) -> str:
     """Build a failed stage's message from its error line (or its last output lines) and DVC's error."""
     own = [line for line in lines if line.startswith("error: ")]
     if own or any(line.startswith("ERROR: ") for line in lines[-1:]):
         return "\n".join(dict.fromkeys([*(own or lines[-6:-1]), *lines[-1:]]))
-    return "\n".join([f"the stage ended, but dvc.lock does not record it: see dvc status {name}", *lines[-6:]])
+    lacking = "its result is missing" if stage.command else f"dvc.lock does not record it: see dvc status {stage.name}"
+    return "\n".join([f"the stage ended, but {lacking}", *lines[-6:]])

@@ -101,12 +101,12 @@ class Threads(Engine):
                 given["OMP_NUM_THREADS"] = str(self._threads)
             share = max(self._share, self._cores * len(gpus or ()) // max(self._total, 1))  # data loading must keep up
             threads = self._threads or (self._cores if stage.alone else share)
-            python, *words = REPRO
+            python, *words = stage.command or (*REPRO, stage.name)
             variables = environment(threads) | given
             if self._warm is not None:
                 python = str(self._warm / "python")
                 variables["PATH"] = f"{self._warm}{os.pathsep}{variables['PATH']}"
-            yield from self.call([python, *words, stage.name], variables)
+            yield from self.call([python, *words], variables)
 
     @contextmanager
     def _hold(self, stage: str, gpus: int) -> Iterator[list[str] | None]:

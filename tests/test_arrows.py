@@ -9,7 +9,7 @@ ROOT = Path(__file__).resolve().parents[1]
 
 _BOTTOM = {"errors", "legacy", "io", "device", "threads", "progress", "validation", "registry", "versions"}
 _DATA = {*_BOTTOM, "optical_flow", "data", "visualization"}
-_PARTS = {*_DATA, "labels", "datasets", "models", "losses", "metrics"}
+_PARTS = {*_DATA, "labels", "datasets", "models", "frozen", "losses", "metrics"}
 _METHODS = {*_PARTS, "inference", "teachers", "methods", "pretrained"}
 _CONFIG_FILES = {
     "config.copies",
@@ -44,9 +44,10 @@ ALLOWED = {
     "losses": _DATA,
     "metrics": _DATA,
     "models": _DATA,
+    "frozen": {*_DATA, "models"},
     "inference": _PARTS,
     "teachers": {*_PARTS, "inference"},
-    "methods": {"inference", *_DATA, "losses", "models", "teachers"},
+    "methods": {"inference", *_DATA, "losses", "models", "frozen", "teachers"},
     "pretrained": {*_DATA, "labels", "models"},
     "config.copies": set(),
     "config.students": set(),

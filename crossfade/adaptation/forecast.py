@@ -21,11 +21,11 @@ from crossfade.data.video.reader import FrameSource
 from crossfade.datasets.street.dataset import StreetConfig
 from crossfade.datasets.street.towns import TOWNS
 from crossfade.device import choose_device
+from crossfade.frozen.precision import Precision
 from crossfade.methods.frozen_head import FrozenHeadConfig
 from crossfade.models.video_network import VideoNetwork
 from crossfade.pipeline.run import Run
 from crossfade.teachers.foundation import FoundationOptions
-from crossfade.teachers.precision import Precision
 
 _log = logging.getLogger(__name__)
 

@@ -17,7 +17,7 @@ from crossfade.adaptation.flicker import Flicker
 from crossfade.adaptation.steps import PseudoLabels
 from crossfade.data.images import is_photo
 from crossfade.data.rest import rest_class
-from crossfade.data.video.joined import JoinedFrames
+from crossfade.data.video.joined import JoinedPhotos
 from crossfade.data.video.reader import FrameSource, open_frames
 from crossfade.data.video.sizes import letterboxed
 from crossfade.data.video.writer import BROWSER_CODEC, VideoWriter
@@ -89,7 +89,7 @@ def write_before_after(
     photos = [video, *filter(is_photo, more[:VIDEO_FRAMES])] if is_photo(video) else []
 
     def opened() -> FrameSource:
-        return JoinedFrames({each: open_frames(each) for each in photos}) if photos else open_frames(video, partly=True)
+        return JoinedPhotos(photos) if photos else open_frames(video, partly=True)
 
     source = opened()
     rate = _shown_rate(source)

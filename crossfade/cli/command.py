@@ -48,8 +48,9 @@ def run(work: Callable[[], int | None], name: str) -> int:
             raise
         print(f"{name}: {without_credentials(message)}", file=sys.stderr)
         return exit_status(error)
-    except KeyboardInterrupt:
-        print(f"{name}: interrupted; trainings resume from their last checkpoint when started again", file=sys.stderr)
+    except KeyboardInterrupt as interruption:  # a command may say in it what is kept
+        kept = str(interruption) or "trainings resume from their last checkpoint when started again"
+        print(f"{name}: interrupted; {kept}", file=sys.stderr)
         return 130
 
 

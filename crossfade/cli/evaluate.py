@@ -47,8 +47,8 @@ def main(options: argparse.Namespace) -> int:
         )
     if options.frames is None and (options.labels is not None or options.table is not None):
         raise UserError("--frames, --labels and --table belong together: a pair has its own labels")
-    if options.frames is None and options.no_memory:
-        raise UserError("--no-memory needs --frames: on a pair, evaluate the model of the recipe without the memory")
+    if options.frames is None and (options.no_memory or options.interval):
+        raise UserError("--no-memory and --interval need --frames: on a pair, set the recipe's `temporal`")
     if options.out is not None:
         check_folder(options.out)
     if options.json is not None:
@@ -89,14 +89,15 @@ def main(options: argparse.Namespace) -> int:
 
 def _evaluate_on_frames(options: argparse.Namespace, names: Sequence[str]) -> "tuple[list[Evaluation], LabeledFrames]":
     """Print how the user's frames and labels are interpreted, and evaluate models on them."""
+    from crossfade.device import choose_device
     from crossfade.evaluation.labeled_frames import find_labeled_frames
     from crossfade.pipeline.evaluate import score_labeled
 
     models = read_models(options, *names)
     found = find_labeled_frames(options.frames, options.labels, options.table, models)
     for name, model in zip(names, models, strict=True):
-        if model.network.memory is not None:
-            print(f"{name} is evaluated with its memory of key frames, as it predicts; --no-memory turns that off")
+        if model.remembers_on(choose_device(options.device)):
+            print(f"{name} is evaluated with its memory, as it predicts; --no-memory turns that off")
     print("\n".join(found.sentences), end="\n\n", flush=True)
     return score_labeled(models, found, options.device, options.steady), found
 

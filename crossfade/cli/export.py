@@ -63,7 +63,7 @@ def main(options: argparse.Namespace) -> int:
     if model.network.memory is not None and options.labels:
         print("with --labels, the model's memory of key frames is left out: the graph predicts as with --no-memory")
     elif model.network.memory is not None:
-        print(f"{options.out.name} segments any frame; the other two graphs are its memory, which makes video faster")
+        print(f"{options.out.name} segments any frame; the other graphs are its memory, which makes video faster")
     if model.steady:
         print("the model uses temporal smoothing, which is not in the graph: the graph predicts as with --no-steady")
     if agreement := exported.agreement:

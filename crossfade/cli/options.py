@@ -46,6 +46,13 @@ def above_zero(text: str) -> float:
     return value
 
 
+def a_time(text: str) -> float:
+    """Parse seconds, as "90", "90s", "1:30" or "0:01:30"."""
+    if not re.fullmatch(r"([0-9]{1,9}:){0,2}[0-9]{1,9}(\.[0-9]+)?s?", text):
+        raise argparse.ArgumentTypeError(f"'{text}' is not a time: give seconds such as 90, or 1:30")
+    return float(sum(60**k * float(part) for k, part in enumerate(reversed(text.removesuffix("s").split(":")))))
+
+
 def one_of(*values: str) -> Callable[[str], str]:
     """Make an argparse type for one of the given words; its errors suggest the nearest one."""
 
@@ -65,14 +72,16 @@ def add_device(parser: argparse.ArgumentParser) -> None:
 
 def add_steady(parser: argparse.ArgumentParser) -> None:
     """Add --steady and --no-steady, which share a line of the help; without either, `steady` is None."""
-    line = "temporal smoothing, which reduces flicker (or --no-steady); default: the model's setting"
+    line = "smooth over time, or --no-steady; default: as the model"
     parser.add_argument("--steady", action="store_true", default=None, help=line)
     parser.add_argument("--no-steady", dest="steady", action="store_false", default=None, help=argparse.SUPPRESS)
 
 
 def add_no_memory(parser: argparse.ArgumentParser) -> None:
-    """Add --no-memory, which `read_models` applies."""
-    parser.add_argument("--no-memory", action="store_true", help="run a model with a memory in full on every frame")
+    """Add --no-memory and --interval, which share a line of the help; `read_models` applies them."""
+    line = "read every frame in full; --interval N: every N-th"
+    parser.add_argument("--no-memory", action="store_true", help=line)
+    parser.add_argument("--interval", type=at_least(1), help=argparse.SUPPRESS)
 
 
 def add_model_options(
@@ -83,7 +92,7 @@ def add_model_options(
         "--size", type=at_least(8), nargs=2, metavar=("H", "W"), help="resize frames to this input size"
     )
     parser.add_argument(
-        "--mean", type=float, nargs="+", metavar="M", help="your model's normalization mean, for colors from 0 to 1"
+        "--mean", type=float, nargs="+", metavar="M", help="your model's normalization mean, for colors in 0..1"
     )
     parser.add_argument(
         "--std", type=float, nargs="+", metavar="S", help="its standard deviation; each takes 1 or 3 numbers"
@@ -130,6 +139,8 @@ def read_models(options: argparse.Namespace, *names: str | None) -> "list[Model]
         else:
             model = load_named_model(name, **given)
         print(understood(model, name), flush=True)
+        if place == 0 or model.network.memory is not None:
+            model = model.with_interval(vars(options).get("interval"))
         models.append(model.without_memory() if vars(options).get("no_memory") else model)
     return models
 

@@ -1,12 +1,15 @@
 """`crossfade predict`: segment a video with a model."""
 
 import argparse
+import math
+import re
 import sys
 from contextlib import redirect_stdout
 from typing import TYPE_CHECKING
 
 from crossfade.cli.options import (
     a_path,
+    a_time,
     add_device,
     add_model_options,
     add_no_memory,
@@ -16,103 +19,89 @@ from crossfade.cli.options import (
     read_models,
 )
 from crossfade.data.video.addresses import PIPE, parse_input, parse_output, shown
+from crossfade.errors import UserError
 
 if TYPE_CHECKING:
-    from crossfade.inference.predict import Request, Summary
+    from crossfade.inference.request import Request, Summary
+
+_DROPPING = "never skip frames of live video; --drop-frames: always"
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
-    """Declare the options of `crossfade predict`."""
-    parser.add_argument(
-        "video",
-        type=parse_input,
-        metavar="VIDEO",
-        help="a video, a photo, a folder, a pattern, a ROS bag (BAG#TOPIC), a camera's number, a stream such as "
-        "rtsp://…, or - for standard input",
-    )
-    parser.add_argument("more", type=a_path, nargs="*", default=[], metavar="MORE", help="further files or folders")
-    parser.add_argument(
-        "--model", default="street-lite0", help="a folder, name, repository or .onnx file; default: street-lite0"
-    )
-    parser.add_argument(
-        "--out",
-        type=parse_output,
-        metavar="OUT",
-        help="the overlay: an .mp4, a picture, a folder, a stream such as udp://…, or - for standard output",
-    )
-    parser.add_argument(
-        "--beside", metavar="MODEL", help="a second model, shown in the lower right half of a split screen"
-    )
-    parser.add_argument("--masks", type=a_path, metavar="DIR", help="write colored PNGs, and their class list")
-    parser.add_argument("--labels", type=a_path, metavar="DIR", help="write gray PNGs of class ids")
-    parser.add_argument("--areas", type=a_path, metavar="CSV", help="write each class's share of each frame")
-    parser.add_argument("--coco", type=a_path, metavar="DIR", help="write a data set in COCO's format")
-    parser.add_argument(
-        "--optical-flow",
-        type=one_of("dis", "farneback", "none"),
-        metavar="FLOW",
-        help="dis, farneback or none; default: dis if used",
-    )
+    """Declare the options of `crossfade predict`; some share a line of the help, so that it fits a screen."""
+    add, hidden = parser.add_argument, argparse.SUPPRESS
+    what = "a video, photo, folder, pattern, ROS bag (BAG#TOPIC), camera's number, stream (rtsp://…) or -"
+    add("video", type=parse_input, metavar="VIDEO", help=what)
+    add("more", type=a_path, nargs="*", default=[], metavar="MORE", help="further files or folders")
+    add("--model", default="street-lite0", help="folder, name or .onnx file; default: street-lite0")
+    add("--out", type=parse_output, help="one overlay: .mp4, picture, folder, stream, or -")
+    add("--overlays", type=a_path, metavar="DIR", help="an overlay for each input; --browser writes VP9")
+    add("--browser", action="store_true", help=hidden)
+    add("--masks", type=a_path, metavar="DIR", help="colored PNGs; --labels DIR: gray PNGs of class ids")
+    add("--labels", type=a_path, metavar="DIR", help=hidden)
+    add("--areas", type=a_path, metavar="CSV", help="each class's share of each frame")
+    add("--coco", type=a_path, metavar="DIR", help="a COCO data set, without specks below --min-area 25")
+    add("--min-area", type=at_least(0), help=hidden)
+    add("--renew", action="store_true", help="replace results of another model, but no edited file")
+    add("--start", type=a_time, default=0.0, metavar="TIME", help="of each video, as 90 or 1:30; likewise --end")
+    add("--end", type=a_time, default=math.inf, help=hidden)
+    add("--every", type=_frames_or_seconds, default={}, metavar="N", help="take every N-th frame, or one in every 0.5s")
+    add("--rate", type=float, help="frames per second of a folder, and of an overlay")
+    add("--beside", metavar="MODEL", help="a second model, shown in a split screen")
     add_steady(parser)
     add_no_memory(parser)
-    parser.add_argument(
-        "--key-frames", type=at_least(1), metavar="N", help="also run an adapted model's teacher, on every N-th frame"
-    )
-    parser.add_argument(
-        "--flip", action="store_true", help="test-time augmentation with flipped frames, which takes twice the time"
-    )
-    parser.add_argument(
-        "--scales",
-        type=float,
-        nargs="+",
-        default=[1.0],
-        metavar="S",
-        help="multi-scale inference with these factors, such as 0.75 1 1.5",
-    )
-    parser.add_argument(
-        "--runtime",
-        type=one_of("torch", "onnx", "openvino"),
-        metavar="NAME",
-        help="torch, onnx or openvino; default: onnx where it saves time",
-    )
-    parser.add_argument(
-        "--drop-frames",
-        action=argparse.BooleanOptionalAction,
-        help="skip frames of live video when the network is behind; default: yes, unless it is a recording",
-    )
-    parser.add_argument(
-        "--reconnect",
-        type=float,
-        metavar="SECONDS",
-        help="how long to try to reconnect to a stream, or inf; default: 30",
-    )
-    parser.add_argument("--rate", type=float, help="frames per second; default: as VIDEO")
-    parser.add_argument("--browser", action="store_true", help="write VP9 for web browsers (slower)")
-    parser.add_argument("--quiet", action="store_true", help="show no progress bar")
+    add("--key-frames", type=at_least(1), metavar="N", help="also run the model's teacher on every N-th frame")
+    add("--flip", action="store_true", help="test-time augmentation; likewise --scales 0.75 1 1.5")
+    add("--scales", type=float, nargs="+", default=[1.0], help=hidden)
+    flows, runtimes = one_of("dis", "farneback", "none"), one_of("torch", "onnx", "openvino")
+    add("--optical-flow", type=flows, metavar="FLOW", help="dis, farneback or none; default: dis if used")
+    add("--runtime", type=runtimes, metavar="NAME", help="torch, onnx or openvino; default: the fastest")
+    add("--reconnect", type=float, metavar="SECONDS", help="how long to try that for a stream, or inf; default: 30")
+    add("--no-drop-frames", dest="drop_frames", action="store_false", default=None, help=_DROPPING)
+    add("--drop-frames", action="store_true", default=None, help=hidden)
+    add("--quiet", action="store_true", help="show no progress bar")
     add_model_options(parser)
     add_device(parser)
 
 
+def _frames_or_seconds(text: str) -> dict[str, float]:
+    """Parse the value of `--every` as arguments of a `Selection`."""
+    if text.isdecimal():
+        return {"every": at_least(1)(text)}
+    if not re.search("s$|:", text) or not a_time(text):
+        raise argparse.ArgumentTypeError(f"'{text}' is neither a number of frames, as 10, nor of seconds, as 0.5s")
+    return {"period": a_time(text)}
+
+
 def main(options: argparse.Namespace) -> int:
     """Segment the video and print how long it took."""
-    from crossfade.inference.predict import predict_video
-
     messages = sys.stderr if options.out == PIPE else sys.stdout
+    try:
+        from crossfade.inference.predict import predict_video
+
+        with redirect_stdout(messages):
+            request = request_of(options)
+        summary = predict_video(request, progress=not options.quiet)
+    except KeyboardInterrupt as interruption:
+        raise KeyboardInterrupt(str(interruption) or "what was finished is kept") from None
     with redirect_stdout(messages):
-        request = _request(options)
-    summary = predict_video(request, progress=not options.quiet)
-    with redirect_stdout(messages):
-        _print_summary(request, summary)
+        print_summary(request, summary)
     return 0
 
 
-def _request(options: argparse.Namespace) -> "Request":
+def request_of(options: argparse.Namespace) -> "Request":
+    """Load the models, and collect what the options ask for."""
     from crossfade.data.video.live import DEFAULT_RECONNECT_SECONDS
+    from crossfade.data.video.selection import Selection
     from crossfade.inference.averaging import AveragingConfig
-    from crossfade.inference.predict import Request
+    from crossfade.inference.outputs.coco import MIN_AREA
+    from crossfade.inference.request import Request
     from crossfade.pipeline.result_teacher import key_frame_teacher
     from crossfade.validation import validated
 
+    if options.min_area is not None and options.coco is None:
+        raise UserError("--min-area applies to --coco alone, and masks stay exact: leave it out")
+    selection = Selection(options.start, options.end, **options.every)
     model, beside = read_models(options, options.model, options.beside)
     return Request(
         video=options.video,
@@ -123,6 +112,10 @@ def _request(options: argparse.Namespace) -> "Request":
         masks=options.masks,
         areas=options.areas,
         coco=options.coco,
+        overlays=options.overlays,
+        selection=selection,
+        min_area=MIN_AREA if options.min_area is None else options.min_area,
+        renew=options.renew,
         optical_flow=options.optical_flow,
         device=options.device,
         rate=options.rate,
@@ -136,17 +129,21 @@ def _request(options: argparse.Namespace) -> "Request":
     )
 
 
-def _print_summary(request: "Request", summary: "Summary") -> None:
+def print_summary(request: "Request", summary: "Summary") -> None:
+    """Print the speed, the notes, and where the results are."""
     from crossfade.data.label_space import label_space_names
     from crossfade.inference.runtimes import NAMES
 
     runtime = "" if summary.runtime == "torch" else f" with {NAMES[summary.runtime]}"
     network = "network" if request.teacher is None else "student"
-    print(
-        f"{summary.frames} frames in {summary.seconds:.1f} s: {summary.frames / summary.seconds:.1f} frames/s with "
-        f"decoding and writing, {summary.frames / summary.network_seconds:.1f} the {network} alone, on "
-        f"{summary.device}{runtime}"
-    )
+    if summary.finished:
+        print(f"{summary.finished} of the inputs had been finished by an earlier run, and were kept")
+    if summary.frames:
+        print(
+            f"{summary.frames} frames in {summary.seconds:.1f} s: {summary.frames / summary.seconds:.1f} frames/s with "
+            f"decoding and writing, {summary.frames / summary.network_seconds:.1f} the {network} alone, on "
+            f"{summary.device}{runtime}"
+        )
     if summary.dropped is not None and summary.delay is not None:
         print(
             f"dropped {summary.dropped} of {summary.frames + summary.dropped} frames; the median delay from decoding "

@@ -114,9 +114,9 @@ recipes:               # params.yaml adds the `network`
     preset: detail_stcl
     method: {whole_frames: 0.0, self_training: 1.0, alignment: {kind: mmd, spans: [1]}}
     training: *gpu_training
-  dinov2_memory:       # continues a network on DINOv2: it runs on key frames, and a memory learns to segment the others
+  dinov2_memory:       # continues a network on DINOv2: it reads what has changed now and then, and a memory learns the rest
     steady: true
-    temporal: {kind: memory}
+    temporal: {kind: memory, patches: true}
     method: {name: memory}
 
 # What `crossfade adapt` changes in the recipe of the experiment `footage`; no stage reads this section. Those that apply

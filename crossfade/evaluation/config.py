@@ -7,9 +7,8 @@ from typing import Self
 from pydantic import PositiveInt, model_validator
 
 from crossfade.data.dataset import Domain
-from crossfade.inference.averaging import ONCE, AnyStream, AveragedStream, AveragingConfig, WindowedStream
-from crossfade.inference.bounded import BoundedStream
-from crossfade.inference.remembering import RememberingStream
+from crossfade.inference.averaging import ONCE, AnyStream, AveragingConfig
+from crossfade.inference.runner import open_stream
 from crossfade.models.video_network import VideoNetwork
 from crossfade.validation import Section
 
@@ -40,15 +39,8 @@ class EvaluationConfig(Section):
 
     def stream(self, network: VideoNetwork) -> AnyStream:
         """Start inference on one video, with the configured sliding windows and test-time augmentation."""
-        if network.memory is not None and self.window is None and self.averaging == ONCE:
-            return RememberingStream(BoundedStream(network), network.memory)
-
-        def start() -> AnyStream:
-            if self.window is None:
-                return BoundedStream(network)
-            return WindowedStream(network, self.window, self.stride or self.window)
-
-        return start() if self.averaging == ONCE else AveragedStream(start, self.averaging)
+        windows = None if self.window is None else (self.window, self.stride or self.window)
+        return open_stream(network, self.averaging, windows)
 
     @property
     def notes(self) -> list[str]:

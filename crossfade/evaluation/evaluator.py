@@ -21,7 +21,7 @@ from crossfade.evaluation.result import Evaluation, SampleWriter
 from crossfade.evaluation.throughput import Speed, seconds_of_optical_flow, seconds_to_decode
 from crossfade.inference.averaging import AnyStream
 from crossfade.inference.enlarging import labels_at
-from crossfade.inference.remembering import RememberingStream
+from crossfade.inference.motion import FollowingStream
 from crossfade.inference.runner import frame_logits
 from crossfade.inference.steady import SteadyStream, are_neighbors
 from crossfade.io.files import read_json
@@ -158,8 +158,8 @@ def _predict_samples(
         frames = zip(frames_in_order(domain, video), _read_optical_flow(domain, video, source), strict=True)
         for k, (frame, (backward, forward)) in enumerate(frames):
             if k and not are_neighbors(frame.time - video.frames[k - 1].time):
-                for each in (stream, inner, *others):
-                    if isinstance(each, SteadyStream | RememberingStream):
+                for each in (stream, *others):
+                    if isinstance(each, SteadyStream | FollowingStream):
                         each.forget()
             start = time.perf_counter()
             logits, prediction = _predict(stream, frame, domain, device)

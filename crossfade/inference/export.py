@@ -24,16 +24,17 @@ from crossfade.inference.calibration import Samples, sample_videos
 from crossfade.inference.exported import VERSION, OnnxFrameModel
 from crossfade.inference.formats import FORMATS, TRACED, Format
 from crossfade.inference.graphs import Graph, Graphs, Run, plan_of
-from crossfade.inference.memory_graphs import OnnxMemory, memory_files, write_memory
+from crossfade.inference.memory_graphs import OnnxMemory, described, graph_names, memory_files, write_memory
 from crossfade.inference.quantize import quantize
 from crossfade.inference.quantize_tokens import quantize_by_token
 from crossfade.inference.resizing import resize_in_graph
 from crossfade.inference.runtimes import NAMES, int8_runtime, load_onnx, missing_packages, require_packages
-from crossfade.io.files import sha256, write_json
+from crossfade.io.files import write_json
 from crossfade.io.outputs import check_file
 from crossfade.io.results import recover, replacing_files
 from crossfade.models.checkpoint_io import Model
 from crossfade.models.frame.base import best_classes
+from crossfade.models.frame.detailed_vit import find_coarse
 from crossfade.models.frame.frozen_vit import FrozenViT
 from crossfade.models.frame.plain_vit import PlainViT
 from crossfade.models.temporal.base import Slot
@@ -47,6 +48,8 @@ ONNX_RUNTIME = ("onnx", "onnxscript", "onnxruntime")
 MIN_FRAMES_TO_TRACE, MIN_FRAMES_TO_EXPORT = 100, 500
 """Lengths of a video, in frames, from which ONNX Runtime saves more time than the export takes: 2 s for networks that
 can be traced, and 10 to 40 s for the others."""
+MOVING = "torch.export.passes.move_to_device_pass(program, device), because a graph fixes the device of its tensors"
+"""How a program of torch.export is put on a GPU."""
 
 _log = logging.getLogger(__name__)
 
@@ -128,7 +131,7 @@ def export(
         check_file(start)
         files["start"] = start
     whole, model = model.network, model.without_memory()
-    of_memory = [*memory_files(out).values()] if whole.memory is not None and not labels else []
+    of_memory = [] if labels else [*memory_files(out, graph_names(whole)).values()]
     for file in of_memory:
         check_file(file)
     graph_files = *files.values(), *of_memory
@@ -136,23 +139,23 @@ def export(
     earlier = [file for file in (start, *memory_files(out).values()) if json.dumps(file.name) in _text_of(description)]
     with replacing_files([*dict.fromkeys([description, *earlier, *graph_files[::-1]])]) as staged:
         temporary = {name: staged / file.name for name, file in files.items()}
-        agreement, written = None, None
+        agreement, written, calibration = None, None, None
         if int8:
             _check_int8(model, form)
             samples = sample_videos(int8, model.size, size)
             size = samples.size
+            calibration = (frame_to_tensor(image, samples.size)[1] for image in samples.calibration)
             written = _write_as_onnx(model.network, size, temporary, labels)
             agreement = _quantize_and_compare(model, temporary["step"], samples)
         elif labels and form == "onnx" and size is None and len(files) == 1:
             written = _write_for_any_aspect(model, temporary)
         size = size or model.size
         graphs, frames, difference = written or _write_graphs(model.network, size, FORMATS[form], temporary, labels)
-        described = _describe_export(model, form, size, graphs, temporary, bool(int8))
+        content = _describe_export(model, form, size, graphs, temporary, bool(int8))
         if of_memory:
-            described["memory"] = write_memory(
-                whole, size, TRACED if form == "onnx" else FORMATS[form], temporary["step"]
-            )
-        write_json(staged / description.name, described)
+            traced = TRACED if form == "onnx" else FORMATS[form]
+            content["memory"] = write_memory(whole, size, traced, temporary["step"], calibration)
+        write_json(staged / description.name, content)
     keeps_aspect = graphs.graphs["step"].keeps_aspect
     return Exported((*graph_files, description), frames, difference, size, keeps_aspect, agreement)
 
@@ -195,7 +198,10 @@ def _quantize_and_compare(model: Model, file: Path, samples: Samples) -> Agreeme
     original = load_onnx(file, ["frame"])  # it equals the network, and is faster
     has_tokens = any(isinstance(module, FrozenViT | PlainViT) for module in model.network.modules())
     inputs = (frame_to_tensor(image, size)[1].contiguous().numpy() for image in samples.calibration)
-    (quantize_by_token if has_tokens else quantize)(file, file, inputs)
+    if has_tokens:
+        quantize_by_token(file, file, zip(inputs))
+    else:
+        quantize(file, file, inputs)
     quantized = load_onnx(file, ["frame"], runtime)
 
     def classes(run: Run, image: np.ndarray) -> Tensor:
@@ -222,8 +228,8 @@ def runner_for(
         network: in eval mode, on its device.
         size: (H, W), its input size; None: several sizes.
         frames: the number of frames in the video, or None if it is unknown.
-        runtime: "torch", "onnx" or "openvino". None: ONNX Runtime where that saves time, and else torch. OpenVINO is
-            never chosen automatically, because its bfloat16 arithmetic changes the result.
+        runtime: "torch", "onnx" or "openvino". None: ONNX Runtime where that saves time, and else torch, as for a
+            frozen transformer. OpenVINO is never chosen automatically, because its bfloat16 changes the result.
         at_once: how many threads are going to run the graph at the same time.
 
     Raises:
@@ -253,6 +259,7 @@ def runner_for(
     if (
         runtime == "torch"
         or size is None
+        or find_coarse(network.frame) is not None
         or needs_windows(network, size)
         or not on_cpu
         or count < MIN_FRAMES_TO_TRACE
@@ -419,15 +426,8 @@ def _describe_export(
     return {
         "format": form,
         "version": VERSION,
-        "graphs": {
-            name: {
-                "file": files[name].name,
-                "sha256": sha256(files[name]),
-                "inputs": graph.inputs,
-                "outputs": graph.outputs,
-            }
-            for name, graph in graphs.items()
-        },
+        "graphs": {name: described(files[name], graph) for name, graph in graphs.items()},
+        **({"other_device": MOVING} if form == "torch-export" else {}),
         "frame": "(1, 3, height, width) float32, RGB in [0, 1]" + (", of any size" if labeled else ""),
         "size": list(size),
         "keeps_aspect": graphs["step"].keeps_aspect,

@@ -170,7 +170,7 @@ def _load_memory(file: Path, description: dict[str, Any] | None, runtime: str) -
     """Load the memory of key frames beside a graph, which also works without it."""
     if description is None:
         return NoMemory()
-    if missing := [each.name for each in memory_files(file).values() if not each.is_file()]:
+    if missing := [each.name for each in memory_files(file, description["graphs"]).values() if not each.is_file()]:
         _log.warning("%s runs on every frame, which is slow: put %s beside it", file, " and ".join(missing))
         return NoMemory()
     return OnnxMemory(file, description, runtime)

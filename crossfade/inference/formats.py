@@ -23,9 +23,8 @@ _STDOUT = 1
 
 
 def _export_program(graph: NamedGraph, arguments: Tensors) -> torch.export.ExportedProgram:
-    """Export a graph with torch.export, for frames of any size if it returns class ids."""
-    any_size = {2: torch.export.Dim.AUTO, 3: torch.export.Dim.AUTO} if graph.labeled else None
-    program = torch.export.export(graph, arguments, dynamic_shapes=((any_size, *[None] * (len(arguments) - 1)),))
+    free = (dict.fromkeys(graph.free_axes.get(name, ()), torch.export.Dim.AUTO) or None for name in graph.inputs)
+    program = torch.export.export(graph, arguments, dynamic_shapes=(tuple(free),))
     for module in program.graph_module.modules():
         for node in module.graph.nodes if isinstance(module, torch.fx.GraphModule) else ():
             node.meta.pop("stack_trace", None)  # it has the paths of this machine
@@ -62,13 +61,12 @@ def _write_onnx(graph: NamedGraph, arguments: Tensors) -> bytes:
     for node in program.model.graph.all_nodes():
         node.metadata_props.clear()  # the exporter traces the graph again, and notes these paths too
     content: bytes = program.model_proto.SerializeToString()
-    return portable(content) if graph.labeled else content
+    return _with_all_inputs(portable(content) if graph.labeled else content, graph, arguments)
 
 
 def _trace_onnx(graph: NamedGraph, arguments: Tensors) -> bytes:
     """Write ONNX with torch's tracing exporter, which takes a seventh of the time but lacks some operations."""
     buffer: Any = io.BytesIO()
-    any_size = {"frame": {2: "height", 3: "width"}, "labels": {1: "height", 2: "width"}} if graph.labeled else None
     with warnings.catch_warnings(), _discard_stdout():  # when an operation is missing, it prints the whole graph
         warnings.simplefilter("ignore")  # tracer warnings; the graph is compared with the network afterwards
         torch.onnx.export(
@@ -77,11 +75,28 @@ def _trace_onnx(graph: NamedGraph, arguments: Tensors) -> bytes:
             buffer,
             input_names=graph.inputs,
             output_names=graph.outputs,
-            dynamic_axes=any_size,
+            dynamic_axes=graph.free_axes or None,
             dynamo=False,
         )
     content: bytes = buffer.getvalue()
-    return portable(content) if graph.labeled else content
+    return _with_all_inputs(portable(content) if graph.labeled else content, graph, arguments)
+
+
+def _with_all_inputs(content: bytes, graph: NamedGraph, arguments: Tensors) -> bytes:
+    """Declare the inputs that an exporter has dropped as unused, so that a program can feed all that are described."""
+    if len(arguments) == 1:
+        return content
+    import onnx
+
+    model = onnx.load_from_string(content)
+    known = {each.name: each for each in model.graph.input}
+    for name, value in zip(graph.inputs, arguments, strict=True):
+        kind = onnx.helper.np_dtype_to_tensor_dtype(value.numpy().dtype)
+        known.setdefault(name, onnx.helper.make_tensor_value_info(name, kind, value.shape))
+    del model.graph.input[:]
+    model.graph.input.extend(known[name] for name in graph.inputs)
+    complete: bytes = model.SerializeToString()
+    return complete
 
 
 @contextmanager

@@ -100,6 +100,11 @@ class NamedGraph(nn.Module, ABC):
     def outputs(self) -> list[str]:
         """Names of the outputs, in order."""
 
+    @property
+    def free_axes(self) -> dict[str, dict[int, str]]:
+        """The axes of inputs and outputs that may have any length, with their names."""
+        return {"frame": {2: "height", 3: "width"}, "labels": {1: "height", 2: "width"}} if self.labeled else {}
+
 
 @final
 class Graph(NamedGraph):

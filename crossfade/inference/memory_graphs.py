@@ -1,9 +1,9 @@
-"""Export a memory of key frames as two graphs, `remember` and `recall`, and run these in its place.
+"""Export a memory of key frames as the graphs `remember` and `recall` and those for its patches, and run these.
 
 The frame model's own graph stays as it is without a memory, so a program may use that one alone, on every frame.
 """
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import Any, final
 
@@ -13,10 +13,14 @@ from torch import Tensor
 from crossfade.errors import UserError
 from crossfade.inference.formats import Format
 from crossfade.inference.graphs import NamedGraph, Run, Tensors
+from crossfade.inference.motion import MAX_BLEND_STRIDE
+from crossfade.inference.patch_graphs import PATCH_GRAPHS, OnnxPatches, patch_examples, quantize_patches
 from crossfade.inference.resizing import PlainAntialiasing
 from crossfade.inference.runtimes import load_onnx
 from crossfade.inference.scheduler import MAX_DISTORTION, MAX_NOVELTY
 from crossfade.io.files import sha256
+from crossfade.models.frame.detailed_vit import find_detailed
+from crossfade.models.frame.patchwise import Patchwise
 from crossfade.models.temporal.base import KeyFrameMemory
 from crossfade.models.video_network import VideoNetwork
 
@@ -49,34 +53,62 @@ class MemoryGraph(NamedGraph):
             return tuple((self.memory.remember if self.remembers else self.memory.recall)(*given))
 
 
-def memory_files(out: Path) -> dict[str, Path]:
-    """Name the files of a memory's graphs, beside that of the frame model."""
-    return {name: out.with_name(f"{out.stem}-{name}{out.suffix}") for name in GRAPHS}
+def memory_files(out: Path, names: Iterable[str] = (*GRAPHS, *PATCH_GRAPHS)) -> dict[str, Path]:
+    """Name the files of a memory's graphs, beside that of the frame model; by default, all that there can be."""
+    return {name: out.with_name(f"{out.stem}-{name}{out.suffix}") for name in names}
+
+
+def graph_names(network: VideoNetwork) -> Sequence[str]:
+    """Name the graphs of a network's memory."""
+    if network.memory is None or not network.memory.patches:
+        return () if network.memory is None else GRAPHS
+    return *GRAPHS, *PATCH_GRAPHS[: 2 if find_detailed(network.frame) else 1]
 
 
 @torch.no_grad()
-def write_memory(network: VideoNetwork, size: tuple[int, int], form: Format, out: Path) -> dict[str, Any]:
-    """Write the `memory_files` of `out`, and return their description; raises UserError if they are not exact."""
+def write_memory(
+    network: VideoNetwork, size: tuple[int, int], form: Format, out: Path, calibration: Iterable[Tensor] | None = None
+) -> dict[str, Any]:
+    """Write the `memory_files` of `out`, and return their description; raises UserError if they are not exact.
+
+    With frames (1, 3, H, W) for a `calibration`, the transformer in the graph `patches` is then quantized.
+    """
     (_, write, read), memory, generator = form, network.memory, torch.Generator().manual_seed(0)
     assert memory is not None
-    memory.to(memory_format=torch.contiguous_format)  # type: ignore[call-overload]
-    shapes, frame, described = memory.shapes(size), torch.rand(1, 3, *size, generator=generator), {}
-    logits, motion = network.frame(frame).logits, torch.rand(1, 3, size[0] // 4, size[1] // 4, generator=generator)
+    network.to(memory_format=torch.contiguous_format)  # type: ignore[call-overload]
+    shapes, frame = memory.shapes(size), torch.rand(1, 3, *size, generator=generator)
+    parts = Patchwise(network.frame, size) if memory.patches else None
+    grid = [side // MAX_BLEND_STRIDE for side in (size if parts is None else parts.size)]
+    motion = torch.rand(1, 3, *grid, generator=generator)
+    logits = network.frame(frame).logits if parts is None else torch.rand(1, parts.classes, *grid, generator=generator)
     state = memory.remember(frame.flip(3), logits, *map(torch.zeros, shapes.values()))
-    for (name, file), given in zip(memory_files(out).items(), (logits, motion), strict=True):
-        graph = MemoryGraph(memory, name, [*shapes]).eval()
-        arguments = tuple(each.contiguous() for each in (frame, given, *state))
-        file.write_bytes(write(graph, arguments))
-        if (run := read(file, graph.inputs)) and not all(map(_agree, run(*arguments), graph(*arguments))):
+    examples: dict[str, tuple[NamedGraph, list[Tensors]]] = {
+        name: (MemoryGraph(memory, name, [*shapes]), [(frame, given, *state)])
+        for name, given in zip(GRAPHS, (logits, motion), strict=True)
+    }
+    examples |= {} if parts is None else patch_examples(parts, frame, logits)
+    graphs = {}
+    for name, file in memory_files(out, examples).items():
+        graph, given = examples[name][0].eval(), examples[name][1]
+        traced, checked = (tuple(each.contiguous() for each in given[k]) for k in (0, -1))
+        file.write_bytes(write(graph, traced))
+        if (run := read(file, graph.inputs)) and not all(map(_agree, run(*checked), graph(*checked))):
             raise UserError(f"the graph '{name}' differs from the model's memory: try another format")
-        described[name] = {"file": file.name, "sha256": sha256(file), "inputs": graph.inputs, "outputs": graph.outputs}
+        if name == PATCH_GRAPHS[0] and parts is not None and calibration is not None:
+            quantize_patches(file, parts, calibration)
+        graphs[name] = described(file, graph)
     return {
-        "graphs": described,
+        "graphs": graphs,
         "state": {name: list(shape) for name, shape in shapes.items()},
         "interval": memory.interval,
         "max_distortion": MAX_DISTORTION,
         "max_novelty": MAX_NOVELTY,
-    }
+    } | ({} if parts is None else {"patches": {"size": [*parts.size], "grid": [*parts.grid]}})
+
+
+def described(file: Path, graph: NamedGraph) -> dict[str, Any]:
+    """Return the entry of a graph in the JSON file."""
+    return {"file": file.name, "sha256": sha256(file), "inputs": graph.inputs, "outputs": graph.outputs}
 
 
 def _agree(found: Tensor, expected: Tensor) -> bool:
@@ -89,10 +121,11 @@ class OnnxMemory(KeyFrameMemory):
 
     def __init__(self, out: Path, description: Mapping[str, Any], runtime: str) -> None:
         """Take what `write_memory` has returned for `out`; `runtime` is "onnx" or "openvino"."""
-        super().__init__(int(description["interval"]))
-        self.runtime, self._files = runtime, memory_files(out)
+        super().__init__(int(description["interval"]), "patches" in description)
+        self.runtime, self._files = runtime, memory_files(out, description["graphs"])
+        self.reader = OnnxPatches(description["patches"], self._run, "detail" in self._files) if self.patches else None
         self._runs: dict[str, dict[str, Run]] = {}
-        self._inputs = {name: list(description["graphs"][name]["inputs"]) for name in GRAPHS}
+        self._inputs = {name: list(graph["inputs"]) for name, graph in description["graphs"].items()}
         names = (name.removeprefix("state_") for name in self._inputs["recall"][2:])
         self._shapes = {name: tuple(description["state"][name]) for name in names}
         for name, file in self._files.items():

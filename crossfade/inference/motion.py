@@ -1,6 +1,7 @@
 """The motion between frames of a video, and how far it can be trusted, for carrying class probabilities along it."""
 
-from dataclasses import dataclass
+from abc import ABC, abstractmethod
+from dataclasses import dataclass, replace
 from typing import Self, final
 
 import cv2
@@ -12,8 +13,10 @@ from torch import Tensor
 from crossfade.device import constant
 from crossfade.inference.averaging import Size
 from crossfade.models.frame.base import upsample
+from crossfade.models.video_network import VideoNetwork
 from crossfade.optical_flow.config import OpticalFlowConfig
 from crossfade.optical_flow.estimators import build_estimator
+from crossfade.optical_flow.field import OpticalFlow
 from crossfade.optical_flow.warp import inside_frame, warp
 
 COLOR_TOLERANCE = 0.1
@@ -23,6 +26,8 @@ BRIGHT_LEVEL, DARK_LEVEL = 0.2, 0.04
 MAX_NEIGHBOR_ERROR, MIN_CUT_ERROR = 0.4, 0.5
 """Thresholds for the share of edges that optical flow does not explain. Above the first, the whole frame is trusted
 less; above the second, it counts as a cut."""
+MAX_PAUSED_FRAMES = 15
+"""The most frames that count as cuts after a series of real ones."""
 MIN_EDGE = 1e-5
 """Mean difference of neighboring pixels below which it is rounding noise, and says nothing about a cut."""
 FLOW_CONFIG = OpticalFlowConfig(estimator="dis", preset="fast")
@@ -78,6 +83,9 @@ class Motion:
 class MotionTracker:
     """Follows the frames of one video. They are compared on the CPU, where OpenCV is faster at that than torch.
 
+    Repeated cuts suggest that all frames are far apart in time, even similar ones. Each cut therefore increments a
+    counter, each frame without one decrements it, and no motion is trusted until it is back at zero.
+
     Attributes:
         grid: (h, w) of the motions. It is chosen at the first frame of each size.
     """
@@ -89,6 +97,11 @@ class MotionTracker:
         self._shape: torch.Size | None = None
         self._device = torch.device("cpu")
         self._frames: list[np.ndarray] = []  # the latest two, at the size of the optical flow
+        self._cuts = 0
+
+    def forget(self) -> None:
+        """Take the next frame for the first of the video."""
+        self._frames = []
 
     def add(self, frame: Tensor, logits: Tensor) -> Tensor:
         """Take the next frame (1, 3, H, W) in [0, 1], and return its logits (1, K, h, w) as probabilities on the grid.
@@ -110,11 +123,15 @@ class MotionTracker:
     def to_previous(self, known: Motion | None = None) -> Motion | None:
         """Estimate the motion from the latest frame to the one before; None for the first frame of a size.
 
-        It may be `known` from another tracker of the same frames.
+        Call it once for each frame. The motion may be `known` from another tracker of the same frames.
         """
         if known is not None:
             return known.on(self.grid)
-        return self._between(*reversed(self._frames)) if len(self._frames) == 2 else None
+        if len(self._frames) < 2:
+            return None
+        motion = self._between(*reversed(self._frames))
+        self._cuts = max(self._cuts - 1, 0) if motion.trust > 0 else min(self._cuts + 1, MAX_PAUSED_FRAMES)
+        return replace(motion, trust=0.0) if self._cuts else motion
 
     def from_previous(self) -> Motion | None:
         """Estimate the opposite motion."""
@@ -131,6 +148,39 @@ class MotionTracker:
         flow = torch.from_numpy(np.stack(steps))[None]
         likeness = inside_frame(flow) * (-difference.square()).exp()
         return Motion(flow.to(self._device), likeness.to(self._device), min(max(trust, 0.0), 1.0))
+
+
+class FollowingStream(ABC):
+    """The stream of a network with a memory, which follows the motion of its video.
+
+    Attributes:
+        motion: that from the latest frame to the one before, if there is one.
+        read: the share of the latest frame that the frame model has read; 1 for a key frame.
+    """
+
+    def __init__(self, network: VideoNetwork) -> None:
+        self.network, self.tracker = network, MotionTracker()
+        self.motion: Motion | None = None
+        self.read = 0.0
+
+    def forget(self) -> None:
+        """Treat the next frame as the first after a cut."""
+        self.tracker.forget()
+
+    def follow(self, frame: Tensor) -> Motion | None:
+        """Take the next frame, and return its motion to the one before; None if they are unrelated."""
+        self.tracker.take(frame)
+        self.motion = self.tracker.to_previous()
+        return self.motion if self.motion is not None and self.motion.trust > 0 else None
+
+    @abstractmethod
+    def step(self, frame: Tensor, optical_flow: OpticalFlow | None) -> Tensor:
+        """Segment the next frame (1, 3, H, W), and return logits (1, K, h, w); it estimates its own optical flow."""
+
+
+def as_logits(probabilities: Tensor) -> Tensor:
+    """Return the logarithms of probabilities, which are finite also where these are 0."""
+    return probabilities.clamp_min(torch.finfo(probabilities.dtype).tiny).log()
 
 
 def _resize_for_flow(frame: Tensor) -> np.ndarray:

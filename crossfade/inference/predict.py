@@ -1,342 +1,180 @@
-"""Segment a video with a trained model, and write what was asked for (`crossfade predict`)."""
+"""Segment videos and photos with a trained model, and write what was asked for (`crossfade predict`).
 
-import signal
-import statistics
-import sys
-import threading
+Each input is a job of its own: nothing passes from one to the next, and a finished one is kept.
+"""
+
 import time
-from collections import Counter, deque
-from collections.abc import Iterable, Iterator, Sequence
-from contextlib import AbstractContextManager, ExitStack, closing, contextmanager
-from dataclasses import dataclass, field
-from itertools import permutations, zip_longest
+from collections.abc import Iterator, Sequence
+from contextlib import ExitStack, closing, contextmanager
+from functools import cached_property
 from pathlib import Path
+from typing import final
 
-from crossfade.data.dataset import MAX_STRETCH, STRETCHED, fitted_size, shrinking_note, stretch
-from crossfade.data.input_size import InputSize
-from crossfade.data.video.live import DEFAULT_RECONNECT_SECONDS, LiveVideo
-from crossfade.data.video.reader import FolderFrames, FrameSource
-from crossfade.data.video.tracks import file_of
+from crossfade.data.folders import real_path
+from crossfade.data.video.selection import ALL_FRAMES
 from crossfade.device import device_name
 from crossfade.errors import UserError
-from crossfade.inference.averaging import ONCE, AveragingConfig
-from crossfade.inference.export import MIN_FRAMES_TO_TRACE
-from crossfade.inference.exported import ExportedModel
-from crossfade.inference.key_frames import KeyFrameTeacher
-from crossfade.inference.outputs.areas import area_writer
+from crossfade.inference.inputs import DamagedInputError, Input, InputFrames, find_inputs, open_inputs
+from crossfade.inference.notes import Tally, video_notes
 from crossfade.inference.outputs.base import Segmented, Write
-from crossfade.inference.outputs.coco import coco_writer
-from crossfade.inference.outputs.masks import label_writer, mask_writer
+from crossfade.inference.outputs.ledger import Ledger, records_of
 from crossfade.inference.outputs.overlay import FOLDER_RATE as FOLDER_RATE
 from crossfade.inference.outputs.overlay import overlay_writer
-from crossfade.inference.speed_advice import speed_advice
-from crossfade.inference.stream import Prediction, is_steady, remembers, segment, segment_live
-from crossfade.models.checkpoint_io import Model
+from crossfade.inference.predict_live import predict_live
+from crossfade.inference.request import Request as Request
+from crossfade.inference.request import Summary as Summary
+from crossfade.inference.request import check_recorded
+from crossfade.inference.speed_advice import advise
+from crossfade.inference.stream import Segmenter
 from crossfade.progress import ProgressBar
 from crossfade.threads import prefetched
 
-MAX_DRIFT_SECONDS = 0.2
-"""Seconds by which frames of the overlay may be shown earlier or later without a note."""
-
-MAX_KEPT_DELAYS = 10_000
-"""Number of most recent frames whose delay is kept."""
-
-
-@dataclass(frozen=True)
-class Request:
-    """Input, output and options of a prediction.
-
-    Attributes:
-        video: the Path of a video, a photo, a folder or a pattern, or a str that names live video; see `LiveVideo`.
-        out: the overlay: the Path of an .mp4, a picture or a folder, or a str that names a stream; see `StreamWriter`.
-        labels: a folder for one PNG of class ids for each frame; None: write none.
-        optical_flow: "dis", "farneback" or "none"; None: "dis" where the network uses optical flow.
-        device: a torch device; None: a GPU if there is one.
-        rate: frames per second of the overlay; None: as the video, or `FOLDER_RATE`.
-        browser: write VP9, which web browsers play.
-        averaging: the test-time augmentation.
-        beside: a second model for comparison. The overlay is then split diagonally and shows its prediction in the
-            lower right half.
-        runtime: the runtime that runs the network; see `runner_for`.
-        drop_frames, reconnect: as in `LiveVideo`.
-        teacher: segments key frames for the first model; see `segment` and `segment_live`.
-        masks, areas, coco: a folder of PNGs with a palette, a table, and a data set; see `crossfade.inference.outputs`.
-        more: further inputs, which follow `video`.
-
-    Raises:
-        UserError: there is no output, or one is the video itself or lies inside another.
-    """
-
-    video: Path | str = field(repr=False)  # addresses may hold passwords
-    model: Model
-    out: Path | str | None = field(default=None, repr=False)
-    labels: Path | None = None
-    optical_flow: str | None = None
-    device: str | None = None
-    rate: float | None = None
-    browser: bool = False
-    averaging: AveragingConfig = ONCE
-    beside: Model | None = None
-    runtime: str | None = None
-    drop_frames: bool | None = None
-    reconnect: float = DEFAULT_RECONNECT_SECONDS
-    teacher: KeyFrameTeacher | None = field(default=None, repr=False)
-    masks: Path | None = None
-    areas: Path | None = None
-    coco: Path | None = None
-    more: Sequence[Path] = ()
-
-    def __post_init__(self) -> None:
-        if not self.outputs:
-            raise UserError("say what to write: --out for an overlay, or --masks, --areas, --coco or --labels")
-        if isinstance(self.video, str) and self.more:
-            raise UserError("live video cannot be followed by other inputs: give it alone")
-        if isinstance(self.out, str) and self.browser:
-            raise UserError("--browser applies only to files, because a stream is always H.264: leave it out")
-        if isinstance(self.out, Path):
-            for video in (self.video, *self.more):
-                check_not_input(self.out, video)
-        paths = [(name, path) for name, path in self.outputs.items() if isinstance(path, Path)]
-        for (_, inner), (name, outer) in permutations(paths, 2):
-            if inner.resolve().is_relative_to(outer.resolve()):
-                raise UserError(
-                    f"{inner} is the folder for the {name}, or inside it: choose separate paths for the two"
-                )
-
-    @property
-    def outputs(self) -> dict[str, Path | str]:
-        """What is written, and where."""
-        named = {
-            "overlay": self.out,
-            "labels": self.labels,
-            "masks": self.masks,
-            "areas": self.areas,
-            "COCO": self.coco,
-        }
-        return {name: place for name, place in named.items() if place is not None}
-
-
-@dataclass(frozen=True)
-class Summary:
-    """Statistics of segmenting one video: frame counts, timings, and notes for the user.
-
-    Attributes:
-        frames: how many were segmented.
-        seconds: the time of the whole prediction; for live video, from the first frame on.
-        network_seconds: the part of it that the first model's network took.
-        device: the name of the device.
-        notes: remarks for the user.
-        runtime: the runtime that ran the first model's network on most frames.
-        dropped: how many frames of live video were dropped; None for other video.
-        delay: for live video, the median seconds from the decoding of a frame until its overlay was written.
-    """
-
-    frames: int
-    seconds: float
-    network_seconds: float
-    device: str
-    notes: list[str]
-    runtime: str = "torch"
-    dropped: int | None = None
-    delay: float | None = None
-
 
 def predict_video(request: Request, progress: bool = True) -> Summary:
-    """Segment a video, and write the outputs.
-
-    For a file or a folder, these are complete at the end or not written at all. For live video they grow while it runs
-    and are always kept, and Ctrl-C or a request to terminate ends the video instead of raising an exception.
+    """Segment the inputs that an earlier call has not finished, and write the outputs; for live video, `predict_live`.
 
     Raises:
-        UserError: an unreadable video, an unusable output or an unknown device; mostly before the first frame.
+        UserError: an unusable output or an unknown device, before the first frame; a damaged video, after all others.
+        KeyboardInterrupt: with a sentence on what was kept.
     """
-    start = time.perf_counter()
-    models = [model for model in (request.model, request.beside) if model is not None]
-    how = (request.device, request.optical_flow, request.averaging, request.runtime)
-    done, dropped, network_seconds, delays = 0, 0, 0.0, deque[float](maxlen=MAX_KEPT_DELAYS)
-    runtimes, key_frames, carried = Counter[str](), 0, 0
-    with ExitStack() as stack:
-        frames = stack.enter_context(
-            open_video(request.video, request.drop_frames, request.reconnect, request.more, request.out)
-        )
-        writers = [*map(stack.enter_context, _writers(request, frames, models))]
-        found: Iterable[tuple[Prediction, ...]]
-        if isinstance(frames, LiveVideo):
-            live = segment_live(models, frames, *how, teacher=request.teacher, overlap=True)
-            found = stack.enter_context(closing(live))
-            stack.enter_context(_stop_on_signals(frames))
-            start, total = time.perf_counter(), None
-        else:
-            segmented = [
-                stack.enter_context(closing(segment(model, frames, *how, teacher=teacher, overlap=len(models) == 1)))
-                for model, teacher in zip_longest(models, [request.teacher])
-            ]
-            found = stack.enter_context(closing(prefetched(zip(*segmented, strict=True), ahead=2)))
-            total = frames.count
-        if progress and (advice := _advice(request, frames)):
-            print(f"note: {advice}", file=sys.stderr)
-        bar = stack.enter_context(ProgressBar("predict", total, shown=progress))
-        for predictions in found:
-            for write in writers:
-                write(Segmented.of(predictions, frames, done))
-            first, position = predictions[0], predictions[0].position
-            if position is not None:
-                dropped += position.dropped
-                delays.append(time.monotonic() - position.received)
-            done += 1
-            key_frames += first.is_key
-            carried += first.is_carried
-            runtimes[first.runtime] += 1
-            network_seconds += first.seconds
-            speed = f"{done / (time.perf_counter() - start):.1f} frames/s"
-            bar.advance(1, speed if position is None else f"{speed}, {dropped} dropped")
-    if not done:  # live video was stopped before its first frame
-        raise KeyboardInterrupt
-    seconds, device = time.perf_counter() - start, device_name(next(request.model.network.parameters()).device)
-    notes = [*_notes(request, frames, request.rate or frames.rate or FOLDER_RATE)]
-    runtime = runtimes.most_common(1)[0][0]
-    if len(runtimes) > 1:
-        notes.append(f"PyTorch segmented {runtimes['torch']} of the frames, whose shape the graph does not take")
-    if remembers(request.model, frames, request.averaging):
-        notes.append(
-            f"the full network segmented {done - carried} of the {done} frames, and its memory of these key frames "
-            "the others; --no-memory runs it on every frame"
-        )
-    elif request.model.network.memory is not None and done > 1:
-        reason = "the time between these pictures" if request.averaging == ONCE else "test-time augmentation"
-        notes.append(f"because of {reason}, the full network segmented every frame, without its memory")
-    if request.teacher is not None:
-        way = "forward" if isinstance(frames, LiveVideo) else "both ways"
-        notes.append(
-            f"the teacher segmented {key_frames} of the {done} frames, in {request.teacher.precision}; these key "
-            f"frames were carried {way} along optical flow"
-        )
-    if not isinstance(frames, LiveVideo):
-        return Summary(done, seconds, network_seconds, device, notes, runtime)
-    assert position is not None
-    notes += _live_notes(frames, skipped=position.index + 1 - done - dropped)
-    return Summary(done, seconds, network_seconds, device, notes, runtime, dropped, statistics.median(delays))
+    if isinstance(request.video, str):
+        return predict_live(request, progress)
+    jobs = Jobs(request)
+    with jobs.checked() as inputs:
+        pending = inputs if request.whole_overlay is not None else [*filter(jobs.is_pending, inputs)]
+        finished = len(inputs) - len(pending)
+        videos = open_inputs(pending, request.selection, request.rate, may_be_none=finished > 0)
+        try:
+            jobs.run(videos, progress)
+        except KeyboardInterrupt:
+            raise KeyboardInterrupt(jobs.what_is_kept(inputs)) from None
+        finally:
+            notes = jobs.summarize(inputs)
+    if jobs.damaged:
+        raise UserError("; ".join([*jobs.damaged, *[jobs.what_is_kept(inputs)] * (len(inputs) > 1)]))
+    if not jobs.tally.frames and not finished:
+        raise UserError(f"no input has a frame from {request.selection.start:g} s on: choose an earlier --start")
+    return jobs.summary(notes, finished)
 
 
-def check_not_input(out: Path, video: object) -> None:
-    """Raise a UserError if `video` is a path to the same file as `out`."""
-    if isinstance(video, Path) and out.exists() and file_of(video).exists() and out.samefile(file_of(video)):
-        raise UserError(f"{out} is the input video: choose another output file")
+@final
+class Jobs:
+    """The work on the recorded inputs of a request, which several processes may share.
+
+    Attributes:
+        tally: what has been segmented.
+        damaged: why some inputs could not be finished.
+    """
+
+    def __init__(self, request: Request) -> None:
+        check_recorded(request.video, request.drop_frames)
+        self._request, self._start, outputs = request, time.perf_counter(), request.continued_outputs()
+        settings = request.settings() if outputs else {}
+        self._ledgers = [Ledger(output, settings) for output in outputs]
+        self.tally, self.damaged = Tally(), list[str]()
+        self._notes: dict[str, None] = {}
+        self._no_memory: set[str | None] = set()
+
+    @cached_property
+    def _segmenters(self) -> list[Segmenter]:
+        return self._request.segmenters()
+
+    @contextmanager
+    def checked(self) -> Iterator[list[Input]]:
+        """Find the inputs, and check and lock the outputs."""
+        request = self._request
+        earlier = [each.output.path for each in self._ledgers if records_of(each.output.path).is_dir()]
+        inputs = find_inputs([*map(str, (request.video, *request.more))], earlier)
+        if isinstance(request.out, Path) and real_path(request.out) in (real_path(each.path) for each in inputs):
+            raise UserError(f"{request.out} is part of the input: choose another output")
+        with ExitStack() as stack:
+            for ledger in self._ledgers:
+                stack.enter_context(ledger.locked())
+                ledger.check(inputs, request.renew)
+            yield inputs
+
+    def is_pending(self, source: Input) -> bool:
+        """Tell whether an output lacks an input."""
+        return not all(ledger.has(source) for ledger in self._ledgers)
+
+    def clear(self) -> None:
+        """Remove the results that are to be renewed, which otherwise stay until the first input is finished."""
+        for ledger in self._ledgers:
+            ledger.clear()
+
+    def run(self, videos: list[InputFrames], progress: bool) -> None:
+        """Segment some inputs. They are taken out of the list, so that memory does not grow with their number."""
+        request, out = self._request, self._request.whole_overlay
+        if not videos:
+            return
+        self._notes |= dict.fromkeys(_time_notes(request, videos))
+        if progress:
+            advise(self._segmenters[0], max(each.count or 0 for each in videos))
+        with ExitStack() as stack:
+            shown = request.models, request.rate, request.browser, request.reconnect
+            whole = [] if out is None else [stack.enter_context(overlay_writer(out, videos, *shown))]
+            total = sum(each.count or 0 for each in videos) or None
+            bar = stack.enter_context(ProgressBar("predict", total, shown=progress))
+            while videos:
+                try:
+                    self._segment(videos.pop(0), whole, bar)
+                except DamagedInputError as error:
+                    if whole:
+                        raise
+                    self.damaged.append(str(error))
+
+    def summarize(self, inputs: Sequence[Input]) -> list[str]:
+        """Write the files about all finished inputs, and return the notes on the outputs."""
+        return [note for ledger in self._ledgers for note in ledger.summarize(inputs)]
+
+    def what_is_kept(self, inputs: Sequence[Input]) -> str:
+        """Say what an unfinished prediction leaves."""
+        done = sum(not self.is_pending(each) for each in inputs) if self._ledgers else 0
+        if not done:
+            return "no input was finished, so nothing was written"
+        then = "goes on behind them"
+        if self._request.whole_overlay is not None:
+            then = "starts again for the sake of --out, and would go on behind them with --overlays in its place"
+        return f"{done} of the {len(inputs)} inputs are finished and kept; the same command {then}"
+
+    def summary(self, notes: Sequence[str] = (), finished: int = 0) -> Summary:
+        """Report what has been segmented, with further `notes`; `finished` inputs were done before."""
+        tally, said, device = self.tally, [*self._notes], ""
+        if tally.frames:
+            reason = None if None in self._no_memory else min(filter(None, self._no_memory))
+            said += [*tally.notes(self._request, reason), *self._segmenters[0].notes]
+            device = device_name(self._segmenters[0].device)
+        if kept := [file for ledger in self._ledgers for file in ledger.kept]:
+            said.append(f"kept {len(kept)} of your edited files in place of new ones, first {kept[0]}")
+        seconds = time.perf_counter() - self._start
+        return Summary(tally.frames, seconds, tally.seconds, device, [*said, *notes], tally.runtime, finished=finished)
+
+    def _segment(self, video: InputFrames, whole: Sequence[Write], bar: ProgressBar) -> None:
+        before = self.tally.frames
+        with ExitStack() as stack:
+            lacking = (ledger for ledger in self._ledgers if not ledger.has(video.origin))
+            writers = [*whole, *(stack.enter_context(ledger.writer(video)) for ledger in lacking)]
+            streams = [stack.enter_context(closing(segmenter(video))) for segmenter in self._segmenters]
+            found = stack.enter_context(closing(prefetched(zip(*streams, strict=True), ahead=2)))
+            for number, predictions in enumerate(found):
+                for write in writers:
+                    write(Segmented.of(predictions, video, number))
+                self.tally.add(predictions[0])
+                bar.advance(1, f"{self.tally.frames / (time.perf_counter() - self._start):.1f} frames/s")
+        self._no_memory.add(self._segmenters[0].why_no_memory(video))
+        self._notes |= dict.fromkeys(video_notes(self._request, video))
+        if self.tally.frames == before:
+            self._notes[f"{video.origin.path} has no frame in the chosen span"] = None
 
 
-@contextmanager
-def open_video(
-    video: Path | str,
-    drop_frames: bool | None,
-    reconnect: float,
-    more: Sequence[Path] = (),
-    out: Path | str | None = None,
-) -> Iterator[FrameSource | LiveVideo]:
-    """Open files and folders (a Path), or live video (a str); the arguments are those of `Request`."""
-    from crossfade.datasets.footage.files import open_as_one  # which imports every kind of data set
-
-    if isinstance(video, str):
-        with LiveVideo(video, drop_frames, reconnect) as live:
-            yield live
-    elif drop_frames:
-        raise UserError(
-            f"only frames of live video can be dropped, and {video} is a file or folder: leave out --drop-frames"
-        )
-    else:
-        yield open_as_one([*map(str, (video, *more))], out if isinstance(out, Path) else None)
-
-
-def _writers(
-    request: Request, video: FrameSource | LiveVideo, models: Sequence[Model]
-) -> Iterator[AbstractContextManager[Write]]:
-    if request.out is not None:
-        yield overlay_writer(request.out, video, models, request.rate, request.browser, request.reconnect)
-    if request.labels is not None:
-        is_single = isinstance(video, FolderFrames) and Path(request.video).is_file() and not request.more
-        yield label_writer(request.labels, video, "000000" if is_single else None)  # as for any file
-    for out, writer in ((request.masks, mask_writer), (request.areas, area_writer), (request.coco, coco_writer)):
-        if out is not None:
-            yield writer(out, video, request.model)
-
-
-@contextmanager
-def _stop_on_signals(video: LiveVideo) -> Iterator[None]:
-    """Let the first Ctrl-C or request to terminate end the video; a second one has its usual effect."""
-    numbers = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
-    handlers = {number: signal.getsignal(number) for number in numbers}
-    if threading.current_thread() is not threading.main_thread():  # only the main thread can handle signals
-        handlers = {}
-    handlers = {number: handler for number, handler in handlers.items() if handler not in (None, signal.SIG_IGN)}
-
-    def end(*_: object) -> None:
-        for number, handler in handlers.items():
-            signal.signal(number, handler)
-        video.stop()
-
-    for number in handlers:
-        signal.signal(number, end)
-    try:
-        yield
-    finally:
-        end()  # after an error, this also wakes the thread that waits for the next frame
-
-
-def _advice(request: Request, frames: FrameSource | LiveVideo) -> str | None:
-    """Say how a long video could be segmented faster, unless the user has chosen how."""
-    is_long = isinstance(frames, LiveVideo) or (frames.count or 0) >= MIN_FRAMES_TO_TRACE
-    is_chosen = request.runtime is not None or request.averaging != ONCE
-    if not is_long or is_chosen or not next(request.model.network.parameters()).is_cpu:
-        return None
-    return speed_advice(request.model.network, request.teacher is not None)
-
-
-def _live_notes(video: LiveVideo, skipped: int) -> Iterator[str]:
-    """Yield notes on skipped frames, reconnections and the speed of live video."""
-    if skipped:
-        frames = "frame" if skipped == 1 else f"{skipped} frames"
-        yield f"skipped the first {frames}, which arrived while the network was being prepared"
-    if video.reconnections:
-        times = "once" if video.reconnections == 1 else f"{video.reconnections} times"
-        yield f"{video.title} was interrupted and reconnected {times}"
-    if video.drops and video.too_fast:
-        yield f"{video.title} arrived faster than real time: if it is a recording, add --no-drop-frames"
-
-
-def _notes(request: Request, frames: FrameSource | LiveVideo, rate: float) -> Iterator[str]:
-    """Yield notes on temporal smoothing, on what may lower accuracy, and on how the overlay differs from the video."""
-    for name, model in (("the model", request.model), ("the second model", request.beside)):
-        if model is not None and is_steady(model, frames):
-            yield (
-                f"{name} uses temporal smoothing: the predictions of neighboring frames are blended along optical "
-                "flow; --no-steady turns that off"
-            )
-        elif model is not None and model.steady and frames.rate is not None:
-            yield f"{name} runs without temporal smoothing, because the frames of this video are too far apart in time"
-    if request.model.network.uses_optical_flow and request.optical_flow == "none":
-        yield "this model uses optical flow between frames; without it, results differ from those of its evaluation"
-    (rows, columns), (height, width) = frames.size, request.model.size
-    distortion = stretch(frames.size, request.model.size)
-    if isinstance(request.model, ExportedModel) and distortion > MAX_STRETCH:
-        yield (
-            f"the graph stretches these frames of {columns} by {rows} pixels to {width} by {height}: export it with a "
-            "--size of their aspect ratio for better results"
-        )
-    elif distortion > STRETCHED and not isinstance(request.model.size, InputSize):
-        yield (
-            f"the model was made for frames of {width} by {height} pixels, and these have {columns} by {rows}: adapt "
-            "it to them for better results"
-        )
-    if note := shrinking_note(frames.size, fitted_size(frames.size, request.model.size)):
-        yield note
-    if isinstance(frames, LiveVideo) or request.out is None:
-        return
-    if rate == frames.rate and frames.drift > MAX_DRIFT_SECONDS:
-        yield (
-            f"the frame rate of the video varies, and that of the overlay is {rate:.3g} throughout: it shows frames up "
-            f"to {frames.drift:.1f} s earlier or later"
-        )
-    if abs(frames.pixel_width - 1) > 0.01:
-        yield (
-            f"the video has non-square pixels and is shown {frames.pixel_width:.2f} times as wide as it is stored; "
-            "the overlay keeps the stored size"
-        )
+def _time_notes(request: Request, videos: Sequence[InputFrames]) -> Iterator[str]:
+    """Say where `--rate` or a time does not do what one might think; raises UserError if no input has times."""
+    timeless = [each.origin.path for each in videos if each.rate is None]
+    if timeless and request.selection.needs_times:
+        if len(timeless) == len(videos) and videos[0].origin.name == ".":
+            raise UserError(f"{timeless[0]} has no times to choose frames by: give its --rate, or --every N alone")
+        yield f"pictures without --rate have no times, so none were left out by their time, first {timeless[0]}"
+    if request.rate is not None and request.selection == ALL_FRAMES and any(each.source.rate for each in videos):
+        plays = request.overlays is not None or (request.out is not None and Path(request.out).suffix == ".mp4")
+        effect = "only sets how fast its overlay plays" if plays or isinstance(request.out, str) else "does nothing"
+        yield f"for a video, --rate {effect}; --every {1 / request.rate:.3g}s takes {request.rate:g} frames a second"

@@ -30,13 +30,13 @@ MIN_SIZE = 1 / MAX_ACTIVATION
 """A channel that was smaller in calibration counts as this large, because other frames may use it."""
 
 
-def quantize_by_token(file: Path, out: Path, inputs: Iterable[np.ndarray]) -> None:
+def quantize_by_token(file: Path, out: Path, inputs: Iterable[Sequence[np.ndarray]]) -> None:
     """Write a copy of a graph whose linear layers multiply 8-bit integers; attention and convolutions stay as they are.
 
     Args:
-        file: a graph with one input.
+        file: the graph.
         out: the file to write; it may be `file`.
-        inputs: values of that input.
+        inputs: for each run, the values of its inputs.
     """
     import onnx
 
@@ -60,7 +60,7 @@ def quantize_by_token(file: Path, out: Path, inputs: Iterable[np.ndarray]) -> No
     onnx.save(model, out)
 
 
-def _channel_sizes(file: Path, names: Sequence[str], inputs: Iterable[np.ndarray]) -> dict[str, np.ndarray]:
+def _channel_sizes(file: Path, names: Sequence[str], inputs: Iterable[Sequence[np.ndarray]]) -> dict[str, np.ndarray]:
     """Measure the root mean square (K,) of each channel of the named tensors (…, K), with every token scaled to 1."""
     import onnx
 
@@ -69,10 +69,10 @@ def _channel_sizes(file: Path, names: Sequence[str], inputs: Iterable[np.ndarray
     model.graph.output.extend(onnx.ValueInfoProto(name=name) for name in names)
     with TemporaryDirectory() as folder:
         onnx.save(model, Path(folder, "tokens.onnx"))
-        run = load_onnx(Path(folder, "tokens.onnx"), [model.graph.input[0].name])
+        run = load_onnx(Path(folder, "tokens.onnx"), [each.name for each in model.graph.input])
     squares: dict[str, list[torch.Tensor]] = {name: [] for name in names}
-    for value in inputs:
-        for name, tokens in zip(names, run(torch.from_numpy(value)), strict=True):
+    for values in inputs:
+        for name, tokens in zip(names, run(*map(torch.from_numpy, values)), strict=True):
             scaled = tokens / tokens.abs().amax(-1, keepdim=True).clamp(min=MIN_MAGNITUDE)
             squares[name].append(scaled.square().flatten(0, -2).mean(0))
     return {name: torch.stack(found).mean(0).sqrt().numpy() for name, found in squares.items()}

@@ -3,10 +3,8 @@
 import copy
 import threading
 import time
-from collections.abc import Callable
 from concurrent.futures import Executor
 from dataclasses import dataclass
-from functools import partial
 from typing import final
 
 import numpy as np
@@ -14,12 +12,15 @@ import torch
 from torch import Tensor
 
 from crossfade.device import wait_for
-from crossfade.inference.averaging import ONCE, AnyStream, AveragedStream, AveragingConfig, Size
+from crossfade.inference.averaging import ONCE, AnyStream, AveragedStream, AveragingConfig, Size, WindowedStream
 from crossfade.inference.bounded import BoundedStream
 from crossfade.inference.exported import OnnxFrameModel
 from crossfade.inference.graphs import Graphs
-from crossfade.inference.motion import Motion
+from crossfade.inference.memory_graphs import OnnxMemory
+from crossfade.inference.motion import FollowingStream, Motion
+from crossfade.inference.patches import PatchStream
 from crossfade.inference.remembering import RememberingStream
+from crossfade.models.frame.merged_classes import MergedClasses
 from crossfade.models.video_network import VideoNetwork
 from crossfade.optical_flow.field import OpticalFlow
 
@@ -39,7 +40,7 @@ class Output:
     logits: Tensor
     seconds: float
     runtime: str
-    is_carried: bool = False
+    read: float = 1.0
     motion: Motion | None = None
 
 
@@ -51,7 +52,7 @@ class Runner:
         network: in eval mode, on `device`; or its graphs.
         graph_size: the input size that the graphs take; None: that of the first frame. PyTorch takes other sizes.
         at_once: how many threads call it. More than one need a network without a temporal module.
-        background: where a network with a memory segments its key frames, if no frame is to wait for them.
+        background: as in `open_stream`.
     """
 
     def __init__(
@@ -78,8 +79,8 @@ class Runner:
         logits = frame_logits(stream, tensor, optical_flow, self._device)
         wait_for(logits.device)
         seconds = (time.perf_counter() - start) / self.at_once
-        if isinstance(stream, RememberingStream):
-            return Output(image, tensor, logits, seconds, runtime, not stream.is_key, stream.motion)
+        if isinstance(stream, FollowingStream):
+            return Output(image, tensor, logits, seconds, runtime, stream.read, stream.motion)
         return Output(image, tensor, logits, seconds, runtime)
 
     def _begin(self, size: Size) -> tuple[AnyStream, str]:
@@ -93,14 +94,40 @@ class Runner:
             if (thread := threading.get_ident()) not in self._copies:
                 self._copies[thread] = copy.deepcopy(network)  # its feature hooks may keep the state of a pass
             network = self._copies[thread]
-        start: Callable[[], AnyStream] = (
-            network.stream if isinstance(network, Graphs) else partial(BoundedStream, network)
-        )
-        if self._averaging != ONCE:
-            return AveragedStream(start, self._averaging), runtime
-        if network.memory is not None:
-            return RememberingStream(start(), network.memory, self._background), runtime
-        return start(), runtime
+        return open_stream(network, self._averaging, background=self._background), runtime
+
+
+def open_stream(
+    network: VideoNetwork | Graphs,
+    averaging: AveragingConfig = ONCE,
+    windows: tuple[Size, Size] | None = None,
+    background: Executor | None = None,
+) -> AnyStream:
+    """Start a network on one video, for a prediction or an evaluation. Its memory is used for plain frames only.
+
+    Args:
+        network: in eval mode, or its graphs.
+        averaging: the test-time augmentation.
+        windows: the size and the stride of sliding windows; None: whole frames, unless they are too large.
+        background: where a memory without `patches` segments its key frames, if no frame is to wait for them.
+    """
+    own = network.network if isinstance(network, Graphs) else network
+
+    def start() -> AnyStream:
+        if isinstance(network, Graphs):
+            return network.stream()
+        return BoundedStream(own) if windows is None else WindowedStream(own, *windows)
+
+    if averaging != ONCE:
+        return AveragedStream(start, averaging)
+    if network.memory is None or windows is not None:
+        return start()
+    if not network.memory.patches:
+        return RememberingStream(start(), network.memory, background)
+    if not isinstance(network.memory, OnnxMemory):
+        return PatchStream(own, network.memory)
+    merged = own.frame if own is network and isinstance(own.frame, MergedClasses) else None  # after the export
+    return PatchStream(own, network.memory, network.memory.reader, merged)
 
 
 @torch.inference_mode()

@@ -1,9 +1,23 @@
 """Say in one line how a long prediction on a CPU could be faster."""
 
-from crossfade.inference.export import ONNX_RUNTIME
+import sys
+
+from crossfade.inference.averaging import ONCE
+from crossfade.inference.export import MIN_FRAMES_TO_TRACE, ONNX_RUNTIME
 from crossfade.inference.exported import OnnxFrameModel
 from crossfade.inference.runtimes import missing_packages, prefers_openvino
+from crossfade.inference.stream import Segmenter
+from crossfade.models.frame.detailed_vit import find_coarse
 from crossfade.models.video_network import VideoNetwork
+
+
+def advise(segmenter: Segmenter, frames: int | None) -> None:
+    """Say how so many `frames`, or live video, could be segmented faster, unless the user has chosen how."""
+    is_chosen = segmenter.runtime is not None or segmenter.averaging != ONCE
+    if is_chosen or segmenter.device.type != "cpu" or (frames is not None and frames < MIN_FRAMES_TO_TRACE):
+        return
+    if advice := speed_advice(segmenter.model.network, segmenter.teacher is not None):
+        print(f"note: {advice}", file=sys.stderr)
 
 
 def speed_advice(network: VideoNetwork, has_teacher: bool = False) -> str | None:
@@ -12,6 +26,8 @@ def speed_advice(network: VideoNetwork, has_teacher: bool = False) -> str | None
     if isinstance(network.frame, OnnxFrameModel):
         if network.frame.is_int8 and "openvino" in lacking:
             return "OpenVINO runs int8 faster than ONNX Runtime: pip install openvino"
+        return None
+    if find_coarse(network.frame) is not None:  # which runs in int8 already
         return None
     if has_teacher or network.past:
         lacking = missing_packages(*ONNX_RUNTIME)

@@ -7,8 +7,9 @@ from collections.abc import Callable, Generator, Iterable, Iterator, Sequence
 from concurrent.futures import Executor, ThreadPoolExecutor
 from contextlib import closing
 from dataclasses import dataclass, replace
-from itertools import chain, islice, zip_longest
-from typing import final
+from functools import lru_cache
+from itertools import chain, islice
+from typing import Any, final
 
 import numpy as np
 import torch
@@ -20,15 +21,16 @@ from crossfade.data.video.reader import FrameSource
 from crossfade.data.video.sizes import shrunk
 from crossfade.device import choose_device
 from crossfade.errors import UserError
+from crossfade.frozen.precision import in_int8
 from crossfade.inference.averaging import ONCE, AveragingConfig
 from crossfade.inference.enlarging import confidence_at, labels_at
-from crossfade.inference.export import runner_for
+from crossfade.inference.export import MIN_FRAMES_TO_EXPORT, MIN_FRAMES_TO_TRACE, runner_for
 from crossfade.inference.exported import OnnxFrameModel
 from crossfade.inference.graphs import Graphs
 from crossfade.inference.key_frames import Forward, Frame, KeyFrameTeacher, both_ways
-from crossfade.inference.motion import MotionTracker
+from crossfade.inference.motion import MotionTracker, as_logits
 from crossfade.inference.runner import Inputs, Output, Runner
-from crossfade.inference.steady import Smoother, are_neighbors, as_logits, steady_logits
+from crossfade.inference.steady import Smoother, are_neighbors, steady_logits
 from crossfade.models.checkpoint_io import Model
 from crossfade.models.frame.third_party import can_run_in_threads
 from crossfade.models.temporal.base import NoMemory
@@ -41,6 +43,9 @@ from crossfade.threads import most_workers, overlapped, prefetched
 
 FRAMES_AHEAD = 3
 """Number of prepared frames that may wait for the network."""
+MAX_CONVERTED = 4
+"""So many conversions of a network are kept for later videos; each is for one size."""
+INT8_NOTE = "the transformer ran in int8, as the teacher's does; --runtime torch computes in float32"
 STAGGER = 0.75
 """Least time between two frames of live video, as a share of `Prediction.seconds`. Without it, the workers of a slow
 network would start together, on nearly the same picture."""
@@ -63,7 +68,7 @@ class Prediction:
         runtime: the runtime that ran the network: "torch", "onnx" or "openvino".
         position: the place of the frame in live video; None for other video.
         is_key: whether it is a key frame, on which a teacher has run or is running.
-        is_carried: whether a memory has segmented it from earlier frames, and the frame model has not seen it.
+        read: the share of it that the frame model has read; a memory has carried the rest from earlier frames.
     """
 
     frame: np.ndarray
@@ -73,81 +78,130 @@ class Prediction:
     runtime: str = "torch"
     position: Position | None = None
     is_key: bool = False
-    is_carried: bool = False
+    read: float = 1.0
+
+    @property
+    def is_carried(self) -> bool:
+        """Whether it is no key frame of a memory."""
+        return self.read < 1
 
 
-def segment(
-    model: Model,
-    frames: Iterable[np.ndarray],
-    device: str | None = None,
-    optical_flow: str | None = None,
-    averaging: AveragingConfig = ONCE,
-    runtime: str | None = "torch",
-    confidence: bool = False,
-    teacher: KeyFrameTeacher | None = None,
-    overlap: bool = False,
-) -> Generator[Prediction, None, None]:
-    """Segment every frame of a video with a model, whose network is moved to the device.
+@final
+class Segmenter:
+    """A model that is set up on a device, and segments any number of videos, each by itself.
 
     Args:
-        frames: (H, W, 3) uint8 RGB, oldest first. Where their shape changes, the network starts again without memory.
+        model: its network is moved to the device.
         device: a torch device; None: a GPU if there is one.
         optical_flow: as in `optical_flow_for`.
         averaging: the test-time augmentation.
-        runtime: as in `runner_for`.
+        runtime: as in `runner_for`. With None, a CPU also computes a frozen transformer in int8.
         confidence: also compute the probability of every label.
         teacher: segments key frames, which are carried both ways; a result then waits for the next key frame.
         overlap: run the network in a thread of its own, while the frames before are smoothed and labeled. A network
             without a temporal module then also segments several frames at once, which keeps a CPU busier.
 
     Raises:
-        UserError: there is no such device, or the runtime cannot run this network; raised before the first frame.
+        UserError: there is no such device.
     """
-    model = model if remembers(model, frames, averaging) else model.without_memory()
-    steady = is_steady(model, frames)
-    shape, count = (frames.size, frames.count) if isinstance(frames, FrameSource) else (None, None)
-    if shape is None and runtime not in (None, "torch"):  # a graph is exported for the size of the first frame
-        rest = iter(frames)
-        first = [*islice(rest, 1)]
-        shape, frames = (first[0].shape[0], first[0].shape[1]) if first else model.size, chain(first, rest)
-    network, between = _set_up(model, shape, count, device, optical_flow, averaging, runtime, overlap)
-    labeler = _Labeler(model.network.align_corners, confidence, steady, teacher)
-    return _segment_ahead(
-        network, labeler, prepared(frames, model.size, between), FRAMES_AHEAD, overlap and _takes_threads(model)
-    )
+
+    def __init__(
+        self,
+        model: Model,
+        device: str | None = None,
+        optical_flow: str | None = None,
+        averaging: AveragingConfig = ONCE,
+        runtime: str | None = "torch",
+        confidence: bool = False,
+        teacher: KeyFrameTeacher | None = None,
+        overlap: bool = False,
+    ) -> None:
+        is_graph = isinstance(model.network.frame, OnnxFrameModel)
+        self.device = choose_device(device or ("cpu" if is_graph else None))
+        if is_graph and self.device.type != "cpu":
+            raise UserError("crossfade runs an exported graph on the CPU: add --device cpu, or give the model itself")
+        network = model.network.to(self.device).eval()
+        self.model = replace(model, network=in_int8(network)) if runtime is None else model
+        self.notes = [] if self.model.network is network else [INT8_NOTE]
+        self.averaging, self.runtime, self.confidence, self.teacher = averaging, runtime, confidence, teacher
+        self.takes_threads = self.device.type != "mps"  # on Apple's GPU, two can crash or hang the process
+        self.overlap, self._optical_flow = overlap and self.takes_threads, optical_flow
+        self._computing = lru_cache(MAX_CONVERTED)(self._convert)
+
+    def __call__(self, frames: Iterable[np.ndarray]) -> Generator[Prediction, None, None]:
+        """Segment frames (H, W, 3) uint8 RGB, oldest first; where their shape changes, it starts again without memory.
+
+        Raises:
+            UserError: the runtime cannot run this network; raised before the first frame.
+        """
+        shape, count = (frames.size, frames.count) if isinstance(frames, FrameSource) else (None, None)
+        remembers, steady = self.why_no_memory(frames) is None, is_steady(self.model, frames)
+        if shape is None and self.runtime not in (None, "torch"):  # a graph is exported for the size of the first frame
+            rest = iter(frames)
+            first = [*islice(rest, 1)]
+            shape, frames = (first[0].shape[0], first[0].shape[1]) if first else self.model.size, chain(first, rest)
+        network, between = self.start(remembers, shape, count)
+        labeler = _Labeler(self.model.network.align_corners, self.confidence, steady, self.teacher)
+        return _segment_ahead(network, labeler, prepared(frames, self.model.size, between), FRAMES_AHEAD, self.overlap)
+
+    def why_no_memory(self, frames: Iterable[np.ndarray] | LiveVideo) -> str | None:
+        """Say why a video is segmented without a memory; None if it has one."""
+        if self.model.network.memory is None:
+            return "its model"
+        if not self.model.remembers_on(self.device):
+            return "the GPU, on which only --interval turns it on"
+        if self.averaging != ONCE:  # which asks for accuracy rather than speed
+            return "test-time augmentation"
+        return None if _may_be_neighbors(frames) else "the time between these pictures"
+
+    def start(
+        self, remembers: bool, shape: tuple[int, int] | None, count: int | None, background: Executor | None = None
+    ) -> tuple[Runner, OpticalFlowBetween | None]:
+        """Start the network and the estimator of optical flow on a video of `count` frames of a `shape`, if known.
+
+        The runtime depends on this video alone, so that its labels do.
+        """
+        network = self.model.network if remembers else self.model.network.without_memory()
+        size, is_stateless = shape and fitted_size(shape, self.model.size), isinstance(network.temporal, NoMemory)
+        at_once = most_workers() if self.overlap and is_stateless and count != 1 and can_run_in_threads(network) else 1
+        length = max(least for least in (0, MIN_FRAMES_TO_TRACE, MIN_FRAMES_TO_EXPORT) if least <= (count or 0))
+        computes = self._computing(remembers, size if self.averaging.scales == (1.0,) else None, length, at_once)
+        runner = Runner(computes, self.device, self.averaging, size, at_once, background)
+        return runner, optical_flow_for(network, self._optical_flow, self.device)
+
+    def _convert(
+        self, remembers: bool, size: tuple[int, int] | None, length: int, at_once: int
+    ) -> VideoNetwork | Graphs:
+        network = self.model.network if remembers else self.model.network.without_memory()
+        return runner_for(network, size, length, self.runtime, at_once)
 
 
-def segment_live(
-    models: Sequence[Model],
-    video: LiveVideo,
-    device: str | None = None,
-    optical_flow: str | None = None,
-    averaging: AveragingConfig = ONCE,
-    runtime: str | None = "torch",
-    confidence: bool = False,
-    teacher: KeyFrameTeacher | None = None,
-    overlap: bool = False,
+def segment(model: Model, frames: Iterable[np.ndarray], *how: Any, **more: Any) -> Generator[Prediction, None, None]:
+    """Segment every frame of one video; the other arguments are those of `Segmenter`."""
+    return Segmenter(model, *how, **more)(frames)
+
+
+def live_predictions(
+    segmenters: Sequence[Segmenter], video: LiveVideo
 ) -> Generator[tuple[Prediction, ...], None, None]:
-    """Repeatedly segment the newest frame of live video with each model; other arguments as in `segment`.
+    """Repeatedly segment the newest frame of live video with each model.
 
-    No frame is read before the network is free, because that would add latency. The `teacher` belongs to the first
-    model. It runs in a thread that no frame waits for, and its key frames are carried forward only. Nor does a
-    frame wait for the key frame of a memory, unless the video is a recording.
+    No frame is read before the network is free, because that would add latency. A teacher runs in a thread that no
+    frame waits for, and its key frames are carried forward only. Nor does a frame wait for the key frame of a memory
+    without `patches`, unless the video is a recording.
     """
-    models = [model if remembers(model, video, averaging) else model.without_memory() for model in models]
-    how = (device, optical_flow, averaging, runtime, overlap and len(models) == 1)
     preparers: list[_Preparer] = []
     networks: list[Runner] = []
     labelers: list[_Labeler] = []
-    background = ThreadPoolExecutor(len(models) + 1, "key frames")  # its threads start when they are needed
-    for model, its_teacher in zip_longest(models, [teacher]):
-        its_thread = background if _takes_threads(model) else None
-        network, between = _set_up(model, video.size, sys.maxsize, *how, its_thread if video.drops else None)
+    background = ThreadPoolExecutor(len(segmenters) + 1, "key frames")  # its threads start when they are needed
+    for each in segmenters:
+        model, its_thread = each.model, background if each.takes_threads else None
+        remembers = each.why_no_memory(video) is None
+        network, between = each.start(remembers, video.size, sys.maxsize, its_thread if video.drops else None)
         preparers.append(_Preparer(model.size, between))
         networks.append(network)
-        labelers.append(_Labeler(model.network.align_corners, confidence, model.steady, its_teacher, its_thread))
+        labelers.append(_Labeler(model.network.align_corners, each.confidence, model.steady, each.teacher, its_thread))
 
-    overlap = overlap and all(map(_takes_threads, models))
     pause = 0.0
 
     def newest() -> Iterator[tuple[list[Inputs], Position]]:
@@ -164,7 +218,7 @@ def segment_live(
 
     def predictions() -> Generator[tuple[Prediction, ...], None, None]:
         previous, items = 0.0, newest()
-        found = overlapped(run, items, networks[0].at_once) if overlap else (run(item) for item in items)
+        found = overlapped(run, items, networks[0].at_once) if segmenters[0].overlap else (run(item) for item in items)
         with background, closing(found) as results:
             for outputs, position in results:
                 if not are_neighbors(position.seconds - previous):
@@ -177,44 +231,9 @@ def segment_live(
     return predictions()
 
 
-def _set_up(
-    model: Model,
-    shape: tuple[int, int] | None,
-    count: int | None,
-    device: str | None,
-    optical_flow: str | None,
-    averaging: AveragingConfig,
-    runtime: str | None,
-    overlap: bool,
-    background: Executor | None = None,
-) -> tuple[Runner, OpticalFlowBetween | None]:
-    """Choose the device, the runtime and the estimator of optical flow for `count` frames of a `shape`, if known."""
-    is_graph = isinstance(model.network.frame, OnnxFrameModel)
-    chosen = choose_device(device or ("cpu" if is_graph else None))
-    if is_graph and chosen.type != "cpu":
-        raise UserError("crossfade runs an exported graph on the CPU: add --device cpu, or give the model itself")
-    network = model.network.to(chosen).eval()
-    size, is_stateless = shape and fitted_size(shape, model.size), isinstance(network.temporal, NoMemory)
-    at_once = most_workers() if overlap and is_stateless and can_run_in_threads(network) else 1
-    computes = runner_for(network, size if averaging.scales == (1.0,) else None, count, runtime, at_once)
-    return Runner(computes, chosen, averaging, size, at_once, background), optical_flow_for(
-        network, optical_flow, chosen
-    )
-
-
-def _takes_threads(model: Model) -> bool:
-    """Tell whether several threads may use the device of a model; on Apple's GPU, two can crash or hang the process."""
-    return not next(model.network.parameters()).is_mps
-
-
 def is_steady(model: Model, frames: Iterable[np.ndarray] | LiveVideo) -> bool:
     """Tell whether temporal smoothing applies: the model enables it, and the frame rate is not known to be too low."""
     return model.steady and _may_be_neighbors(frames)
-
-
-def remembers(model: Model, frames: Iterable[np.ndarray] | LiveVideo, averaging: AveragingConfig) -> bool:
-    """Tell whether a memory of key frames applies. Test-time augmentation asks for accuracy rather than speed."""
-    return model.network.memory is not None and averaging == ONCE and _may_be_neighbors(frames)
 
 
 def _may_be_neighbors(frames: Iterable[np.ndarray] | LiveVideo) -> bool:
@@ -299,7 +318,7 @@ class _Labeler:
         self._align_corners, self._confidence, self._teacher = align_corners, confidence, teacher
         self._forward = None if teacher is None else Forward(teacher, background)
         self._tracker, self._smoother = MotionTracker(align_corners), Smoother() if steady else None
-        self._waiting = deque[tuple[float, str, bool]]()  # what `_prediction` needs of each frame without a result
+        self._waiting = deque[tuple[float, str, float]]()  # what `_prediction` needs of each frame without a result
 
     def skip_blending(self) -> None:
         """Do not blend the next frame with the one before; whether a key frame still fits is told by the images."""
@@ -314,7 +333,7 @@ class _Labeler:
         logits = output.logits
         if self._smoother is not None:
             logits = steady_logits(output.tensor, logits, self._tracker, self._smoother, output.motion)
-        return self._prediction(output.frame, logits, output.seconds, output.runtime, output.is_carried)
+        return self._prediction(output.frame, logits, output.seconds, output.runtime, output.read)
 
     def each(self, outputs: Iterable[Output]) -> Iterator[Prediction]:
         """Label all frames, each with the key frames before and after it."""
@@ -324,7 +343,7 @@ class _Labeler:
         return map(self._from_votes, both_ways(frames, self._teacher))
 
     def _frame(self, output: Output) -> Frame:
-        self._waiting.append((output.seconds, output.runtime, output.is_carried))
+        self._waiting.append((output.seconds, output.runtime, output.read))
         return Frame(
             output.frame, self._tracker.add(output.tensor, output.logits), self._tracker.to_previous(output.motion)
         )
@@ -336,11 +355,11 @@ class _Labeler:
         found = self._prediction(frame.image, as_logits(probabilities), *self._waiting.popleft())
         return replace(found, is_key=frame.is_key)
 
-    def _prediction(self, image: np.ndarray, logits: Tensor, seconds: float, runtime: str, carried: bool) -> Prediction:
+    def _prediction(self, image: np.ndarray, logits: Tensor, seconds: float, runtime: str, read: float) -> Prediction:
         full = (image.shape[0], image.shape[1])
         labels = labels_at(logits, full, self._align_corners)[0].to("cpu", torch.uint8).numpy()
         confidence = confidence_at(logits, full, self._align_corners)[0].cpu().numpy() if self._confidence else None
-        return Prediction(image, labels, confidence, seconds, runtime, is_carried=carried)
+        return Prediction(image, labels, confidence, seconds, runtime, read=read)
 
 
 def optical_flow_for(network: VideoNetwork, name: str | None, device: torch.device | str) -> OpticalFlowBetween | None:

@@ -27,11 +27,11 @@ def check_file(path: Path) -> None:
     _check_place(path)
 
 
-def check_folder(path: Path) -> None:
-    """Raise a UserError unless `path` is usable as an output folder: writable, and either new or empty."""
+def check_folder(path: Path, may_be_filled: bool = False) -> None:
+    """Raise a UserError unless `path` is a writable output folder, and new or empty unless it may be filled."""
     if path.is_symlink():
         raise UserError(f"{path} is a link and cannot be replaced: choose a new folder")
-    if path.exists() and (not path.is_dir() or any(path.iterdir())):
+    if path.exists() and (not path.is_dir() or (not may_be_filled and any(path.iterdir()))):
         raise UserError(f"{path} exists and is not an empty folder: choose a new folder")
     if path.exists() and path.samefile(Path.cwd()):
         raise UserError(f"{path} is the current folder and cannot be replaced: choose a new folder")

@@ -77,7 +77,7 @@ _RENAMED_CONSTANTS = {
     "evaluation.throughput:DECODED": "TIMED_FRAMES",
     "evaluation.throughput:PAIRS": "TIMED_PAIRS",
     "evaluation.throughput:PATIENCE": "MAX_FLOW_SECONDS",
-    "inference.predict:DRIFT": "MAX_DRIFT_SECONDS",
+    "inference.predict:DRIFT": Kept("inference.notes:MAX_DRIFT_SECONDS"),
     "labels.classes.class_list:LISTS": "CLASS_LIST_SUFFIXES",
     "labels.classes.class_list:USUAL": "CLASS_LIST_NAMES",
     "labels.classes.synonyms:PARTS": "COARSE_CLASSES",

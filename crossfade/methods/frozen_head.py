@@ -17,6 +17,7 @@ from pydantic import Field, NonNegativeFloat, PositiveFloat, PositiveInt, field_
 
 from crossfade.data.clip import Clip, ClipNeeds
 from crossfade.errors import UserError
+from crossfade.frozen.precision import Precision
 from crossfade.methods.base import Method, MethodConfig, Schedule, StepOutput
 from crossfade.methods.components.forward import for_encoder
 from crossfade.models.video_network import VideoNetwork
@@ -25,7 +26,6 @@ from crossfade.teachers.config import TeacherSource
 from crossfade.teachers.encoded import find_frozen_vit, frozen_vit
 from crossfade.teachers.features import FeatureCache
 from crossfade.teachers.head import MAX_PATCHES, WARMUP_STEPS, HeadConfig, Patches, labeled_loss
-from crossfade.teachers.precision import Precision
 from crossfade.threads import parallel_map
 
 BATCH = 512

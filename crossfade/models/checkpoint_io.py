@@ -1,5 +1,6 @@
 """Read and write model folders: `model.safetensors` (weights), `model.json` (architecture), `README.md` (card)."""
 
+import copy
 import hashlib
 import math
 from collections.abc import Mapping
@@ -83,6 +84,24 @@ class Model:
     def with_steady(self, steady: bool | None) -> "Model":
         """Return the model with temporal smoothing on or off, or unchanged for None; the network is not copied."""
         return self if steady is None else replace(self, description=self.description | {"steady": steady})
+
+    def with_interval(self, interval: int | None) -> "Model":
+        """Return the model with a key frame at least every `interval` frames; raises UserError if it has no memory."""
+        if interval is None:
+            return self
+        if self.network.memory is None or interval < 1:
+            raise UserError("an interval of key frames is a number above 0, for a model with a memory: leave it out")
+        memory, description = copy.copy(self.network.memory), dict(self.description)
+        memory.interval = interval
+        if "model" in description:
+            temporal = description["model"]["temporal"] | {"interval": interval}
+            description["model"] = description["model"] | {"temporal": temporal}
+        return replace(self, network=VideoNetwork(self.network.frame, memory).eval(), description=description)
+
+    def remembers_on(self, device: torch.device) -> bool:
+        """Tell whether its memory is used on a device. A GPU would wait for the optical flow, so it has to be asked."""
+        is_asked = "interval" in self.description.get("model", {}).get("temporal", {})
+        return self.network.memory is not None and (device.type == "cpu" or is_asked)
 
     def without_memory(self) -> "Model":
         """Return the model with its frame model on every frame, if it has a memory of key frames; nothing is copied."""

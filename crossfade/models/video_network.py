@@ -12,6 +12,9 @@ from crossfade.models.frame.base import Edits, FrameModel, FrameOutput, upsample
 from crossfade.models.temporal.base import KeyFrameMemory, NoMemory, Reading, Slot, TemporalModule
 from crossfade.optical_flow.field import OpticalFlow
 
+MAX_CONTEXT = 8
+"""The frames after which a memory is about as accurate as it stays."""
+
 
 @dataclass(frozen=True)
 class VideoOutput:
@@ -62,7 +65,7 @@ class VideoNetwork(nn.Module):
     @property
     def context(self) -> int:
         """Number of frames before a frame with which it is segmented like an average one of a video."""
-        return self.past if self.memory is None else self.memory.interval // 2
+        return self.past if self.memory is None else min(self.memory.interval // 2, MAX_CONTEXT)
 
     @property
     def uses_optical_flow(self) -> bool:

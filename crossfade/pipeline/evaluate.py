@@ -192,7 +192,8 @@ def score_labeled(
     chosen = choose_device(device)
     optical_flow = "dis" if steady is not None or any(model.steady for model in models) else None
     results = []
-    for model in (given.with_steady(steady) for given in models):
+    for given in models:
+        model = (given if given.remembers_on(chosen) else given.without_memory()).with_steady(steady)
         network = with_classes(model, found.label_space)
         with TemporaryDirectory() as folder:
             domain = found.domain(model, Path(folder), str(chosen), optical_flow)

@@ -18,6 +18,7 @@ from torch import Tensor
 
 from crossfade.data.dataset import Domain, Place, frame_to_tensor
 from crossfade.data.spacing import spread_evenly
+from crossfade.frozen.precision import Precision
 from crossfade.inference.enlarging import labels_at
 from crossfade.metrics.confusion import ConfusionMatrix
 from crossfade.models.frame.base import upsample
@@ -27,7 +28,6 @@ from crossfade.teachers.base import Teacher, TeacherContext
 from crossfade.teachers.encoded import frozen_vit
 from crossfade.teachers.features import FEATURES, FeatureCache
 from crossfade.teachers.overview import labeled_places
-from crossfade.teachers.precision import Precision
 
 SCORED_FRAMES, SEARCHED_FRAMES = 6, 100
 """So many frames of the source are scored, and among so many, one more is sought for each class that these lack."""

@@ -11,11 +11,12 @@ from torch import Tensor
 
 from crossfade.data.dataset import Domain, Place, fitted_size
 from crossfade.data.extra_source import Parts
+from crossfade.frozen.precision import Precision
 from crossfade.models.checkpoint_io import Model
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
 from crossfade.models.frame import FrameModelConfig
 from crossfade.models.frame.base import FrameModel, upsample
-from crossfade.models.frame.detailed_vit import find_detailed
+from crossfade.models.frame.detailed_vit import find_coarse
 from crossfade.models.frame.frozen_vit import FrozenViT
 from crossfade.models.frame.merged_classes import ClassMerging, MergedClasses
 from crossfade.models.video_network import VideoNetwork
@@ -23,7 +24,6 @@ from crossfade.progress import ProgressBar
 from crossfade.teachers.base import TeacherContext
 from crossfade.teachers.features import FEATURES, Entry, FeatureCache
 from crossfade.teachers.head import MAX_PATCHES, Patches
-from crossfade.teachers.precision import Precision
 from crossfade.threads import Item, parallel_map
 
 ENCODERS = {f"dinov2-{size}": f"vit_{size}_patch14_dinov2" for size in ("small", "base", "large")}
@@ -195,10 +195,7 @@ def build_network(
 
 def find_frozen_vit(network: VideoNetwork) -> FrozenViT | None:
     """Return the `FrozenViT` that a network's frame model is, without the merging of its classes and its details."""
-    if (detailed := find_detailed(network.frame)) is not None:
-        return detailed.coarse
-    frame = network.frame.inner if isinstance(network.frame, MergedClasses) else network.frame
-    return frame if isinstance(frame, FrozenViT) else None
+    return find_coarse(network.frame)
 
 
 def frozen_vit(network: VideoNetwork) -> FrozenViT:

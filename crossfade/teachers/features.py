@@ -22,11 +22,11 @@ from torch import Tensor
 
 from crossfade.data.dataset import frame_to_tensor
 from crossfade.errors import UserError
+from crossfade.frozen.precision import Precision, ReducedEncoder
 from crossfade.io.files import DAMAGED_ZIP, atomic_path, expanded
 from crossfade.models.frame.frozen_vit import FrozenViT
 from crossfade.models.weight_files import module_hash
 from crossfade.progress import readable
-from crossfade.teachers.precision import Precision, ReducedEncoder
 
 VARIABLE = "CROSSFADE_FEATURES"
 """The environment variable that names a folder of features which several projects or adaptations share."""

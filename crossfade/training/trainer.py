@@ -21,9 +21,9 @@ from crossfade.data.clip import Clip
 from crossfade.data.transforms.crop import Windows
 from crossfade.device import deterministic_algorithms, has_native_bf16, warn_of_emulated_bf16
 from crossfade.errors import UserError, error_context
+from crossfade.frozen.precision import FrozenInInt8
 from crossfade.methods.base import Method, Schedule, StepOutput
 from crossfade.progress import StepProgress
-from crossfade.teachers.precision import FrozenInInt8
 from crossfade.tracking.base import NoTracker, Tracker
 from crossfade.training.checkpoint import Checkpoints, open_checkpoints, training_inputs
 from crossfade.training.config import Runtime, TrainingConfig

@@ -21,7 +21,6 @@ from crossfade.errors import DownloadError
 from crossfade.evaluation.config import EvaluationConfig
 from crossfade.labels.classes.class_list import typed_classes
 from crossfade.models.starting_weights import with_classes
-from crossfade.models.weight_files import module_hash
 from crossfade.teachers.answers.file import Answer, write_answers
 from crossfade.teachers.borders import Borders
 
@@ -78,14 +77,13 @@ def test_a_given_size_holds_for_the_stored_frames_too(place):
 
 def test_the_memory_draws_borders_between_key_frames_also_in_other_classes(place):
     model = cf.load_model("adapted")
-    assert module_hash(model.network.memory.detail) == module_hash(model.network.frame.detail)
     swapped = with_classes(model, typed_classes(CLASSES[::-1]).label_space(OWN))
     streams = [EvaluationConfig().stream(network) for network in (model.network, swapped)]
     frame = torch.rand(1, 3, *model.size)
     with torch.no_grad():
         for _ in range(2):
             own, other = (stream.step(frame, None) for stream in streams)
-    assert (streams[0].is_key, own.shape[-2:]) == (False, (64, 80))
+    assert (streams[0].read, own.shape[-2:]) == (0, (64, 80))
     torch.testing.assert_close(own.flip(1), other)
 
 

@@ -189,7 +189,7 @@ def test_places_that_cannot_be_replaced_are_refused_before_the_first_frame(model
         (tmp_path / name).mkdir()
     (tmp_path / "link").symlink_to(tmp_path / "empty")
     monkeypatch.chdir(tmp_path / "here")
-    monkeypatch.setattr("crossfade.inference.predict.segment", None)  # fails at the first frame
+    monkeypatch.setattr("crossfade.inference.stream.Segmenter.__call__", None)  # fails at the first frame
     for target, labels, words in (
         (out, tmp_path / "link", "is a link"),
         (out, ".", "is the current folder"),
@@ -212,18 +212,18 @@ def test_a_request_to_end_leaves_no_temporary_files(models, tmp_path, monkeypatc
     assert [file.name for file in tmp_path.iterdir()] == ["in.mp4"]
 
 
-def test_both_results_are_kept_if_the_labels_cannot_get_their_name(models, tmp_path, monkeypatch, capsys):
+def test_a_file_that_appears_among_the_labels_meanwhile_is_kept(models, tmp_path, monkeypatch):
     video, labels = mp4(tmp_path / "in.mp4"), tmp_path / "labels"
     overlay = visualization.overlay
 
     def meanwhile(*arguments, **options):
-        (labels / "other").mkdir(parents=True, exist_ok=True)
+        labels.mkdir(exist_ok=True)
+        (labels / "000001.png").write_text("mine")
         return overlay(*arguments, **options)
 
     monkeypatch.setattr("crossfade.visualization.overlay", meanwhile)
-    assert run(video, "--model", models["none"], "--out", tmp_path / "out.mp4", "--labels", labels) == 2
-    kept = Path(capsys.readouterr().err.strip().rsplit("move it from ", 1)[1])
-    assert len(list(kept.iterdir())) == 6
+    assert run(video, "--model", models["none"], "--out", tmp_path / "out.mp4", "--labels", labels) == 0
+    assert (len(list(labels.iterdir())), (labels / "000001.png").read_text()) == (6, "mine")
     assert len(list(open_frames(tmp_path / "out.mp4"))) == 6
 
 

@@ -39,6 +39,13 @@ def test_help_of_a_verb_shows_an_example(verb, capsys, monkeypatch):
     assert f"example: crossfade {VERBS[verb].example}" in " ".join(text.split())
 
 
+def test_help_of_predict_fits_a_screen(capsys, monkeypatch):
+    monkeypatch.setenv("COLUMNS", "80")
+    with pytest.raises(SystemExit):
+        main(["predict", "--help"])
+    assert len(capsys.readouterr().out.splitlines()) <= 42
+
+
 def test_help_of_import_weights_names_every_system(capsys):
     from crossfade.pretrained import IMPORTERS
 

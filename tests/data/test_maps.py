@@ -7,7 +7,7 @@ from PIL import Image
 
 from crossfade.data.video.reader import open_frames
 from crossfade.errors import UserError
-from crossfade.inference.predict import open_video
+from crossfade.inference.inputs import find_inputs
 
 PHOTO = np.random.default_rng(0).integers(0, 256, (32, 48, 3), np.uint8)
 DEEP = PHOTO.astype(np.uint16) * 257
@@ -18,8 +18,7 @@ def read(request, tmp_path):
     def written_and_read(pixels, layout):
         place = [(33550, "d", 3, (0.05, 0.05, 0))]
         tifffile.imwrite(tmp_path / "tile.tif", pixels, extratags=place, **{"photometric": "rgb"} | layout)
-        with open_video(tmp_path / request.param, None, 0) as frames:
-            return next(iter(frames))
+        return next(iter(find_inputs([str(tmp_path / request.param)])[0].open()))
 
     return written_and_read
 

@@ -23,7 +23,7 @@ from crossfade.datasets.footage.config import FootageConfig
 from crossfade.datasets.footage.index import SELECTION, prepare
 from crossfade.datasets.footage.survey import find_stretches, shot_starts, survey_video
 from crossfade.errors import UserError
-from crossfade.inference.predict import _notes
+from crossfade.inference.notes import video_notes
 from crossfade.io.files import read_json
 
 needs_ffmpeg = pytest.mark.skipif(shutil.which("ffmpeg") is None, reason="ffmpeg is not installed")
@@ -158,8 +158,9 @@ def test_what_an_overlay_does_not_show_as_the_video_is_noted(tmp_path):
     steady, phone = open_frames(source), open_frames(path)
     assert all(len([*video]) > 20 for video in (steady, phone))
     model = SimpleNamespace(network=SimpleNamespace(uses_optical_flow=False), size=steady.size, steady=False)
-    assert not [*_notes(SimpleNamespace(model=model, beside=None, out="a.mp4"), steady, steady.rate)]
-    varies, wide = _notes(SimpleNamespace(model=model, beside=None, out="a.mp4"), phone, phone.rate)
+    request = SimpleNamespace(model=model, beside=None, out="a.mp4", rate=None)
+    assert not [*video_notes(request, steady)]
+    varies, wide = video_notes(request, phone)
     assert re.search(r"up to [01]\.\d s earlier or later", varies)
     assert "shown 1.33 times as wide" in wide
 

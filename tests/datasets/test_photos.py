@@ -11,10 +11,10 @@ from PIL import ExifTags, Image
 from crossfade.cli.main import main
 from crossfade.data.video.reader import open_frames
 from crossfade.datasets.footage.config import FootageConfig, FootageLabels
-from crossfade.datasets.footage.files import find_videos, open_as_one
+from crossfade.datasets.footage.files import find_videos
 from crossfade.datasets.footage.index import prepare
 from crossfade.datasets.frames_with_labels import open_footage
-from crossfade.errors import UserError
+from crossfade.inference.inputs import find_inputs
 from crossfade.io.files import read_json, write_png
 
 TRIP = [f"IMG_{k}.jpg" for k in range(7)]
@@ -103,18 +103,23 @@ def test_results_and_a_circle_of_links_in_the_folder_are_no_input():
     assert open_frames(Path("in/seen.mp4")).count == len(TRIP)
 
 
-def test_a_video_of_the_input_folder_is_not_overwritten():
+def opened(patterns):
+    (only,) = find_inputs(patterns)
+    return only.open().source
+
+
+def test_a_video_of_the_input_folder_is_not_overwritten(capsys):
     write_photos("in", TRIP)
     write_video("in/a.mp4", pan(0, 2))
-    with pytest.raises(UserError, match=r"a\.mp4 is part of the input"):
-        open_as_one(["in"], Path("in/a.mp4"))
+    assert main(["predict", "in", "--model", "tiny-random", "--out", "in/a.mp4"]) == 2
+    assert "a.mp4 is part of the input" in capsys.readouterr().err
 
 
 def test_a_smaller_copy_is_no_photo_of_its_own():
     files = write_photos("in", TRIP)
     for file in files:
         Image.open(file).resize((80, 60)).save(file.with_stem(f"{file.stem}_small"), quality=95)
-    assert open_as_one(["in"]).files == files
+    assert opened(["in"]).files == files
 
 
 @pytest.mark.parametrize(("apart", "lengths"), [(5, [1] * 8), (0, [4, 4])])
@@ -131,7 +136,7 @@ def test_an_avif_is_turned_upright():
     exif = Image.Exif()
     exif[ExifTags.Base.Orientation] = 6
     Image.fromarray(photo(0)).save("a.avif", exif=exif, quality=95)
-    (found,) = open_as_one(["a.avif"])
+    (found,) = opened(["a.avif"])
     assert np.abs(found.astype(int) - np.rot90(photo(0), -1)).mean() < 8
 
 
@@ -160,7 +165,7 @@ def test_masks_and_hidden_pictures_are_left_out_however_they_are_reached(given):
     Path("in/train_masks").mkdir()
     for file in files:
         Image.fromarray(255 * MASK).save(f"in/train_masks/{file.stem}_mask.jpg")
-    assert open_as_one(given).files == files
+    assert opened(given).files == files
 
 
 def test_labels_find_photos_and_the_frames_of_a_video_beside_them():

@@ -13,6 +13,7 @@ from prefect.settings import Settings
 from prefect.utilities.templating import apply_values
 
 from flows.benchmark import benchmark
+from flows.predict import predict
 from tasks.graph import Resources
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -27,10 +28,11 @@ def check(manifest):
 
 
 def test_the_deployment_passes_parameters_that_the_flow_has():
-    (deployment,) = yaml.safe_load((ROOT / "prefect.yaml").read_text())["deployments"]
-    assert deployment["parameters"].keys() <= inspect.signature(benchmark.fn).parameters.keys()
-    assert deployment["entrypoint"] == "flows/benchmark.py:benchmark"
-    ConcurrencyLimitConfig(**deployment["concurrency_limit"])
+    deployments = yaml.safe_load((ROOT / "prefect.yaml").read_text())["deployments"]
+    for deployment, flow in zip(deployments, (benchmark, predict), strict=True):
+        assert deployment["parameters"].keys() <= inspect.signature(flow.fn).parameters.keys()
+        assert deployment["entrypoint"] == f"flows/{flow.name}.py:{flow.name}"
+    ConcurrencyLimitConfig(**deployments[0]["concurrency_limit"])
 
 
 def test_jobs_of_the_kubernetes_pool_are_valid():

@@ -48,10 +48,11 @@ def train(method, source, target):
     method.finish(None, None)
 
 
-def remembering_model(carriers=("davss", "tmanet", "dtern"), **options):
+def remembering_model(carriers=("davss", "tmanet", "dtern"), patches=False, **options):
     torch.manual_seed(0)
     frame = {"kind": "frozen_vit", "encoder": "test_vit", "pretrained": False, "channels": 32}
-    config = VideoNetworkConfig(frame=frame, temporal={"kind": "memory", "carriers": list(carriers), "interval": 6})
+    temporal = {"kind": "memory", "carriers": list(carriers), "patches": patches, "interval": 6}
+    config = VideoNetworkConfig(frame=frame, temporal=temporal)
     network = build_video_network(config, len(SPACE.classes))
     train(build_method("frozen_head", network.without_memory(), SPACE.classes, steps=60, lr=0.02), labeled(), None)
     method = build_method("memory", network, SPACE.classes, **{"steps": 20} | options)

@@ -22,14 +22,14 @@ from crossfade.data.label_space import LabelSpace
 from crossfade.data.video.live import LiveVideo
 from crossfade.data.video.writer import VideoWriter
 from crossfade.errors import UserError
+from crossfade.frozen.precision import Precision
 from crossfade.inference.key_frames import MAX_WAITING, Forward, Frame, KeyFrameTeacher, both_ways
 from crossfade.inference.motion import Motion
-from crossfade.inference.stream import segment, segment_live
+from crossfade.inference.stream import Segmenter, live_predictions, segment
 from crossfade.io.files import write_png
 from crossfade.models.checkpoint_io import Model, load_model, save_model
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
 from crossfade.pipeline.result_teacher import TEACHER_FOLDERS, key_frame_teacher
-from crossfade.teachers.precision import Precision
 
 SIZE, SPEED = (96, 128), 4
 
@@ -175,7 +175,7 @@ def test_live_video_goes_on_while_the_teacher_works(tmp_path, monkeypatch):
     with (tmp_path / "pan.mp4").open() as file:
         monkeypatch.setattr("sys.stdin", file)
         with LiveVideo("-", drop_frames=False) as video:
-            results = segment_live([clueless(), clueless()], video, "cpu", teacher=teacher)
+            results = live_predictions([Segmenter(clueless(), "cpu", teacher=each) for each in (teacher, None)], video)
             first, second = zip(*islice(results, 8), strict=True)
             release.set()
             results.close()

@@ -1,10 +1,13 @@
 """What `crossfade predict` writes is read by viewers, by pycocotools, by supervision and by crossfade itself."""
 
+import codecs
 import csv
+import re
 from dataclasses import replace
 from pathlib import Path
 
 import numpy as np
+import pandas as pd
 import pytest
 import supervision as sv
 from helpers.toy_video import COLORS, reader
@@ -16,7 +19,7 @@ import crossfade as cf
 from crossfade.cli.main import main
 from crossfade.data.video.writer import VideoWriter
 from crossfade.errors import UserError
-from crossfade.inference.outputs.coco import regions_of
+from crossfade.inference.outputs.polygons import regions_of
 from crossfade.inference.predict import Request, predict_video
 from crossfade.io.files import read_json, write_png
 from crossfade.models.checkpoint_io import Model
@@ -72,26 +75,54 @@ def test_areas_are_listed_by_photo_or_by_time():
             writer.add(COLORS[IDS])
     predict(areas="photos.csv")
     predict("dive.mp4", areas="dive.csv")
-    photos, dive = ([*csv.reader(Path(f"{name}.csv").read_text("utf-8").splitlines())] for name in ("photos", "dive"))
-    assert photos[0] == ["frame", "seconds", "pixels", *MODEL.classes]
-    assert photos[1] == ["'=reef", "", "60000", "0.7", "0.156667", "0.143333", "0"]
-    assert [row[1] for row in dive[1:]] == ["0.000", "0.250", "0.500"]
+    photos, dive = ([*csv.reader(Path(f"{n}.csv").read_text("utf-8-sig").splitlines())] for n in ("photos", "dive"))
+    assert photos[0] == ["frame", "seconds", "pixels", *MODEL.classes, "file"]
+    assert photos[1] == ["'=reef", "", "60000", "0.7", "0.156667", "0.143333", "0", "./=reef.png"]
+    assert [(row[1], row[-1]) for row in dive[1:]] == [(time, "dive.mp4") for time in ("0.000", "0.250", "0.500")]
 
 
-def test_coco_is_read_by_pycocotools_and_supervision():
+def test_rows_match_their_photos_in_pandas_and_stay_text_in_a_spreadsheet():
+    names, plain = ["1.10.png", "1.1.png", "0012.png", "-20C.png"], replace(MODEL, classes=("a", "b", "c", "d"))
+    for name in names:
+        write_png(Path("named", name), COLORS[IDS])
+    predict("named", plain, areas="a.csv")
+    assert sorted(Path(each).name for each in pd.read_csv("a.csv")["file"]) == sorted(names)
+    assert Path("a.csv").read_bytes().startswith(b'"frame"')
+    write_png(Path("named/Straße;=1+1.png"), COLORS[IDS])
+    predict("named", plain, areas="a.csv")
+    assert Path("a.csv").read_bytes().startswith(codecs.BOM_UTF8)
+    assert not re.search('(^|[;,])"?[=+@-]', Path("a.csv").read_text("utf-8"), re.MULTILINE)
+
+
+@pytest.mark.parametrize("file", ["coco/annotations.json", "coco/annotations/instances_default.json"])
+def test_coco_is_read_by_pycocotools_and_supervision(file):
     predict(coco="coco")
-    coco = COCO("coco/annotations.json")
+    coco = COCO(file)
+    assert {each["iscrowd"] for each in coco.anns.values()} == {0}
     assert np.array_equal(sum(each["category_id"] * coco.annToMask(each) for each in coco.imgToAnns[1]), IDS)
-    data = sv.DetectionDataset.from_coco("coco/images", "coco/annotations.json", True, mask_rasterizer="pycocotools")
+    data = sv.DetectionDataset.from_coco("coco/images", file, True, mask_rasterizer="pycocotools")
     (_, _, found), (_, _, nothing) = data
     assert (data.classes, len(found), len(nothing)) == ([*MODEL.classes[1:]], 3, 0)
     assert (np.asarray(found.mask).any(0) == (IDS > 0)).all()
 
 
-@pytest.mark.parametrize("share", [0.3, 0.6, 1.0])
+def test_specks_and_pinholes_are_left_out_of_the_objects_and_counted():
+    ids = IDS.copy()
+    ids[150:153, 10:13], ids[100:102, 100:102] = 1, 2
+    write_png(Path("specks.png"), COLORS[ids])
+    assert "leaves out 2 regions and 1 holes of fewer than 25" in predict("specks.png", coco="coco").notes[-1]
+    for file, expected in (("annotations/instances_default.json", IDS), ("annotations.json", ids)):
+        coco = COCO(f"coco/{file}")
+        assert np.array_equal(sum(each["category_id"] * coco.annToMask(each) for each in coco.anns.values()), expected)
+    assert main(["predict", "photos", "--model", "tiny-random", "--coco", "large", "--min-area", "500"]) == 0
+    assert min(each["area"] for each in COCO("large/annotations/instances_default.json").anns.values()) >= 500
+
+
+@pytest.mark.parametrize("share", [0.3, 0.6, 0.8, 0.95, 1.0])
 def test_any_mask_is_described_exactly(share):
     mask = np.random.default_rng(0).random((30, 40)) < share
-    shapes = (coco_masks.frPyObjects(region["segmentation"], 30, 40) for region in regions_of(mask))
+    shapes = (coco_masks.frPyObjects([region.polygon()], 30, 40) for region in regions_of(mask))
+    assert sum(region.area for region in regions_of(mask)) == mask.sum()
     assert np.array_equal(sum(coco_masks.decode(shape).reshape(30, 40) for shape in shapes), mask)
 
 

@@ -16,7 +16,7 @@ from crossfade.inference import speed_advice
 from crossfade.inference.export import export
 from crossfade.inference.exported import load_exported
 from crossfade.inference.predict import Request, predict_video
-from crossfade.inference.stream import segment, segment_live
+from crossfade.inference.stream import Segmenter, live_predictions, segment
 from crossfade.models.checkpoint_io import Model
 from crossfade.threads import overlapped
 
@@ -74,7 +74,7 @@ def test_the_workers_of_a_slow_network_take_live_frames_in_turn(two_threads):
 
     model = toy()
     model.network.frame.register_forward_hook(lambda *_: time.sleep(0.1))
-    found = [each.position for (each,) in segment_live([model], Camera(), "cpu", overlap=True)]
+    found = [each.position for (each,) in live_predictions([Segmenter(model, "cpu", overlap=True)], Camera())]
     assert [position.index for position in found] == [*range(8)]
     assert np.diff([position.received for position in found[3:]]).min() >= 0.03  # taking turns evenly gives 0.05
 

@@ -21,7 +21,7 @@ from crossfade.data.video.writer import VideoWriter
 from crossfade.errors import UserError
 from crossfade.inference.export import export
 from crossfade.inference.remembering import RememberingStream
-from crossfade.inference.stream import segment, segment_live
+from crossfade.inference.stream import Segmenter, live_predictions, segment
 from crossfade.io.files import read_json, write_png
 from crossfade.models.checkpoint_io import save_model
 from crossfade.models.starting_weights import with_classes
@@ -101,7 +101,8 @@ def test_only_live_video_that_drops_frames_has_its_key_frames_in_the_background(
     with hook, (place / "fast.mp4").open() as file:
         monkeypatch.setattr("sys.stdin", file)
         with LiveVideo("-", drop_frames=False) as video:
-            assert list(segment_live([model], MagicMock(size=SIZE, drops=drops, __iter__=lambda _: iter(video)), "cpu"))
+            camera = MagicMock(size=SIZE, drops=drops, __iter__=lambda _: iter(video))
+            assert list(live_predictions([Segmenter(model, "cpu")], camera))
     assert {each is not threading.current_thread() for each in threads} == {False, drops}
 
 

@@ -8,12 +8,12 @@ from helpers.exact_resume import assert_resumes_exactly
 from helpers.toy_network import CLASSES, TOY, toy_clip, toy_video
 
 from crossfade.errors import UserError
+from crossfade.frozen.precision import Precision
 from crossfade.methods import build_method
 from crossfade.methods.temporal_only import CachedOutputs
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
 from crossfade.models.frame.frozen_vit import FrozenViT
 from crossfade.models.weight_files import module_hash
-from crossfade.teachers.precision import Precision
 
 FRAME = {"kind": "frozen_vit", "encoder": "test_vit", "pretrained": False, "channels": 16}
 MODULES = {kind: {"kind": "residual", "inner": {"kind": kind, **TOY[kind]}} for kind in ("tmanet", "dtern")}

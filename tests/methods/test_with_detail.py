@@ -12,6 +12,7 @@ from crossfade.config.presets import preset
 from crossfade.config.schema import check_params, read_params
 from crossfade.data.dataset import ClipDataset
 from crossfade.errors import UserError
+from crossfade.frozen.precision import FrozenInInt8, Precision
 from crossfade.methods import build_method, method_config
 from crossfade.methods.components.whole_frames import WholeFrames
 from crossfade.models.checkpoint_io import load_model
@@ -21,7 +22,6 @@ from crossfade.models.weight_files import module_hash
 from crossfade.pipeline.evaluate import score
 from crossfade.pipeline.train import train_recipe
 from crossfade.pipeline.workspace import Workspace
-from crossfade.teachers.precision import FrozenInInt8, Precision
 from crossfade.training.config import Runtime, TrainingConfig
 from crossfade.training.domains import Domains, with_pseudo_labels
 from crossfade.training.trainer import Trainer

@@ -39,8 +39,8 @@ def answers(tmp_path, monkeypatch):
 
     monkeypatch.setattr(slurm, "_call", call)
     monkeypatch.setattr(slurm, "POLL_SECONDS", 0.0)
-    monkeypatch.setattr(slurm, "release", lambda _: None)
-    monkeypatch.setattr(slurm, "is_done", lambda _: True)
+    monkeypatch.setattr("tasks.graph.release", lambda _: None)
+    monkeypatch.setattr("tasks.graph.is_done", lambda _: True)
     given["jobs"] = jobs
     return given
 

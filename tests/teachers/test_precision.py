@@ -9,10 +9,10 @@ import pytest
 import torch
 from torch import nn
 
+from crossfade.frozen.precision import Int8Linear, Precision, ReducedEncoder
 from crossfade.models.frame.frozen_vit import FrozenViT, FrozenViTConfig
 from crossfade.models.weight_files import module_hash
 from crossfade.teachers.features import FeatureCache
-from crossfade.teachers.precision import Int8Linear, Precision, ReducedEncoder
 
 
 @pytest.fixture
@@ -52,7 +52,7 @@ def test_only_instructions_that_the_cpu_has_are_used(monkeypatch):
     assert Precision.fastest(torch.device("cpu")).int8
     assert not Precision.fastest(torch.device("cpu")).bf16
     for native in (False, True):
-        monkeypatch.setattr("crossfade.teachers.precision.has_native_bf16", lambda _, native=native: native)
+        monkeypatch.setattr("crossfade.frozen.precision.has_native_bf16", lambda _, native=native: native)
         assert Precision.fastest(torch.device("cuda")) == Precision(bf16=native)
     monkeypatch.setattr(torch.cpu, "get_capabilities", lambda: {"neon": True})
     assert Precision.fastest(torch.device("cpu")) == Precision()
@@ -61,7 +61,7 @@ def test_only_instructions_that_the_cpu_has_are_used(monkeypatch):
 def test_weights_have_seven_bits_where_products_of_eight_overflow():
     """Without VNNI, which this variable hides from oneDNN but not from torch, sums of two products saturate."""
     program = (
-        "import torch; from crossfade.teachers.precision import Int8Linear, Precision; "
+        "import torch; from crossfade.frozen.precision import Int8Linear, Precision; "
         "bits = Precision.fastest(torch.device('cpu')).weight_bits; "
         "layer, tokens = torch.nn.Linear(384, 300), torch.randn(300, 384).sign(); "
         "print(bits, float((Int8Linear(layer, bits)(tokens) - layer(tokens)).abs().max().detach()) < 0.05)"

@@ -2,8 +2,9 @@
 
 import logging
 from collections import Counter
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from contextlib import suppress
+from functools import partial
 from importlib.util import find_spec
 from itertools import chain
 from pathlib import Path
@@ -124,29 +125,34 @@ class FolderFrames(FrameSource):
         for _, _, frame in self.picked(range(len(self.files))):
             yield frame
 
-    def sampled(self, rate: float) -> Iterator[tuple[int, float, np.ndarray]]:
-        """See `FrameSource.sampled`. The frames are taken to be 1 / `rate` apart."""
-        for k, frame in enumerate(self):
-            yield k, k / rate, frame
-
     def picked(self, wanted: Collection[int]) -> Iterator[tuple[int, float | None, np.ndarray]]:
-        """See `FrameSource.picked`. Only the wanted files are opened.
+        """See `FrameSource.picked`. Only the wanted files are opened."""
+        read = self._reader()
+        return ((k, None, read(k)) for k in sorted(set(wanted)) if 0 <= k < len(self.files))
 
-        A damaged frame is replaced by the one that was yielded before it, or by a black frame if it is the first.
-        """
+    def unread(self) -> Iterator[tuple[float | None, Callable[[], np.ndarray]]]:
+        """See `FrameSource.unread`."""
+        read = self._reader()
+        return ((None, partial(read, k)) for k in range(len(self.files)))
+
+    def _reader(self) -> Callable[[int], np.ndarray]:
+        """Make a function that reads a frame. For a damaged one, it gives the last that it has read, or a black one."""
         frame, substitute = np.zeros((*self.size, 3), np.uint8), "a black frame"
-        for k in sorted(set(wanted)):
-            if 0 <= k < len(self.files):
-                try:
-                    frame = read_image(self._folder, self.files[k].name)
-                    substitute = "the last frame that could be read"
-                except UserError as error:
-                    if len(self.files) == 1:
-                        raise
-                    _log.warning("%s; %s is used instead", error, substitute)
-                if frame.shape[:2] != (size := self.size_of(k)):
-                    frame = np.asarray(cv2.resize(frame, size[::-1], interpolation=cv2.INTER_AREA), np.uint8)
-                yield k, None, frame
+
+        def read(k: int) -> np.ndarray:
+            nonlocal frame, substitute
+            try:
+                frame = read_image(self._folder, self.files[k].name)
+                substitute = "the last frame that could be read"
+            except UserError as error:
+                if len(self.files) == 1:
+                    raise
+                _log.warning("%s; %s is used instead", error, substitute)
+            if frame.shape[:2] != (size := self.size_of(k)):
+                frame = np.asarray(cv2.resize(frame, size[::-1], interpolation=cv2.INTER_AREA), np.uint8)
+            return frame
+
+        return read
 
     def name(self, index: int) -> str:
         """Return the image's name without its suffix, or with it if another image differs by the suffix alone."""

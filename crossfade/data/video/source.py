@@ -2,7 +2,9 @@
 
 import logging
 from abc import ABC, abstractmethod
-from collections.abc import Collection, Iterator
+from collections.abc import Callable, Collection, Iterator
+from functools import partial
+from itertools import islice
 from pathlib import Path
 from typing import Generic, TypeVar
 
@@ -54,6 +56,11 @@ class FrameSource(ABC):
         self.notes: list[str] = []
         self._said: set[str] = set()
 
+    @property
+    def rounding(self) -> float:
+        """The seconds by which a frame's time may be too early."""
+        return 1e-6
+
     def unsaid_notes(self) -> list[str]:
         """Return the notes that no earlier call has returned."""
         notes = [note for note in self.notes if note not in self._said]
@@ -64,20 +71,26 @@ class FrameSource(ABC):
     def __iter__(self) -> Iterator[np.ndarray]:
         """Yield each frame, (H, W, 3) uint8 RGB; UserError if one is damaged, or the file ends too early."""
 
-    @abstractmethod
+    def unread(self) -> Iterator[tuple[float | None, Callable[[], np.ndarray]]]:
+        """Yield the time of each frame, and a function that reads it, to be called before the next one or never."""
+        return ((self.seconds(k), frame.view) for k, frame in enumerate(self))
+
     def sampled(self, rate: float) -> Iterator[tuple[int, float, np.ndarray]]:
         """Yield (index, seconds, frame) of the first frame at or after every 1 / `rate` of a second, each frame once.
 
-        Seconds are the file's time stamps, so that a variable frame rate is respected. Errors as in iteration.
+        Seconds are the file's time stamps, so that a variable frame rate is respected. Frames without these are taken
+        to be 1 / `rate` apart. Errors as in iteration.
         """
+        return ((k, k / rate, frame) for k, frame in enumerate(self))
 
-    @abstractmethod
     def picked(self, wanted: Collection[int]) -> Iterator[tuple[int, float | None, np.ndarray]]:
         """Yield (index, seconds, frame) of the wanted indices, counted from 0, in order, as far as they exist.
 
         Seconds are the file's time stamps; None for a folder of frames. Nothing is read after the last wanted frame.
         Errors as in iteration.
         """
+        frames = enumerate(islice(self.unread(), max([-1, *wanted]) + 1))
+        return ((k, seconds, read()) for k, (seconds, read) in frames if k in wanted)
 
     @abstractmethod
     def name(self, index: int) -> str:
@@ -159,15 +172,22 @@ class TimedFrames(FrameSource, Generic[Stored]):
         for frame, _ in self._timed():
             yield self._image(frame)
 
+    @property
+    def rounding(self) -> float:
+        """Time stamps may be rounded to milliseconds, and to the file's own unit unless that is about a frame."""
+        return max(1e-3, self._stamp_unit if 3 * self._stamp_unit * (self.rate or DEFAULT_FRAME_RATE) < 1 else 0.0)
+
+    def unread(self) -> Iterator[tuple[float, Callable[[], np.ndarray]]]:
+        """See `FrameSource.unread`. All frames are decoded, but not converted."""
+        return ((seconds, partial(self._image, frame)) for frame, seconds in self._timed())
+
     def sampled(self, rate: float) -> Iterator[tuple[int, float, np.ndarray]]:
-        """See `FrameSource.sampled`. Frames in between are not converted."""
-        # Time stamps may be rounded to milliseconds, and to the file's own unit unless that is about a frame interval.
-        rounding = max(1e-3, self._stamp_unit if 3 * self._stamp_unit * (self.rate or DEFAULT_FRAME_RATE) < 1 else 0.0)
+        """See `FrameSource.sampled`."""
         due = 0.0
-        for k, (frame, seconds) in enumerate(self._timed()):
-            if seconds >= due - rounding:
-                yield k, seconds, self._image(frame)
-                due = (int((seconds + rounding) * rate) + 1) / rate
+        for k, (seconds, read) in enumerate(self.unread()):
+            if seconds >= due - self.rounding:
+                yield k, seconds, read()
+                due = (int((seconds + self.rounding) * rate) + 1) / rate
 
     def picked(self, wanted: Collection[int]) -> Iterator[tuple[int, float | None, np.ndarray]]:
         """See `FrameSource.picked`. Reads from the beginning, as seeking in compressed video is not exact."""

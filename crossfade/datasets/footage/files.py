@@ -1,7 +1,6 @@
 """Finds and opens the user's videos and photos, for every command that reads them."""
 
 import hashlib
-import logging
 import re
 from collections import defaultdict
 from collections.abc import Mapping, Sequence
@@ -13,14 +12,11 @@ from crossfade.data.images import HEIC_SUFFIXES
 from crossfade.data.video.addresses import is_address, shown
 from crossfade.data.video.contents import MASKS, Contents, named_views
 from crossfade.data.video.folder import IMAGE_SUFFIXES, frame_files
-from crossfade.data.video.joined import JoinedFrames
-from crossfade.data.video.reader import VIDEO_SUFFIXES, FolderFrames, FrameSource, open_frames
+from crossfade.data.video.reader import VIDEO_SUFFIXES, FrameSource, open_frames
 from crossfade.data.video.tracks import BAG_SUFFIXES, file_of, is_bag_folder, split_pattern, split_track, with_track
 from crossfade.datasets.footage.config import FootageConfig, input_paths
 from crossfade.errors import UserError
 from crossfade.io.files import expanded
-
-_log = logging.getLogger(__name__)
 
 
 def find_videos(patterns: Sequence[str]) -> list[Path]:
@@ -37,6 +33,16 @@ def left_out(patterns: Sequence[str]) -> dict[str, list[Path]]:
     return _find(patterns)[1]
 
 
+def find_noted(patterns: Sequence[str]) -> tuple[dict[Path, bool], list[str]]:
+    """Return {path: whether the user has named it} of `find_videos`, and notes on what is left out.
+
+    A photo does not count as named, since photos are named by a shell's pattern.
+    """
+    named = {real_path(with_track(*split_track(expanded(pattern)))) for pattern in patterns}
+    paths, unread = _find(patterns)
+    return {path: real_path(path) in named and not _is_picture(path) for path in paths}, _describe(unread)
+
+
 def open_videos(
     patterns: Sequence[str], most: int | None = None, own_sizes: bool = False
 ) -> tuple[dict[Path, FrameSource], list[str]]:
@@ -45,14 +51,12 @@ def open_videos(
     Returns {path: frame source} and notes on all that was left out; a damaged video yields its readable frames. Raises
     a UserError if a pattern matches nothing, an explicitly named video is damaged, or no video can be read.
     """
-    named = {real_path(with_track(*split_track(expanded(pattern)))) for pattern in patterns}
-    paths, unread = _find(patterns)
+    paths, left = find_noted(patterns)
     found: dict[Path, FrameSource] = {}
     errors: dict[Path, UserError] = {}
-    for path in paths:
+    for path, is_named in paths.items():
         if len(found) == most:
             break
-        is_named = real_path(path) in named and not _is_picture(path)  # photos are named by a shell's pattern
         try:
             found[path] = open_frames(path, partly=not is_named or path.is_dir(), own_sizes=own_sizes)
         except UserError as error:
@@ -60,24 +64,9 @@ def open_videos(
                 raise
             errors[path] = error
     if not found:
-        raise errors[paths[0]]
+        raise next(iter(errors.values()))
     notes = [f"left out a {'photo' if _is_picture(path) else 'video'}: {error}" for path, error in errors.items()]
-    return found, notes + _describe(unread)
-
-
-def open_as_one(patterns: Sequence[str], out: Path | None = None) -> FrameSource:
-    """Open all that the patterns match as one video whose frames have their own sizes, and log the notes.
-
-    Raises a UserError as `open_videos` does, and if the file `out`, which is about to be written, is among them.
-    """
-    sources, notes = open_videos(patterns, own_sizes=True)
-    if out is not None and real_path(out) in map(real_path, sources):
-        raise UserError(f"{out} is part of the input: choose another output")
-    for note in (*notes, *(note for source in sources.values() for note in source.unsaid_notes())):
-        _log.warning("%s", note)
-    first = next(iter(sources.values()))
-    is_whole = isinstance(first, FolderFrames) or any(_is_recording(expanded(pattern)) for pattern in patterns)
-    return first if len(sources) == 1 and is_whole else JoinedFrames(sources)
+    return found, notes + left
 
 
 def listing(raw: Mapping[str, Any]) -> str:
@@ -95,8 +84,10 @@ def _is_picture(path: Path) -> bool:
     return path.suffix.lower() in IMAGE_SUFFIXES | HEIC_SUFFIXES and not path.is_dir()
 
 
-def _is_recording(path: Path) -> bool:
-    return file_of(path).is_file() or is_bag_folder(file_of(path))
+def is_recording(pattern: str) -> bool:
+    """Tell whether a pattern names one file or bag."""
+    file = file_of(expanded(pattern))
+    return file.is_file() or is_bag_folder(file)
 
 
 def _describe(unread: Mapping[str, Sequence[Path]]) -> list[str]:

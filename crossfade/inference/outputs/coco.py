@@ -1,66 +1,96 @@
 """Write frames and their predictions as a data set in COCO's format, with an annotation for each connected region."""
 
 import json
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from itertools import count
 from pathlib import Path
-from typing import Any
+from typing import Any, TextIO, final
 
-import cv2
 import numpy as np
 
 from crossfade.data.rest import rest_class
 from crossfade.data.video.own_outputs import OUTPUT_MARK
-from crossfade.inference.outputs.base import Segmented, Video, Write, output_folder
+from crossfade.inference.outputs.base import Output, Segmented, Video, Write, open_lines, put
 from crossfade.inference.outputs.masks import ids_by_name
+from crossfade.inference.outputs.polygons import Region, regions_of
 from crossfade.io.files import jpeg_bytes
 from crossfade.models.checkpoint_io import Model
 
-ANNOTATIONS, IMAGES = "annotations.json", "images"
+IMAGES = "images"
+ANNOTATIONS = {"objects": "annotations/instances_default.json", "regions": "annotations.json"}
+"""The file for trainers and labeling tools, and the one that has every pixel of the masks."""
+MIN_AREA = 25
+"""The pixels below which a region or a hole is left out of the first file, unless the user chooses another number."""
 
 
-@contextmanager
-def coco_writer(out: Path, video: Video, model: Model) -> Iterator[Write]:
-    """Write the annotations as they come, so that they need not fit into memory. A background gets none."""
-    rest, numbers, images = rest_class(model.classes), count(1), list[dict[str, Any]]()
-    classes = {name: ids for name, ids in ids_by_name(model).items() if rest not in ids}
+@final
+class Coco(Output):
+    """A data set whose annotations need not fit into memory. A background gets none."""
 
-    def write(frame: Segmented) -> None:
-        (height, width), name = frame.labels.shape, f"{frame.name}.jpg"
-        (folder / IMAGES / name).parent.mkdir(parents=True, exist_ok=True)
-        (folder / IMAGES / name).write_bytes(jpeg_bytes(frame.predictions[0].frame))
-        images.append({"id": len(images) + 1, "file_name": name, "width": width, "height": height})
-        present = np.bincount(frame.labels.ravel(), minlength=len(model.classes))
-        for category, ids in enumerate(classes.values(), 1):
-            for region in regions_of(np.isin(frame.labels, ids)) if present[ids].any() else ():
-                entry = {"id": next(numbers), "image_id": len(images), "category_id": category}
-                file.write(("\n" if entry["id"] == 1 else ",\n") + json.dumps(entry | region))
+    def __init__(self, path: Path, model: Model, min_area: int = MIN_AREA) -> None:
+        super().__init__(path, {"--min-area": min_area})
+        self._least, rest = min_area, rest_class(model.classes)
+        self._classes = {name: ids for name, ids in ids_by_name(model).items() if rest not in ids}
 
-    with output_folder(out, video) as folder, (folder / ANNOTATIONS).open("w", encoding="utf-8") as file:
+    @contextmanager
+    def writer(self, folder: Path, lines: TextIO, video: Video) -> Iterator[Write]:
+        """See Output; a line is a frame in JSON."""
+
+        def write(frame: Segmented) -> None:
+            (height, width), name = frame.labels.shape, f"{frame.name}.jpg"
+            put(folder / IMAGES / name, jpeg_bytes(frame.predictions[0].frame))
+            image = {"file_name": name, "width": width, "height": height}
+            lines.write(json.dumps({"image": image, **self._annotations(frame.labels)}) + "\n")
+
+        yield write
+
+    def summarize(self, folder: Path, parts: Sequence[Path]) -> list[str]:
+        """See Output."""
         (folder / OUTPUT_MARK).touch()
-        categories = [{"id": k, "name": name, "supercategory": ""} for k, name in enumerate(classes, 1)]
+        categories = [{"id": k, "name": name, "supercategory": ""} for k, name in enumerate(self._classes, 1)]
         head = {"info": {"description": "model-labeled by crossfade"}, "licenses": [], "categories": categories}
-        file.write(json.dumps(head).removesuffix("}") + ', "annotations": [')
-        try:
-            yield write
-        finally:  # what live video has given is kept after an error too
-            file.write(f'\n], "images": {json.dumps(images)}}}\n')
+        images, specks, pinholes = [], 0, 0
+        for number, frame in _frames(parts):
+            images.append({"id": number} | frame["image"])
+            specks += len(frame["regions"]) - len(frame["objects"])
+            pinholes += frame["pinholes"]
+        for kind, name in ANNOTATIONS.items():
+            (folder / name).parent.mkdir(exist_ok=True)
+            with (folder / name).open("w", encoding="utf-8") as file:
+                file.write(json.dumps(head | {"images": images}).removesuffix("}") + ', "annotations": [')
+                entries = ({"image_id": number} | each for number, frame in _frames(parts) for each in frame[kind])
+                for k, entry in enumerate(entries, 1):
+                    file.write(("\n" if k == 1 else ",\n") + json.dumps({"id": k} | entry))
+                file.write("\n]}\n")
+        if not specks + pinholes:
+            return []
+        return [
+            f"{self.path / ANNOTATIONS['objects']} leaves out {specks} regions and {pinholes} holes of fewer than "
+            f"{self._least} pixels; --min-area sets that number"
+        ]
+
+    def _annotations(self, labels: np.ndarray) -> dict[str, Any]:
+        regions, objects, pinholes = [], [], 0
+        present = {*np.flatnonzero(np.bincount(labels.ravel())).tolist()}
+        for category, ids in enumerate(self._classes.values(), 1):
+            for region in () if present.isdisjoint(ids) else regions_of(np.isin(labels, ids)):
+                regions.append(_entry(region, category))
+                if region.area >= self._least:
+                    filled = region.filled(self._least)
+                    objects.append(_entry(filled, category))
+                    pinholes += len(region.holes) - len(filled.holes)
+        return {"regions": regions, "objects": objects, "pinholes": pinholes}
 
 
-def regions_of(mask: np.ndarray) -> Iterator[dict[str, Any]]:
-    """Describe each connected region of a mask (H, W): by a polygon, or by run lengths if it has holes."""
-    _, parts, boxes, _ = cv2.connectedComponentsWithStats(mask.astype(np.uint8), connectivity=4)
-    for k, (left, top, width, height, area) in enumerate(boxes[1:].tolist(), 1):
-        own = (parts[top : top + height, left : left + width] == k).astype(np.uint8)
-        # At twice the size, the outline through the pixels' centers tells that along their edges.
-        (outline, *holes), _ = cv2.findContours(own.repeat(2, 0).repeat(2, 1), cv2.RETR_LIST, cv2.CHAIN_APPROX_SIMPLE)
-        corners = (outline[:, 0] + 1) // 2 + (left, top)
-        polygon = corners[(corners != np.roll(corners, 1, 0)).any(1)].ravel().tolist()
-        shape = _run_lengths(parts == k) if holes else [polygon]
-        yield {"segmentation": shape, "iscrowd": int(bool(holes)), "bbox": [left, top, width, height], "area": area}
+def _entry(region: Region, category: int) -> dict[str, Any]:
+    shape = {"segmentation": [region.polygon()], "iscrowd": 0, "bbox": region.box, "area": region.area}
+    return {"category_id": category} | shape
 
 
-def _run_lengths(mask: np.ndarray) -> dict[str, list[int]]:
-    changes = np.flatnonzero(np.diff(mask.ravel("F"), prepend=False))
-    return {"size": list(mask.shape), "counts": np.diff(changes, prepend=0, append=mask.size).tolist()}
+def _frames(parts: Iterable[Path]) -> Iterator[tuple[int, dict[str, Any]]]:
+    """Read the lines of all inputs, and number them from 1."""
+    numbers = count(1)
+    for part in parts:
+        with open_lines(part) as lines:
+            yield from ((next(numbers), json.loads(line)) for line in lines)

@@ -1,42 +1,60 @@
 """Write a PNG of class ids for each frame: as gray values, or as the indices of a palette."""
 
-from collections.abc import Iterator
+import io
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
+from typing import TextIO, final
 
 from PIL import Image
 
-from crossfade.inference.outputs.base import Segmented, Video, Write, output_folder
-from crossfade.io.files import atomic_path, write_json, write_png
+from crossfade.inference.inputs import InputFrames
+from crossfade.inference.outputs.base import Output, Segmented, Video, Write, put
+from crossfade.io.files import png_bytes, write_json
 from crossfade.models.checkpoint_io import Model
 
 CLASSES = "classes.json"
 
 
-@contextmanager
-def label_writer(out: Path, video: Video, name: str | None = None) -> Iterator[Write]:
-    """Write gray PNGs and nothing else; a single frame may get another `name` than its own."""
-    with output_folder(out, video) as folder:
-        yield lambda frame: write_png(folder / f"{name or frame.name}.png", frame.labels)
+@final
+class Labels(Output):
+    """Gray PNGs and nothing else."""
+
+    @contextmanager
+    def writer(self, folder: Path, lines: TextIO, video: Video) -> Iterator[Write]:
+        """See Output. A photo that is the only input is named like the first frame of any file."""
+        is_alone = isinstance(video, InputFrames) and video.is_single_photo and video.origin.name == "."
+        yield lambda frame: put(folder / f"{'000000' if is_alone else frame.name}.png", png_bytes(frame.labels))
 
 
-@contextmanager
-def mask_writer(out: Path, video: Video, model: Model) -> Iterator[Write]:
-    """Write PNGs that a viewer shows in the colors of the classes, and a list of these that crossfade reads."""
+@final
+class Masks(Output):
+    """PNGs that a viewer shows in the colors of the classes, and a list of these that crossfade reads."""
 
-    def write(frame: Segmented) -> None:
-        mask = Image.fromarray(frame.labels)
-        mask.putpalette(model.colors.tobytes())
-        with atomic_path(folder / f"{frame.name}.png") as temporary:
-            mask.save(temporary, "PNG", bits=8)
+    def __init__(self, path: Path, model: Model) -> None:
+        super().__init__(path)
+        self._model = model
 
-    with output_folder(out, video) as folder:
+    @contextmanager
+    def writer(self, folder: Path, lines: TextIO, video: Video) -> Iterator[Write]:
+        """See Output."""
+
+        def write(frame: Segmented) -> None:
+            mask, content = Image.fromarray(frame.labels), io.BytesIO()
+            mask.putpalette(self._model.colors.tobytes())
+            mask.save(content, "PNG", bits=8)
+            put(folder / f"{frame.name}.png", content.getvalue())
+
+        yield write
+
+    def summarize(self, folder: Path, parts: Sequence[Path]) -> list[str]:
+        """See Output."""
         classes = [
-            {"name": name, "id": ids[0] if len(ids) == 1 else ids, "color": model.colors[ids[0]].tolist()}
-            for name, ids in ids_by_name(model).items()
+            {"name": name, "id": ids[0] if len(ids) == 1 else ids, "color": self._model.colors[ids[0]].tolist()}
+            for name, ids in ids_by_name(self._model).items()
         ]
         write_json(folder / CLASSES, {"classes": classes})
-        yield write
+        return []
 
 
 def ids_by_name(model: Model) -> dict[str, list[int]]:

@@ -109,6 +109,12 @@ def find_detailed(frame: FrameModel) -> DetailedViT | None:
     return inner if isinstance(inner, DetailedViT) else None
 
 
+def find_coarse(frame: FrameModel) -> FrozenViT | None:
+    """Return the `FrozenViT` that a frame model is, without the merging of its classes and its details."""
+    inner = frame.inner if isinstance(frame, MergedClasses) else frame
+    return inner.coarse if isinstance(inner, DetailedViT) else inner if isinstance(inner, FrozenViT) else None
+
+
 def shrink_of(frame: FrameModel) -> float:
     """Return the factor by which a frame model reduces frames for its encoder."""
     return 1.0 if (detailed := find_detailed(frame)) is None else detailed.shrink

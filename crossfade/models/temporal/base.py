@@ -1,9 +1,9 @@
 """Interface of temporal modules: how a video network uses the frames before the current one."""
 
 from abc import ABC, abstractmethod
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
-from typing import ClassVar, final
+from typing import ClassVar, NamedTuple, final
 
 from torch import Tensor, nn
 
@@ -120,19 +120,34 @@ class NoMemory(TemporalModule):
         return Reading(output.logits)
 
 
+class Look(NamedTuple):
+    """What a `KeyFrameMemory` does with one frame.
+
+    Attributes:
+        recall: maps the numbers (N,) of cells, counted row by row, the motion and the state to their logits (N, K).
+        remember: maps the frame's logits and the state to the next state.
+    """
+
+    recall: Callable[[Tensor, Tensor, Sequence[Tensor]], Tensor]
+    remember: Callable[[Tensor, Sequence[Tensor]], Sequence[Tensor]]
+
+
 class KeyFrameMemory(TemporalModule):
     """A module with which the frame model runs on key frames only, which depend on what the video shows.
 
-    `crossfade.inference.remembering` chooses them. To a clip, and to `VideoNetwork.stream`, every frame is a key frame.
+    `crossfade.inference.patches` or `.remembering` chooses them. To a clip, and to `VideoNetwork.stream`, every frame
+    is a key frame.
     Frames are (1, 3, H, W) RGB in [0, 1].
 
     Attributes:
         interval: the largest number of frames from one key frame to the next.
+        patches: whether the frame model also reads the patches that have changed in between. The memory then takes and
+            gives the logits of its head, before any detail branch.
     """
 
-    def __init__(self, interval: int) -> None:
+    def __init__(self, interval: int, patches: bool = False) -> None:
         super().__init__()
-        self.schedule, self.interval = SlidingMemory(()), interval
+        self.schedule, self.interval, self.patches = SlidingMemory(()), interval, patches
 
     def encode(self, output: FrameOutput) -> Slot:
         """Return an empty slot; the state is that of `remember`."""
@@ -157,3 +172,10 @@ class KeyFrameMemory(TemporalModule):
         `motion` (1, 3, H // 4, W // 4) is the optical flow to the latest key frame, as x and y in its own pixels, and
         how well the colors agree along the way, from 0 to 1.
         """
+
+    def look_at(self, frame: Tensor) -> Look:
+        """Bind `recall` and `remember` to a frame, so that a memory can save time."""
+        return Look(
+            lambda cells, motion, state: self.recall(frame, motion, *state)[0][0].flatten(1).T[cells],
+            lambda logits, state: self.remember(frame, logits, *state),
+        )

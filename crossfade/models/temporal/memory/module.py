@@ -2,6 +2,7 @@
 
 import copy
 from collections.abc import Sequence
+from functools import cache
 from typing import Annotated, Literal, final
 
 import torch
@@ -9,10 +10,12 @@ import torch.nn.functional as F
 from pydantic import PositiveInt
 from torch import Tensor, nn
 
+from crossfade.errors import UserError
 from crossfade.models.config import Arguments, AsTuple
 from crossfade.models.frame.base import FrameModel, upsample
 from crossfade.models.frame.detailed_vit import find_detailed, reduced, reduced_size, shrink_of
-from crossfade.models.temporal.base import KeyFrameMemory
+from crossfade.models.frame.patchwise import can_read_patches
+from crossfade.models.temporal.base import KeyFrameMemory, Look
 from crossfade.models.temporal.memory.carriers import (
     CARRIERS,
     EMBEDDING,
@@ -27,6 +30,8 @@ from crossfade.models.temporal.memory.carriers import (
 )
 from crossfade.models.temporal.memory.light_branch import CHANNELS, LightBranch, grid_of
 
+INTERVAL_WITH_PATCHES = 250
+
 
 class MemoryConfig(Arguments):
     """Arguments of `Memory`.
@@ -34,10 +39,12 @@ class MemoryConfig(Arguments):
     Attributes:
         carriers: what brings the classes of key frames to the others: optical flow (davss), attention to the last two
             (tmanet), and exemplars of all (dtern).
-        interval: the largest number of frames from one key frame to the next.
+        patches: between key frames, the transformer reads the patches that have changed, so that it needs few of them.
+        interval: the largest number of frames from one key frame to the next; with `patches`, 250 by default.
     """
 
     carriers: Annotated[tuple[Literal["davss", "tmanet", "dtern"], ...], AsTuple] = ("davss", "tmanet", "dtern")
+    patches: bool = False
     interval: PositiveInt = 16
 
 
@@ -50,7 +57,10 @@ class Memory(KeyFrameMemory):
     untrained_arguments = frozenset({"interval"})
 
     def __init__(self, config: MemoryConfig, frame: FrameModel, num_classes: int) -> None:
-        super().__init__(config.interval)
+        is_rare = config.patches and "interval" not in config.model_fields_set
+        super().__init__(INTERVAL_WITH_PATCHES if is_rare else config.interval, config.patches)
+        if config.patches and not can_read_patches(frame):
+            raise UserError("`patches` needs an encoder that is a plain ViT, such as DINOv2: set it to false")
         self.num_classes, self.branch = num_classes, LightBranch()
         self.projection = nn.Linear(CHANNELS, EMBEDDING)
         self.classifier = _perceptron(CHANNELS, 64, num_classes)
@@ -61,7 +71,7 @@ class Memory(KeyFrameMemory):
         self.sharpness = nn.Parameter(torch.ones(1))
         # All of the above reads frames at the transformer's size. The branch is a copy, which `TrainMemory` renews.
         self.shrink, detailed = shrink_of(frame), find_detailed(frame)
-        self.detail = None if detailed is None else copy.deepcopy(detailed.detail).requires_grad_(False)
+        self.detail = None if detailed is None or self.patches else copy.deepcopy(detailed.detail).requires_grad_(False)
 
     def shapes(self, size: Sequence[int]) -> dict[str, tuple[int, ...]]:
         """See KeyFrameMemory."""
@@ -75,7 +85,9 @@ class Memory(KeyFrameMemory):
 
     def remember(self, frame: Tensor, logits: Tensor, *state: Tensor) -> Sequence[Tensor]:
         """See KeyFrameMemory."""
-        features = self.branch(reduced(frame, self.shrink))
+        return self._remember(self.branch(reduced(frame, self.shrink)), logits, state)
+
+    def _remember(self, features: Tensor, logits: Tensor, state: Sequence[Tensor]) -> Sequence[Tensor]:
         grid = int(features.shape[2]), int(features.shape[3])
         if self.detail is None:
             probabilities = upsample(logits, grid).softmax(1)
@@ -87,12 +99,22 @@ class Memory(KeyFrameMemory):
 
     def recall(self, frame: Tensor, motion: Tensor, *state: Tensor) -> Sequence[Tensor]:
         """See KeyFrameMemory."""
-        small = reduced(frame, self.shrink)
-        features, grid = self.branch(small), grid_of(small.shape[-2:])
-        maps = features, positions(grid, frame.device), on_grid(motion, grid)
-        logits, _ = self.classify(self.cells(*map(rows_of, maps), grid=grid), state[:-1])
-        logits = logits.transpose(1, 2).reshape(1, -1, *grid)
+        features = self.branch(reduced(frame, self.shrink))
+        logits = self._recall(features, slice(None), motion, state).transpose(1, 2).reshape(1, -1, *features.shape[2:])
         return logits if self.detail is None else self.detail(frame, logits)[0], _novelty(features, state[-1])
+
+    def _recall(self, features: Tensor, cells: Tensor | slice, motion: Tensor, state: Sequence[Tensor]) -> Tensor:
+        grid = int(features.shape[2]), int(features.shape[3])
+        rows = (rows_of(maps)[:, cells] for maps in (features, positions(grid, features.device), on_grid(motion, grid)))
+        return self.classify(self.cells(*rows, grid=grid), state[:-1])[0]
+
+    def look_at(self, frame: Tensor) -> Look:
+        """See KeyFrameMemory; the light branch runs once at most, and only the wanted cells are classified."""
+        features = cache(lambda: self.branch(reduced(frame, self.shrink)))
+        return Look(
+            lambda cells, motion, state: self._recall(features(), cells, motion, state)[0],
+            lambda logits, state: self._remember(features(), logits, state),
+        )
 
     def embed(self, features: Tensor) -> Tensor:
         """Map the light features (B, N, C) of cells to the unit vectors by which they are matched."""

@@ -16,7 +16,9 @@ from torch import Tensor, nn
 from torch.overrides import TorchFunctionMode
 
 from crossfade.device import has_native_bf16
+from crossfade.models.frame.detailed_vit import find_coarse
 from crossfade.models.frame.frozen_vit import FrozenViT
+from crossfade.models.video_network import VideoNetwork
 
 MAX_INT8 = 127
 """The integer that the largest magnitude of a token is mapped to."""
@@ -76,6 +78,9 @@ class _IntegerProduct:
         self._packed = torch.ops.onednn.qlinear_prepack(weights, None)
         self._scales, self._zeros = weights.new_ones(1, dtype=torch.float32), weights.new_zeros(1, dtype=torch.int64)
 
+    def __deepcopy__(self, memo: object) -> Self:
+        return self  # packed weights cannot be copied, and never change
+
     def __call__(self, tokens: Tensor) -> Tensor:
         unsigned = tokens.view(torch.uint8) ^ ZERO_POINT  # which adds it; the instructions take one unsigned factor
         products: Tensor = torch.ops.onednn.qlinear_pointwise(
@@ -124,6 +129,18 @@ class FrozenInInt8(TorchFunctionMode):
         if func is F.linear and not args[0].requires_grad and id(args[1]) in self._layers:
             return self._layers[id(args[1])](args[0])
         return func(*args, **kwargs or {})
+
+
+def in_int8(network: VideoNetwork) -> VideoNetwork:
+    """Copy a network on the CPU for inference with its frozen transformer in int8; return it if it cannot gain."""
+    precision = Precision.fastest(next(network.parameters()).device)
+    if not precision.int8 or find_coarse(network.frame) is None:
+        return network
+    network = copy.deepcopy(network)
+    for part in network.modules():
+        if isinstance(part, FrozenViT):
+            reduce_linear_layers(part.encoder, precision)
+    return network
 
 
 def reduce_linear_layers(module: nn.Module, precision: Precision) -> None:

@@ -1,0 +1,1 @@
+"""How the frozen transformer that teachers and students share is run."""

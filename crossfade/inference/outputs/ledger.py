@@ -1,0 +1,192 @@
+"""Record which inputs an output holds, so that a prediction goes on behind them and replaces only what it has written.
+
+The records lie in a hidden folder beside the output, which stays a folder of masks and nothing else. Each input has its
+own, so several processes can add different inputs. An input's files are written aside, then recorded, and then moved
+in. It is finished if all recorded files exist, so a kill at any moment leaves it finished or not begun.
+"""
+
+import hashlib
+import json
+import os
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
+from pathlib import Path
+from typing import Any, final
+
+from crossfade.errors import UserError
+from crossfade.inference.inputs import Input, InputFrames
+from crossfade.inference.outputs.base import Output, Write, open_lines
+from crossfade.io.files import read_note, sha256, sync, temporary_folder, write_json, writing
+from crossfade.io.lease import lease
+from crossfade.io.outputs import check_file, check_folder, publish
+
+RECORDS = ".predicted"
+LINES = ".lines"
+"""The suffix of the file beside a record that has the input's lines."""
+SUMMARY = "summary.json"
+"""The record of the files about all inputs."""
+
+Record = dict[str, Any]
+"""The "name", "path" and "content" of an input, the "settings", and its "files" with their checksums."""
+
+
+def records_of(output: Path) -> Path:
+    """Return the folder for the records of an output."""
+    place = Path(os.path.abspath(output))  # noqa: PTH100 (a link keeps its name)
+    return place.parent / RECORDS / place.name
+
+
+@final
+class Ledger:
+    """The records of one output.
+
+    Attributes:
+        kept: the files that were not replaced, because their content is not what was recorded.
+    """
+
+    def __init__(self, output: Output, settings: Mapping[str, object]) -> None:
+        """`settings` are all that the predictions depend on, by the names that the user knows."""
+        self.output, self._home = output, records_of(output.path)
+        self._settings = json.loads(json.dumps({**settings, **output.settings}))
+        self._outdated: list[Path] = []
+        self.kept: list[Path] = []
+
+    @contextmanager
+    def locked(self) -> Iterator[None]:
+        """Check the place, and keep other commands from it; nothing is left behind if nothing is recorded."""
+        path = self.output.path
+        check_folder(path, may_be_filled=True) if self.output.is_folder else check_file(path)
+        try:
+            with writing(path, self._home), lease(self._home):
+                yield
+        finally:
+            with suppress(OSError):  # one of them is not empty
+                self._home.rmdir()
+                self._home.parent.rmdir()
+
+    def check(self, inputs: Sequence[Input], renew: bool) -> None:
+        """Raise a UserError if the output is another program's, or has other results that are not to be renewed."""
+        path, named = self.output.path, {each.name: each for each in inputs}
+        if not self.output.is_folder:  # a file is replaced, as by any command
+            return
+        is_own, reason = False, ""
+        for file, record in self._records():
+            if not any((path / name).exists() for name in record["files"]):  # the user has deleted them
+                self._outdated += [file] if record["files"] else []
+                continue
+            is_own = True
+            if "name" in record and (difference := self._difference(record, named.get(record["name"]))):
+                self._outdated.append(file)
+                reason = difference
+        if not is_own and path.is_dir() and any(not each.is_dir() for each in path.rglob("*")):
+            raise UserError(
+                f"{path} exists and is not an empty folder, nor one that predict wrote: choose a new folder"
+            )
+        if reason and not renew:
+            raise UserError(
+                f"{path} was written with {reason}: choose a new folder, or add --renew, which replaces those results "
+                "but no file that you have edited"
+            )
+
+    def has(self, source: Input) -> bool:
+        """Tell whether an input is finished."""
+        record = read_note(file := self._file(source.name))
+        return record is not None and record.get("content") == source.content and self._is_whole(file, record)
+
+    def clear(self) -> None:
+        """Remove the results that `check` has found to be outdated."""
+        while self._outdated:
+            self._drop(self._outdated.pop())
+
+    @contextmanager
+    def writer(self, video: InputFrames) -> Iterator[Write]:
+        """Write the frames of an input, which is added to the output at the end of the block."""
+        source = video.origin
+        about = {"name": source.name, "path": self._relative(source), "content": source.content}
+        with temporary_folder(self.output.path) as aside:
+            (aside / "files").mkdir()
+            with open_lines(aside / LINES, "w") as lines, self.output.writer(aside / "files", lines, video) as write:
+                yield write
+            self.clear()
+            self._add(self._file(source.name), about | {"settings": self._settings}, aside / "files", aside / LINES)
+
+    def summarize(self, inputs: Sequence[Input]) -> list[str]:
+        """Write the files about the finished `inputs`, and about all others that a folder holds; returns any notes."""
+        path, files = self.output.path, [self._file(each.name) for each in inputs if self.has(each)]
+        if not files:
+            return []
+        self.clear()
+        named = {self._file(each.name) for each in inputs}
+        for file, record in self._records(without=named):
+            if not self.output.is_folder:
+                self._drop(file)
+            elif self._is_whole(file, record):
+                files.append(file)
+        with temporary_folder(path) as aside:
+            notes = self.output.summarize(aside, [file.with_suffix(LINES) for file in files])
+            if self.output.is_folder:
+                self._add(self._home / SUMMARY, {}, aside)
+            else:
+                sync(aside / path.name)
+                publish((aside / path.name).replace(aside.with_suffix(".part" + path.suffix)), path)
+        return notes
+
+    def _difference(self, record: Record, source: Input | None) -> str:
+        """Say why a record's files must not stay beside new ones. An input that has changed is just done again."""
+        if changed := [name for name, value in self._settings.items() if record["settings"].get(name) != value]:
+            return f"another {changed[0]}"
+        if source is not None and record["path"] != self._relative(source) and record["content"] != source.content:
+            return f"another input, {Path(record['path']).name}"
+        return ""
+
+    def _is_whole(self, file: Path, record: Record) -> bool:
+        has_files = all((self.output.path / name).exists() for name in record["files"])
+        return record.get("settings") == self._settings and has_files and file.with_suffix(LINES).is_file()
+
+    def _add(self, file: Path, about: Record, new: Path, lines: Path | None = None) -> None:
+        """Replace the files of a record by those in the folder `new`."""
+        made = [each for each in sorted(new.rglob("*")) if each.is_file()]
+        sums = {each.relative_to(new).as_posix(): sha256(each) for each in made}
+        for each in filter(None, (*made, lines)):
+            sync(each)
+        self._drop(file)
+        write_json(file, about | {"files": sums})
+        (self._home / ".gitignore").write_text("*\n", encoding="utf-8")
+        for name, checksum in sums.items():
+            if not os.path.lexists(target := self.output.path / name):
+                target.parent.mkdir(parents=True, exist_ok=True)
+                (new / name).replace(target)
+            elif not _has(target, checksum):
+                self.kept.append(target)
+        if lines is not None:
+            lines.replace(file.with_suffix(LINES))
+
+    def _drop(self, file: Path) -> None:
+        """Remove a record and its files. Edited files stay, and their record with them, as that of no input."""
+        file.with_suffix(LINES).unlink(missing_ok=True)
+        edited = {}
+        for name, checksum in (read_note(file) or {}).get("files", {}).items():
+            if _has(target := self.output.path / name, checksum):
+                target.unlink()
+                with suppress(OSError):  # it holds more
+                    target.parent.rmdir()
+            elif target.exists():
+                edited[name] = checksum
+        write_json(file, {"files": edited}) if edited else file.unlink(missing_ok=True)
+
+    def _records(self, without: frozenset[Path] | set[Path] = frozenset()) -> Iterator[tuple[Path, Record]]:
+        """Read the records one by one, since each lists all files of an input."""
+        for file in sorted({*self._home.glob("*.json")} - without):
+            if (record := read_note(file)) is not None:
+                yield file, record
+
+    def _file(self, name: str) -> Path:
+        return self._home / f"{hashlib.sha256(os.fsencode(name)).hexdigest()[:16]}.json"
+
+    def _relative(self, source: Input) -> str:
+        """Return the path of an input from the records, which holds if both are moved together."""
+        return os.path.relpath(source.path, self._home)
+
+
+def _has(file: Path, checksum: str) -> bool:
+    return file.is_file() and sha256(file) == checksum

@@ -1,0 +1,54 @@
+"""The flow `predict` with a registered model: a task for each video, of which a bad one fails alone."""
+
+import os
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+import mlflow
+import pytest
+from helpers.toy_memory import squares
+
+import crossfade as cf
+from crossfade.cli.main import main
+from crossfade.data.label_space import load_label_space
+from crossfade.data.video.writer import VideoWriter
+from crossfade.models.checkpoint_io import save_model
+from crossfade.tracking.registry import WEIGHTS_TAG, register_model, set_alias
+
+ROOT = Path(__file__).resolve().parents[2]
+
+
+@pytest.fixture
+def project(tmp_path, empty_database, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    for name in ("flows", "tasks", "stages"):
+        shutil.copytree(ROOT / name, name, ignore=shutil.ignore_patterns("__pycache__"))
+    uri = f"sqlite:///{shutil.copy(empty_database, tmp_path / 'mlflow.db')}"
+    monkeypatch.setenv("MLFLOW_TRACKING_URI", uri)
+    client, model = mlflow.MlflowClient(uri), cf.load_model("tiny-random")
+    run = client.create_run(client.create_experiment("own", str(tmp_path / "store"))).info.run_id
+    save_model(Path("model"), model.network, model.config, load_label_space(model.label_space), model.size)
+    set_alias("own", "champion", register_model("own", run, Path("model"), (), "model", {WEIGHTS_TAG: "0"}))
+    for seed, name in enumerate(("a", "b c")):
+        with VideoWriter(Path(f"day/{name}.mp4"), 10.0) as writer:
+            for frame in squares(3, seed)[0]:
+                writer.add(frame)
+    Path("day/bad.mp4").write_bytes(b"no video")
+
+
+def test_a_bad_video_fails_alone_and_the_command_finds_the_others_done(project, capsys):
+    words = ["day", "--model", "models:/own@champion", "--masks", "masks", "--areas", "a.csv"]
+    variables = {name: value for name, value in os.environ.items() if not name.startswith("PREFECT_")}
+    command = [sys.executable, "-m", "flows.predict", "--workers", "1", *words]
+    done = subprocess.run(command, env=variables, capture_output=True, text=True, check=False)
+    cause, count = done.stderr.splitlines()[-2:]
+    assert (done.returncode, count) == (1, "error: 2 of 3 inputs are finished"), done.stderr
+    assert cause.startswith("error: day/bad.mp4: day/bad.mp4 holds no video that can be read")
+    assert sorted(each.name for each in Path("masks").iterdir()) == ["a", "b c", "classes.json"]
+    table = Path("a.csv").read_text()
+    assert len(table.splitlines()) == 7
+    assert main(["predict", *words]) == 0
+    assert "2 of the inputs had been finished" in capsys.readouterr().out
+    assert Path("a.csv").read_text() == table
