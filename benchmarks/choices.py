@@ -1,6 +1,6 @@
 """mIoU against frames per second of `crossfade predict`, for each way to run a result of `crossfade adapt`.
 
-    python -m benchmarks.choices --domains PATH --camvid PATH --carla PATH --car-parts PATH --work FOLDER --figure FILE
+    python -m benchmarks.choices --domains PATH --camvid PATH --carla PATH --car-parts PATH --work FOLDER
 
 The students are those of seed 0 in `benchmarks.memory`, whose `--work` this can share, and lite0 for the street.
 """
@@ -13,10 +13,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
-from statistics import median
 from typing import Any
-
-from matplotlib.figure import Figure
 
 import crossfade as cf
 from benchmarks.adapt import kept
@@ -32,7 +29,6 @@ from crossfade.inference.exported import load_exported
 from crossfade.inference.key_frames import KeyFrameTeacher
 from crossfade.inference.predict import Request, predict_video
 from crossfade.pipeline.result_teacher import key_frame_teacher
-from crossfade.report.figures import PALETTE
 from crossfade.teachers.features import VARIABLE
 
 RUNS = 3
@@ -44,7 +40,7 @@ MODELS = EVERY_FRAME, MEMORY, _, TAUGHT = (
     LITE,
     "lite0, --key-frames 10",
 )
-MARKERS = {"PyTorch": "s", "float": "o", "int8": "^"}
+WAYS = ("PyTorch", "float", "int8")
 
 Name = tuple[str, str]
 Points = dict[Name, tuple[float, list[float]]]
@@ -70,7 +66,6 @@ def main(words: Sequence[str] | None = None) -> int:
     add_arguments(parser)
     parser.add_argument("--cases", nargs="+", choices=VIDEO_SETS, default=VIDEO_SETS)
     parser.add_argument("--untimed", action="store_true", help="only export and score, which needs no idle machine")
-    parser.add_argument("--figure", type=Path, help="draw the table into this file")
     options = parser.parse_args(words)
     keep_freed_memory()
     os.environ.setdefault(VARIABLE, str(options.work.absolute() / "features"))
@@ -81,8 +76,6 @@ def main(words: Sequence[str] | None = None) -> int:
             ratios = [own / slow for own, slow in zip(speeds, points[EVERY_FRAME, how][1], strict=True)]
             rows.append([case, model, how, f"{miou:.1f}", median_and_range(speeds, 1), median_and_range(ratios, 1)])
     print_table(["set", "model", "how", "mIoU", "frames/s", f"times {EVERY_FRAME}"], rows, 3)
-    if options.figure:
-        _draw(results, options.figure)
     return 0
 
 
@@ -110,7 +103,7 @@ def _choices(videos: VideoSet, folder: Path) -> dict[Name, Choice]:
                 export(copy.deepcopy(model), "onnx", file, size=model.size, int8=calibration)
             graph = load_exported(file)
             choices[name, how] = Choice(graph, graph if calibration else model)
-    for how in MARKERS:
+    for how in WAYS:
         choice = choices[MEMORY, how]
         choices[EVERY_FRAME, how] = Choice(choice.model.without_memory(), choice.scored.without_memory())
     if videos.is_street:
@@ -131,28 +124,6 @@ def _timed(choices: Mapping[Name, Choice], videos: VideoSet, folder: Path) -> di
         for _ in range(RUNS)
     ]
     return {"speeds": [*zip(*runs, strict=True)]}
-
-
-def _draw(results: Mapping[str, Points], file: Path) -> None:
-    figure, colors = Figure(figsize=(9.6, 3.4), dpi=110, layout="constrained"), dict(zip(MODELS, PALETTE, strict=False))
-    fastest = max(max(speeds) for points in results.values() for _, speeds in points.values())
-    for axes, (case, points) in zip(figure.subplots(1, len(results), squeeze=False)[0], results.items(), strict=True):
-        for (model, how), (miou, speeds) in points.items():
-            axes.plot(median(speeds), miou, MARKERS[how], color=colors[model], alpha=0.85)
-        scores = [miou for miou, _ in points.values()]
-        limits = min(min(scores) - 1, max(scores) - 7), max(scores) + 1
-        axes.set(title=case, xscale="log", xlabel="frames/s of predict", ylim=limits)
-        axes.set_xlim(0.7, 1.5 * fastest)
-        axes.set_xticks(ticks := [1, 2, 5, 10, 20], [*map(str, ticks)])
-        axes.minorticks_off()
-        axes.spines[["top", "right"]].set_visible(False)
-    figure.supylabel("mIoU on unseen frames, %", size="medium")
-    for model, color in colors.items():
-        axes.plot([], [], lw=6, color=color, label=model)
-    for how, marker in MARKERS.items():
-        axes.plot([], [], marker, color="gray", label=how)
-    figure.legend(loc="outside lower center", ncols=7, frameon=False, handlelength=0.8, columnspacing=1.4)
-    figure.savefig(file)
 
 
 if __name__ == "__main__":

@@ -4,7 +4,7 @@
 
 The student on DINOv2-small is adapted to the first half of each clip of a set, as in `benchmarks.domains`, whose
 `--work` this can share. Each row then trains a memory as `crossfade adapt` does, and segments all frames of the second
-halves as `crossfade predict` does, with temporal smoothing.
+halves as `crossfade predict` does, with temporal smoothing. Only the row `default` reads patches between key frames.
 """
 
 import argparse
@@ -53,17 +53,18 @@ class Row:
     method: Mapping[str, Any] = field(default_factory=dict)
 
 
-EVERY_FRAME, HELD, DEFAULT, WITHOUT_PAST = "every-frame", "held", "default", "-without-past"
+EVERY_FRAME, HELD, DEFAULT, KEY_FRAMES, WITHOUT_PAST = "every-frame", "held", "default", "key-frames", "-without-past"
 CARRIED = ("davss", "tmanet", "dtern", "davss+tmanet", "davss+dtern")
 ROWS = {
-    DEFAULT: Row(),
+    DEFAULT: Row({"patches": True}),
+    KEY_FRAMES: Row(),
     **{name: Row({"carriers": name.split("+")}) for name in CARRIED},
     "etc-temporal": Row(method={"temporal_weight": 1.0}),
     "etc-pairs": Row(method={"pair_weight": 1.0}),
     "stcl": Row(method={"mixed": 0.5}),
     "longer": Row(method={"steps": 4 * TrainMemoryConfig().steps}),
 }
-NAMES = (EVERY_FRAME, HELD, *ROWS, *(name + WITHOUT_PAST for name in (DEFAULT, *CARRIED[:3])))
+NAMES = (EVERY_FRAME, HELD, *ROWS, *(name + WITHOUT_PAST for name in (KEY_FRAMES, *CARRIED[:3])))
 
 
 @final
@@ -129,7 +130,7 @@ class Student:
     def model(self, name: str) -> cf.Model:
         if name == EVERY_FRAME:
             return self.head
-        row = DEFAULT if name == HELD else name.removesuffix(WITHOUT_PAST)
+        row = KEY_FRAMES if name == HELD else name.removesuffix(WITHOUT_PAST)
         model = self.trained(row)
         assert model.network.memory is not None
         baseline = VideoNetwork(model.network.frame, Baseline(model.network.memory, name == HELD))
@@ -155,7 +156,7 @@ def main(words: Sequence[str] | None = None) -> int:
             for name in (name for name in options.rows if name != "stcl" or videos.is_street):  # no other has a source
                 file = videos.memories / f"{videos.name}-{name}-{student.seed}.json"
                 runs[name][videos.name].append(kept(file, partial(student.score, name)))
-    for key, title in (("miou", "mIoU"), ("tc", "TC"), ("key_frames", "key frames, %")):
+    for key, title in (("miou", "mIoU"), ("moving", "IoU of what moves"), ("tc", "TC"), ("read", "patches read, %")):
         rows = [
             [name, *(spread([each[key] for each in seeds]) if seeds else "" for seeds in cases.values())]
             for name, cases in runs.items()

@@ -2,7 +2,7 @@
 
 import argparse
 import contextlib
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from functools import cached_property
 from itertools import groupby, pairwise
@@ -33,7 +33,9 @@ from crossfade.teachers.encoded import find_frozen_vit
 from crossfade.teachers.features import FeatureCache
 
 STREET = "camvid"
-VIDEO_SETS = ("xiph", "cctv", "davis", STREET)
+MOVING = {"xiph": ("person", "vehicle", "boat"), "cctv": ("person", "car"), "davis": ("person", "animal", "car")}
+"""The classes of things that move."""
+VIDEO_SETS = (*MOVING, STREET)
 
 
 class Scored(NamedTuple):
@@ -65,6 +67,10 @@ class VideoSet:
         return self.name == STREET
 
     @property
+    def names(self) -> Sequence[str]:
+        return CLASSES.classes if self.is_street else self.frames.classes
+
+    @property
     def memories(self) -> Path:
         return self.work / ("memory of other scenes" if self.other_scenes else "memory")
 
@@ -94,21 +100,26 @@ class VideoSet:
         return clips[1::2] if self.other_scenes else clips
 
     def score(self, model: cf.Model, teacher: KeyFrameTeacher | None = None) -> dict[str, Any]:
-        """mIoU and TC over the classes that the labels show, and the frames that the full network saw, in percent."""
+        """mIoU and TC over the classes that the labels show, and the patches that the transformer read, in percent."""
         accuracy, consistency = (ConfusionMatrix(len(self.frames.classes)) for _ in range(2))
-        table, carried = CLASSES.table(PREDICTED.name) if self.is_street else np.arange(256), []
+        table, read = CLASSES.table(PREDICTED.name) if self.is_street else np.arange(256), []
         with _cached_features(model, self.work):
             for clip in self.scored:
                 found = [*segment(model.with_steady(True), clip.images, "cpu", teacher=teacher)]
-                carried += [each.is_carried for each in found]
+                read += [each.read for each in found]
                 ids = [torch.from_numpy(table[each.labels]).long() for each in found]
                 for predicted, truth in zip(ids, clip.labels, strict=True):
                     accuracy.update(predicted, truth.long())
                 for (before, now), flow in zip(pairwise(ids), clip.flows, strict=True):
                     count_agreement(consistency, "masked", now[None], before[None], flow)
-        shown = accuracy.counts.sum(1) > 0
-        miou, tc = (100 * float(matrix.iou()[shown].nanmean()) for matrix in (accuracy, consistency))
-        return {"miou": miou, "tc": tc, "key_frames": 100 * (1 - sum(carried) / len(carried))}
+        tc = 100 * float(consistency.iou()[accuracy.counts.sum(1) > 0].nanmean())
+        return self.accuracy(accuracy) | {"tc": tc, "read": 100 * sum(read) / len(read)}
+
+    def accuracy(self, matrix: ConfusionMatrix) -> dict[str, float]:
+        """The mean IoU in percent of the classes that the labels show, and of those among them that move."""
+        iou = 100 * matrix.iou().masked_fill(matrix.counts.sum(1) == 0, torch.nan)
+        moving = [name in MOVING.get(self.name, ("car", "pedestrian", "bicyclist")) for name in self.names]
+        return {"miou": float(iou.nanmean()), "moving": float(iou[moving].nanmean())}
 
 
 @contextlib.contextmanager

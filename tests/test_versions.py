@@ -10,7 +10,7 @@ from crossfade import versions
 from crossfade.config.presets import read_presets, with_presets
 
 PRESET_HASHES = {
-    2: {
+    3: {
         "dinov2_detail": "06b4720e",
         "dinov2_base_detail": "4968e81c",
         "dinov2": "80278113",
@@ -20,7 +20,7 @@ PRESET_HASHES = {
         "detail_source": "a8a4ccab",
         "detail_stcl": "22abe722",
         "base_detail_stcl": "30d8ce4a",
-        "dinov2_memory": "b917a71a",
+        "dinov2_memory": "470722b6",
     }
 }
 """The hash of each resolved preset, for the present value of PRESETS. A new preset needs no new number."""
