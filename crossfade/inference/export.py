@@ -34,7 +34,6 @@ from crossfade.io.outputs import check_file
 from crossfade.io.results import recover, replacing_files
 from crossfade.models.checkpoint_io import Model
 from crossfade.models.frame.base import best_classes
-from crossfade.models.frame.detailed_vit import find_coarse
 from crossfade.models.frame.frozen_vit import FrozenViT
 from crossfade.models.frame.plain_vit import PlainViT
 from crossfade.models.temporal.base import Slot
@@ -228,8 +227,8 @@ def runner_for(
         network: in eval mode, on its device.
         size: (H, W), its input size; None: several sizes.
         frames: the number of frames in the video, or None if it is unknown.
-        runtime: "torch", "onnx" or "openvino". None: ONNX Runtime where that saves time, and else torch, as for a
-            frozen transformer. OpenVINO is never chosen automatically, because its bfloat16 changes the result.
+        runtime: "torch", "onnx" or "openvino". None: ONNX Runtime where that saves time, and else torch. OpenVINO is
+            never chosen automatically, because its bfloat16 arithmetic changes the result.
         at_once: how many threads are going to run the graph at the same time.
 
     Raises:
@@ -259,7 +258,6 @@ def runner_for(
     if (
         runtime == "torch"
         or size is None
-        or find_coarse(network.frame) is not None
         or needs_windows(network, size)
         or not on_cpu
         or count < MIN_FRAMES_TO_TRACE

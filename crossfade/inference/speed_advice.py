@@ -7,7 +7,6 @@ from crossfade.inference.export import MIN_FRAMES_TO_TRACE, ONNX_RUNTIME
 from crossfade.inference.exported import OnnxFrameModel
 from crossfade.inference.runtimes import missing_packages, prefers_openvino
 from crossfade.inference.stream import Segmenter
-from crossfade.models.frame.detailed_vit import find_coarse
 from crossfade.models.video_network import VideoNetwork
 
 
@@ -27,7 +26,7 @@ def speed_advice(network: VideoNetwork, has_teacher: bool = False) -> str | None
         if network.frame.is_int8 and "openvino" in lacking:
             return "OpenVINO runs int8 faster than ONNX Runtime: pip install openvino"
         return None
-    if find_coarse(network.frame) is not None:  # which runs in int8 already
+    if network.memory is not None:  # which runs in int8 already
         return None
     if has_teacher or network.past:
         lacking = missing_packages(*ONNX_RUNTIME)

@@ -7,7 +7,7 @@ from collections.abc import Callable, Generator, Iterable, Iterator, Sequence
 from concurrent.futures import Executor, ThreadPoolExecutor
 from contextlib import closing
 from dataclasses import dataclass, replace
-from functools import lru_cache
+from functools import cached_property, lru_cache
 from itertools import chain, islice
 from typing import Any, final
 
@@ -95,11 +95,14 @@ class Segmenter:
         device: a torch device; None: a GPU if there is one.
         optical_flow: as in `optical_flow_for`.
         averaging: the test-time augmentation.
-        runtime: as in `runner_for`. With None, a CPU also computes a frozen transformer in int8.
+        runtime: as in `runner_for`. With None, a network that uses its memory stays in PyTorch, in int8 on a CPU.
         confidence: also compute the probability of every label.
         teacher: segments key frames, which are carried both ways; a result then waits for the next key frame.
         overlap: run the network in a thread of its own, while the frames before are smoothed and labeled. A network
             without a temporal module then also segments several frames at once, which keeps a CPU busier.
+
+    Attributes:
+        notes: what the user should know about the videos so far.
 
     Raises:
         UserError: there is no such device.
@@ -120,9 +123,8 @@ class Segmenter:
         self.device = choose_device(device or ("cpu" if is_graph else None))
         if is_graph and self.device.type != "cpu":
             raise UserError("crossfade runs an exported graph on the CPU: add --device cpu, or give the model itself")
-        network = model.network.to(self.device).eval()
-        self.model = replace(model, network=in_int8(network)) if runtime is None else model
-        self.notes = [] if self.model.network is network else [INT8_NOTE]
+        model.network.to(self.device).eval()
+        self.model, self.notes = model, list[str]()
         self.averaging, self.runtime, self.confidence, self.teacher = averaging, runtime, confidence, teacher
         self.takes_threads = self.device.type != "mps"  # on Apple's GPU, two can crash or hang the process
         self.overlap, self._optical_flow = overlap and self.takes_threads, optical_flow
@@ -173,7 +175,15 @@ class Segmenter:
         self, remembers: bool, size: tuple[int, int] | None, length: int, at_once: int
     ) -> VideoNetwork | Graphs:
         network = self.model.network if remembers else self.model.network.without_memory()
+        if remembers and self.runtime is None and not isinstance(network.frame, OnnxFrameModel):
+            return self._in_int8
         return runner_for(network, size, length, self.runtime, at_once)
+
+    @cached_property
+    def _in_int8(self) -> VideoNetwork:
+        network = in_int8(self.model.network)
+        self.notes += [] if network is self.model.network else [INT8_NOTE]
+        return network
 
 
 def segment(model: Model, frames: Iterable[np.ndarray], *how: Any, **more: Any) -> Generator[Prediction, None, None]:

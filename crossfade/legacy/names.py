@@ -77,7 +77,6 @@ _RENAMED_CONSTANTS = {
     "evaluation.throughput:DECODED": "TIMED_FRAMES",
     "evaluation.throughput:PAIRS": "TIMED_PAIRS",
     "evaluation.throughput:PATIENCE": "MAX_FLOW_SECONDS",
-    "inference.predict:DRIFT": Kept("inference.notes:MAX_DRIFT_SECONDS"),
     "labels.classes.class_list:LISTS": "CLASS_LIST_SUFFIXES",
     "labels.classes.class_list:USUAL": "CLASS_LIST_NAMES",
     "labels.classes.synonyms:PARTS": "COARSE_CLASSES",
@@ -189,6 +188,7 @@ NAMES = {
         "legacy.kept.reference_flow:ReferenceFlow", "evaluate chooses the optical flow itself"
     ),
     "inference.export:initial_state": Kept("legacy.kept.inference:initial_state"),
+    "inference.predict:DRIFT": Kept("inference.notes:MAX_DRIFT_SECONDS"),
     "inference.predict:LONG": Kept("legacy.kept.constants:LONG"),
     "inference.predict:optical_flow_for": Kept("inference.stream:optical_flow_for"),
     "inference.stream:AnyStream": Kept("inference.averaging:AnyStream"),

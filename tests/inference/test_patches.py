@@ -14,6 +14,7 @@ from helpers.toy_video import COLORS, SPACE
 import crossfade as cf
 from crossfade.data.label_space import LabelSpace
 from crossfade.errors import UserError
+from crossfade.frozen.precision import Precision
 from crossfade.inference import patches
 from crossfade.inference.export import export
 from crossfade.inference.stream import Segmenter, segment
@@ -145,5 +146,5 @@ def test_a_torch_program_takes_any_patches_and_says_how_it_is_moved(model, tmp_p
 def test_the_default_runtime_converts_nothing_and_leaves_the_model_as_it_is(model):
     segmenter = Segmenter(model, "cpu", runtime=None)
     assert {each.runtime for each in segmenter(FRAMES)} == {"torch"}
-    assert bool(segmenter.notes) == (segmenter.model.network is not model.network)
+    assert bool(segmenter.notes) == Precision.fastest(segmenter.device).int8
     assert type(model.network.frame.encoder.blocks[0].mlp.fc1) is torch.nn.Linear

@@ -14,6 +14,7 @@ import crossfade as cf
 from crossfade.cli.main import main
 from crossfade.data.dataset import frame_to_tensor
 from crossfade.inference.export import MIN_FRAMES_TO_TRACE, export, runner_for
+from crossfade.inference.graphs import Graphs
 from crossfade.inference.quantize import quantize
 from crossfade.inference.quantize_tokens import quantize_by_token
 from crossfade.inference.resizing import PlainAntialiasing
@@ -102,8 +103,8 @@ def test_each_runtime_predicts_as_torch_does(runtime, model, folder):
     assert agreement(model, model, folder / "frames", runtime) > (0.9999 if runtime == "onnx" else 0.98)
 
 
-def test_a_long_video_needs_no_conversion(model):
-    assert runner_for(model.network, SIZE, 10 * MIN_FRAMES_TO_TRACE, None) is model.network
+def test_a_short_video_gets_onnx_runtime(model):
+    assert isinstance(runner_for(model.network, SIZE, MIN_FRAMES_TO_TRACE, None), Graphs)
 
 
 def test_labels_agree_with_predict_at_any_aspect_ratio(runtime, model, tmp_path):
