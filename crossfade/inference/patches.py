@@ -15,7 +15,15 @@ from torch import Tensor
 
 from crossfade.inference.averaging import Size
 from crossfade.inference.bounded import BoundedStream
-from crossfade.inference.motion import BRIGHT_LEVEL, COLOR_TOLERANCE, DARK_LEVEL, FollowingStream, Motion, as_logits
+from crossfade.inference.motion import (
+    BRIGHT_LEVEL,
+    COLOR_TOLERANCE,
+    DARK_LEVEL,
+    MAX_BLEND_STRIDE,
+    FollowingStream,
+    Motion,
+    as_logits,
+)
 from crossfade.models.frame.base import FrameModel, upsample
 from crossfade.models.frame.merged_classes import MergedClasses
 from crossfade.models.frame.patchwise import Patchwise
@@ -26,8 +34,9 @@ from crossfade.optical_flow.field import OpticalFlow
 
 RECALLED_DOUBT = 0.05
 """The doubt about a patch above which the memory classifies it."""
-MAX_DOUBT, PAUSE = 0.5, 4
-"""The doubt about any patch above which the transformer runs, if so many frames have passed since it last did."""
+MAX_DOUBT, PAUSE = 2.0, 4
+"""The transformer runs when the doubt about a patch, times the frames since it last ran, exceeds the first number; but
+it pauses for so many frames. A faint change is therefore read too, only later."""
 READ_DOUBT, MIN_PATCHES = 0.25, 128
 """It reads all patches with more doubt, and at least so many, because it recognizes things by their surroundings."""
 NEW_COLOR, NEW_WEIGHT = 3.0, 1.0
@@ -98,7 +107,7 @@ class PatchStream(FollowingStream):
         reader = self._reader = self._reader or TorchReader(self.network.frame, size)
         small = frame if size == reader.size else F.interpolate(frame, reader.size, mode="bilinear", antialias=True)
         motion = self.follow(small)
-        colors, patches = F.adaptive_avg_pool2d(small, self.tracker.grid), reader.grid[0] * reader.grid[1]
+        colors, patches = F.avg_pool2d(small, MAX_BLEND_STRIDE), reader.grid[0] * reader.grid[1]
         look = self._memory.look_at(frame)
         self._since_key += 1
         self._since_read += 1
@@ -136,7 +145,7 @@ class PatchStream(FollowingStream):
             return cells[:0]
         doubt = doubt_about(colors, self._colors, self._probabilities, reader.grid).flatten()
         count = min(len(doubt), max(MIN_PATCHES, int((doubt > READ_DOUBT).sum())))
-        return doubt.topk(count if doubt.max() > MAX_DOUBT else 0).indices.sort().values
+        return doubt.topk(count if doubt.max() * self._since_read > MAX_DOUBT else 0).indices.sort().values
 
     def _mend(self, maps: Tensor) -> Tensor:
         """Take new probabilities (1, K + 1, h, w), whose last channel is 1 where they are known; return that mask."""
@@ -160,5 +169,5 @@ def doubt_about(colors: Tensor, kept: Tensor, probabilities: Tensor, grid: Size)
     change = ((colors - kept).abs().mean(1, keepdim=True) / tolerance).square()
     near_border = 2 * F.max_pool2d(1 - probabilities.amax(1, keepdim=True), 5, 1, 2)
     cells = near_border * (1 - (-change).exp()) + NEW_WEIGHT * (1 - (-change / NEW_COLOR**2).exp())
-    patches = F.adaptive_avg_pool2d(cells, grid)
+    patches = F.avg_pool2d(upsample(cells, (4 * grid[0], 4 * grid[1])), 4)
     return (patches + F.avg_pool2d(patches, 3, 1, 1, count_include_pad=False)) / 2

@@ -76,6 +76,13 @@ def test_a_still_and_noisy_picture_needs_no_network(model):
     assert (labels[-1] == labels[0]).mean() > 0.99
 
 
+def test_a_faint_change_is_read_too_but_later(model):
+    faint = FRAMES[0].copy()
+    faint[32:64, 32:64, 1] += 70
+    read = run(model, [FRAMES[0], *[faint] * 30])[0]
+    assert patches.PAUSE < np.flatnonzero(read)[1] < 30
+
+
 def test_the_interval_and_a_cut_start_key_frames(model):
     assert [k for k, share in enumerate(run(model.with_interval(4))[0]) if share == 1] == [0, 4, 8]
     assert run(model, [*FRAMES[:2], squares(1, 3)[0][0]])[0] == [1, 0, 1]
