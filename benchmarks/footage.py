@@ -60,7 +60,7 @@ class Trial:
         for k in range(self.times):
             half.as_videos(inputs / str(k))
         shutil.rmtree(out, ignore_errors=True)
-        words = ["predict", inputs, "--model", self.model(row), "--masks", out, *[row] * (row == EVERY_FRAME)]
+        words = ["predict", inputs, "--model", self.model(row), "--labels", out, *[row] * (row == EVERY_FRAME)]
         began = time.perf_counter()
         command = [sys.executable, "-m", "crossfade.cli.main", *map(str, words), "--quiet"]
         _, status, usage = os.wait4(subprocess.Popen(command, cwd=self.checkout(row), stdout=2).pid, 0)

@@ -174,12 +174,12 @@ def adapt_footage(
     opened, _ = open_videos(patterns)
     paths, has_model = [*opened], start.model is not None
     # The first batch decides, so that its frames are read at the same size again.
-    first = [each for k, each in enumerate(opened.values()) if not batches or batches[k] == min(batches)]
-    shape = usual_shape(each.size for each in first)
-    pixels = None if any(each.are_photos for each in first) else max(math.prod(each.size) for each in first)
+    shape = usual_shape(
+        each.size for k, each in enumerate(opened.values()) if not batches or batches[k] == min(batches)
+    )
     given = Given(
         patterns, start, shape, _budget(budget, earlier or out, runtime), minutes=minutes, steps=steps, batches=batches,
-        copies=out / WORK / "converted", video_pixels=pixels, **{name: values.get(name) for name in ("teacher", *DATA)},
+        copies=out / WORK / "converted", **{name: values.get(name) for name in ("teacher", *DATA)},
     )  # fmt: skip
     config = resolve(given)
     config.check_teachable(has_model)

@@ -61,8 +61,6 @@ MAX_CROP_PIXELS = 384 * 768
 TEACHER_PIXELS = 480 * 640, 512 * 1024
 """The smallest and the largest frames of the teacher: its patches are 16 pixels wide, and its time grows with the
 square of their number."""
-MAX_ENLARGEMENT, MIN_SIZE_SHARE = 1.5, 0.75
-"""A head enlarges video by this factor at most, as long as its sides keep this share of their usual length."""
 SOURCE_FRAMES_PER_TARGET = 25
 """So many frames of the user's source are indexed for each frame that the teacher labels."""
 
@@ -75,7 +73,6 @@ class Given:
 
     Attributes:
         shape: (H, W) of the frames.
-        video_pixels: those of a frame of the largest video; None if there are photos.
         batches: as in `FootageConfig`.
         copies: the folder into which a teacher of another library is converted.
     """
@@ -92,7 +89,6 @@ class Given:
     steps: int | None = None
     batches: tuple[int, ...] = ()
     copies: Path = Path()
-    video_pixels: int | None = None
 
     @property
     def fine_tuned(self) -> Model | None:
@@ -146,7 +142,6 @@ def resolve(given: Given) -> AdaptConfig:
         values["teacher"]["towns"] = values["teacher"]["source_frames"]
     values = merged(values, _for_model(given, values))
     values = merged(values, _for_shape(given.shape, values))
-    values = merged(values, _for_small_video(given, values))
     values = merged(values, _for_size(given, values))
 
     teacher = _teacher(given, FoundationOptions(**values["teacher"]))
@@ -280,16 +275,6 @@ def _for_shape(shape: tuple[int, int], values: Mapping[str, Any]) -> Values:
     crop = map(min, fitted_size(shape, values["training"]["crop"]), size)
     towns = fitted_size(shape, tuple(values["towns"]["size"]))
     return {"size": size, "towns": {"size": towns}, "training": {"crop": [*crop]}}
-
-
-def _for_small_video(given: Given, values: Mapping[str, Any]) -> Values:
-    """Let a new head read small video less enlarged than its teacher does, which saves a third of a frame's time."""
-    start, size = given.start, values["size"]
-    is_free = start.is_frozen and start.student is not None and given.detail is None and not start.is_sized
-    if not is_free or given.video_pixels is None or given.budget == "gpu":
-        return {}
-    factor = max(MIN_SIZE_SHARE, MAX_ENLARGEMENT * math.sqrt(given.video_pixels / math.prod(size)))
-    return {"size": tuple(16 * round(factor * side / 16) for side in size)} if factor < 1 else {}
 
 
 def _for_size(given: Given, values: Mapping[str, Any]) -> Values:

@@ -38,21 +38,6 @@ def test_the_file_names_the_presets_and_shows_defaults_too(options, presets, tmp
     assert shown["teacher"]["regions"] == ("sam2.1-tiny" if "any_classes" in presets else None)
 
 
-@pytest.mark.parametrize(
-    ("pixels", "options", "size"),
-    [
-        (288 * 352, {}, (416, 544)),
-        (96 * 128, {}, (352, 480)),
-        (720 * 960, {}, (480, 640)),
-        (None, {}, (480, 640)),
-        (288 * 352, {"size": (480, 640)}, (480, 640)),
-    ],
-)
-def test_a_head_enlarges_small_video_less_than_its_teacher(pixels, options, size):
-    found = settings(classes=["reef", "fish"], video_pixels=pixels, **options)
-    assert (found.size, found.teacher.size) == (size, settings(classes=["reef", "fish"]).teacher.size)
-
-
 def test_more_minutes_bring_more_steps_and_more_labeled_frames():
     found = [settings(minutes=minutes) for minutes in (1, 3, 12)]
     assert [(each.steps, each.teacher.frames) for each in found] == [(300, 40), (300, 40), (1200, 80)]
