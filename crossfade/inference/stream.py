@@ -126,7 +126,7 @@ class Segmenter:
         model.network.to(self.device).eval()
         self.model, self.notes = model, list[str]()
         self.averaging, self.runtime, self.confidence, self.teacher = averaging, runtime, confidence, teacher
-        self.takes_threads = self.device.type != "mps"  # on Apple's GPU, two can crash or hang the process
+        self.takes_threads = not next(model.network.parameters()).is_mps  # there, two can crash or hang the process
         self.overlap, self._optical_flow = overlap and self.takes_threads, optical_flow
         self._computing = lru_cache(MAX_CONVERTED)(self._convert)
 

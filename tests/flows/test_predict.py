@@ -14,6 +14,7 @@ import crossfade as cf
 from crossfade.cli.main import main
 from crossfade.data.label_space import load_label_space
 from crossfade.data.video.writer import VideoWriter
+from crossfade.io.files import sha256
 from crossfade.models.checkpoint_io import save_model
 from crossfade.tracking.registry import WEIGHTS_TAG, register_model, set_alias
 
@@ -30,7 +31,8 @@ def project(tmp_path, empty_database, monkeypatch):
     client, model = mlflow.MlflowClient(uri), cf.load_model("tiny-random")
     run = client.create_run(client.create_experiment("own", str(tmp_path / "store"))).info.run_id
     save_model(Path("model"), model.network, model.config, load_label_space(model.label_space), model.size)
-    set_alias("own", "champion", register_model("own", run, Path("model"), (), "model", {WEIGHTS_TAG: "0"}))
+    tags = {WEIGHTS_TAG: sha256(Path("model/model.safetensors"))}
+    set_alias("own", "champion", register_model("own", run, Path("model"), (), "model", tags))
     for seed, name in enumerate(("a", "b c")):
         with VideoWriter(Path(f"day/{name}.mp4"), 10.0) as writer:
             for frame in squares(3, seed)[0]:
