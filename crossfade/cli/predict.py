@@ -42,7 +42,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     add("--areas", type=a_path, metavar="CSV", help="each class's share of each frame")
     add("--coco", type=a_path, metavar="DIR", help="a COCO data set, without specks below --min-area 25")
     add("--min-area", type=at_least(0), help=hidden)
-    add("--renew", action="store_true", help="replace results of another model, but no edited file")
+    add("--renew", action="store_true", help="replace outdated results, but no edited file")
     add("--start", type=a_time, default=0.0, metavar="TIME", help="of each video, as 90 or 1:30; likewise --end")
     add("--end", type=a_time, default=math.inf, help=hidden)
     add("--every", type=_frames_or_seconds, default={}, metavar="N", help="take every N-th frame, or one in every 0.5s")

@@ -49,7 +49,7 @@ class Request:
         overlays: a folder with an overlay for each input.
         selection: the frames of each input that are segmented.
         min_area: the pixels below which a region is no object of the data set.
-        renew: replace the results in a folder that were made with other settings, or from another input.
+        renew: replace the results in a folder that were made with other settings, or from other content.
 
     Raises:
         UserError: there is no output, or one is the video itself or lies inside another.

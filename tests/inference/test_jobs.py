@@ -127,11 +127,13 @@ main(sys.argv[1:])
     assert not [*Path().glob(".*.part")]
 
 
-def test_new_and_changed_inputs_are_added_and_moved_ones_are_known(predict):
+def test_new_inputs_are_added_changed_ones_renewed_and_moved_ones_known(predict):
     predict("clips --masks masks --coco coco")
     video("clips/c.mp4", FRAMES[:4])
+    assert "\n4 frames in" in predict("clips --masks masks --coco coco")
     video("clips/b.mp4", FRAMES[:2])
-    assert "\n6 frames in" in predict("clips --masks masks --coco coco")
+    assert "an earlier state of b.mp4" in predict("clips --masks masks --coco coco", 2)
+    assert "\n2 frames in" in predict("clips --masks masks --coco coco --renew")
     assert [len([*Path("masks", name).iterdir()]) for name in "abc"] == [3, 2, 4]
     Path("clips/a.mp4").unlink()
     Path("clips").rename("moved")

@@ -27,7 +27,7 @@ SUMMARY = "summary.json"
 """The record of the files about all inputs."""
 
 Record = dict[str, Any]
-"""The "name", "path" and "content" of an input, the "settings", and its "files" with their checksums."""
+"""The "name", "file" and "content" of an input, the "settings", and its "files" with their checksums."""
 
 
 def records_of(output: Path) -> Path:
@@ -102,7 +102,7 @@ class Ledger:
     def writer(self, video: InputFrames) -> Iterator[Write]:
         """Write the frames of an input, which is added to the output at the end of the block."""
         source = video.origin
-        about = {"name": source.name, "path": self._relative(source), "content": source.content}
+        about = {"name": source.name, "file": source.path.name, "content": source.content}
         with temporary_folder(self.output.path) as aside:
             (aside / "files").mkdir()
             with open_lines(aside / LINES, "w") as lines, self.output.writer(aside / "files", lines, video) as write:
@@ -132,11 +132,13 @@ class Ledger:
         return notes
 
     def _difference(self, record: Record, source: Input | None) -> str:
-        """Say why a record's files must not stay beside new ones. An input that has changed is just done again."""
+        """Say why a record's files must not stay beside new ones; an empty string if they may."""
         if changed := [name for name, value in self._settings.items() if record["settings"].get(name) != value]:
             return f"another {changed[0]}"
-        if source is not None and record["path"] != self._relative(source) and record["content"] != source.content:
-            return f"another input, {Path(record['path']).name}"
+        if source is not None and record["content"] != source.content:
+            return (
+                f"{'an earlier state of' if record['file'] == source.path.name else 'another input,'} {record['file']}"
+            )
         return ""
 
     def _is_whole(self, file: Path, record: Record) -> bool:
@@ -182,10 +184,6 @@ class Ledger:
 
     def _file(self, name: str) -> Path:
         return self._home / f"{hashlib.sha256(os.fsencode(name)).hexdigest()[:16]}.json"
-
-    def _relative(self, source: Input) -> str:
-        """Return the path of an input from the records, which holds if both are moved together."""
-        return os.path.relpath(source.path, self._home)
 
 
 def _has(file: Path, checksum: str) -> bool:
