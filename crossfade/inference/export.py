@@ -197,10 +197,7 @@ def _quantize_and_compare(model: Model, file: Path, samples: Samples) -> Agreeme
     original = load_onnx(file, ["frame"])  # it equals the network, and is faster
     has_tokens = any(isinstance(module, FrozenViT | PlainViT) for module in model.network.modules())
     inputs = (frame_to_tensor(image, size)[1].contiguous().numpy() for image in samples.calibration)
-    if has_tokens:
-        quantize_by_token(file, file, zip(inputs))
-    else:
-        quantize(file, file, inputs)
+    (quantize_by_token if has_tokens else quantize)(file, file, inputs)
     quantized = load_onnx(file, ["frame"], runtime)
 
     def classes(run: Run, image: np.ndarray) -> Tensor:

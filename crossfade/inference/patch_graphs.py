@@ -55,8 +55,8 @@ def patch_examples(parts: Patchwise, frame: Tensor, logits: Tensor) -> dict[str,
 
 def quantize_patches(file: Path, parts: Patchwise, frames: Iterable[Tensor]) -> None:
     """Overwrite the ONNX graph `patches` with an int8 version that is calibrated on frames (1, 3, H, W)."""
-    some = torch.arange(parts.grid[0] * parts.grid[1])[::3].contiguous().numpy()
-    quantize_by_token(file, file, ([_small(frame, parts).contiguous().numpy(), some] for frame in frames))
+    some = torch.arange(parts.grid[0] * parts.grid[1])[::3].contiguous()
+    quantize_by_token(file, file, (_small(frame, parts).contiguous().numpy() for frame in frames), some)
 
 
 def _small(frame: Tensor, parts: Patchwise) -> Tensor:

@@ -30,13 +30,14 @@ MIN_SIZE = 1 / MAX_ACTIVATION
 """A channel that was smaller in calibration counts as this large, because other frames may use it."""
 
 
-def quantize_by_token(file: Path, out: Path, inputs: Iterable[Sequence[np.ndarray]]) -> None:
+def quantize_by_token(file: Path, out: Path, inputs: Iterable[np.ndarray], *others: torch.Tensor) -> None:
     """Write a copy of a graph whose linear layers multiply 8-bit integers; attention and convolutions stay as they are.
 
     Args:
         file: the graph.
         out: the file to write; it may be `file`.
-        inputs: for each run, the values of its inputs.
+        inputs: values of its first input.
+        others: its further inputs, which are the same in each run.
     """
     import onnx
 
@@ -45,7 +46,7 @@ def quantize_by_token(file: Path, out: Path, inputs: Iterable[Sequence[np.ndarra
     weights: list[Any] = []
     matrices = {tensor.name: tensor for tensor in graph.initializer if len(tensor.dims) == 2}
     linear = [node for node in graph.node if node.op_type == "MatMul" and node.input[1] in matrices]
-    sizes = _channel_sizes(file, sorted({node.input[0] for node in linear}), inputs)
+    sizes = _channel_sizes(file, sorted({node.input[0] for node in linear}), inputs, others)
     for node in graph.node:
         if node in linear:
             tokens, weight = node.input[0], onnx.numpy_helper.to_array(matrices[node.input[1]])
@@ -60,7 +61,9 @@ def quantize_by_token(file: Path, out: Path, inputs: Iterable[Sequence[np.ndarra
     onnx.save(model, out)
 
 
-def _channel_sizes(file: Path, names: Sequence[str], inputs: Iterable[Sequence[np.ndarray]]) -> dict[str, np.ndarray]:
+def _channel_sizes(
+    file: Path, names: Sequence[str], inputs: Iterable[np.ndarray], others: Sequence[torch.Tensor]
+) -> dict[str, np.ndarray]:
     """Measure the root mean square (K,) of each channel of the named tensors (…, K), with every token scaled to 1."""
     import onnx
 
@@ -71,8 +74,8 @@ def _channel_sizes(file: Path, names: Sequence[str], inputs: Iterable[Sequence[n
         onnx.save(model, Path(folder, "tokens.onnx"))
         run = load_onnx(Path(folder, "tokens.onnx"), [each.name for each in model.graph.input])
     squares: dict[str, list[torch.Tensor]] = {name: [] for name in names}
-    for values in inputs:
-        for name, tokens in zip(names, run(*map(torch.from_numpy, values)), strict=True):
+    for value in inputs:
+        for name, tokens in zip(names, run(torch.from_numpy(value), *others), strict=True):
             scaled = tokens / tokens.abs().amax(-1, keepdim=True).clamp(min=MIN_MAGNITUDE)
             squares[name].append(scaled.square().flatten(0, -2).mean(0))
     return {name: torch.stack(found).mean(0).sqrt().numpy() for name, found in squares.items()}
