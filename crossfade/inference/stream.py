@@ -9,7 +9,7 @@ from contextlib import closing
 from dataclasses import dataclass, replace
 from functools import cached_property, lru_cache
 from itertools import chain, islice
-from typing import Any, final
+from typing import final
 
 import numpy as np
 import torch
@@ -186,9 +186,19 @@ class Segmenter:
         return network
 
 
-def segment(model: Model, frames: Iterable[np.ndarray], *how: Any, **more: Any) -> Generator[Prediction, None, None]:
+def segment(
+    model: Model,
+    frames: Iterable[np.ndarray],
+    device: str | None = None,
+    optical_flow: str | None = None,
+    averaging: AveragingConfig = ONCE,
+    runtime: str | None = "torch",
+    confidence: bool = False,
+    teacher: KeyFrameTeacher | None = None,
+    overlap: bool = False,
+) -> Generator[Prediction, None, None]:
     """Segment every frame of one video; the other arguments are those of `Segmenter`."""
-    return Segmenter(model, *how, **more)(frames)
+    return Segmenter(model, device, optical_flow, averaging, runtime, confidence, teacher, overlap)(frames)
 
 
 def live_predictions(
