@@ -160,7 +160,7 @@ def _map(rows: Tensor, places: Tensor, grid: Size) -> Tensor:
 
 
 def doubt_about(colors: Tensor, kept: Tensor, probabilities: Tensor, grid: Size) -> Tensor:
-    """Rate for each patch (1, 1, rows, columns) whether its `probabilities` no longer hold; 0 in a still picture.
+    """Rate for each patch (1, 1, rows, columns) how doubtful its `probabilities` are; 0 in a still picture.
 
     A small difference between the present `colors` and those that were `kept` counts near the borders of classes, and a
     large one everywhere.
