@@ -34,8 +34,8 @@ from benchmarks.drives import (
 from crossfade.adaptation.adapt import WORK
 from crossfade.adaptation.config import DEFAULT_MODEL, AdaptConfig
 from crossfade.cli.command import run
+from crossfade.frozen.features import VARIABLE
 from crossfade.io.files import read_json, write_json
-from crossfade.teachers.features import VARIABLE
 
 DRIVES = ("0016E5", "0001TP", "CARLA")
 COUNTED = 0.5

@@ -22,8 +22,8 @@ from crossfade.adaptation.adapt import WORK
 from crossfade.adaptation.pick import pick_frames
 from crossfade.cli.command import run
 from crossfade.errors import UserError
+from crossfade.frozen.features import VARIABLE
 from crossfade.io.files import read_json
-from crossfade.teachers.features import VARIABLE
 
 FRAMES = 4
 MEANINGS = "sky,building,pole,road,sidewalk,vegetation,traffic sign,fence,car,person,rider,unlabeled".split(",")  # noqa: SIM905

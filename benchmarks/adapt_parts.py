@@ -34,9 +34,9 @@ from crossfade.adaptation.settings import NO_SOURCE, Given, resolve
 from crossfade.adaptation.start import Start
 from crossfade.adaptation.steps import Work
 from crossfade.cli.command import run
+from crossfade.frozen.features import VARIABLE
 from crossfade.methods.components.ema_teacher import update_ema
 from crossfade.models.checkpoint_io import Model
-from crossfade.teachers.features import VARIABLE
 from crossfade.training.config import Runtime
 
 STUDENTS: dict[str, dict[str, Any]] = {

@@ -26,10 +26,12 @@ from benchmarks.drives import PREDICTED, SCORED, Drive, print_table, score
 from benchmarks.measure import median_and_range
 from crossfade.cli.command import run
 from crossfade.data.spacing import spread_evenly
+from crossfade.frozen.encoder import frozen_vit
 from crossfade.frozen.precision import Precision, ReducedEncoder
 from crossfade.teachers.base import TeacherContext
-from crossfade.teachers.encoded import EncodedNetwork, frozen_vit
-from crossfade.teachers.foundation import FoundationOptions, FoundationTeacher
+from crossfade.teachers.encoded import EncodedNetwork
+from crossfade.teachers.foundation import FoundationTeacher
+from crossfade.teachers.foundation_options import FoundationOptions
 
 PROJECT = Path(__file__).parents[1]
 REPEATS = (10, 100)

@@ -26,14 +26,15 @@ from crossfade.data.dataset import Domain, Place
 from crossfade.data.images import image_size
 from crossfade.data.label_space import OWN
 from crossfade.data.manifest import Frame, Manifest, Video
+from crossfade.frozen.features import VARIABLE
 from crossfade.labels.classes.class_list import typed_classes
 from crossfade.methods.frozen_head import BATCH, FrozenHeadConfig
 from crossfade.teachers.base import TeacherContext
 from crossfade.teachers.encoded import EncodedNetwork, build_network
-from crossfade.teachers.features import VARIABLE
-from crossfade.teachers.foundation import FoundationOptions, FoundationTeacher
+from crossfade.teachers.foundation import FoundationTeacher
+from crossfade.teachers.foundation_options import FoundationOptions
 from crossfade.teachers.head import HeadConfig, supervise
-from crossfade.teachers.reading import NameReader
+from crossfade.teachers.names.reading import NameReader
 from crossfade.teachers.select import varied_frames
 
 STREETS, STREET_MODELS = "streets", ("street-lite0", "street-dinov2", "street-dinov2-base")

@@ -42,13 +42,13 @@ from crossfade.data.images import image_size, read_image, read_label
 from crossfade.data.label_space import OWN, LabelSpace
 from crossfade.data.manifest import Frame, Manifest, Video
 from crossfade.data.spacing import spread_evenly
+from crossfade.frozen.features import VARIABLE
 from crossfade.io.files import read_json, write_png
 from crossfade.labels.classes.class_list import typed_classes
 from crossfade.metrics.confusion import ConfusionMatrix
 from crossfade.models.frame.base import best_classes, upsample
 from crossfade.teachers.base import Teacher, TeacherContext
 from crossfade.teachers.encoded import EncodedNetwork
-from crossfade.teachers.features import VARIABLE
 from crossfade.teachers.foundation import FoundationTeacher
 from crossfade.teachers.teach import LABELS
 

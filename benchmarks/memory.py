@@ -33,13 +33,13 @@ from crossfade.adaptation.start import Start
 from crossfade.cli.command import run
 from crossfade.data.dataset import Domain
 from crossfade.data.manifest import Manifest
+from crossfade.frozen.features import VARIABLE
 from crossfade.io.files import atomic_path
 from crossfade.methods.memory import TrainMemory, TrainMemoryConfig
 from crossfade.models.starting_weights import network_with_weights
 from crossfade.models.temporal import TemporalModuleConfig
 from crossfade.models.temporal.base import KeyFrameMemory
 from crossfade.models.video_network import VideoNetwork
-from crossfade.teachers.features import VARIABLE
 from crossfade.training.config import Runtime
 from crossfade.training.domains import Domains
 from crossfade.training.trainer import Trainer

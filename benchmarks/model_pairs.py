@@ -25,13 +25,14 @@ from crossfade.data.manifest import Frame, Manifest, Video
 from crossfade.data.spacing import spread_evenly
 from crossfade.datasets.street.towns import rendered_towns
 from crossfade.errors import UserError
+from crossfade.frozen.encoder import find_frozen_vit
 from crossfade.io.files import atomic_path
 from crossfade.metrics.confusion import ConfusionMatrix
 from crossfade.models.checkpoint_io import Model
 from crossfade.models.starting_weights import with_classes
 from crossfade.review.predictions import COMPARISON_SIZE
 from crossfade.teachers.base import TeacherContext
-from crossfade.teachers.encoded import EncodedNetwork, find_frozen_vit
+from crossfade.teachers.encoded import EncodedNetwork
 from crossfade.teachers.foundation import FoundationTeacher
 
 DRIVES = ("0016E5", "0001TP", "CARLA")

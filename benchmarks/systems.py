@@ -30,6 +30,7 @@ from crossfade.data.dataset import Domain
 from crossfade.datasets import prepare_data_set
 from crossfade.errors import UserError
 from crossfade.evaluation.evaluator import Options, evaluate
+from crossfade.frozen.features import VARIABLE
 from crossfade.metrics.confusion import ConfusionMatrix
 from crossfade.metrics.numbers import NUMBERS
 from crossfade.models.checkpoint_io import load_model, read_description
@@ -39,7 +40,6 @@ from crossfade.pipeline.domain_pair import DomainPair, indexed_pair
 from crossfade.pipeline.workspace import Workspace
 from crossfade.report.figures import GRAY
 from crossfade.teachers.base import TeacherContext
-from crossfade.teachers.features import VARIABLE
 from crossfade.teachers.teach import load_fitted
 
 VIDEO_METRICS = {"miou": "mIoU", "temporal_consistency": "TC", "vc8": "VC8", "vec8": "VEC8"}

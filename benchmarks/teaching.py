@@ -40,12 +40,12 @@ from crossfade.data.clip import IGNORE
 from crossfade.data.dataset import resize_labels
 from crossfade.data.images import read_label
 from crossfade.data.label_space import LabelSpace
+from crossfade.frozen.features import VARIABLE
 from crossfade.review.lesson_server import LessonServer
 from crossfade.teachers.answers.file import read_answers, write_answers
 from crossfade.teachers.answers.lesson import Lesson
 from crossfade.teachers.base import Teacher, TeacherContext
 from crossfade.teachers.encoded import EncodedNetwork
-from crossfade.teachers.features import VARIABLE
 from crossfade.teachers.foundation import FoundationTeacher
 from crossfade.teachers.refine import Refiner
 from crossfade.teachers.regions.outlines import Outlines

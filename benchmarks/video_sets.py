@@ -22,6 +22,8 @@ from crossfade.adaptation.result import is_result
 from crossfade.config.students import FROZEN
 from crossfade.data.clip import IGNORE
 from crossfade.data.images import read_image, read_label
+from crossfade.frozen.encoder import find_frozen_vit
+from crossfade.frozen.features import FeatureCache
 from crossfade.inference.key_frames import KeyFrameTeacher
 from crossfade.inference.stream import estimated_optical_flow, segment
 from crossfade.metrics.confusion import ConfusionMatrix
@@ -29,8 +31,6 @@ from crossfade.metrics.temporal_consistency import count_agreement
 from crossfade.models.frame.frozen_vit import FrozenViT
 from crossfade.optical_flow.config import OpticalFlowConfig
 from crossfade.optical_flow.field import OpticalFlow
-from crossfade.teachers.encoded import find_frozen_vit
-from crossfade.teachers.features import FeatureCache
 
 STREET = "camvid"
 MOVING = {"xiph": ("person", "vehicle", "boat"), "cctv": ("person", "car"), "davis": ("person", "animal", "car")}

@@ -18,7 +18,7 @@ from crossfade.config.project import create_project
 from crossfade.config.schema import read_params
 from crossfade.data.video.writer import BROWSER_CODEC, VideoWriter
 from crossfade.errors import DownloadError
-from crossfade.teachers.image_text import SIGLIP
+from crossfade.teachers.names.siglip import SIGLIP
 from crossfade.teachers.regions.sam import SAM
 from examples import render_belt
 

@@ -44,7 +44,7 @@ ALLOWED = {
     "losses": _DATA,
     "metrics": _DATA,
     "models": _DATA,
-    "frozen": {*_DATA, "models"},
+    "frozen": {*_DATA, "losses", "models"},
     "inference": _PARTS,
     "teachers": {*_PARTS, "inference"},
     "methods": {"inference", *_DATA, "losses", "models", "frozen", "teachers"},

@@ -9,8 +9,8 @@ from typing import Any, NamedTuple
 
 from crossfade.adaptation.layout import WORK, ResultWorkspace
 from crossfade.config.load import parse, read_text
+from crossfade.frozen.features import FEATURES
 from crossfade.io.files import read_note, write_json
-from crossfade.teachers.features import FEATURES
 
 FILE = "arguments.json"
 """The file in `WORK`."""

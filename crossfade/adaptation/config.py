@@ -21,8 +21,8 @@ from crossfade.methods.memory import TrainMemoryConfig
 from crossfade.methods.stcl import STCLConfig
 from crossfade.optical_flow.config import OpticalFlowConfig
 from crossfade.teachers.config import TeacherOptions
-from crossfade.teachers.foundation import FoundationOptions
-from crossfade.teachers.phrases import class_phrases
+from crossfade.teachers.foundation_options import FoundationOptions
+from crossfade.teachers.names.phrases import class_phrases
 from crossfade.training.config import TrainingConfig
 
 EXPERIMENT, PAIR, RECIPE = "footage", "street_footage", "dinov2_stcl"

@@ -25,7 +25,7 @@ from crossfade.frozen.precision import Precision
 from crossfade.methods.frozen_head import FrozenHeadConfig
 from crossfade.models.video_network import VideoNetwork
 from crossfade.pipeline.run import Run
-from crossfade.teachers.foundation import FoundationOptions
+from crossfade.teachers.foundation_options import FoundationOptions
 
 _log = logging.getLogger(__name__)
 

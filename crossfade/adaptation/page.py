@@ -21,6 +21,7 @@ from crossfade.data.video.joined import JoinedPhotos
 from crossfade.data.video.reader import FrameSource, open_frames
 from crossfade.data.video.sizes import letterboxed
 from crossfade.data.video.writer import BROWSER_CODEC, VideoWriter
+from crossfade.frozen.encoder import find_frozen_vit
 from crossfade.inference.predict import FOLDER_RATE
 from crossfade.inference.stream import Prediction, segment
 from crossfade.io.files import atomic_path, write_png
@@ -28,7 +29,6 @@ from crossfade.models.checkpoint_io import Model
 from crossfade.models.frame.third_party import can_run_in_threads
 from crossfade.report.page import PictureRow, environment
 from crossfade.report.tables import Cell, Column, Row, Table
-from crossfade.teachers.encoded import find_frozen_vit
 from crossfade.teachers.overview import PREVIEW, class_lines, class_table
 from crossfade.threads import prefetched
 

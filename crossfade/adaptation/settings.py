@@ -32,6 +32,7 @@ from crossfade.datasets.footage.config import FootageConfig, FootageLabels
 from crossfade.datasets.street.dataset import StreetConfig
 from crossfade.datasets.street.towns import street_classes
 from crossfade.errors import UserError, error_context
+from crossfade.frozen.encoder import ENCODERS
 from crossfade.io.files import expanded
 from crossfade.labels.classes.class_list import find_classes
 from crossfade.methods.frozen_head import FrozenHeadConfig
@@ -45,8 +46,7 @@ from crossfade.models.frame.third_party import OwnModel
 from crossfade.models.temporal.schedule import KeyFrames
 from crossfade.pipeline.named_models import model_folder
 from crossfade.teachers.config import TeacherOptions
-from crossfade.teachers.encoded import ENCODERS
-from crossfade.teachers.foundation import FoundationOptions
+from crossfade.teachers.foundation_options import FoundationOptions
 from crossfade.teachers.model import ModelOptions
 from crossfade.training.config import TrainingConfig
 

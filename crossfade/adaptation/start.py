@@ -13,6 +13,7 @@ from crossfade.data.rest import rest_class
 from crossfade.datasets.street.dataset import LABELS
 from crossfade.datasets.street.towns import ROAD, TOWNS, street_classes, street_synonyms, with_street_table
 from crossfade.errors import DownloadError, UserError, unknown_name
+from crossfade.frozen.encoder import find_frozen_vit
 from crossfade.io.files import expanded
 from crossfade.labels.classes.class_list import ClassList, OwnClass, find_classes, read_classes, typed_classes
 from crossfade.labels.classes.id_table import read_table
@@ -23,7 +24,6 @@ from crossfade.models.settings_summary import understood
 from crossfade.models.shipped import model_path
 from crossfade.models.third_party import with_distinct_classes
 from crossfade.pipeline.named_models import load_named_model
-from crossfade.teachers.encoded import find_frozen_vit
 
 _log = logging.getLogger(__name__)
 

@@ -29,7 +29,8 @@ from crossfade.teachers.answers.correction import Corrector
 from crossfade.teachers.answers.file import ANSWERS
 from crossfade.teachers.answers.lesson import Lesson
 from crossfade.teachers.base import TeacherContext
-from crossfade.teachers.foundation import FoundationOptions, FoundationTeacher
+from crossfade.teachers.foundation import FoundationTeacher
+from crossfade.teachers.foundation_options import FoundationOptions
 from crossfade.teachers.overview import Understood
 from crossfade.teachers.regions.outlines import Outlines
 from crossfade.teachers.regions.sam import TINY, RegionFinder

@@ -45,8 +45,8 @@ from crossfade.labels.overview import (
     read_examples,
     sheet_rows,
 )
-from crossfade.teachers.image_text import SIGLIP
-from crossfade.teachers.phrases import class_phrases
+from crossfade.teachers.names.phrases import class_phrases
+from crossfade.teachers.names.siglip import SIGLIP
 from crossfade.teachers.regions.sam import SAM, TINY
 
 

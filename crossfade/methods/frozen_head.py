@@ -17,15 +17,15 @@ from pydantic import Field, NonNegativeFloat, PositiveFloat, PositiveInt, field_
 
 from crossfade.data.clip import Clip, ClipNeeds
 from crossfade.errors import UserError
+from crossfade.frozen.encoder import find_frozen_vit, frozen_vit
+from crossfade.frozen.features import FeatureCache
+from crossfade.frozen.patches import MAX_PATCHES, WARMUP_STEPS, Patches, labeled_loss
 from crossfade.frozen.precision import Precision
 from crossfade.methods.base import Method, MethodConfig, Schedule, StepOutput
 from crossfade.methods.components.forward import for_encoder
 from crossfade.models.video_network import VideoNetwork
 from crossfade.progress import ProgressBar
 from crossfade.teachers.config import TeacherSource
-from crossfade.teachers.encoded import find_frozen_vit, frozen_vit
-from crossfade.teachers.features import FeatureCache
-from crossfade.teachers.head import MAX_PATCHES, WARMUP_STEPS, HeadConfig, Patches, labeled_loss
 from crossfade.threads import parallel_map
 
 BATCH = 512
@@ -117,9 +117,9 @@ class FrozenHead(Method):
                 labeled.append(_patches(_distinct_frames(for_encoder(self.network, clips), count), features, name))
                 shares.append(1.0 if target is None else share)
         model.normalize.requires_grad_(False)  # its gradient would cost as much as all others, and add nothing
-        head = HeadConfig(batch=BATCH, class_balance=config.class_power)
+        counts = [share * BATCH for share in shares]
         is_new = not config.keep_statistics
-        self._loss = labeled_loss(self.network.frame, labeled, head, is_new, shares, precision.bf16)
+        self._loss = labeled_loss(self.network.frame, labeled, counts, config.class_power, is_new, precision.bf16)
 
     def step(self, step: int, total: int, source: Clip | None, target: Clip | None, draw: bool = False) -> StepOutput:
         """Compute the cross-entropy of a sample of the patches."""

@@ -16,6 +16,8 @@ from torch import Tensor
 from crossfade.data.clip import Clip, ClipNeeds
 from crossfade.data.spacing import spread_evenly
 from crossfade.errors import NoVideoError, UserError
+from crossfade.frozen.encoder import find_frozen_vit, frozen_vit
+from crossfade.frozen.features import FeatureCache
 from crossfade.frozen.precision import Precision
 from crossfade.methods.base import Method, MethodConfig, Schedule, StepOutput
 from crossfade.methods.components.forward import for_encoder
@@ -29,8 +31,6 @@ from crossfade.models.temporal.memory.light_branch import grid_of
 from crossfade.models.temporal.memory.module import Memory
 from crossfade.models.video_network import VideoNetwork
 from crossfade.progress import ProgressBar
-from crossfade.teachers.encoded import find_frozen_vit, frozen_vit
-from crossfade.teachers.features import FeatureCache
 from crossfade.threads import parallel_map
 
 LIGHT_MODEL = "street-lite0"

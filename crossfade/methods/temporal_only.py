@@ -15,14 +15,14 @@ from torch import Tensor
 
 from crossfade.data.clip import Clip, ClipNeeds
 from crossfade.errors import UserError
+from crossfade.frozen.encoder import find_frozen_vit, frozen_vit
+from crossfade.frozen.features import FeatureCache
 from crossfade.frozen.precision import Precision
 from crossfade.methods.base import Method, MethodConfig, StepOutput
 from crossfade.methods.components.forward import enlarged_cross_entropy
 from crossfade.models.frame.base import FrameOutput, resized_labels
 from crossfade.models.video_network import VideoNetwork
 from crossfade.models.weight_files import module_hash
-from crossfade.teachers.encoded import find_frozen_vit, frozen_vit
-from crossfade.teachers.features import FeatureCache
 
 
 class TemporalOnlyConfig(MethodConfig):

@@ -219,6 +219,8 @@ class Run:
         """Return the model card's description of the run; `method` is the training method in its final state."""
         pair, steps = self.pair, method.kept_step(self.training.steps)
         manifests = [getattr(pair, side).manifest for side in self.sides]
+        # Where an encoder's weights come from is known only after their download.
+        is_new = self.stage == "pretrain" and self.start is None
         card: dict[str, Any] = {
             "checkpoint": {"which": f"step {steps}", "rule": method.rule},
             "trained_on": {
@@ -226,7 +228,7 @@ class Run:
                 **self._target(method),
                 "pair": pair.name,
                 "recipe" if self.stage == "adapt" else "network": self.name,
-                "initial_weights": self.initial_weights,
+                "initial_weights": self.model.frame.initial_weights() if is_new else self.initial_weights,
                 "steps": steps,
                 "seed": self.seed,
             },

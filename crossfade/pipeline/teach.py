@@ -25,7 +25,8 @@ from crossfade.pipeline.versions import label_space_version, teacher_version
 from crossfade.pipeline.workspace import LEFT_OUT, Workspace
 from crossfade.teachers.base import LabeledPoint, TeacherContext, TeacherData
 from crossfade.teachers.config import TeacherOptions
-from crossfade.teachers.foundation import FoundationOptions, FoundationTeacher
+from crossfade.teachers.foundation import FoundationTeacher
+from crossfade.teachers.foundation_options import FoundationOptions
 from crossfade.teachers.label import reading_version
 from crossfade.teachers.model import ModelTeacher
 from crossfade.teachers.overview import PREVIEW, class_lines

@@ -8,6 +8,7 @@ from crossfade.config.schema import Continued, Params, Recipe
 from crossfade.data.checks import count_classes
 from crossfade.data.dataset import Domain
 from crossfade.errors import DownloadError, NoVideoError, UserError, unknown_name
+from crossfade.frozen.features import FEATURES
 from crossfade.io.environment import is_on
 from crossfade.io.files import atomic_folder, write_json
 from crossfade.methods import build_method
@@ -22,7 +23,6 @@ from crossfade.pipeline.teach import label, teach
 from crossfade.pipeline.teachers import LoadedTeacher
 from crossfade.pipeline.unrecorded_results import entered_into_graph, keep_until_recorded
 from crossfade.pipeline.workspace import LEFT_OUT, Workspace
-from crossfade.teachers.features import FEATURES
 from crossfade.tracking.base import NoTracker, Tracker
 from crossfade.tracking.mlflow import open_tracker
 from crossfade.tracking.provenance import read_run, write_run

@@ -18,6 +18,8 @@ from torch import Tensor
 
 from crossfade.data.dataset import Domain, Place, frame_to_tensor
 from crossfade.data.spacing import spread_evenly
+from crossfade.frozen.encoder import frozen_vit
+from crossfade.frozen.features import FEATURES, FeatureCache
 from crossfade.frozen.precision import Precision
 from crossfade.inference.enlarging import labels_at
 from crossfade.metrics.confusion import ConfusionMatrix
@@ -25,8 +27,6 @@ from crossfade.models.frame.base import upsample
 from crossfade.models.frame.detailed_vit import reduced, reduced_size, shrink_of
 from crossfade.models.video_network import VideoNetwork
 from crossfade.teachers.base import Teacher, TeacherContext
-from crossfade.teachers.encoded import frozen_vit
-from crossfade.teachers.features import FEATURES, FeatureCache
 from crossfade.teachers.overview import labeled_places
 
 SCORED_FRAMES, SEARCHED_FRAMES = 6, 100

@@ -11,23 +11,20 @@ from torch import Tensor
 
 from crossfade.data.dataset import Domain, Place, fitted_size
 from crossfade.data.extra_source import Parts
+from crossfade.frozen.encoder import ENCODERS, frozen_vit
+from crossfade.frozen.features import FEATURES, Entry, FeatureCache
+from crossfade.frozen.patches import MAX_PATCHES, Patches
 from crossfade.frozen.precision import Precision
 from crossfade.models.checkpoint_io import Model
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
 from crossfade.models.frame import FrameModelConfig
 from crossfade.models.frame.base import FrameModel, upsample
-from crossfade.models.frame.detailed_vit import find_coarse
-from crossfade.models.frame.frozen_vit import FrozenViT
 from crossfade.models.frame.merged_classes import ClassMerging, MergedClasses
 from crossfade.models.video_network import VideoNetwork
 from crossfade.progress import ProgressBar
 from crossfade.teachers.base import TeacherContext
-from crossfade.teachers.features import FEATURES, Entry, FeatureCache
-from crossfade.teachers.head import MAX_PATCHES, Patches
 from crossfade.threads import Item, parallel_map
 
-ENCODERS = {f"dinov2-{size}": f"vit_{size}_patch14_dinov2" for size in ("small", "base", "large")}
-"""Short names of encoders, and their names in timm."""
 ANY_SIZE = "dinov2"
 """The name that lets the teacher choose: DINOv2-base with an extra source, and otherwise DINOv2-small."""
 DROPOUT = 0.25
@@ -191,15 +188,3 @@ def build_network(
         network.frame = inner if merging is None else MergedClasses(inner, merging)
     frozen_vit(network).normalize.requires_grad_(False)  # its gradient would cost as much as all others, for nothing
     return network, config
-
-
-def find_frozen_vit(network: VideoNetwork) -> FrozenViT | None:
-    """Return the `FrozenViT` that a network's frame model is, without the merging of its classes and its details."""
-    return find_coarse(network.frame)
-
-
-def frozen_vit(network: VideoNetwork) -> FrozenViT:
-    """Return the `FrozenViT` of a network that is known to have one."""
-    frame = find_frozen_vit(network)
-    assert frame is not None
-    return frame

@@ -12,15 +12,15 @@ from crossfade.data.dataset import Domain, Place, resize_labels
 from crossfade.data.rest import rest_class
 from crossfade.data.spacing import spread_evenly
 from crossfade.models.frame.base import upsample
-from crossfade.teachers.findings import (
+from crossfade.teachers.names.findings import (
     CLEAR_LEAD,
     changed_by_names_note,
     changed_classes,
     largest_things,
     nameless_note,
 )
-from crossfade.teachers.names import Check, Trust
-from crossfade.teachers.reading import NameReader
+from crossfade.teachers.names.reading import NameReader
+from crossfade.teachers.names.weighing import Check, Trust
 from crossfade.teachers.regions.catalog import Catalog
 from crossfade.teachers.regions.clutter import labeled_objects, likeness, without_clutter
 from crossfade.teachers.regions.outlines import Outlines

@@ -8,7 +8,7 @@ learns from the result. Only that head is kept, so the teacher needs neither Sig
 import copy
 import logging
 from collections.abc import Iterable, Sequence
-from typing import TYPE_CHECKING, final
+from typing import final
 
 import numpy as np
 import torch
@@ -19,23 +19,23 @@ from crossfade.data.clip import IGNORE
 from crossfade.data.dataset import Place
 from crossfade.data.extra_source import ExtraSource
 from crossfade.data.rest import rest_class
+from crossfade.frozen.encoder import frozen_vit
+from crossfade.frozen.patches import MAX_PATCHES, Patches
 from crossfade.models.checkpoint_io import load_model
 from crossfade.models.shipped import model_path
 from crossfade.teachers.base import Log, TeacherContext, TeacherData
-from crossfade.teachers.encoded import ANY_SIZE, EncodedNetwork, build_network, frozen_vit
+from crossfade.teachers.encoded import ANY_SIZE, EncodedNetwork, build_network
 from crossfade.teachers.first_labels import Labeled, Voting
-from crossfade.teachers.head import MAX_PATCHES, Patches, confident, last_block, self_train, supervise
-from crossfade.teachers.names import Trust
-from crossfade.teachers.phrases import class_phrases
+from crossfade.teachers.foundation_options import FoundationOptions
+from crossfade.teachers.head import confident, last_block, self_train, supervise
+from crossfade.teachers.names.phrases import class_phrases
+from crossfade.teachers.names.reading import NameReader
+from crossfade.teachers.names.weighing import Trust
 from crossfade.teachers.plan import plan_teaching
-from crossfade.teachers.reading import NameReader
 from crossfade.teachers.regions.outlines import Outlines
 from crossfade.teachers.regions.sam import RegionFinder
 from crossfade.teachers.select import varied_frames
 from crossfade.teachers.sources import COMPARED_FRAMES, Sources, find_extra_source, resembles
-
-if TYPE_CHECKING:
-    from crossfade.teachers.foundation import FoundationOptions
 
 _log = logging.getLogger(__name__)
 
@@ -62,7 +62,7 @@ class Fitting:
     unclaimed: np.ndarray | None = None
 
     def __init__(
-        self, config: "FoundationOptions", data: TeacherData, context: TeacherContext, seed: int, log: Log
+        self, config: FoundationOptions, data: TeacherData, context: TeacherContext, seed: int, log: Log
     ) -> None:
         """Choose what to learn from, and build the network; raises a UserError if there is nothing."""
         self.config, self.data, self.context, self.seed, self.log = config, data, context, seed, log

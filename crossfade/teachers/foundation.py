@@ -10,18 +10,17 @@ import json
 import shutil
 from collections import Counter
 from dataclasses import replace
-from itertools import pairwise
 from pathlib import Path
-from typing import Literal, Self, final
+from typing import Self, final
 
 import torch
-from pydantic import NonNegativeInt, PositiveInt
 from torch import Tensor
 
 from crossfade.data.dataset import Domain, Place, fitted_size
 from crossfade.data.label_space import LabelSpace
 from crossfade.data.manifest import UNLABELED
-from crossfade.errors import DownloadError, UserError
+from crossfade.errors import UserError
+from crossfade.frozen.encoder import frozen_vit
 from crossfade.io.files import atomic_path, expanded, write_png
 from crossfade.models.checkpoint_io import DESCRIPTION, load_model, read_description, save_head
 from crossfade.models.frame.base import FrameModel, upsample
@@ -30,87 +29,18 @@ from crossfade.teachers.answers.file import ANSWERS, read_answers
 from crossfade.teachers.answers.learning import learn_answers
 from crossfade.teachers.answers.locating import read_points
 from crossfade.teachers.base import Log, Teacher, TeacherContext, TeacherData
-from crossfade.teachers.config import TeacherOptions
-from crossfade.teachers.encoded import ANY_SIZE, ENCODERS, EncodedNetwork, frozen_vit
+from crossfade.teachers.encoded import EncodedNetwork
 from crossfade.teachers.fitting import Fitting
-from crossfade.teachers.head import HeadConfig
-from crossfade.teachers.image_text import SIGLIP
+from crossfade.teachers.foundation_options import FoundationOptions as FoundationOptions
+from crossfade.teachers.names.siglip import SIGLIP
 from crossfade.teachers.overview import UNCLAIMED, Understood
-from crossfade.teachers.published import WEIGHTS, HelperDownloadError
+from crossfade.teachers.published import WEIGHTS
 from crossfade.teachers.regions.outlines import Outlines
 from crossfade.teachers.regions.sam import SAM, RegionFinder
 from crossfade.versions import CORRECTION, EXTRA_SOURCE, VOTING, name_of
 
 UNANSWERED = "before_answers"
 """The folder within that of a corrected teacher that has its earlier head."""
-
-
-class FoundationOptions(TeacherOptions):
-    """Options of `kind: foundation`; see also TeacherOptions.
-
-    Attributes:
-        encoder: "dinov2-small", "dinov2-base", "dinov2-large", or the name of another plain transformer in timm;
-            "dinov2": the base model if the extra source joins, and otherwise the small one.
-        pretrained: Load its published weights; without them it is random, which only tests have a use for.
-        size: [H, W] at which it reads frames, fitted to their aspect ratio. A patch covers 16 pixels.
-        source_frames: The largest number of labeled frames of the source that it reads, chosen for their variety.
-        names: The image-text model that reads the class names: "siglip2-base", or the folder of a SigLIP model; null:
-            the names are not used.
-        regions: The model that finds the regions which give the labels their outlines: "sam2.1-tiny", or the folder of
-            a SAM 2 model; null: none. If the extra source joins, they are used only if names are read too.
-        extra_source: A key of `EXTRA_SOURCES`: labeled frames that join the source if they have at least half of the
-            classes and look like the target. "towns" are rendered streets.
-        towns: How many of its frames join the source.
-        street_head: Start from the head that it has for this encoder, on the same conditions.
-        head: How the head is trained.
-        precision: "fastest": the encoder computes in int8 and bfloat16 on devices that have instructions for them, so
-            its features depend on the device; "fp32": it computes in float32 everywhere.
-        answers: An answers.json of `crossfade review --teach`, relative to the project. Its answers correct the
-            teacher, except those about frames that a target with labels holds out of training.
-    """
-
-    kind: Literal["foundation"] = "foundation"
-    encoder: str = "dinov2-base"
-    pretrained: bool = True
-    size: tuple[PositiveInt, PositiveInt] = (480, 640)
-    source_frames: PositiveInt = 16
-    names: str | None = None
-    regions: str | None = None
-    extra_source: str = "towns"
-    towns: NonNegativeInt = 16
-    street_head: bool = True
-    head: HeadConfig = HeadConfig()
-    precision: Literal["fastest", "fp32"] = "fastest"
-    answers: str | None = None
-
-    @property
-    def title(self) -> str:
-        """See TeacherOptions."""
-        return self.encoder
-
-    @property
-    def variant(self) -> str:
-        """See TeacherOptions."""
-        helpers = " and ".join(filter(None, (self.names, self.regions)))
-        return f"{self.encoder} with {helpers}" if helpers else self.encoder
-
-    @property
-    def smaller(self) -> Self | None:
-        """The next smaller DINOv2, which may have been downloaded before."""
-        names = [*ENCODERS]
-        smaller = {larger: name for name, larger in pairwise(names)} | {ANY_SIZE: names[0]}
-        return self.model_copy(update={"encoder": smaller[self.encoder]}) if self.encoder in smaller else None
-
-    @property
-    def uses_extra_source(self) -> bool:
-        """Whether the options allow frames or a head of the extra source."""
-        return self.towns > 0 or (self.street_head and self.pretrained)
-
-    def fallback(self, error: DownloadError, has_labels: bool) -> Self | None:
-        """Do without the regions or the names if their model is what is missing."""
-        if isinstance(error, HelperDownloadError):
-            return self.model_copy(update={error.option: None}) if has_labels or error.option == SAM.option else None
-        return self.smaller
 
 
 @final

@@ -1,38 +1,30 @@
 """Train the head of a foundation teacher on cached features: first on labeled frames, then on the target too.
 
-The head reads each patch by itself. A batch is therefore a sample of patches of all frames, and pasting source classes
-onto a target frame, as STCL's mixing does, comes down to having patches of both domains in one batch.
+The head reads each patch by itself. Pasting source classes onto a target frame, as STCL's mixing does, therefore comes
+down to having patches of both domains in one batch.
 """
 
-from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass
+from collections.abc import Mapping, Sequence
 
-import numpy as np
 import torch
-from numpy.typing import NDArray
 from pydantic import Field, NonNegativeFloat, NonNegativeInt, PositiveFloat, PositiveInt
 from torch import Tensor
 
 from crossfade.data.clip import IGNORE
-from crossfade.data.dataset import resize_labels
+from crossfade.frozen.patches import DROPOUT_GROUPS, WARMUP_STEPS, Patches, batch_loss, decode, labeled_loss
 from crossfade.losses.alignment import class_centroids, mmd
-from crossfade.losses.cross_entropy import cross_entropy
 from crossfade.models.batch_norm import batch_norms
-from crossfade.models.frame.base import FrameModel, FrameOutput
+from crossfade.models.frame.base import FrameModel
 from crossfade.models.frame.frozen_vit import BLOCKS
 from crossfade.teachers.base import Log
 from crossfade.validation import Section
 
-MAX_PATCHES = 48_000
-"""The largest number of patches of a domain that are kept in memory: 300 MB with DINOv2-base."""
-DROPOUT_GROUPS = 8
-"""A batch is divided into so many groups of patches, in each of which dropout removes other channels."""
 LABELING_ROUNDS = 2
 """How often the head labels the target's patches during self-training."""
 CONFIDENCE_THRESHOLD = 0.9
 """Probability above which a pseudo-label is kept, even if it is among the less confident half of its class."""
-WARMUP_STEPS, LOG_INTERVAL = 10, 10
-"""Steps of the linear warm-up, and between two entries of the log."""
+LOG_INTERVAL = 10
+"""Steps between two entries of the log."""
 
 
 class HeadConfig(Section):
@@ -64,66 +56,6 @@ class HeadConfig(Section):
     alignment: NonNegativeFloat = 0.0
 
 
-@dataclass(frozen=True)
-class Patches:
-    """Patches of many frames: their features (N, C), and the class ids (N, 2, 2) of their quarters; 255 = ignored."""
-
-    features: Tensor
-    labels: Tensor
-
-    @staticmethod
-    def of_frame(features: Tensor, labels: NDArray[np.uint8] | None, most: int) -> "Patches":
-        """Sample at most `most` patches of a frame with features (C, h, w), preferring rare classes."""
-        rows, columns = features.shape[1:]
-        quarters = torch.full((rows * columns, 2, 2), IGNORE)
-        if labels is not None:
-            grid = torch.from_numpy(resize_labels(labels, (2 * rows, 2 * columns)).astype(np.int64))
-            quarters = grid.view(rows, 2, columns, 2).transpose(1, 2).reshape(-1, 2, 2)
-        every = Patches(features.flatten(1).T, quarters)
-        return every.at(torch.multinomial(every.weights(0.5), min(most, len(quarters))))
-
-    @staticmethod
-    def joined(parts: Sequence["Patches"]) -> "Patches":
-        """Concatenate the patches of several frames."""
-        return Patches(torch.cat([part.features for part in parts]), torch.cat([part.labels for part in parts]))
-
-    def at(self, indices: Tensor) -> "Patches":
-        """Select patches by their indices."""
-        return Patches(self.features[indices], self.labels[indices])
-
-    def weights(self, power: float) -> Tensor:
-        """Compute sampling weights (N,): inverse class frequencies to a power, averaged over each patch's quarters."""
-        counts = torch.bincount(self.labels.flatten(), minlength=IGNORE + 1).clamp(min=1e-3 * self.labels.numel())
-        weights = counts**-power
-        weights[IGNORE] = 1e-12  # not 0, because there may be no other patch
-        return weights[self.labels].mean((1, 2))
-
-
-def labeled_loss(
-    model: FrameModel, labeled: Sequence[Patches], config: HeadConfig, new: bool, shares: Sequence[float], bf16: bool
-) -> Callable[[], Tensor]:
-    """Put the head into train mode, and return a function that draws a batch and computes its loss.
-
-    A batch has patches of each labeled domain, `shares` times `config.batch` of them. A `new` head estimates its
-    batch-norm statistics; a trained one keeps those of its many training frames. With `bf16`, a CPU computes the head
-    in bfloat16.
-    """
-    model.train()
-    for layer in batch_norms(model):
-        layer.train(new)
-    groups = [max(1, round(share * config.batch / DROPOUT_GROUPS)) for share in shares]
-    domains = [
-        (each, each.weights(config.class_balance), DROPOUT_GROUPS * n) for each, n in zip(labeled, groups, strict=True)
-    ]
-
-    def loss() -> Tensor:
-        batch = Patches.joined([_sample(*domain) for domain in domains])
-        with torch.autocast("cpu", torch.bfloat16, bf16):
-            return _loss(model, batch)[0]
-
-    return loss
-
-
 def supervise(
     model: FrameModel,
     labeled: Sequence[Patches],
@@ -135,7 +67,8 @@ def supervise(
     bf16: bool = False,
 ) -> None:
     """Train the head on the `labeled_loss`, by default with equal shares, and log it under the name `term`."""
-    loss = labeled_loss(model, labeled, config, new, shares or [1.0] * len(labeled), bf16)
+    counts = [share * config.batch for share in shares or [1.0] * len(labeled)]
+    loss = labeled_loss(model, labeled, counts, config.class_balance, new, bf16)
     optimizer = _optimizer(model)
     for step in range(config.source_steps):
         terms = {term: loss()}
@@ -164,7 +97,7 @@ def self_train(
                 layer.eval()
         terms, centroids = {}, {}
         for name, patches in labeled.items():
-            loss, logits, labels = _loss(model, _sample(patches, weights[name], config.batch))
+            loss, logits, labels = batch_loss(model, patches.sample(weights[name], config.batch))
             terms[name] = factors[name] * loss
             centroids[name] = class_centroids(logits, labels, model.num_classes) if config.alignment else None
         if (ours := centroids.get("source")) and (theirs := centroids["target"]):
@@ -194,28 +127,9 @@ def last_block(features: Tensor, dim: int) -> Tensor:
 def _pseudo_label(model: FrameModel, target: Patches) -> Patches:
     """Pseudo-label patches, keeping the `confident` labels."""
     model.eval()
-    parts = [_decode(model, part, 1).logits[0].softmax(0).max(0) for part in target.features.split(2048)]
+    parts = [decode(model, part, 1).logits[0].softmax(0).max(0) for part in target.features.split(2048)]
     confidence, labels = (torch.cat(maps).cpu().view(-1, 2, 2) for maps in zip(*parts, strict=True))
     return Patches(target.features, confident(confidence, labels))
-
-
-def _sample(patches: Patches, weights: Tensor, count: int) -> Patches:
-    """Sample `count` patches with these weights."""
-    return patches.at(torch.multinomial(weights, count, replacement=True))
-
-
-def _decode(model: FrameModel, features: Tensor, groups: int) -> FrameOutput:
-    """Run the head on patches (N, C), arranged as `groups` frames that are one patch wide."""
-    (stride,) = model.channels
-    frames = features.to(next(model.parameters()).device).float().view(groups, -1, 1, features.shape[1])
-    return model.decode({stride: frames.permute(0, 3, 1, 2)})
-
-
-def _loss(model: FrameModel, batch: Patches) -> tuple[Tensor, Tensor, Tensor]:
-    """Return the cross-entropy of a batch, and the logits and labels that it is computed from."""
-    logits = _decode(model, batch.features, DROPOUT_GROUPS).logits.float()
-    labels = batch.labels.view(DROPOUT_GROUPS, -1, 2).to(logits.device)
-    return cross_entropy(logits, labels), logits, labels
 
 
 def _optimizer(model: FrameModel) -> torch.optim.Optimizer:

@@ -14,9 +14,9 @@ from crossfade.data.dataset import Domain, Place
 from crossfade.data.extra_source import ExtraSource, Parts
 from crossfade.data.spacing import spread_evenly
 from crossfade.errors import unknown_name
+from crossfade.frozen.patches import MAX_PATCHES
 from crossfade.models.frame.frozen_vit import BLOCKS
 from crossfade.teachers.base import TeacherData
-from crossfade.teachers.head import MAX_PATCHES
 from crossfade.teachers.select import varied_frames
 
 COMPARED_FRAMES = 4

@@ -15,7 +15,8 @@ from crossfade.teachers import TEACHERS
 from crossfade.teachers.base import LabeledPoint, Log, Teacher, TeacherContext, TeacherData
 from crossfade.teachers.borders import Borders, Student
 from crossfade.teachers.config import OfflineConfig, TeacherOptions
-from crossfade.teachers.foundation import FoundationOptions, FoundationTeacher
+from crossfade.teachers.foundation import FoundationTeacher
+from crossfade.teachers.foundation_options import FoundationOptions
 from crossfade.teachers.label import propagate_labels, write_pseudo_labels
 from crossfade.teachers.model import ModelTeacher
 from crossfade.teachers.overview import PREVIEW, UNCLAIMED, Understood, class_rows

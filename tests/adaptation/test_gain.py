@@ -18,7 +18,7 @@ from crossfade.data.label_space import load_label_space
 from crossfade.io.files import write_png
 from crossfade.metrics.confusion import ConfusionMatrix
 from crossfade.renderer.render import render_video
-from crossfade.teachers.foundation import FoundationOptions
+from crossfade.teachers.foundation_options import FoundationOptions
 
 SIZE, STREET = (192, 256), load_label_space("cityscapes19")
 SCORED = {"road": "asphalt", "building": "house facade", "vegetation": "foliage", "sky": "clouds", "car": "automobile"}

@@ -26,7 +26,7 @@ from crossfade.models.weight_files import module_hash
 from crossfade.pipeline.train import train_recipe
 from crossfade.pipeline.workspace import Workspace
 from crossfade.teachers.answers.file import Answer, read_answers, write_answers
-from crossfade.teachers.foundation import FoundationOptions
+from crossfade.teachers.foundation_options import FoundationOptions
 from crossfade.teachers.select import varied_frames
 from crossfade.training.config import Runtime
 

@@ -16,7 +16,7 @@ from crossfade.pipeline.domain_pair import DomainPair
 from crossfade.pipeline.prepare import prepare_pair
 from crossfade.pipeline.run import Run
 from crossfade.pipeline.workspace import Workspace
-from crossfade.teachers.phrases import class_phrases
+from crossfade.teachers.names.phrases import class_phrases
 
 IDS = np.repeat(np.array([[1, 2, 7, 0]], np.uint8), 64, 0).repeat(32, 1)
 """ground, plants, sky, void."""

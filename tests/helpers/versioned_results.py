@@ -24,6 +24,8 @@ from crossfade.config.schema import Pair
 from crossfade.data.estimate_optical_flow import estimate_data_set
 from crossfade.data.label_space import load_label_space
 from crossfade.data.manifest import Frame, Manifest, Video
+from crossfade.frozen.encoder import frozen_vit
+from crossfade.frozen.features import FeatureCache
 from crossfade.io.files import read_json
 from crossfade.methods import build_method
 from crossfade.models.checkpoint_io import load_model
@@ -37,11 +39,10 @@ from crossfade.renderer.render import render_video
 from crossfade.teachers.answers.correction import Corrected, Corrector
 from crossfade.teachers.answers.marks import mask_to_text
 from crossfade.teachers.base import LabeledPoint, TeacherContext, TeacherData
-from crossfade.teachers.encoded import frozen_vit
-from crossfade.teachers.features import FeatureCache
-from crossfade.teachers.foundation import FoundationOptions, FoundationTeacher
-from crossfade.teachers.image_text import PhraseScorer
-from crossfade.teachers.names import Check, Trust, smoothed_across_frames
+from crossfade.teachers.foundation import FoundationTeacher
+from crossfade.teachers.foundation_options import FoundationOptions
+from crossfade.teachers.names.siglip import PhraseScorer
+from crossfade.teachers.names.weighing import Check, Trust, smoothed_across_frames
 from crossfade.teachers.regions.clutter import without_clutter
 from crossfade.teachers.regions.masks import Regions
 from crossfade.teachers.regions.outlines import Outlines, erased_classes

@@ -1,7 +1,7 @@
 """The published weights that the tests of the gain need; `make weights` runs this file to download them."""
 
 from crossfade.models.hub import cached_files, download_files
-from crossfade.teachers.image_text import SIGLIP
+from crossfade.teachers.names.siglip import SIGLIP
 from crossfade.teachers.regions.sam import SAM
 
 FILES = {"facebook/dinov2-small": ["model.safetensors"]}

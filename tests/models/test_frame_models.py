@@ -7,11 +7,13 @@ from helpers.shallow import shorten_encoders, shorten_resnet
 from safetensors.torch import save_file
 
 from crossfade.errors import UserError
+from crossfade.models.checkpoint_io import load_model
 from crossfade.models.factory import VideoNetworkConfig, WithoutInitialization, build_video_network
 from crossfade.models.frame import FRAME_MODELS, FrameModelConfig, build_frame_model, deeplab_v2
 from crossfade.models.frame.deeplab_v2 import DeepLabV2, DeepLabV2Config
 from crossfade.models.frame.encoder_weights import PACKAGED, packaged_weights
 from crossfade.models.frame.third_party import LOADED
+from crossfade.models.shipped import model_path
 from crossfade.models.temporal import TemporalModuleConfig, build_temporal_module
 from crossfade.models.temporal.score_fusion import ScoreFusion, ScoreFusionConfig
 
@@ -184,13 +186,17 @@ def test_packaged_weights_fit_the_encoder():
     assert sum(p.numel() for p in network.parameters()) < 3.5e6
 
 
-def test_without_the_package_weights_come_from_the_hub_and_need_no_connection_once_cached(tmp_path, monkeypatch):
+def test_without_the_package_weights_come_from_the_hub_or_else_from_the_bundled_model(tmp_path, monkeypatch, caplog):
     weights = timm.create_model("tf_efficientnet_lite0").state_dict()
     monkeypatch.setitem(PACKAGED, "tf_efficientnet_lite0", "not_installed")
     monkeypatch.setattr("huggingface_hub.constants.HF_HUB_OFFLINE", True)
     monkeypatch.setattr("huggingface_hub.constants.HF_HUB_CACHE", str(tmp_path))
-    with pytest.raises(UserError, match=r"cannot be downloaded .* or pip install 'crossfade\[offline\]'"):
-        build_frame_model(FrameModelConfig(kind="deeplab"), 11)
+    config, bundled = FrameModelConfig(kind="deeplab"), load_model(model_path("street-lite0")).network.frame
+    torch.testing.assert_close(build_frame_model(config, 11).encoder.state_dict(), bundled.encoder.state_dict())
+    assert "starts from the encoder of street-lite0" in caplog.text
+    assert config.initial_weights() == "encoder: that of street-lite0; head: random"
+    with pytest.raises(UserError, match=r"cannot be downloaded .* or set encoder_weights"):
+        build_frame_model(FrameModelConfig(kind="deeplab", encoder="resnet18"), 11)
     cached, commit = tmp_path / "models--timm--tf_efficientnet_lite0.in1k", "0" * 40
     for folder in ("refs", f"snapshots/{commit}"):
         (cached / folder).mkdir(parents=True)
@@ -198,6 +204,7 @@ def test_without_the_package_weights_come_from_the_hub_and_need_no_connection_on
     save_file(weights, cached / f"snapshots/{commit}/model.safetensors")
     network = build_frame_model(FrameModelConfig(kind="deeplab"), 11)
     assert torch.equal(network.state_dict()["encoder.body.conv_stem.weight"], weights["conv_stem.weight"])
+    assert config.initial_weights() == "encoder: ImageNet; head: random"
 
 
 @pytest.mark.parametrize("kind", ["segformer", "daformer"])

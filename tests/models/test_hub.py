@@ -18,8 +18,8 @@ from crossfade.errors import DownloadError
 from crossfade.models import hub
 from crossfade.models.frame import encoder_weights
 from crossfade.teachers.base import TeacherContext
-from crossfade.teachers.foundation import FoundationOptions
-from crossfade.teachers.image_text import SIGLIP
+from crossfade.teachers.foundation_options import FoundationOptions
+from crossfade.teachers.names.siglip import SIGLIP
 from crossfade.teachers.regions.sam import SAM
 from crossfade.teachers.teach import fit_teacher
 

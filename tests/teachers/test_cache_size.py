@@ -14,7 +14,7 @@ from crossfade.errors import UserError
 from crossfade.models.frame.frozen_vit import FrozenViT
 from crossfade.teachers import encoded, features
 from crossfade.teachers.base import TeacherContext
-from crossfade.teachers.foundation import FoundationOptions
+from crossfade.teachers.foundation_options import FoundationOptions
 from crossfade.teachers.teach import fit_teacher
 
 FRAME = 256 * 12 * 18 * 2

@@ -16,6 +16,7 @@ from crossfade.data.label_space import OWN, load_label_space
 from crossfade.datasets.extra_sources import EXTRA_SOURCES
 from crossfade.datasets.street import towns
 from crossfade.errors import UserError
+from crossfade.frozen.features import FeatureCache
 from crossfade.labels.classes.class_list import ClassList
 from crossfade.models.checkpoint_io import load_model, save_model
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
@@ -23,8 +24,8 @@ from crossfade.models.frame import FrameModelConfig
 from crossfade.models.frame.frozen_vit import FrozenViT
 from crossfade.teachers import foundation, sources
 from crossfade.teachers.base import LabeledPoint, TeacherContext, TeacherData
-from crossfade.teachers.features import FeatureCache
-from crossfade.teachers.foundation import FoundationOptions, FoundationTeacher
+from crossfade.teachers.foundation import FoundationTeacher
+from crossfade.teachers.foundation_options import FoundationOptions
 from crossfade.teachers.select import varied_frames
 
 TINY = VideoNetworkConfig(frame=FrameModelConfig(kind="frozen_vit", encoder="test_vit", pretrained=False))

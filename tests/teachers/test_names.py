@@ -15,20 +15,21 @@ from helpers.toy_video import SPACE, reader, scene, video_on_disk
 
 from crossfade.data.label_space import OWN
 from crossfade.errors import DownloadError, UserError
+from crossfade.frozen.features import FeatureCache
 from crossfade.inference.averaging import ONCE
 from crossfade.labels.classes.class_list import typed_classes
 from crossfade.models.frame.frozen_vit import FrozenViT, FrozenViTConfig
 from crossfade.pipeline.versions import label_space_version
-from crossfade.teachers import fitting, image_text, reading
+from crossfade.teachers import fitting
 from crossfade.teachers.base import TeacherContext
-from crossfade.teachers.features import FeatureCache
-from crossfade.teachers.findings import changed_by_names_note, changed_classes, nameless_note
-from crossfade.teachers.foundation import FoundationOptions
-from crossfade.teachers.image_text import PhraseScorer
+from crossfade.teachers.foundation_options import FoundationOptions
 from crossfade.teachers.model import ModelTeacher
-from crossfade.teachers.names import Check, Trust, smoothed_across_frames
+from crossfade.teachers.names import reading, siglip
+from crossfade.teachers.names.findings import changed_by_names_note, changed_classes, nameless_note
+from crossfade.teachers.names.phrases import class_phrases, own_phrases
+from crossfade.teachers.names.siglip import PhraseScorer
+from crossfade.teachers.names.weighing import Check, Trust, smoothed_across_frames
 from crossfade.teachers.overview import UNCLAIMED, Understood
-from crossfade.teachers.phrases import class_phrases, own_phrases
 from crossfade.teachers.teach import discard_stand_in, fit_teacher, fitted_version, load_fitted
 
 HEAD = {"source_steps": 40, "target_steps": 2, "batch": 64}
@@ -282,4 +283,4 @@ def test_a_model_in_a_folder_scores_patches_and_serves_other_phrases_from_the_ca
 
 def test_a_folder_without_a_model_is_named(tmp_path):
     with pytest.raises(UserError, match="'siglip' is neither siglip2-base nor a folder with config"):
-        image_text.SIGLIP.folder("siglip", tmp_path)
+        siglip.SIGLIP.folder("siglip", tmp_path)

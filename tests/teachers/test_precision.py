@@ -9,10 +9,10 @@ import pytest
 import torch
 from torch import nn
 
+from crossfade.frozen.features import FeatureCache
 from crossfade.frozen.precision import Int8Linear, Precision, ReducedEncoder
 from crossfade.models.frame.frozen_vit import FrozenViT, FrozenViTConfig
 from crossfade.models.weight_files import module_hash
-from crossfade.teachers.features import FeatureCache
 
 
 @pytest.fixture

@@ -12,12 +12,12 @@ from huggingface_hub.errors import LocalEntryNotFoundError
 from safetensors.torch import load_file, save_file
 
 from crossfade.errors import DownloadError, UserError
+from crossfade.frozen.features import FeatureCache
 from crossfade.frozen.precision import Precision
 from crossfade.models.frame.frozen_vit import FrozenViT, FrozenViTConfig
 from crossfade.teachers import fitting, foundation
 from crossfade.teachers.base import TeacherContext
-from crossfade.teachers.features import FeatureCache
-from crossfade.teachers.foundation import FoundationOptions
+from crossfade.teachers.foundation_options import FoundationOptions
 from crossfade.teachers.label import read_pseudo_labels
 from crossfade.teachers.regions import outlines, sam
 from crossfade.teachers.regions.clutter import without_clutter

@@ -17,11 +17,11 @@ from torch import Tensor
 from crossfade.data.clip import Clip
 from crossfade.data.transforms.crop import draw_windows
 from crossfade.errors import UserError
+from crossfade.frozen.features import FeatureCache
 from crossfade.frozen.precision import Precision
 from crossfade.models.frame.base import resized_labels, upsample
 from crossfade.models.frame.detailed_vit import find_detailed, reduced
 from crossfade.models.video_network import VideoNetwork
-from crossfade.teachers.features import FeatureCache
 
 
 @final

@@ -7,7 +7,7 @@ from typing import Any
 from crossfade.errors import UserError, unknown_name
 from crossfade.models.config import ComponentConfig
 from crossfade.models.frame.base import FrameModel
-from crossfade.models.frame.encoder_weights import HUB
+from crossfade.models.frame.encoder_weights import origin_of_weights
 from crossfade.registry import load_classes
 from crossfade.validation import validated
 
@@ -55,8 +55,7 @@ class FrameModelConfig(ComponentConfig):
         arguments = validated(FRAME_MODELS[self.kind].config_class, self.arguments)
         if not getattr(arguments, "pretrained", False):
             return "random"
-        known = HUB.get(getattr(arguments, "encoder", ""))
-        return f"encoder: {'ImageNet' if known is None else known.repository}; head: random"
+        return f"encoder: {origin_of_weights(getattr(arguments, 'encoder', ''))}; head: random"
 
 
 def build_frame_model(config: FrameModelConfig, num_classes: int) -> FrameModel:

@@ -4,9 +4,10 @@ import numpy as np
 import torch
 
 from crossfade.data.clip import IGNORE
+from crossfade.frozen.patches import MAX_PATCHES, Patches
 from crossfade.teachers.answers.correction import Corrected, Corrector
 from crossfade.teachers.base import LabeledPoint, Log, TeacherData
-from crossfade.teachers.head import MAX_PATCHES, HeadConfig, Patches, supervise
+from crossfade.teachers.head import HeadConfig, supervise
 from crossfade.teachers.regions.outlines import Outlines
 
 

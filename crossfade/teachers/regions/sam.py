@@ -18,10 +18,10 @@ from torch import Tensor
 
 from crossfade.data.dataset import frame_to_tensor
 from crossfade.data.spacing import spread_evenly
+from crossfade.frozen.features import Entry, FeatureCache
 from crossfade.frozen.precision import reduce_linear_layers
 from crossfade.models.frame.frozen_vit import BLOCKS
 from crossfade.models.weight_files import weights_hash
-from crossfade.teachers.features import Entry, FeatureCache
 from crossfade.teachers.published import WEIGHTS, Helper, Published, load_whole
 from crossfade.teachers.regions.groups import group
 from crossfade.teachers.regions.masks import Regions

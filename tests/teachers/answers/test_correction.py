@@ -20,7 +20,8 @@ from crossfade.teachers.answers.file import Answer, write_answers
 from crossfade.teachers.answers.marks import mask_to_text
 from crossfade.teachers.answers.questions import Questions
 from crossfade.teachers.base import LabeledPoint, TeacherContext, TeacherData
-from crossfade.teachers.foundation import FoundationOptions, FoundationTeacher
+from crossfade.teachers.foundation import FoundationTeacher
+from crossfade.teachers.foundation_options import FoundationOptions
 from crossfade.teachers.regions.outlines import Outlines
 
 RED, GREEN, BLUE = range(3)

@@ -8,7 +8,7 @@ from torch import Tensor
 
 from crossfade import visualization
 from crossfade.metrics.confusion import ConfusionMatrix
-from crossfade.teachers.reading import NameReader
+from crossfade.teachers.names.reading import NameReader
 from crossfade.teachers.regions.catalog import Catalog
 
 MIN_IOU, MIN_AREA = 0.5, 0.002

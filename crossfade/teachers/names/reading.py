@@ -13,9 +13,9 @@ from crossfade.data.label_space import LabelSpace
 from crossfade.data.rest import rest_class
 from crossfade.models.frame.frozen_vit import BLOCKS
 from crossfade.teachers.encoded import EncodedNetwork
-from crossfade.teachers.image_text import PhraseScorer
-from crossfade.teachers.names import smoothed_across_frames
-from crossfade.teachers.phrases import SURROUNDINGS, THINGS, own_phrases, rest_words
+from crossfade.teachers.names.phrases import SURROUNDINGS, THINGS, own_phrases, rest_words
+from crossfade.teachers.names.siglip import PhraseScorer
+from crossfade.teachers.names.weighing import smoothed_across_frames
 from crossfade.teachers.regions.catalog import Catalog
 
 CENTERING = 0.5
