@@ -35,6 +35,7 @@ from crossfade.teachers.foundation import FoundationTeacher
 from crossfade.teachers.foundation_options import FoundationOptions
 from crossfade.teachers.head import HeadConfig, supervise
 from crossfade.teachers.names.reading import NameReader
+from crossfade.teachers.rules import Rules
 from crossfade.teachers.select import varied_frames
 
 STREETS, STREET_MODELS = "streets", ("street-lite0", "street-dinov2", "street-dinov2-base")
@@ -92,7 +93,7 @@ class _Reading:
 
 def _names_alone(scored: LabeledSet, work: Path) -> dict[str, Any]:
     network, context = _network(scored, work)
-    reader = NameReader("siglip2-base", Path(), context.label_space, network)
+    reader = NameReader("siglip2-base", Path(), context.label_space, network, Rules())
     return domains.score(_Reading(reader), scored, context.label_space)
 
 

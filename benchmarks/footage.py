@@ -4,7 +4,7 @@
 
 Each version adapts to the first halves of a set's clips from the names of its classes. It then segments the second
 halves with its defaults, in turns with the other, and this version also with `--no-memory`. `--times 10` gives it ten
-copies of each. The time runs from the start of the process to its end.
+copies of each. The time runs from the start of the process to its end. `benchmarks.accuracy` can share `--work`.
 """
 
 import argparse
@@ -21,11 +21,11 @@ from typing import Any
 
 import torch
 
+from benchmarks.accuracy import run_crossfade
 from benchmarks.adapt import kept
 from benchmarks.domain_sets import add_arguments
 from benchmarks.drives import print_table
 from benchmarks.measure import median_and_range
-from benchmarks.sources import run_crossfade
 from benchmarks.video_sets import MOVING, VideoSet
 from crossfade.adaptation.result import is_result
 from crossfade.cli.command import run
@@ -48,7 +48,7 @@ class Trial:
         return self.before if row == BEFORE else None
 
     def model(self, row: str) -> Path:
-        out = self.videos.work / "delivered" / f"{self.videos.name}-{BEFORE if row == BEFORE else DEFAULT}"
+        out = self.videos.work / "models" / f"{self.videos.name}-{BEFORE if row == BEFORE else 'adapted'}-0"
         if not is_result(out):
             classes = self.videos.frames.classes
             run_crossfade(self.checkout(row), "adapt", *self.videos.first_halves, "--classes", *classes, "--out", out)

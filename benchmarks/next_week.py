@@ -19,10 +19,10 @@ import numpy as np
 import torch
 
 import crossfade as cf
+from benchmarks.accuracy import run_crossfade
 from benchmarks.adapt import kept
 from benchmarks.domain_sets import LabeledSet, add_arguments, find_sets
 from benchmarks.drives import print_table
-from benchmarks.sources import run_crossfade
 from crossfade.adaptation.layout import WORK
 from crossfade.cli.command import run
 from crossfade.data.clip import IGNORE

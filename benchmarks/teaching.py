@@ -29,16 +29,14 @@ from benchmarks import domains, drives
 from benchmarks.adapt import kept, spread
 from benchmarks.adapt_labels import MEANINGS
 from benchmarks.domain_sets import LabeledSet, add_arguments, find_sets
-from benchmarks.persons import answer_until
+from benchmarks.persons import answer_until, true_labels
 from crossfade.adaptation import teaching
 from crossfade.adaptation.config import AdaptConfig
 from crossfade.adaptation.layout import WORK
 from crossfade.adaptation.teaching import open_lesson
 from crossfade.cli.command import run
 from crossfade.config.students import FROZEN
-from crossfade.data.clip import IGNORE
 from crossfade.data.dataset import resize_labels
-from crossfade.data.images import read_label
 from crossfade.data.label_space import LabelSpace
 from crossfade.frozen.features import VARIABLE
 from crossfade.review.lesson_server import LessonServer
@@ -112,12 +110,7 @@ class Case:
         no_regions = patch.object(teaching, "with_regions", lambda outlines: Outlines(outlines.network, None))
         with no_regions if way == "points" else contextlib.nullcontext():
             lesson = open_lesson(out)
-        label_of, ids = {image.resolve(): label for image, label in self.frames.pairs}, np.full(256, IGNORE, np.uint8)
-        ids[: len(self.frames.classes)] = [*map(lesson.taught().space.classes.index, self.frames.classes)]
-        rate = AdaptConfig.of_recipe(["frames"]).footage.rate
-        images = (sorted(Path(seen.video).iterdir())[round((seen.seconds or 0) * rate)] for seen in lesson.seen)
-        labels = (label_of[image.resolve()] for image in images)
-        return lesson, [ids[read_label(label.parent, label.name)] for label in labels]
+        return lesson, true_labels(lesson, self.frames)
 
 
 def main(words: Sequence[str] | None = None) -> int:

@@ -25,10 +25,10 @@ TRAINING = 1
 TEACHING = 1
 """The version of fitted teachers and of their pseudo-labels."""
 
-VOTING = 2
+VOTING = 3
 """The version of how names and regions label the target; only teachers that have either depend on it."""
 
-CORRECTION = 3
+CORRECTION = 4
 """The version of how answers correct a teacher; in a project, only answers about regions depend on it."""
 
 EXTRA_SOURCE = 2

@@ -17,7 +17,9 @@ optical_flow:
 
 networks:
   lite0: {kind: deeplab, encoder: tf_efficientnet_lite0, pretrained: true, output_stride: 32, skips: [16, 8, 4], channels: 96}
-  dinov2_small: {kind: frozen_vit, encoder: vit_small_patch14_dinov2, pretraining: {name: frozen_head, steps: 100}}
+  dinov2_small:        # a head on a frozen DINOv2, and a branch on the pixels
+    preset: dinov2_detail
+    pretraining: {training: &short {steps: 120, crop: [128, 128]}}
 
 teachers:              # it learns from the source and the names of the classes, and labels the regions that SAM outlines
   dinov2: {preset: dinov2_names, towns: 0, size: [288, 384], frames: 12, source_frames: 12}
@@ -49,19 +51,15 @@ recipes:               # all are scored with temporal smoothing (`steady`), whic
       feature_blend: {level: "off"}
       alignment: {spans: [1]}
     training: {batch: 2}
-  dinov2_stcl:         # the default recipe, with the same network and steps as the other rows
-    preset: dinov2_stcl
-    network: lite0
-    method: {guards: {start_share: 0.0}}
-    training: {steps: 120, optimizer: {lr: 1.0e-3}}
-  dinov2_head: {preset: dinov2_head, network: dinov2_small}   # the default recipe with its other student
+  detail_stcl: {preset: detail_stcl, network: dinov2_small, training: *short}       # the default recipe
+  detail_source: {preset: detail_source, network: dinov2_small, training: *short}   # its control, without adaptation
   oracle:              # the only one that reads the footage's labels, with the loss of the default recipe
     network: lite0
     steady: true
     method: {name: supervised, domain: target, class_balance: 0.25, dice_weight: 1.0}
 
-continued:             # the same student, which then runs DINOv2 on key frames only
-  - {name: dinov2_memory, preset: dinov2_memory, start: dinov2_head, network: dinov2_small}
+continued:             # the default recipe's model, in which DINOv2 then reads only what has changed
+  - {name: dinov2_memory, preset: dinov2_memory, start: detail_stcl, network: dinov2_small}
 
 label_spaces:
   fruit:

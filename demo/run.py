@@ -24,8 +24,10 @@ from examples import render_belt
 
 EXPERIMENT, TIMELINE = (Path(__file__).absolute().with_name(name) for name in ("params.yaml", "timeline.csv"))
 PAIR, VIDEO = "belt", Path("before_after.mp4")
-SHOWN = ("dinov2_stcl", "stcl")
+SHOWN = ("detail_stcl", "stcl")
 """The video shows the first of these recipes that the project has."""
+ON_DINOV2 = ("dinov2", "detail")
+"""How the names of the entries begin that need the downloads."""
 
 
 def has_downloads() -> bool:
@@ -44,7 +46,7 @@ def without_teacher(experiment: str) -> str:
     """Remove all that needs DINOv2 from the text of the experiment."""
     values = yaml.safe_load(experiment) | {"continued": []}
     for section in ("networks", "teachers", "recipes"):
-        values[section] = {name: entry for name, entry in values[section].items() if not name.startswith("dinov2")}
+        values[section] = {name: entry for name, entry in values[section].items() if not name.startswith(ON_DINOV2)}
     return yaml.safe_dump(values, sort_keys=False, default_flow_style=None)
 
 
@@ -59,7 +61,7 @@ def set_up(project: Path, is_online: bool) -> None:
     if is_new:
         subprocess.run(["git", "init", "--quiet", project], check=True)  # DVC skips what an outer repository ignores
         (project / "paths.yaml").write_text("source: {root: data/sim}\ntarget: {root: data/footage}\n")
-        render_belt.main(str(project / "data"))
+        render_belt.main(str(project / "data"), scored_clips=2, scored_frames=24)  # long enough for a memory
 
 
 def write_video(recipe: str) -> None:

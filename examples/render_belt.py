@@ -118,14 +118,14 @@ def render_clips(folder: Path, is_real: bool, seed: int, clips: int, frames: int
     print(f"{folder}: {clips * frames} frames")
 
 
-def main(folder: str = ".") -> None:
-    """Render the simulator's images and the footage into a folder."""
+def main(folder: str = ".", *, scored_clips: int = 8, scored_frames: int = 4) -> None:
+    """Render the simulator's images and the footage into a folder; the other arguments size footage/val."""
     root = Path(folder)
     render_clips(root / "sim", False, seed=1, clips=40, frames=1)
     lines = [f"{k} {name} {color}\n" for k, (name, color) in enumerate(CLASSES.items())]
     (root / "sim/classes.txt").write_text("".join(lines))
     render_clips(root / "footage/train", True, seed=2, clips=16, frames=4)
-    render_clips(root / "footage/val", True, seed=3, clips=8, frames=4)
+    render_clips(root / "footage/val", True, seed=3, clips=scored_clips, frames=scored_frames)
     with VideoWriter(root / "belt.mp4", RATE) as writer:
         for image, _ in clip((4, 0), 48, True):
             writer.add(image)

@@ -88,7 +88,7 @@ def adapt_again(out: Path, videos: Sequence[Path], arguments: Arguments, runtime
 def with_regions(outlines: Outlines) -> Outlines:
     """Offer regions to name also where the teacher labels without them, as it does on streets."""
     try:
-        return Outlines(outlines.network, outlines.finder or RegionFinder(TINY, Path(), outlines.network.features))
+        return replace(outlines, finder=outlines.finder or RegionFinder(TINY, Path(), outlines.network.features))
     except DownloadError as error:
         _log.warning("the page asks about points in place of regions, because %s", error)
         return outlines

@@ -21,7 +21,7 @@ from crossfade.errors import UserError
 from crossfade.io.files import jpeg_bytes
 from crossfade.review.web import PageServer
 from crossfade.teachers.answers.file import MAX_CORNERS, Fraction, version
-from crossfade.teachers.answers.lesson import QUESTIONS_PER_FRAME, Choice, Lesson, Taught
+from crossfade.teachers.answers.lesson import QUESTIONS_PER_FRAME, Choice, Effect, Lesson, Taught
 from crossfade.teachers.answers.marks import SIDE, Mask, innermost
 from crossfade.teachers.answers.questions import next_question
 from crossfade.validation import validated
@@ -61,6 +61,7 @@ class LessonServer(PageServer):
         """Listen on a port, by default on any free one; a port that cannot be used is a UserError."""
         self.lesson, self._frame = lesson, max(lesson.taught().questions).frame
         self._made: Sequence[Choice] = ()
+        self._effect: Effect | None = None
         self._regions = lru_cache(1)(lambda frame: [*map(_describe, lesson.regions(frame))])
         super().__init__(lesson.taught().space.classes, port)
 
@@ -90,9 +91,10 @@ class LessonServer(PageServer):
                 "fixed": [*lesson.fixed],
                 "open": not lesson.has_source_model,
                 "restores": last is not None and last.position is not None,
+                "effect": self._effect and self._effect._asdict(),
                 "redo": bool(lesson.to_redo),
                 "overlay": _overlay(corrected.labels(lesson.places[frame], size), taught.space),
-                "overlays": _overlay(np.concatenate([*map(corrected.labels, lesson.places)]), taught.space),
+                "overlays": _overlay(taught.labels, taught.space),
                 "regions": self._regions(frame),
                 "made": [*map(_describe, self._made)],
                 "marks": self._marks(taught),
@@ -112,11 +114,13 @@ class LessonServer(PageServer):
             return False
         elif action == "answer":
             label = None if request.label is None else self.classes[request.label]
-            lesson.answer(request.frame, request.corners, label, self._region(request))
+            self._effect = lesson.answer(request.frame, request.corners, label, self._region(request))
         elif action == "remove":
             lesson.remove(_item(own, request.mark))
+            self._effect = None
         elif action in ("undo", "redo"):
             changed = lesson.undo() if action == "undo" else lesson.redo()
+            self._effect = None
             if changed is not None and (frame := lesson.frame_of(changed)) is not None:
                 self._frame = frame
             return changed is not None

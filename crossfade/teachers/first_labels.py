@@ -11,24 +11,24 @@ from torch import Tensor
 from crossfade.data.dataset import Domain, Place, resize_labels
 from crossfade.data.rest import rest_class
 from crossfade.data.spacing import spread_evenly
-from crossfade.models.frame.base import upsample
+from crossfade.models.frame.base import best_classes, upsample
 from crossfade.teachers.names.findings import (
     CLEAR_LEAD,
     changed_by_names_note,
-    changed_classes,
     largest_things,
     nameless_note,
 )
 from crossfade.teachers.names.reading import NameReader
-from crossfade.teachers.names.weighing import Check, Trust
+from crossfade.teachers.names.weighing import Check, NameWeights
+from crossfade.teachers.overview import changed_classes
 from crossfade.teachers.regions.catalog import Catalog
-from crossfade.teachers.regions.clutter import labeled_objects, likeness, without_clutter
+from crossfade.teachers.regions.clutter import labeled_objects, similarity, without_clutter
 from crossfade.teachers.regions.outlines import Outlines
 
 MIN_TESTED, TESTED_FRACTION = 6, 0.25
 """Names and regions are tested on this fraction of the labeled frames, and on at least so many."""
 UNCLAIMED_AREA = 0.9
-"""A region is unclaimed if so much of it has gone to the rest."""
+"""A region is unclaimed if so much of it has gone to the background."""
 
 
 class Labeled(NamedTuple):
@@ -55,7 +55,7 @@ class FirstLabels:
     """
 
     probabilities: Tensor
-    trust: Trust
+    weights: NameWeights
     notes: Sequence[str]
     unclaimed: np.ndarray | None
 
@@ -66,63 +66,75 @@ class Voting:
 
     def __init__(self, target: Domain, places: Sequence[Place], outlines: Outlines, reader: NameReader | None) -> None:
         """Read the names, if there is a `reader`."""
-        self._target, self._places = target, places
-        self._outlines, self._reader = outlines, reader
-        self._rest = rest_class(target.label_space.classes)
+        self._target = target
+        self._places = places
+        self._outlines = outlines
+        self._reader = reader
+        self._background = rest_class(target.label_space.classes)
         self._catalog = Catalog(outlines, target, places)
         self._scores = torch.zeros(0) if reader is None else reader.in_target(target, places, self._catalog)
 
-    def labels(self, learned: Tensor, labeled: Sequence[Labeled], shown: Tensor, named: Tensor) -> FirstLabels:
+    def labels(self, learned: Tensor, labeled: Sequence[Labeled], taught: Tensor, named: Tensor) -> FirstLabels:
         """Combine the names with the probabilities (N, K, 2h, 2w) of a first head, which are 0 if there is none.
 
-        `shown` and `named` are those of `Trust.of`.
+        `taught` and `named` are those of `NameWeights.of`.
         """
-        reader, classes, notes = self._reader, self._target.label_space.classes, list[str]()
-        names, checks = torch.zeros_like(learned), []
+        reader = self._reader
+        names = torch.zeros_like(learned)
+        checks: list[Check] = []
+        notes: list[str] = []
         if reader is not None:
             names = self._redrawn(upsample(reader.probabilities(self._scores), (learned.shape[2], learned.shape[3])))
         if learned.any():
             learned = self._redrawn(learned)
             if reader is not None:
-                checks = [*(_check(reader, each) for each in labeled[:1]), Check.of(names, learned.max(1).indices)]
-        elif reader is not None and self._rest is None:
+                checks = [*(_check(reader, each) for each in labeled[:1]), Check.of(names, best_classes(learned))]
+        elif reader is not None and self._background is None:
             notes += nameless_note(reader, self._scores)
-        has_unclaimed = self._rest is not None or bool(notes)
-        trust = Trust.of(checks, shown, named, self._rest, self._outlines.lacking)
-        combined = torch.stack([trust.combine(*frame) for frame in zip(learned, names, strict=True)])
-        if checks and (changed := changed_classes(learned, combined, classes)):
-            notes.append(changed_by_names_note(changed, bool(trust.helping.any())))
-        result = self._without_clutter(combined, names, labeled, shown)
-        if changed := changed_classes(combined, result, classes):
-            notes.append(f"What resembles neither the source nor a name is left to the rest. That shrinks {changed}.")
-        return FirstLabels(result, trust, notes, self._unclaimed(result) if has_unclaimed else None)
+        has_unclaimed = self._background is not None or bool(notes)
+        weights = NameWeights.of(checks, taught, named, self._background, self._outlines.rules)
+        combined = torch.stack([weights.combine(*frame) for frame in zip(learned, names, strict=True)])
+        if checks and (changed := self._changed(learned, combined)):
+            notes.append(changed_by_names_note(changed, bool((weights.counts & taught).any())))
+        result = self._without_clutter(combined, names, labeled, taught)
+        if changed := self._changed(combined, result):
+            notes.append(f"What resembles neither the source nor a name becomes background. That shrinks {changed}.")
+        return FirstLabels(result, weights, notes, self._unclaimed(result) if has_unclaimed else None)
+
+    def _changed(self, before: Tensor, after: Tensor) -> str:
+        return changed_classes(best_classes(before), best_classes(after), self._target.label_space.classes)
 
     def _redrawn(self, probabilities: Tensor) -> Tensor:
         frames = zip(probabilities, self._places, strict=True)
         return torch.stack([self._outlines.redraw(each, self._target, place) for each, place in frames])
 
     def _without_clutter(
-        self, probabilities: Tensor, names: Tensor, labeled: Sequence[Labeled], shown: Tensor
+        self, probabilities: Tensor, names: Tensor, labeled: Sequence[Labeled], taught: Tensor
     ) -> Tensor:
-        """Clear the labeled classes that have outlines of clutter, if a class for the rest can take it."""
-        outlines, looks = self._outlines, self._catalog.patches
-        classes = [k for k in range(len(shown)) if shown[k] and k != self._rest and k not in outlines.lacking]
-        if self._rest is None or outlines.finder is None or not labeled or not classes:
+        """Clear the labeled classes that have outlines of clutter, if a background can take it."""
+        outlines = self._outlines
+        classes = [k for k in range(len(taught)) if taught[k] and k != self._background and k not in outlines.parts]
+        if self._background is None or outlines.finder is None or not labeled or not classes:
             return probabilities
         found = [labeled_objects(outlines.network, each.domain, each.places) for each in labeled]
-        objects = [torch.cat(parts) for parts in zip(*found, strict=True)]
-        alike = [likeness(objects, looks.of(place), outlines.regions(self._target, place)) for place in self._places]
-        return without_clutter(probabilities, torch.stack(alike), names, self._rest, classes)
+        objects = [torch.cat(each) for each in zip(*found, strict=True)]
+        alike = [
+            similarity(objects, self._catalog.patches.of(place), outlines.regions(self._target, place), outlines.rules)
+            for place in self._places
+        ]
+        return without_clutter(probabilities, torch.stack(alike), names, self._background, classes, outlines.rules)
 
     def _unclaimed(self, probabilities: Tensor) -> np.ndarray | None:
-        """Draw things that went to the rest, or without such a class, things that another word matches better."""
+        """Draw things that went to the background, or without one, things that another word matches better."""
         catalog = self._catalog
-        among, captions = torch.zeros_like(catalog.backdrops), [""] * len(catalog.areas)
+        among = torch.zeros_like(catalog.backdrops)
+        captions = [""] * len(catalog.areas)
         if self._reader is not None and self._reader.words:
             lead, words = self._reader.best_words(catalog.pool(self._scores))
-            among, captions = lead > CLEAR_LEAD, [f"{self._reader.words[k]}?" for k in words]
-        if self._rest is not None:
-            won = probabilities.max(1, keepdim=True).indices == self._rest
+            among = lead > CLEAR_LEAD
+            captions = [f"{self._reader.words[k]}?" for k in words]
+        if self._background is not None:
+            won = probabilities.max(1, keepdim=True).indices == self._background
             among = catalog.pool(won.float())[:, 0] > UNCLAIMED_AREA
         return largest_things(catalog, among, captions)
 

@@ -15,22 +15,23 @@ import torch
 import torch.nn.functional as F
 from torch import Tensor
 
-from crossfade.data.clip import IGNORE
 from crossfade.data.dataset import Place
 from crossfade.data.extra_source import ExtraSource
 from crossfade.data.rest import rest_class
+from crossfade.data.spacing import spread_evenly
 from crossfade.frozen.encoder import frozen_vit
 from crossfade.frozen.patches import MAX_PATCHES, Patches
 from crossfade.models.checkpoint_io import load_model
+from crossfade.models.frame.base import best_classes
 from crossfade.models.shipped import model_path
 from crossfade.teachers.base import Log, TeacherContext, TeacherData
 from crossfade.teachers.encoded import ANY_SIZE, EncodedNetwork, build_network
-from crossfade.teachers.first_labels import Labeled, Voting
+from crossfade.teachers.first_labels import MIN_TESTED, Labeled, Voting
 from crossfade.teachers.foundation_options import FoundationOptions
 from crossfade.teachers.head import confident, last_block, self_train, supervise
 from crossfade.teachers.names.phrases import class_phrases
 from crossfade.teachers.names.reading import NameReader
-from crossfade.teachers.names.weighing import Trust
+from crossfade.teachers.names.weighing import NameWeights
 from crossfade.teachers.plan import plan_teaching
 from crossfade.teachers.regions.outlines import Outlines
 from crossfade.teachers.regions.sam import RegionFinder
@@ -41,8 +42,6 @@ _log = logging.getLogger(__name__)
 
 LABELED_SHARE = 0.5
 """Patches of each labeled domain in a batch of the new head, for each patch of the target."""
-MIN_PATCHES = 10
-"""A class with fewer labeled patches is hardly learned from them, so its name counts as if it had none."""
 
 
 @final
@@ -65,7 +64,11 @@ class Fitting:
         self, config: FoundationOptions, data: TeacherData, context: TeacherContext, seed: int, log: Log
     ) -> None:
         """Choose what to learn from, and build the network; raises a UserError if there is nothing."""
-        self.config, self.data, self.context, self.seed, self.log = config, data, context, seed, log
+        self.config = config
+        self.data = data
+        self.context = context
+        self.seed = seed
+        self.log = log
         space = context.label_space
         self.phrases = class_phrases(space) if config.names else [()] * len(space.classes)
         extra = find_extra_source(config.extra_source)
@@ -81,29 +84,29 @@ class Fitting:
 
     def train(self) -> dict[str, str]:
         """Train the head, and return what it has learned each class from."""
-        config, root, network = self.config, self.context.root, self.network
+        config = self.config
+        network = self.network
+        context = self.context
         # The downloads come first, because they may fail. An extra source teaches its own classes without halos.
         regions = config.regions if self.sources.extra is None or self.plan.named else None
-        self.outlines = Outlines(network, None if regions is None else RegionFinder(regions, root, network.features))
-        reader = NameReader(str(config.names), root, self.context.label_space, network) if self.plan.named else None
-        self.phrases = self.phrases if reader is None else reader.phrases
+        finder = None if regions is None else RegionFinder(regions, context.root, network.features)
+        reader = None
+        if self.plan.named:
+            reader = NameReader(str(config.names), context.root, context.label_space, network, config.rules)
+            self.phrases = reader.phrases
         labeled = self._labeled()
-        self._check_room(labeled, reader)
+        self._check_room(labeled, reader, finder)
         patches = [network.patches(domain, places, name) for name, domain, places in labeled]
-        self.outlines.find(self.data.target, self.data.frames, "target")
-        for each in labeled[-1:]:  # labeled frames of the target tell more than the source does
-            self.outlines.find(each.domain, each.tested, each.name)
-            self.outlines = self.outlines.tested_on_labels(each.domain, each.tested)
-        trust = None
+        self.outlines = self._tested_outlines(finder, labeled)
         if config.names is not None and (self.sources.extra is None or self.plan.named):
-            trust = self._learn_by_names(labeled, patches, reader)
+            counts = self._learn_by_names(labeled, patches, reader).counts
         else:
             self._self_train(patches)
-        if regions is not None:
+            counts = self._mask(frozenset())
+        if finder is not None and config.rules.learn_outlines:
             self._learn_outlines(patches)
-        if trust is not None:
-            network.forget([k for k in self.plan.named - self.plan.taught if not trust.alone[k]])
-        return self._learned_from(trust)
+        network.forget([k for k in self.plan.named - self.plan.taught if not counts[k]])
+        return self._learned_from(counts)
 
     @property
     def trained_on(self) -> dict[str, str | int]:
@@ -168,15 +171,30 @@ class Fitting:
             found.append(Labeled("labeled frames", data.labeled_target, self.sources.given))
         return found
 
-    def _check_room(self, labeled: Sequence[Labeled], reader: NameReader | None) -> None:
+    def _check_room(self, labeled: Sequence[Labeled], reader: NameReader | None, finder: RegionFinder | None) -> None:
         """Say how large the cache gets, and raise a UserError if the disk has no room for it."""
         network, target = self.network, self.data.target
         entries = network.entries(target, [*self.data.frames, *(point.place for point in self.data.points)])
         entries += [entry for _, domain, places in labeled for entry in network.entries(domain, places)]
-        if helpers := [each.entry for each in (reader and reader.scorer, self.outlines.finder) if each]:
+        if helpers := [each.entry for each in (reader and reader.scorer, finder) if each]:
             entries += network.entries(target, self.data.frames, *helpers)
             entries += [entry for each in labeled[:1] for entry in network.entries(each.domain, each.tested, *helpers)]
         network.features.check_room("teacher", entries)
+
+    def _tested_outlines(self, finder: RegionFinder | None, labeled: Sequence[Labeled]) -> Outlines:
+        """Find the target's regions, and test regions on the labels, or else on the source model's predictions."""
+        target = self.data.target
+        outlines = Outlines(self.network, finder, self.config.rules)
+        outlines.find(target, self.data.frames, "target")
+        if labeled:
+            last = labeled[-1]  # labeled frames of the target tell more than the source does
+            outlines.find(last.domain, last.tested, last.name)
+            return outlines.tested_on(last.domain, ((place, last.domain.label_of(*place)) for place in last.tested))
+        if (model := self.data.source_model) is None:
+            return outlines
+        places = spread_evenly(self.data.frames, MIN_TESTED)
+        predicted = (best_classes(model.predict(target, place)[None])[0].byte().cpu().numpy() for place in places)
+        return outlines.tested_on(target, zip(places, predicted, strict=True))
 
     def _self_train(self, labeled: list[Patches]) -> None:
         """Train the head on the labeled patches, unless it knows every class already, and adapt it to the target."""
@@ -187,33 +205,29 @@ class Fitting:
         sources = len(labeled) - (self.data.labeled_target is not None)
         self_train(frame, {"source": labeled[:sources], "labeled_target": labeled[sources:]}, target, config, self.log)
 
-    def _learn_by_names(self, labeled: Sequence[Labeled], patches: list[Patches], reader: NameReader | None) -> Trust:
+    def _learn_by_names(
+        self, labeled: Sequence[Labeled], patches: list[Patches], reader: NameReader | None
+    ) -> NameWeights:
         """Label the target by a first head and the names, and train the final head on that and the labeled patches."""
-        target, places = self.data.target, self.data.frames
         head = {name: part for name, part in frozen_vit(self.network.network).named_children() if name != "encoder"}
         untrained = copy.deepcopy(head)
-        learned, shown = self._first_predictions(patches), self._mask(self.plan.taught)
-        if self.plan.taught:
-            self.outlines = self.outlines.tested_on(learned, target, places)
-        if patches and self.sources.extra is None:
-            ids = torch.cat([each.labels[:, 0, 0] for each in patches])
-            shown &= ids.bincount(minlength=IGNORE)[: len(shown)] >= MIN_PATCHES
-        first = Voting(target, places, self.outlines, reader).labels(
-            learned, labeled, shown, self._mask(self.plan.named)
-        )
-        self.notes, self.unclaimed = first.notes, first.unclaimed
+        learned = self._first_predictions(patches)
+        voting = Voting(self.data.target, self.data.frames, self.outlines, reader)
+        first = voting.labels(learned, labeled, self._mask(self.plan.taught), self._mask(self.plan.named))
+        self.notes = first.notes
+        self.unclaimed = first.unclaimed
         if self._is_new:  # a head of an extra source goes on, because it knows far more frames than these
             for name, part in head.items():
                 part.load_state_dict(untrained[name].state_dict())
         self._learn_target(confident(*first.probabilities.max(1)), patches, self._is_new, "target")
-        return first.trust
+        return first.weights
 
     def _learn_outlines(self, patches: Sequence[Patches]) -> None:
         """Train the head on its own predictions as regions redraw them: confident labels leave the borders out."""
-        target, places = self.data.target, self.data.frames
-        predicted = [self.network.probabilities(target, place) for place in places]
-        self.outlines = self.outlines.tested_on(predicted, target, places)
-        redrawn = (self.outlines.redraw(each, target, place) for each, place in zip(predicted, places, strict=True))
+        target = self.data.target
+        redrawn = (
+            self.outlines.redraw(self.network.probabilities(target, place), target, place) for place in self.data.frames
+        )
         self._learn_target((each.max(0).indices for each in redrawn), patches, False, "outlines")
 
     def _learn_target(self, labels: Iterable[Tensor], patches: Sequence[Patches], is_new: bool, term: str) -> None:
@@ -233,16 +247,15 @@ class Fitting:
         """
         network, target, model = self.network, self.data.target, self.data.source_model
         # The earlier blocks describe textures, which differ most between the domains.
-        visible = last_block if self._is_new else lambda features, dim: features
+        visible = last_block if self._is_new and self.config.rules.last_block else lambda features, dim: features
         if patches:
             seen = [Patches(visible(each.features, 1), each.labels) for each in patches]
             supervise(network.frame, seen, self.config.head, self._is_new, self.log, bf16=self._bf16)
 
         def predict(place: Place, features: Tensor) -> Tensor:
             logits = network.logits(visible(features, 0)).cpu()
-            if (
-                self.plan.asks_model and model is not None
-            ):  # pooled on the CPU, since Apple's GPU needs sizes that divide
+            if self.plan.asks_model and model is not None:
+                # It is pooled on the CPU, since Apple's GPU needs sizes that divide.
                 return F.adaptive_avg_pool2d(model.predict(target, place).cpu(), (logits.shape[1], logits.shape[2]))
             return logits.softmax(0) if self.plan.taught else torch.zeros_like(logits)
 
@@ -252,15 +265,16 @@ class Fitting:
     def _mask(self, classes: frozenset[int]) -> Tensor:
         return torch.tensor([k in classes for k in range(len(self.phrases))])
 
-    def _learned_from(self, trust: Trust | None) -> dict[str, str]:
-        """Say for each class what it was learned from."""
-        sources, found = self.sources, {}
+    def _learned_from(self, counts: Tensor) -> dict[str, str]:
+        """Say for each class what it was learned from; `counts` (K,) tells whose names do."""
+        sources = self.sources
+        found = {}
         rest = rest_class(self.context.label_space.classes)
         for k, name in enumerate(self.context.label_space.classes):
             parts = ["the source model"] if self.plan.asks_model else []
             parts += ["rendered towns" if k in sources.rendered else "your labels"] if k in sources.shown else []
             parts += [sources.extra.title] if sources.extra and sources.parts[k] else []
-            passed = trust is not None and bool(trust.helping[k] or trust.alone[k])
+            passed = bool(counts[k])
             text = " and ".join([*dict.fromkeys(parts), *(["its name"] if passed else [])]) or "nothing"
             if k in self.plan.named and not passed:
                 text += "" if k == rest else " (its name does not help)"

@@ -75,7 +75,7 @@ class FoundationTeacher(Teacher):
             words={context.label_space.classes[k]: fitting.phrases[k] for k in sorted(fitting.plan.named)},
             notes=tuple(fitting.notes),
             given=dict(context.label_space.phrases),
-            without_outline=None if fitting.outlines.finder is None else tuple(sorted(fitting.outlines.lacking)),
+            without_outline=None if fitting.outlines.finder is None else tuple(sorted(fitting.outlines.parts)),
         ).write(folder)
         if fitting.unclaimed is not None:
             write_png(folder / UNCLAIMED, fitting.unclaimed)
@@ -94,8 +94,8 @@ class FoundationTeacher(Teacher):
                 shutil.copyfile(folder / name, copy)
         frozen_vit(network.network).normalize.requires_grad_(False)  # as in `build_network`
         points, outlines = learn_answers(teacher.outlines(config, context, folder), data, config.head, seed, log)
-        lacking = None if outlines.finder is None else tuple(sorted(outlines.lacking))
-        changed = {"without_outline": lacking, "given": dict(context.label_space.phrases)}
+        parts = None if outlines.finder is None else tuple(sorted(outlines.parts))
+        changed = {"without_outline": parts, "given": dict(context.label_space.phrases)}
         Understood.read(folder).model_copy(update=changed).write(folder)
         learned_from, trained_on = dict(described.get("learned_from", {})), dict(described["trained_on"])
         for k, count in Counter(point.label for point in points).items():
@@ -155,11 +155,11 @@ class FoundationTeacher(Teacher):
 
     def outlines(self, config: FoundationOptions, context: TeacherContext, folder: Path) -> Outlines:
         """Load the regions that the teacher in a folder was fitted with."""
-        lacking = Understood.read(folder).without_outline
-        if config.regions is None or lacking is None:
+        parts = Understood.read(folder).without_outline
+        if config.regions is None or parts is None:
             return Outlines(self.network, None)
         finder = RegionFinder(config.regions, context.root, self.network.features)
-        return Outlines(self.network, finder, frozenset(lacking))
+        return Outlines(self.network, finder, config.rules, frozenset(parts))
 
 
 def _as_drawn(context: TeacherContext) -> LabelSpace:

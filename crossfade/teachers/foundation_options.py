@@ -3,7 +3,7 @@
 from itertools import pairwise
 from typing import Literal, Self
 
-from pydantic import NonNegativeInt, PositiveInt
+from pydantic import Field, NonNegativeInt, PositiveInt
 
 from crossfade.errors import DownloadError
 from crossfade.frozen.encoder import ENCODERS
@@ -12,6 +12,7 @@ from crossfade.teachers.encoded import ANY_SIZE
 from crossfade.teachers.head import HeadConfig
 from crossfade.teachers.published import HelperDownloadError
 from crossfade.teachers.regions.sam import SAM
+from crossfade.teachers.rules import Rules
 
 
 class FoundationOptions(TeacherOptions):
@@ -32,6 +33,7 @@ class FoundationOptions(TeacherOptions):
         towns: How many of its frames join the source.
         street_head: Start from the head that it has for this encoder, on the same conditions.
         head: How the head is trained.
+        rules: How names and regions shape its labels.
         precision: "fastest": the encoder computes in int8 and bfloat16 on devices that have instructions for them, so
             its features depend on the device; "fp32": it computes in float32 everywhere.
         answers: An answers.json of `crossfade review --teach`, relative to the project. Its answers correct the
@@ -49,6 +51,7 @@ class FoundationOptions(TeacherOptions):
     towns: NonNegativeInt = 16
     street_head: bool = True
     head: HeadConfig = HeadConfig()
+    rules: Rules = Field(default=Rules(), repr=False)
     precision: Literal["fastest", "fp32"] = "fastest"
     answers: str | None = None
 

@@ -7,10 +7,12 @@ from typing import Any, Self
 
 import numpy as np
 from pydantic import BaseModel
+from torch import Tensor
 
 from crossfade.data.clip import IGNORE
 from crossfade.data.dataset import Domain, Place
 from crossfade.io.files import read_json, write_json
+from crossfade.metrics.confusion import ConfusionMatrix
 from crossfade.teachers.base import Teacher
 
 PREVIEW = "teacher_preview.jpg"
@@ -18,6 +20,8 @@ PREVIEW = "teacher_preview.jpg"
 UNDERSTOOD, UNCLAIMED = "understood.json", "unclaimed.png"
 """Files that a teacher's folder may have: its `Understood`, and a picture of things that no class has claimed."""
 HEADER = ("class", "learned from", "% of the pseudo-labels", "words that are read")
+MIN_IOU, MIN_AREA = 0.5, 0.002
+"""A class with this much of the pixels has changed much if its IoU with what it was is less than that."""
 
 
 class Understood(BaseModel):
@@ -46,8 +50,20 @@ class Understood(BaseModel):
 
     def sentences(self, classes: Sequence[str]) -> list[str]:
         """Return the notes, with one about the classes without an outline."""
-        lacking = ", ".join(classes[k] for k in self.without_outline or ())
-        return [*self.notes, *([f"Regions cannot draw {lacking}, so patches decide there."] if lacking else [])]
+        parts = ", ".join(classes[k] for k in self.without_outline or ())
+        return [*self.notes, *([f"Regions cannot draw {parts}, so patches decide there."] if parts else [])]
+
+
+def changed_classes(before: Tensor, after: Tensor, classes: Sequence[str]) -> str:
+    """List the classes that differ much between two maps of class ids, with their areas; empty if there is none."""
+    matrix = ConfusionMatrix(len(classes))
+    matrix.update(after.long(), before.long())
+    areas = (matrix.counts.sum(axis) / matrix.pixels for axis in (1, 0))
+    return ", ".join(
+        f"{name} (from {old:.1%} of the pixels to {new:.1%})"
+        for name, iou, old, new in zip(classes, matrix.iou(), *areas, strict=True)
+        if old > 0 and max(old, new) >= MIN_AREA and iou < MIN_IOU
+    )
 
 
 def class_rows(teacher: Teacher, labeled: Domain, has_source_model: bool) -> list[tuple[str, str, float]]:

@@ -13,7 +13,7 @@ class Plan:
 
     Attributes:
         taught: the classes that a first head or the source model predicts.
-        named: the classes whose names are read. A name may still fail its test; see `Trust`.
+        named: the classes whose names are read. A name may still get no weight; see `NameWeights`.
         asks_model: whether the source model's predictions take the place of labels.
     """
 

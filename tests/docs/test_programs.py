@@ -123,7 +123,7 @@ def test_the_demo_says_what_it_does_without_a_network_and_keeps_an_edited_experi
     assert "there is no connection\nThe demo runs without the default recipe" in capsys.readouterr().out
     assert [*read_params(file).recipe_names] == ["source_only", "stcl", "oracle"]
     demo.set_up(tmp_path, True)
-    assert "dinov2_stcl" in read_params(file).recipe_names
+    assert "detail_stcl" in read_params(file).recipe_names
     file.write_text(file.read_text().replace("seeds: [0]", "seeds: [7]"))
     demo.set_up(tmp_path, True)
     assert [*read_params(file).seeds] == [7]

@@ -7,7 +7,6 @@ called up to date.
 import sys
 from collections.abc import Callable
 from dataclasses import replace
-from itertools import product
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from unittest.mock import patch
@@ -36,17 +35,20 @@ from crossfade.optical_flow.config import OpticalFlowConfig
 from crossfade.pipeline.index import index_pair
 from crossfade.pipeline.workspace import SOURCE, TARGET, Workspace
 from crossfade.renderer.render import render_video
-from crossfade.teachers.answers.correction import Corrected, Corrector
+from crossfade.teachers.answers.correction import Corrected, Corrector, erased_classes
 from crossfade.teachers.answers.marks import mask_to_text
 from crossfade.teachers.base import LabeledPoint, TeacherContext, TeacherData
 from crossfade.teachers.foundation import FoundationTeacher
 from crossfade.teachers.foundation_options import FoundationOptions
+from crossfade.teachers.names.propagation import propagated
 from crossfade.teachers.names.siglip import PhraseScorer
-from crossfade.teachers.names.weighing import Check, Trust, smoothed_across_frames
+from crossfade.teachers.names.weighing import Check, NameWeights
 from crossfade.teachers.regions.clutter import without_clutter
 from crossfade.teachers.regions.masks import Regions
-from crossfade.teachers.regions.outlines import Outlines, erased_classes
-from crossfade.teachers.regions.sam import distinct, without_twins
+from crossfade.teachers.regions.outlines import Outlines
+from crossfade.teachers.regions.sam import distinct
+from crossfade.teachers.regions.similarity import frame_embeddings
+from crossfade.teachers.rules import Rules
 from crossfade.teachers.teach import fit_teacher, label_target, load_fitted
 from crossfade.tracking.base import NoTracker
 from crossfade.training.config import Runtime, TrainingConfig
@@ -138,14 +140,15 @@ def voting(folder: Path) -> np.ndarray:
     classes, known = torch.arange(600).view(20, 30) // 200, torch.tensor([True, True, True, False])
     names = (torch.randn(4, 20, 30, generator=generator) + torch.eye(4)[:, classes]).softmax(0)
     learned = (torch.randn(4, 20, 30, generator=generator) - 99 * ~known[:, None, None]).softmax(0)
-    trust = Trust.of([Check.of(names[None], classes)], known, torch.ones(4, dtype=torch.bool), without_outline=[2])
+    weights = NameWeights.of([Check.of(names[None], classes)], known, torch.ones(4, dtype=torch.bool), None, Rules())
     regions = regions_of(classes == 0, classes < 2)
-    found += [each.numpy().ravel() for each in (trust.combine(learned, names), regions.vote(names))]
+    found += [each.numpy().ravel() for each in (weights.combine(learned, names), regions.vote(names))]
     features = FeatureCache(frozen_vit(load_model(folder / "teacher").network), folder / "cache")
     scorer = PhraseScorer(str(tiny_siglip()), folder, ["red", "sky"], features)
     frames = [cv2.resize(COLORS[scene(k)], (192, 128)) for k in (0, 5)]
     torch.manual_seed(0)
-    scores = smoothed_across_frames(torch.stack([*map(scorer.scores, frames)]), [*map(features.of, frames)])
+    embeddings = [frame_embeddings(features.of(frame)) for frame in frames]
+    scores = propagated(torch.stack([*map(scorer.scores, frames)]), embeddings, Rules(), torch.device("cpu"))
     return np.concatenate([*found, 0.1 * scores.numpy().ravel()])
 
 
@@ -164,29 +167,26 @@ def _smooth(*shape: int, seed: int) -> torch.Tensor:
     return upsample(coarse.view(1, -1, 4, 4), (24, 24)).view(*shape, 24, 24)
 
 
-def twins(_folder: Path) -> np.ndarray:
-    """How much is left of a floor under a patch that is more and more like a thing, and what a vote leaves of it."""
-    thing, twin, found = box(0, 0, 0.25, 0.25, 24), box(0.5, 0.5, 0.75, 0.75, 24), []
-    regions = regions_of(thing, ~thing)
-    for like_thing, like_floor in product(torch.linspace(0, 1, 21), torch.linspace(0, 1, 6)):
-        features = torch.tensor(np.stack([thing, ~thing, twin])).float()
-        features[:2, twin] = torch.stack([like_thing, like_floor])[:, None]
-        found.append(without_twins(regions, features).areas.sum())
+def similarity(_folder: Path) -> np.ndarray:
+    """How similar patches are to the regions around them, what a vote makes of that, and what a backdrop is."""
+    thing, other = box(0, 0, 0.25, 0.25, 24), box(0.5, 0.5, 0.75, 0.75, 24)
+    regions, found = regions_of(thing, ~thing), []
     for quality in torch.linspace(0, 1, 21):
-        found.append(regions.without_things(Regions(regions_of(twin).logits, quality[None])).areas.sum())
+        found.append(regions.without_things(Regions(regions_of(other).logits, quality[None])).areas.sum())
     found += [regions_of(box(0, 0, side, side, 100)).backdrops[0] for side in np.linspace(0.1, 0.5, 41)]
-    for shift in torch.linspace(-1, 0, 21):
-        features = _smooth(3, seed=0) + shift * _smooth(3, seed=1)
-        found.append(without_twins(Regions(_smooth(5, seed=2) - 0.7, torch.ones(5)), features).areas.sum())
-    found.append(regions.vote(torch.tensor(np.stack([~twin, twin])).float())[1].max())
-    return 100 * np.array(found)
+    regions = Regions(_smooth(5, seed=2) - 0.7, torch.ones(5))
+    cosines = regions.similarity(frame_embeddings(_smooth(12, seed=0)[:, ::2, ::2]))
+    voted = replace(regions, outliers=-cosines).vote(_smooth(3, seed=1).softmax(0))
+    return np.concatenate([100 * np.array(found), cosines.ravel(), 10 * voted.ravel()])
 
 
 def clutter(_folder: Path) -> np.ndarray:
     """The probabilities that remain, for objects that are more and more like the source's."""
     probabilities, names = ((3 * _smooth(4, 3, seed=seed)).softmax(1) for seed in (0, 1))
     alike = (_smooth(4, 3, seed=2).sigmoid() + shift for shift in torch.linspace(0, 0.5, 12))
-    return np.concatenate([without_clutter(probabilities, each, names**4, 0, [1, 2]).numpy().ravel() for each in alike])
+    return np.concatenate(
+        [without_clutter(probabilities, each, names**4, 0, [1, 2], Rules()).numpy().ravel() for each in alike]
+    )
 
 
 def outlines(folder: Path) -> np.ndarray:
@@ -196,15 +196,15 @@ def outlines(folder: Path) -> np.ndarray:
     for cut in range(100):
         masks = torch.arange(100) < torch.tensor([[100], [cut]])
         voted = torch.where(torch.arange(48) < cut / 2, own.roll(1, 0), own)
-        found += [len(distinct(masks, torch.ones(2))), len(erased_classes([(own, voted)]))]
+        found += [len(distinct(masks, torch.ones(2))), len(erased_classes([(own, voted)], range(4)))]
     for width in range(24):
         block = scene(0, (48, 48)) == 9
         block[15:33, 4 : 14 + width] = True
         regions = regions_of(block, *((np.arange(48) // 24 == k)[:, None] & ~block for k in (0, 1)))
         with patch.object(Outlines, "regions", return_value=regions):
-            found += [len(Outlines(None, ColorFinder).tested_on_labels(domain, [place]).lacking)]
-    spared = Outlines(None, None, frozenset({2})).sparing(own, own.roll(1, 0))
-    return np.array([*found, spared[2].sum()])
+            found += [len(Outlines(None, ColorFinder).tested_on(domain, [(place, scene(0))]).parts)]
+    kept = Outlines(None, None, parts=frozenset({2})).keep_parts(own, own.roll(1, 0))
+    return np.array([*found, kept[2].sum()])
 
 
 def correction(folder: Path) -> np.ndarray:
@@ -243,7 +243,8 @@ MEASURES: dict[str, tuple[Callable[[Path], np.ndarray], float]] = {
     "TEACHING": (teaching, 0.01),
     "VOTING": (voting, 0.01),
     "VOTING in regions": (voting_in_regions, 0.01),
-    "VOTING of twins": (twins, 0.01),
+    "VOTING of similarity": (similarity, 0.01),
+    "VOTING by its rules": (lambda _: np.array([*Rules().model_dump().values()]), 0.0),
     "VOTING of clutter": (clutter, 0.01),
     "VOTING of outlines": (outlines, 0.01),
     "CORRECTION": (correction, 0.01),

@@ -206,7 +206,7 @@ def test_a_lesson_in_the_browser_changes_the_overlay_and_then_the_model(monkeypa
             assert pixel(page, 0.25, 0.5) == server.state()["colors"][1]
             last = read_answers(FILE)[-1]
             assert (last.x, last.y, last.stroke) == (pytest.approx(0.25, abs=0.01), pytest.approx(0.5, abs=0.01), ())
-            assert page.inner_text("#result") == "4 answers correct the teacher."
+            assert page.inner_text("#result").startswith("4 answers correct the teacher. The last one changed ")
             press(page, "Escape")
             assert ("finished" in page.inner_text("#question"), problems) == (True, [])
 
@@ -215,6 +215,27 @@ def test_a_lesson_in_the_browser_changes_the_overlay_and_then_the_model(monkeypa
     assert [each.taught for each in read_answers(FILE)] == [True] * 4
     assert "3 answers" in capsys.readouterr().out
     assert open_review(Path("adapted")).answers() == []  # they do not judge
+
+
+def test_an_answer_that_changes_much_is_told_and_can_be_undone(monkeypatch):
+    monkeypatch.setattr(RegionFinder, "regions", lambda *_: regions_of(box(0, 0, 1, 1)))
+
+    def person(server):
+        before = server.lesson.taught().labels
+        counts = np.bincount(before.ravel(), minlength=len(CLASSES))
+        with open_browser() as browser:
+            page, problems = visit(browser, server)
+            assert page.is_hidden("#large")
+            mark(page, (0.5, 0.5))
+            press(page, "wrb"[counts.argmin()])
+            assert f"{CLASSES[counts.argmax()]} (from {counts.max() / counts.sum():.1%}" in page.inner_text("#changed")
+            assert f"changed {(server.lesson.taught().labels != before).mean():.1%} of" in page.inner_text("#result")
+            page.click("#revert")
+            settle(page)
+            assert (page.is_hidden("#large"), labels(), problems) == (True, [], [])
+            assert np.array_equal(server.lesson.taught().labels, before)
+
+    teach(monkeypatch, person)
 
 
 def test_finishing_gives_what_the_same_command_gives_also_from_another_folder(monkeypatch, tmp_path, capsys):
@@ -276,12 +297,17 @@ def test_no_question_paints_over_an_answer(outlined):
     assert lesson.taught().questions[0].region is None
 
 
-@pytest.mark.parametrize(("truth", "expected"), [([[1, 1]], "reef"), ([[0, 1]], None)])
-def test_a_simulated_person_names_a_region_of_one_class_and_sometimes_errs(outlined, monkeypatch, truth, expected):
+@pytest.mark.parametrize(
+    ("truth", "expected", "is_warned"), [([[1, 1]], "reef", False), ([[1, 1]], "reef", True), ([[0, 1]], None, False)]
+)
+def test_a_simulated_person_names_a_region_of_one_class_and_errs_unless_warned(
+    outlined, monkeypatch, truth, expected, is_warned
+):
+    monkeypatch.setattr("crossfade.teachers.answers.lesson.changed_classes", lambda *_: "reef" * is_warned)
     monkeypatch.setattr(persons, "WRONG_EVERY", 4)
     monkeypatch.setattr(persons, "QUESTIONS_PER_FRAME", 1)
     persons.answer_until(open_lesson(Path("adapted")), [np.array(truth, np.uint8)] * 4, 4, 0)
-    assert labels().count(expected) == 3
+    assert labels().count(expected) == 3 + is_warned
 
 
 def test_answers_last_through_a_trimmed_video_further_footage_and_new_names(monkeypatch, caplog):

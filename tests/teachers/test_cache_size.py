@@ -11,8 +11,9 @@ from helpers.tiny_siglip import tiny_siglip
 from helpers.toy_video import SPACE, video_on_disk
 
 from crossfade.errors import UserError
+from crossfade.frozen import features
 from crossfade.models.frame.frozen_vit import FrozenViT
-from crossfade.teachers import encoded, features
+from crossfade.teachers import encoded
 from crossfade.teachers.base import TeacherContext
 from crossfade.teachers.foundation_options import FoundationOptions
 from crossfade.teachers.teach import fit_teacher

@@ -25,11 +25,13 @@ from crossfade.teachers.base import TeacherContext
 from crossfade.teachers.foundation_options import FoundationOptions
 from crossfade.teachers.model import ModelTeacher
 from crossfade.teachers.names import reading, siglip
-from crossfade.teachers.names.findings import changed_by_names_note, changed_classes, nameless_note
+from crossfade.teachers.names.findings import changed_by_names_note, nameless_note
 from crossfade.teachers.names.phrases import class_phrases, own_phrases
+from crossfade.teachers.names.propagation import propagated
 from crossfade.teachers.names.siglip import PhraseScorer
-from crossfade.teachers.names.weighing import Check, Trust, smoothed_across_frames
-from crossfade.teachers.overview import UNCLAIMED, Understood
+from crossfade.teachers.names.weighing import Check, NameWeights
+from crossfade.teachers.overview import UNCLAIMED, Understood, changed_classes
+from crossfade.teachers.rules import Rules
 from crossfade.teachers.teach import discard_stand_in, fit_teacher, fitted_version, load_fitted
 
 HEAD = {"source_steps": 40, "target_steps": 2, "batch": 64}
@@ -80,7 +82,7 @@ def read(monkeypatch):
 
     def made(classes, **logits):
         space = typed_classes(classes).label_space(OWN)
-        names = reading.NameReader("", None, space, SimpleNamespace(features=None))
+        names = reading.NameReader("", None, space, SimpleNamespace(features=None), Rules())
         every = [phrase for each in (*own_phrases(space), names.words) for phrase in each]
         return names, torch.tensor([float(logits.get(phrase, 0)) for phrase in every]).view(1, -1, 1, 1)
 
@@ -104,9 +106,9 @@ def test_a_missing_class_for_the_rest_is_noticed(read):
     assert not nameless_note(*read(["car", "bus"], car=9, road=5))
 
 
-def combined(trust, learned, names):
+def combined(weights, learned, names):
     """Combine the probabilities (N, K) of a row of patches."""
-    return trust.combine(learned.T[:, None], names.T[:, None])[:, 0].T
+    return weights.combine(learned.T[:, None], names.T[:, None])[:, 0].T
 
 
 def row(first, last, confidence):
@@ -116,24 +118,18 @@ def row(first, last, confidence):
 
 
 @pytest.mark.parametrize(
-    ("names", "confidence", "given", "moves"),
-    [
-        ((8, 12), 0.7, {}, True),
-        ((8, 12), 0.999, {}, False),
-        ((6, 14), 0.7, {}, False),
-        ((8, 12), 0.7, {"rest": 0}, False),
-        ((8, 12), 0.7, {"without_outline": [1]}, False),
-    ],
-    ids=["doubt", "sure head", "halo", "rest", "no outline"],
+    ("names", "confidence", "background", "moves"),
+    [((8, 12), 0.7, None, True), ((8, 12), 0.999, None, False), ((0, 19), 0.95, None, False), ((8, 12), 0.7, 0, False)],
+    ids=["doubt", "sure head", "halo", "background"],
 )
-def test_when_a_name_may_move_a_border(names, confidence, given, moves):
+def test_when_a_name_may_move_a_border(names, confidence, background, moves):
     learned, names, both = row(9, 12, confidence), row(*names, 1.0), torch.ones(2, dtype=torch.bool)
-    found = combined(Trust.of([Check(names, learned.argmax(1))], both, both, **given), learned, names)
-    assert torch.equal(found.argmax(1), (names if moves else learned).argmax(1))
+    weights = NameWeights.of([Check(names, learned.argmax(1))], both, both, background, Rules())
+    assert torch.equal(combined(weights, learned, names).argmax(1), (names if moves else learned).argmax(1))
 
 
 def test_a_large_change_is_told():
-    before, near, far = (row(*ends, 0.9).T[None, :, None] for ends in ((9, 12), (8, 12), (6, 14)))
+    before, near, far = (row(*ends, 0.9).argmax(1) for ends in ((9, 12), (8, 12), (6, 14)))
     assert not changed_classes(before, near, ["fluid", "cell"])
     assert changed_classes(before, far, ["fluid", "cell"]) == "cell (from 15.0% of the pixels to 40.0%)"
 
@@ -145,47 +141,44 @@ def test_renaming_is_advised_only_for_a_class_whose_name_counts():
 
 def test_what_only_one_frame_says_about_a_patch_is_outvoted():
     """Water has the logit 1 everywhere; beside each frame's object, that object's name has 1.5."""
-    features = [torch.tensor([[1.0] * 40 + [0.0] * 8, [0.0] * 40 + [1.0] * 8])[:, None]] * 6
+    features = [torch.tensor([1.0] * 40 + [-1.0] * 8)[None, None]] * 6
     scores = torch.zeros(6, 7, 1, 48)
     scores[:, 0, :, :40] = 1
     for frame in range(6):
         scores[frame, 1 + frame] = 1.5
-    best = smoothed_across_frames(scores, features).argmax(1)
+    best = propagated(scores, features, Rules(), torch.device("cpu")).argmax(1)
     assert (best[..., :40] == 0).all()
     assert best[:, 0, -1].tolist() == [1, 2, 3, 4, 5, 6]
 
 
-def trust(matches, labels=(0, 1, 2), shown=(True, True, True, False)):
-    """The trust in names of which number `matches[k]` fits the patches of class `labels[k]`."""
+def weights(matches, labels=(0, 1, 2)):
+    """The weights of names of which number `matches[k]` fits the patches of class `labels[k]`; 3 has no labels."""
     check = Check(0.01 + 0.96 * torch.eye(4)[list(matches)], torch.tensor(labels))
-    return Trust.of([check], torch.tensor(shown), torch.ones(4, dtype=torch.bool))
+    return NameWeights.of([check], torch.arange(4) < 3, torch.ones(4, dtype=torch.bool), None, Rules())
 
 
-def test_names_count_by_how_well_they_segment_the_source():
-    right, partly = trust([0, 1, 2]), trust([0, 0, 1, 2, 1, 2, 1, 2, 0, 0], [0, 1, 1, 1, 0, 2, 2, 0, 2, 0])
-    assert (right.helping.tolist(), right.alone.tolist(), right.power) == (
-        [True] * 3 + [False],
-        [False] * 3 + [True],
-        2,
-    )
-    assert 0 < partly.power < 1
+def test_each_name_counts_by_how_well_it_segments_its_class():
+    found = weights([0, 1, 1, 2, 2], [0, 1, 2, 2, 2])
+    assert found.labeled.tolist() == pytest.approx([2, 1.5, 2, 0])
+    assert found.unlabeled.tolist() == pytest.approx([0, 0, 0, 0.99])
 
 
 def test_swapped_names_change_nothing_for_their_classes():
-    found = trust([0, 2, 1])
-    assert not found.helping.any()
+    found = weights([0, 2, 1])
+    assert found.counts.tolist() == [False, False, False, True]
     learned, names = torch.tensor([[0.2, 0.5, 0.3, 0.0]]), torch.tensor([[0.9, 0.0, 0.1, 0.0]])
     torch.testing.assert_close(combined(found, learned, names), learned)
 
 
 def test_the_name_of_an_unlabeled_class_may_not_take_over_another_class():
-    assert not trust([0, 1, 3]).alone.any()
+    learned, names = torch.tensor([[0.0, 0.0, 1.0, 0.0]]), torch.tensor([[0.0, 0.0, 0.0, 1.0]])
+    assert combined(weights([0, 1, 3]), learned, names).argmax() == 2
 
 
 def test_right_names_decide_where_the_source_is_unsure_and_add_their_own_class():
     learned = torch.tensor([[0.55, 0.45, 0.0, 0.0], [0.99, 0.01, 0.0, 0.0], [1.0, 0.0, 0.0, 0.0]])
     names = torch.tensor([[0.2, 0.8, 0.0, 0.0], [0.2, 0.8, 0.0, 0.0], [0.3, 0.0, 0.0, 0.7]])
-    found = combined(trust([0, 1, 2]), learned, names)
+    found = combined(weights([0, 1, 2]), learned, names)
     assert found.argmax(1).tolist() == [1, 0, 3]
     torch.testing.assert_close(found.sum(1), torch.ones(3))
 

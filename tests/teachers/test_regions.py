@@ -1,26 +1,31 @@
-"""Regions give labels their outlines, spare the classes that have none, and find clutter."""
+"""Regions give labels their outlines, leave alone what has none, and find clutter."""
 
 import shutil
+from unittest.mock import Mock
 
 import numpy as np
 import pytest
 import torch
 from helpers.small_adaptation import TEACHER
 from helpers.tiny_sam import ColorFinder, regions_of, tiny_sam
-from helpers.toy_video import SPACE, scene, video_on_disk
+from helpers.toy_video import SPACE, reader, scene, video_on_disk
 from huggingface_hub.errors import LocalEntryNotFoundError
 from safetensors.torch import load_file, save_file
 
 from crossfade.errors import DownloadError, UserError
 from crossfade.frozen.features import FeatureCache
 from crossfade.frozen.precision import Precision
-from crossfade.models.frame.frozen_vit import FrozenViT, FrozenViTConfig
+from crossfade.inference.averaging import ONCE
+from crossfade.models.frame.frozen_vit import BLOCKS, FrozenViT, FrozenViTConfig
 from crossfade.teachers import fitting, foundation
 from crossfade.teachers.base import TeacherContext
 from crossfade.teachers.foundation_options import FoundationOptions
 from crossfade.teachers.label import read_pseudo_labels
-from crossfade.teachers.regions import outlines, sam
+from crossfade.teachers.model import ModelTeacher
+from crossfade.teachers.regions import sam
 from crossfade.teachers.regions.clutter import without_clutter
+from crossfade.teachers.regions.outlines import Outlines
+from crossfade.teachers.rules import Rules
 from crossfade.teachers.teach import fit_teacher, fitted_version, label_target
 
 
@@ -55,12 +60,15 @@ def test_a_click_runs_only_the_decoder_on_a_frame_whose_regions_are_known(tmp_pa
     assert not torch.equal(click, line)
 
 
-def test_a_backdrop_does_not_swallow_the_twin_of_a_thing():
-    thing, twin = square(4, 10), square(20, 26)
-    both = torch.stack([~(thing | twin), thing | twin]).float()
-    regions = regions_of(thing, ~thing)
-    assert torch.equal(regions.vote(both)[1] > 0.5, thing)
-    assert torch.equal(sam.without_twins(regions, both).vote(both)[1] > 0.5, thing | twin)
+@pytest.mark.parametrize("is_similar_to_the_floor", [False, True])
+def test_a_region_outvotes_only_patches_that_are_similar_to_one_around_them(is_similar_to_the_floor):
+    """What is labeled beside the thing is another one without a region, or only a mistake like a boat's wake."""
+    thing, other = square(4, 10), square(20, 26)
+    looks_like_it = thing if is_similar_to_the_floor else thing | other
+    network = Mock(embed=lambda *_: torch.stack([looks_like_it, ~looks_like_it]).float().repeat(BLOCKS, 1, 1))
+    found = Outlines(network, Mock(regions=lambda _: regions_of(thing, ~thing)))
+    redrawn = found.redraw(torch.stack([~(thing | other), thing | other]).float(), None, None)
+    assert torch.equal(redrawn[1] > 0.5, looks_like_it)
 
 
 def test_a_thing_of_one_patch_gets_a_prompt():
@@ -81,7 +89,7 @@ def test_much_that_resembles_neither_source_nor_name_goes_to_the_rest(alike, exp
     def maps(values):
         return torch.stack([1 - torch.tensor(values), torch.tensor(values)])[None, :, None]
 
-    found = without_clutter(maps([0.9] * 5), maps(alike), maps([0.0, 1, 0, 0, 0]), 0, [1])
+    found = without_clutter(maps([0.9] * 5), maps(alike), maps([0.0, 1, 0, 0, 0]), 0, [1], Rules())
     assert found.argmax(1).flatten().tolist() == expected
 
 
@@ -91,10 +99,12 @@ def label(tmp_path):
     source, target = video_on_disk(tmp_path / "source"), video_on_disk(tmp_path / "target", 12, labeled=False)
     context, places = TeacherContext(SPACE, tmp_path, tmp_path, torch.device("cpu")), [(target.videos[0], 11)]
 
-    def labeled(regions, **options):
+    def labeled(regions, model=None, **options):
         head, folder = {"source_steps": 60, "target_steps": 2, "batch": 64}, tmp_path / str(regions)
         config = FoundationOptions(**TEACHER | {"size": (112, 168), "head": head, "regions": regions} | options)
-        fit_teacher(config, source, target, None, context, tmp_path / "teacher", 0)
+        fit_teacher(
+            config, None if model else source, target, None, context, tmp_path / "teacher", 0, source_model=model
+        )
         summary = label_target(config, tmp_path / "teacher", None, target, context, folder, places)
         written = read_pseudo_labels(target, folder)
         return written.label_of(written.videos[0], 11), summary["notes"]
@@ -117,11 +127,12 @@ def test_pseudo_labels_have_the_outlines_of_the_regions(label):
 
 
 @pytest.mark.usefixtures("by_colors")
-@pytest.mark.parametrize("other_test", ["MIN_IOU", "MIN_KEPT"])
-def test_either_test_saves_a_class_without_an_outline(label, other_test, monkeypatch):
+@pytest.mark.parametrize("teacher", ["source", "source model"])
+def test_classes_that_regions_cannot_redraw_are_left_to_the_patches(label, teacher, monkeypatch):
     monkeypatch.setattr(ColorFinder, "groups", ((0, 1, 2),))
-    monkeypatch.setattr(outlines, other_test, 0.0)
-    labels, (note,) = label("colors")
+    by_model = {"model": ModelTeacher(reader(), ONCE), "names": "never read"} if teacher == "source model" else {}
+    monkeypatch.setattr(fitting, "class_phrases", lambda space: [()] * len(space.classes))
+    labels, (note,) = label("colors", **by_model)
     assert "Blue" in note
     assert (labels[scene(11) == 2] == 2).mean() > 0.6
 

@@ -94,6 +94,15 @@ function showUndo() {
   $("redo").disabled = !redo;
 }
 
+// One wrong answer about a large region can turn a whole class into another.
+function showEffect() {
+  const { effect, used } = state.lesson; // The answers of reviews are used too.
+  const last = effect && state.last ? ` The last one changed ${(100 * effect.share).toFixed(1)}% of all pixels.` : "";
+  $("result").textContent = `${used || "No"} ${used > 1 ? "answers correct" : "answer corrects"} the teacher.${last}`;
+  $("large").hidden = !effect?.changed;
+  $("changed").textContent = effect?.changed ? `“${state.last ?? "can't tell"}” has changed much in all frames: ${effect.changed}.` : "";
+}
+
 function listMarks() {
   $("marks").replaceChildren(...state.lesson.marks.map(([label, corners, path, mark]) => {
     const button = document.createElement("button");
@@ -160,6 +169,7 @@ const teaching = {
     bind("later", ["arrowright"], () => shift(1));
     bind("smaller", ["arrowdown"], () => resize(-1));
     bind("larger", ["arrowup"], () => resize(1));
+    bind("revert", [], () => act("undo"));
     bind("redo", ["control+y", "control+shift+z"], () => act("redo"));
     for (const [id, key] of [["overlaid", " "], ["outlined", "."]]) {
       bind(id, [key], () => {
@@ -206,8 +216,7 @@ const teaching = {
   },
 
   async report() {
-    const { used } = state.lesson; // those of reviews too
-    $("result").textContent = `${used || "No"} ${used > 1 ? "answers correct" : "answer corrects"} the teacher.`;
+    showEffect();
     showUndo();
     listMarks();
     await drawFrames(await decoded(state.lesson.overlays));
@@ -223,6 +232,6 @@ const teaching = {
       if (!isQuestion) selected.unshift(each);
       return redraw();
     }
-    if (isQuestion && ++asked >= state.lesson.questions) await moveOn();
+    if (isQuestion && ++asked >= state.lesson.questions && !state.lesson.effect.changed) await moveOn();
   },
 };

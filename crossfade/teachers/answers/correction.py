@@ -6,7 +6,7 @@ it, in all frames at once. The constants were chosen with simulated answers on t
 """
 
 from collections import defaultdict
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import lru_cache
 from typing import NamedTuple, final
@@ -24,7 +24,7 @@ from crossfade.models.frame.base import best_classes, upsample
 from crossfade.teachers.answers.marks import Mark, coverage, painted, remaining_marks
 from crossfade.teachers.base import LabeledPoint
 from crossfade.teachers.regions.masks import Regions
-from crossfade.teachers.regions.outlines import Outlines, erased_classes
+from crossfade.teachers.regions.outlines import Outlines
 
 MAX_FRAMES = 60
 """The largest number of frames on which the principal components are estimated, and about which a lesson asks."""
@@ -44,6 +44,8 @@ MIN_TRUST, HALF_TRUST = 0.3, 40
 """The weight of the teacher's probabilities falls from 1 toward the first, and is halfway after so many points."""
 SHARPNESS = 8.0
 """The factor in the softmax that turns corrected scores into probabilities."""
+MIN_KEPT = 0.6
+"""The fraction of the more confident half of a class's predictions that has to survive the vote in regions."""
 
 
 class Frame(NamedTuple):
@@ -143,7 +145,7 @@ class Corrector:
 
     def _shrink_regions(self, place: Place) -> Regions:
         rows, columns = self.frame(place).grid
-        return self.outlines.regions(self.target, place).at((2 * rows, 2 * columns))
+        return self.outlines.voters(self.target, place).at((2 * rows, 2 * columns))
 
     def _list_examples(self, *points: LabeledPoint) -> tuple[list[Mark], Tensor]:
         """Return the marks of one frame, and their examples: rows as in `Frame.patches`, with a weight and a label."""
@@ -165,14 +167,16 @@ class Corrected:
     """The labels of a teacher with some answers, as a lesson shows them and as the head then learns them.
 
     Attributes:
-        outlines: those of the teacher, in which answers may have taught further classes without an outline.
+        outlines: those of the teacher, in which points and lines may have taught further classes without an outline.
     """
 
     def __init__(self, corrector: Corrector, points: Sequence[LabeledPoint]) -> None:
-        self._corrector, self.correction = corrector, corrector.solve(points)
+        self._corrector = corrector
+        self.correction = corrector.solve(points)
         self._votes = {place: self._vote(place) for place in corrector.places}
-        lacking = corrector.outlines.lacking | erased_classes(self._votes.values())
-        self.outlines = replace(corrector.outlines, lacking=lacking)
+        by_hand = {point.label for point in points if not point.region} - {IGNORE}
+        parts = corrector.outlines.parts | erased_classes([*self._votes.values()], by_hand)
+        self.outlines = replace(corrector.outlines, parts=parts)
 
     def labels(self, place: Place, size: tuple[int, int] | None = None, wary: bool = False) -> NDArray[np.uint8]:
         """Compute the class ids (H, W) of a frame, at `size`, or else at twice that of its patches' grid.
@@ -181,7 +185,7 @@ class Corrected:
         """
         own, voted = self._votes.get(place) or self._vote(place)
         if size is None:
-            redrawn = self.outlines.sparing(own, voted)
+            redrawn = self.outlines.keep_parts(own, voted)
         else:
             redrawn = self.outlines.redraw(upsample(own[None], size)[0], self._corrector.target, place)
         marks = [mark for mark in self.correction.marks.get(place, ()) if not wary or _prevails(mark, own)]
@@ -190,6 +194,21 @@ class Corrected:
     def _vote(self, place: Place) -> tuple[Tensor, Tensor]:
         own = (SHARPNESS * self.correction.scores(self._corrector.frame(place))).softmax(0)
         return own, self._corrector.coarse_regions(place).vote(own)
+
+
+def erased_classes(votes: Sequence[tuple[Tensor, Tensor]], among: Collection[int]) -> set[int]:
+    """Find which of some classes regions erase, by the probabilities (K, H, W) of frames before and after the vote."""
+    if not among:
+        return set()
+    found = [(*own.max(0), voted.max(0).indices) for own, voted in votes]
+    confidence, before, after = (torch.stack(maps).flatten() for maps in zip(*found, strict=True))
+    erased = set()
+    for k in {*before.unique().tolist()} & {*among}:
+        own = (before == k).nonzero().flatten()
+        sure = own[confidence[own] >= confidence[own].median()]
+        if (after[sure] == k).float().mean() < MIN_KEPT:
+            erased.add(k)
+    return erased
 
 
 def _prevails(mark: Mark, probabilities: Tensor) -> bool:

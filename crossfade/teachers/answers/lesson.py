@@ -9,6 +9,10 @@ from functools import lru_cache
 from pathlib import Path
 from typing import NamedTuple, final
 
+import numpy as np
+import torch
+from numpy.typing import NDArray
+
 from crossfade.data.clip import IGNORE
 from crossfade.data.label_space import VOID, LabelSpace, plain
 from crossfade.errors import UserError
@@ -17,6 +21,7 @@ from crossfade.teachers.answers.file import Answer, added_classes, editing_answe
 from crossfade.teachers.answers.locating import Located, Locator
 from crossfade.teachers.answers.marks import SIDE, Corner, Mask, mask_to_text
 from crossfade.teachers.answers.questions import Question, Questions
+from crossfade.teachers.overview import changed_classes
 from crossfade.teachers.regions.masks import Regions
 from crossfade.teachers.regions.outlines import Outlines
 
@@ -38,15 +43,28 @@ class Edit(NamedTuple):
     position: int | None = None
 
 
+class Effect(NamedTuple):
+    """The `share` of all frames' pixels whose class an answer has changed, and the classes that `changed` much."""
+
+    share: float
+    changed: str
+
+
 @dataclass(frozen=True)
 class Taught:
-    """What follows from the answers so far, those of reviews included; `own` are those of lessons that can be used."""
+    """What follows from the answers so far, those of reviews included.
+
+    Attributes:
+        own: the answers of lessons that can be used.
+        labels: the class ids (N * h, w) of the lesson's N frames, one below the other.
+    """
 
     space: LabelSpace
     located: Located
     own: list[Answer]
     corrected: Corrected
     questions: list[Question]
+    labels: NDArray[np.uint8]
 
 
 @final
@@ -102,14 +120,18 @@ class Lesson:
             raise UserError(f"A model has at most {IGNORE} classes: use one of these.")
         self._added.append(name)
 
-    def answer(self, frame: int, corners: Sequence[Corner], label: str | None, region: Mask | None = None) -> None:
+    def answer(self, frame: int, corners: Sequence[Corner], label: str | None, region: Mask | None = None) -> Effect:
         """Record the class of a point, of the line through several, or of a region there; None means "can't tell"."""
         (x, y), *stroke = corners
         new = Answer(
             **self.seen[frame]._asdict(), x=x, y=y, label=label, stroke=tuple(stroke),
             region=None if region is None else mask_to_text(region), new_class=label in self._added,
         )  # fmt: skip
+        before = torch.from_numpy(self.taught().labels)
         self._edit(Edit(new, len(read_answers(self.file))))
+        taught = self.taught()
+        after = torch.from_numpy(taught.labels)
+        return Effect(float((before != after).float().mean()), changed_classes(before, after, taught.space.classes))
 
     def remove(self, answer: Answer) -> None:
         """Remove one answer, whenever it was given."""
@@ -156,7 +178,8 @@ class Lesson:
             self.corrector, [each for each in located.points.values() if each.label not in self.fixed]
         )
         own = [answer for answer in answers if answer.review is None and answer in located.points]
-        return Taught(space, located, own, corrected, self._questions.best(corrected))
+        labels = np.concatenate([*map(corrected.labels, self.places)])
+        return Taught(space, located, own, corrected, self._questions.best(corrected), labels)
 
     def _found_regions(self, frame: int) -> Regions:
         found = self._outlines.regions(self.corrector.target, self.places[frame])

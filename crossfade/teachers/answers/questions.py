@@ -86,7 +86,7 @@ class Questions:
         moved, patches = vectors @ correction.covariance, vectors[is_patch]
         removed = ((moved @ (patches.T * interest[is_patch] @ patches)) * moved).sum(1)
         removed /= torch.where(is_patch, 1.0, 1 / region_weights(vectors)) + (moved * vectors).sum(1)
-        is_part = is_patch & torch.isin(best, torch.tensor([*corrected.outlines.lacking]))
+        is_part = is_patch & torch.isin(best, torch.tensor([*corrected.outlines.parts]))
         return self._all.factors.masked_fill(is_part, PART_FACTOR) * interest * removed
 
     def _answered(self, cover: Tensor, mark: Mark) -> Tensor:

@@ -7,28 +7,13 @@ import torch
 from torch import Tensor
 
 from crossfade import visualization
-from crossfade.metrics.confusion import ConfusionMatrix
 from crossfade.teachers.names.reading import NameReader
 from crossfade.teachers.regions.catalog import Catalog
 
-MIN_IOU, MIN_AREA = 0.5, 0.002
-"""A class with this much of the pixels has changed much if its IoU with what it was is less than that."""
 CLEAR_LEAD, MAX_NAMELESS = 1.0, 0.25
 """By how much another word's logit has to beat all class names, and on how much of the target, for a warning."""
-SHOWN, SAME_LOOK = 10, 0.5
+SHOWN, SAME_THING = 10, 0.5
 """How many unclaimed things are shown, and the cosine from which two of them are the same."""
-
-
-def changed_classes(before: Tensor, after: Tensor, classes: Sequence[str]) -> str:
-    """List the classes that differ much between two probabilities (N, K, H, W), with their areas; empty if none."""
-    matrix = ConfusionMatrix(len(classes))
-    matrix.update(after.max(1).indices, before.max(1).indices)
-    areas = (matrix.counts.sum(axis) / matrix.pixels for axis in (1, 0))
-    return ", ".join(
-        f"{name} (from {old:.1%} of the pixels to {new:.1%})"
-        for name, iou, old, new in zip(classes, matrix.iou(), *areas, strict=True)
-        if old > 0 and max(old, new) >= MIN_AREA and iou < MIN_IOU
-    )
 
 
 def changed_by_names_note(changed: str, own_names_count: bool) -> str:
@@ -59,10 +44,11 @@ def nameless_note(reader: NameReader, scores: Tensor) -> list[str]:
 
 def largest_things(catalog: Catalog, among: Tensor, captions: Sequence[str]) -> np.ndarray | None:
     """Draw the largest different things `among` (R,) the regions, each of which has a caption; None without any."""
-    sizes, chosen = catalog.areas * catalog.quality.square() * (among & ~catalog.backdrops), list[int]()
+    sizes = catalog.areas * catalog.quality.square() * (among & ~catalog.backdrops)
+    chosen: list[int] = []
     while len(chosen) < SHOWN and sizes.any():
         chosen.append(int(sizes.argmax()))
-        sizes = torch.where(catalog.looks @ catalog.looks[chosen[-1]] < SAME_LOOK, sizes, 0.0)
+        sizes = torch.where(catalog.embeddings @ catalog.embeddings[chosen[-1]] < SAME_THING, sizes, 0.0)
         sizes[chosen] = 0
     pictures = [*map(catalog.cut_out, chosen)]
     return visualization.strip(pictures, [captions[k] for k in chosen], visualization.CUT_OUT_SIDE) if chosen else None

@@ -11,78 +11,75 @@ from torch import Tensor
 from crossfade.data.dataset import Domain, Place
 from crossfade.data.label_space import LabelSpace
 from crossfade.data.rest import rest_class
-from crossfade.models.frame.frozen_vit import BLOCKS
 from crossfade.teachers.encoded import EncodedNetwork
 from crossfade.teachers.names.phrases import SURROUNDINGS, THINGS, own_phrases, rest_words
+from crossfade.teachers.names.propagation import propagated
 from crossfade.teachers.names.siglip import PhraseScorer
-from crossfade.teachers.names.weighing import smoothed_across_frames
 from crossfade.teachers.regions.catalog import Catalog
+from crossfade.teachers.rules import Rules
 
-CENTERING = 0.5
-"""The fraction of a phrase's mean logit in a domain that is subtracted, because some match everything a little."""
-CUT_OUTS, CUT_OUTS_PER_FRAME = 96, 4
-"""The most regions that are read, in all and for each frame."""
-SHARPNESS, CUT_OUT_WEIGHT = 12.0, 0.5
-"""The factor of the cosine in the softmax by which a patch takes the cut-outs' logits, and their weight there."""
-HANDICAP = 1.0
-"""What the logit of a general word for a thing loses, so that "animal" takes a dog from `fire`, but not from `dog`."""
-SYNONYM = 0.94
-"""The cosine from which a word for the rest means the same as a class, as "grass" does for `lawn`, and is left out."""
+CUT_OUTS_PER_FRAME = 4
+"""Of few frames, fewer regions are read than `Rules.cut_outs`."""
 
 
 @final
 class NameReader:
     """The image-text model with P phrases: those of the classes, and then the `words` for all else."""
 
-    def __init__(self, model: str, root: Path, space: LabelSpace, network: EncodedNetwork) -> None:
+    def __init__(self, model: str, root: Path, space: LabelSpace, network: EncodedNetwork, rules: Rules) -> None:
         """Load the model and embed the phrases."""
-        self._network, self._phrases = network, own_phrases(space)
-        self._rest, self.words = rest_class(space.classes), rest_words(space)
+        self._network = network
+        self._rules = rules
+        self._phrases = own_phrases(space)
+        self._background = rest_class(space.classes)
+        self.words = rest_words(space)
         phrases = [phrase for each in (*self._phrases, self.words) for phrase in each]
         self.scorer = PhraseScorer(model, root, phrases, network.features)
-        self._handicaps = torch.tensor([HANDICAP * (word in THINGS) for word in self.words])
+        self._handicaps = torch.tensor([rules.thing_handicap * (word in THINGS) for word in self.words])
         first = len(phrases) - len(self.words)
         for phrase, cosines in zip(phrases[:first], self.scorer.cosines[:first, first:], strict=True):
-            if phrase not in (*SURROUNDINGS, *THINGS) and (cosines >= SYNONYM).any():
+            if phrase not in (*SURROUNDINGS, *THINGS) and (cosines >= rules.synonym_cosine).any():
                 self._handicaps[cosines.argmax()] = torch.inf
 
     @property
     def phrases(self) -> list[tuple[str, ...]]:
         """All that is read for each class."""
         words = tuple(word for word, handicap in zip(self.words, self._handicaps, strict=True) if handicap.isfinite())
-        return [own + words if k == self._rest else own for k, own in enumerate(self._phrases)]
+        return [own + words if k == self._background else own for k, own in enumerate(self._phrases)]
 
     def in_windows(self, domain: Domain, places: Sequence[Place], name: str) -> Tensor:
         """Compute the phrases' logits (N, P, h, w) for some frames of the domain `name`."""
         read = partial(self.scorer.scores, keep_features=self._network.caches_whole(domain, places))
         scores = torch.stack([*self._network.each(read, domain, places, f"class names in the {name}")])
-        return scores - CENTERING * scores.mean((0, 2, 3), keepdim=True)
+        return scores - self._rules.centering * scores.mean((0, 2, 3), keepdim=True)
 
     def in_target(self, target: Domain, places: Sequence[Place], catalog: Catalog) -> Tensor:
         """Compute the same, blended with the logits of similar patches and of the cut-outs of similar regions."""
-        network, scores = self._network, self.in_windows(target, places, "target")
-        features = [network.embed(target, place).chunk(BLOCKS)[-1].clone() for place in places]
+        network = self._network
+        rules = self._rules
+        scores = self.in_windows(target, places, "target")
+        embeddings = [catalog.patches.of(place).half() for place in places]
         with network.features.precision.autocast(network.device), torch.random.fork_rng(devices=[]):
-            scores = smoothed_across_frames(scores, features, network.device)
-        if shown := catalog.typical(min(CUT_OUTS, CUT_OUTS_PER_FRAME * len(places))):
+            scores = propagated(scores, embeddings, rules, network.device)
+        if shown := catalog.typical(min(rules.cut_outs, CUT_OUTS_PER_FRAME * len(places))):
             read = network.map(lambda k: self.scorer.whole(catalog.cut_out(k)), shown, "class names in cut-outs")
             logits = torch.stack([*read])
-            logits = logits - CENTERING * logits.mean(0)
-            for own, place in zip(scores, places, strict=True):
-                weights = (SHARPNESS * catalog.looks[shown] @ catalog.patches.of(place).flatten(1)).softmax(0)
-                own.lerp_((logits.T @ weights).view(own.shape), CUT_OUT_WEIGHT)
+            logits = logits - rules.centering * logits.mean(0)
+            for own, patches in zip(scores, embeddings, strict=True):
+                weights = (rules.sharpness * catalog.embeddings[shown] @ patches.flatten(1).float()).softmax(0)
+                own.lerp_((logits.T @ weights).view(own.shape), rules.cut_out_weight)
         return scores
 
     def probabilities(self, scores: Tensor) -> Tensor:
         """Turn the phrases' logits (N, P, h, w) into probabilities (N, K, h, w); a class takes its best phrase.
 
-        The `words` count for the rest. Without such a class, they stand for those whose names say nothing, and their
-        probability is left out.
+        The `words` count for the background. Without one, they stand for the classes whose names say nothing, and
+        their probability is left out.
         """
         classes, words = self._split(scores)
         others = words.amax(1)
-        if self._rest is not None:
-            classes[:, self._rest] = classes[:, self._rest].maximum(others)
+        if self._background is not None:
+            classes[:, self._background] = classes[:, self._background].maximum(others)
         elif not all(self._phrases):
             return torch.cat([classes, others[:, None]], 1).softmax(1)[:, :-1]
         return classes.softmax(1)

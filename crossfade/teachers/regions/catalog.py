@@ -1,4 +1,4 @@
-"""The regions of many frames with their looks, and cut-outs of typical ones."""
+"""The regions of many frames with their embeddings, and cut-outs of typical ones."""
 
 from collections.abc import Sequence
 from typing import final
@@ -11,10 +11,8 @@ from numpy.typing import NDArray
 from torch import Tensor
 
 from crossfade.data.dataset import Domain, Place
-from crossfade.models.frame.frozen_vit import BLOCKS
-from crossfade.teachers.encoded import EncodedNetwork
-from crossfade.teachers.regions.groups import group
 from crossfade.teachers.regions.outlines import Outlines
+from crossfade.teachers.regions.similarity import DomainEmbeddings, group
 from crossfade.visualization import cut_out
 
 QUALITY_WEIGHT = 0.2
@@ -24,43 +22,28 @@ MIN_RADIUS = 20
 
 
 @final
-class Looks:
-    """Describes patches by unit vectors: the encoder's last block, less what all patches of some frames share."""
-
-    def __init__(self, network: EncodedNetwork, domain: Domain, places: Sequence[Place]) -> None:
-        self._network, self._domain = network, domain
-        self._center = torch.stack([self._features(place).mean((1, 2), keepdim=True) for place in places]).mean(0)
-
-    def of(self, place: Place) -> Tensor:
-        """Return the vectors (C, h, w) of a frame."""
-        return F.normalize(self._features(place) - self._center, dim=0)
-
-    def _features(self, place: Place) -> Tensor:
-        features = self._network.features.once(self._network.image(self._domain, place))
-        return self._network.on_grid(features.chunk(BLOCKS)[-1].float(), self._domain)
-
-
-@final
 class Catalog:
     """All R regions of some frames, in order.
 
     Attributes:
-        patches: the looks of the frames' patches.
-        looks: (R, C), the mean direction of each region's patches.
+        patches: the embeddings of the frames' patches.
+        embeddings: (R, C), the mean direction of each region's patches.
         areas, quality, backdrops: (R,), see `Regions`.
     """
 
     def __init__(self, outlines: Outlines, domain: Domain, places: Sequence[Place]) -> None:
-        self._outlines, self._domain, self._places = outlines, domain, places
-        self.patches = Looks(outlines.network, domain, places)
+        self._outlines = outlines
+        self._domain = domain
+        self._places = places
+        self.patches = DomainEmbeddings(outlines.network, domain, places)
         self._owners: list[tuple[Place, int]] = []
         columns = []
         for place in places:
             regions = outlines.regions(domain, place)
-            looks = F.normalize(regions.pool(self.patches.of(place)), dim=1)
-            columns.append((looks, regions.areas, regions.quality, regions.backdrops))
-            self._owners += [(place, k) for k in range(len(looks))]
-        self.looks, self.areas, self.quality, self.backdrops = map(torch.cat, zip(*columns, strict=True))
+            embeddings = F.normalize(regions.pool(self.patches.of(place)), dim=1)
+            columns.append((embeddings, regions.areas, regions.quality, regions.backdrops))
+            self._owners += [(place, k) for k in range(len(embeddings))]
+        self.embeddings, self.areas, self.quality, self.backdrops = map(torch.cat, zip(*columns, strict=True))
 
     def pool(self, maps: Tensor) -> Tensor:
         """Average the frames' maps (N, C, H, W) within each region, and return (R, C)."""
@@ -68,20 +51,18 @@ class Catalog:
         return torch.cat([each.pool(own) for each, own in zip(regions, maps, strict=True)])
 
     def typical(self, count: int) -> list[int]:
-        """Divide the regions into at most `count` groups by their looks, and choose one of each."""
+        """Divide the regions into at most `count` groups by their embeddings, and choose one of each."""
         if not self._owners:
             return []
-        cosines = group(self.looks, count, self.quality * self.areas**0.25)
+        cosines = group(self.embeddings, count, self.quality * self.areas**0.25)
         members = cosines.masked_fill(cosines < cosines.amax(1, keepdim=True), -torch.inf)
         return sorted({*(members + QUALITY_WEIGHT * self.quality[:, None]).argmax(0).tolist()})
 
     def cut_out(self, region: int) -> NDArray[np.uint8]:
         """Show a region alone. Of a backdrop, only a piece is shown, because its holes have the shapes of things."""
         place, k = self._owners[region]
-        image, logits = (
-            self._outlines.network.image(self._domain, place),
-            self._outlines.regions(self._domain, place).logits,
-        )
+        image = self._outlines.network.image(self._domain, place)
+        logits = self._outlines.regions(self._domain, place).logits
         mask = cv2.resize(logits[k].numpy(), image.shape[1::-1]) > 0
         if not self.backdrops[region]:
             return cut_out(image, mask)

@@ -1,6 +1,6 @@
 """The regions of one frame, and how the probabilities of its pixels vote in them."""
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import cached_property
 
 import torch
@@ -17,6 +17,8 @@ BACKDROP_AREA, BACKDROP_EDGES = 0.06, 2
 """A region that covers so much of the frame and touches so many of its edges is a backdrop, such as sky or floor."""
 CLEAR_THING = 0.6
 """The quality from which a region on a backdrop is taken for a thing of its own."""
+MIN_COVER = 0.25
+"""The fraction of a patch that a region has to cover to be there."""
 AT_ONCE = 16
 """Masks that are enlarged to a frame's size at a time, which bounds the memory."""
 
@@ -28,10 +30,12 @@ class Regions:
     Attributes:
         logits: (R, H, W), positive inside.
         quality: (R,), in [0, 1].
+        outliers: (h, w), logits that are positive where a pixel keeps its own probabilities in a `vote`.
     """
 
     logits: Tensor
     quality: Tensor
+    outliers: Tensor | None = None
 
     @cached_property
     def _inside(self) -> Tensor:
@@ -52,13 +56,24 @@ class Regions:
 
     def at(self, size: tuple[int, int]) -> "Regions":
         """Resize the masks to (H, W)."""
-        return Regions(upsample(self.logits[:, None], size)[:, 0], self.quality)
+        return replace(self, logits=upsample(self.logits[:, None], size)[:, 0])
 
     def pool(self, maps: Tensor) -> Tensor:
         """Average maps (C, H, W) within each region, and return (R, C)."""
         height, width = (min(sides) for sides in zip(maps.shape[1:], self.logits.shape[1:], strict=True))
         masks = _shrunk(self._inside[:, None], (height, width)).flatten(1)
         return masks / masks.sum(1, keepdim=True).clamp(min=1e-12) @ _shrunk(maps, (height, width)).flatten(1).T
+
+    def similarity(self, embeddings: Tensor) -> Tensor:
+        """Return the cosine (h, w) of each patch's embedding (C, h, w) with the most similar region around it, or -1.
+
+        The regions beside a patch count too, because one on a border is similar to the object even outside of it.
+        """
+        if not len(self.quality):
+            return -torch.ones_like(embeddings[0])
+        cosines = torch.einsum("rc,chw->rhw", F.normalize(self.pool(embeddings), dim=1), embeddings)
+        cover = F.adaptive_avg_pool2d(self._inside, (embeddings.shape[1], embeddings.shape[2]))
+        return cosines.masked_fill(F.max_pool2d(cover, 3, 1, 1) < MIN_COVER, -1).amax(0)
 
     def without_things(self, others: "Regions") -> "Regions":
         """Cut the clear things among `others` out of the backdrops, since SAM's table often includes what is on it."""
@@ -69,9 +84,9 @@ class Regions:
         is_cut = self.backdrops & (2 * cut.areas > self.areas)  # otherwise they are its own parts
         return Regions(torch.where(is_cut[:, None, None], cut.logits, self.logits), self.quality)
 
-    def paint(self, values: Tensor, own: Tensor, weights: Tensor | float = 1.0) -> Tensor:
+    def paint(self, values: Tensor, own: Tensor) -> Tensor:
         """Mix the values (R, C) of the regions over each pixel with its `own` (C, H, W); small regions count most."""
-        weighted = F.pad(values, (0, 1), value=1.0).T * weights * self.quality / self.areas.clamp(min=MIN_AREA).sqrt()
+        weighted = F.pad(values, (0, 1), value=1.0).T * self.quality / self.areas.clamp(min=MIN_AREA).sqrt()
         sums = OWN_WEIGHT * torch.cat([own, torch.ones_like(own[:1])]).flatten(1)
         for first in range(0, len(values), AT_ONCE):
             some = slice(first, first + AT_ONCE)
@@ -80,9 +95,12 @@ class Regions:
         return (sums[:-1] / sums[-1]).view(own.shape)
 
     def vote(self, probabilities: Tensor) -> Tensor:
-        """Average probabilities (K, H, W) within the regions; one that holds several classes counts little."""
-        means = self.pool(probabilities)
-        return self.paint(means, probabilities, means.amax(1).square())
+        """Average probabilities (K, H, W) within the regions, except at the `outliers`."""
+        voted = self.paint(self.pool(probabilities), probabilities)
+        if self.outliers is None:
+            return voted
+        kept = upsample(self.outliers[None, None], (voted.shape[1], voted.shape[2]))[0].sigmoid()
+        return voted.lerp(probabilities, kept)
 
 
 def _shrunk(maps: Tensor, size: tuple[int, int]) -> Tensor:

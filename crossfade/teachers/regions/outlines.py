@@ -1,15 +1,18 @@
-"""Redraw a teacher's probabilities along regions, except for the classes that regions would destroy.
+"""Redraw a teacher's probabilities along regions, as far as the regions can be believed.
 
-A nose has no outline within a face, and SAM finds only some of a hundred cells. The region around them would outvote
-both. Two tests find such classes: regions have to redraw a class's true labels, and to keep its surest predictions.
+A region outvotes a patch only if one around it is similar to it; SAM finds only some of a hundred cells, and the fluid
+would outvote the others. A door is similar to its car, though. So where regions cannot redraw the labeled objects,
+these count as parts without an outline, for which mostly the patches decide.
 """
 
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from typing import Self
 
+import numpy as np
 import torch
 import torch.nn.functional as F
+from numpy.typing import NDArray
 from torch import Tensor
 
 from crossfade.data.dataset import Domain, Place, resize_labels
@@ -18,13 +21,8 @@ from crossfade.models.frame.base import best_classes
 from crossfade.teachers.encoded import EncodedNetwork
 from crossfade.teachers.regions.masks import Regions
 from crossfade.teachers.regions.sam import RegionFinder
-
-MIN_IOU = 0.65
-"""The IoU that the true labels of a class need with themselves after they have voted in regions."""
-MIN_KEPT = 0.6
-"""The fraction of the more confident half of a class's predictions that has to survive the vote."""
-PATCH_WEIGHT = 0.75
-"""The weight of the patches against the regions wherever either shows a class without an outline."""
+from crossfade.teachers.regions.similarity import frame_embeddings
+from crossfade.teachers.rules import Rules
 
 
 @dataclass(frozen=True)
@@ -33,12 +31,13 @@ class Outlines:
 
     Attributes:
         finder: None: no frame has any region, and nothing is redrawn.
-        lacking: the ids of the classes without an outline.
+        parts: the ids of the classes without an outline.
     """
 
     network: EncodedNetwork
     finder: RegionFinder | None
-    lacking: frozenset[int] = frozenset()
+    rules: Rules = field(default_factory=Rules)
+    parts: frozenset[int] = frozenset()
 
     def find(self, domain: Domain, places: Sequence[Place], name: str) -> None:
         """Cache the regions of some frames, several at a time."""
@@ -51,53 +50,39 @@ class Outlines:
             return Regions(torch.zeros(0, 1, 1), torch.zeros(0))
         return self.finder.regions(self.network.image(domain, place))
 
+    def voters(self, domain: Domain, place: Place) -> Regions:
+        """Return the regions of a frame, with the `outliers` that their vote leaves alone."""
+        regions = self.regions(domain, place)
+        similarity = regions.similarity(frame_embeddings(self.network.embed(domain, place)))
+        return replace(regions, outliers=self.rules.steepness * (self.rules.region_similarity - similarity))
+
     def redraw(self, probabilities: Tensor, domain: Domain, place: Place) -> Tensor:
         """Let the probabilities (K, H, W) of a frame vote in its regions."""
         if self.finder is None:
             return probabilities
         own = probabilities.cpu()
-        return self.sparing(own, self.regions(domain, place).vote(own)).to(probabilities.device)
+        return self.keep_parts(own, self.voters(domain, place).vote(own)).to(probabilities.device)
 
-    def sparing(self, own: Tensor, voted: Tensor) -> Tensor:
-        """Take the `voted` probabilities (K, H, W), but mostly their `own` around the classes without an outline."""
-        if not self.lacking:
+    def keep_parts(self, own: Tensor, voted: Tensor) -> Tensor:
+        """Take the `voted` probabilities (K, H, W), but mostly their `own` wherever either shows one of the `parts`."""
+        if not self.parts:
             return voted
-        kept = torch.isin(best_classes(torch.stack([own, voted])), torch.tensor([*self.lacking])).any(0)
-        return voted.lerp(own, PATCH_WEIGHT * kept)
+        kept = torch.isin(best_classes(torch.stack([own, voted])), torch.tensor([*self.parts])).any(0)
+        return voted.lerp(own, self.rules.patch_weight * kept)
 
-    def tested_on_labels(self, domain: Domain, places: Sequence[Place]) -> Self:
-        """Add the classes to `lacking` whose true labels in some frames the regions cannot redraw."""
+    def tested_on(self, domain: Domain, frames: Iterable[tuple[Place, NDArray[np.uint8]]]) -> Self:
+        """Take all classes but the largest for `parts` if the regions cannot redraw their ids (H, W) in some frames."""
         if self.finder is None:
             return self
         classes = len(domain.label_space.classes)
         matrix = ConfusionMatrix(classes)
-        for place in places:
+        for place, ids in frames:
             regions = self.regions(domain, place)
             side = regions.logits.shape[1]
-            truth = torch.from_numpy(resize_labels(domain.label_of(*place), (side, side)).copy()).long()
+            truth = torch.from_numpy(resize_labels(ids, (side, side)).copy()).long()
             shown = F.one_hot(truth.clamp(max=classes), classes + 1).permute(2, 0, 1)[:classes]
             matrix.update(best_classes(regions.vote(shown.float())[None])[0], truth)
-        lacking = {k for k, iou in enumerate(matrix.iou()) if iou < MIN_IOU}
-        things = {*matrix.counts.sum(1).nonzero().flatten().tolist()} - {int(matrix.counts.sum(1).argmax())}
-        # If half of them fail, they are parts of one object, whose region each vote would hand to its largest part.
-        return replace(self, lacking=self.lacking | lacking | (things if 2 * len(lacking) >= len(things) else set()))
-
-    def tested_on(self, predictions: Iterable[Tensor], domain: Domain, places: Sequence[Place]) -> Self:
-        """Add the classes to `lacking` that the regions would erase from the probabilities (K, H, W) of some frames."""
-        if self.finder is None:
-            return self
-        votes = ((own, self.regions(domain, place).vote(own)) for own, place in zip(predictions, places, strict=True))
-        return replace(self, lacking=self.lacking | erased_classes(votes))
-
-
-def erased_classes(votes: Iterable[tuple[Tensor, Tensor]]) -> set[int]:
-    """Find the classes that regions erase, given the probabilities (K, H, W) of frames before and after their vote."""
-    found = [(*own.max(0), voted.max(0).indices) for own, voted in votes]
-    confidence, before, after = (torch.stack(maps).flatten() for maps in zip(*found, strict=True))
-    erased = set()
-    for k in before.bincount().nonzero().flatten().tolist():
-        own = (before == k).nonzero().flatten()
-        sure = own[confidence[own] >= confidence[own].median()]
-        if (after[sure] == k).float().mean() < MIN_KEPT:
-            erased.add(k)
-    return erased
+        pixels = matrix.counts.sum(1)
+        objects = [k for k in range(classes) if pixels[k] and k != pixels.argmax()]
+        fails = bool(objects) and matrix.iou()[objects].mean() < self.rules.min_outline_iou
+        return replace(self, parts=frozenset(objects if fails else ()))

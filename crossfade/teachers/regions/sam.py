@@ -12,7 +12,6 @@ from typing import Any, final
 import cv2
 import numpy as np
 import torch
-import torch.nn.functional as F
 from numpy.typing import NDArray
 from torch import Tensor
 
@@ -20,11 +19,10 @@ from crossfade.data.dataset import frame_to_tensor
 from crossfade.data.spacing import spread_evenly
 from crossfade.frozen.features import Entry, FeatureCache
 from crossfade.frozen.precision import reduce_linear_layers
-from crossfade.models.frame.frozen_vit import BLOCKS
 from crossfade.models.weight_files import weights_hash
 from crossfade.teachers.published import WEIGHTS, Helper, Published, load_whole
-from crossfade.teachers.regions.groups import group
 from crossfade.teachers.regions.masks import Regions
+from crossfade.teachers.regions.similarity import frame_embeddings, group
 
 TINY = "sam2.1-tiny"
 SAM = Helper(
@@ -43,8 +41,6 @@ MIN_IOU, MIN_STABILITY, MIN_CELLS = 0.3, 0.5, 6
 """What a mask needs: its predicted IoU, the IoU between its logits above 1 and above -1, and its area."""
 SAME = 0.85
 """The IoU from which the worse of two masks is a copy of the other."""
-TWIN, TWIN_LEAD = 0.55, 0.5
-"""The cosine with a distant region from which a patch shows its twin, and by how much it has to beat those nearby."""
 LINE_POINTS = 6
 """The most corners of a line that make its prompt."""
 
@@ -59,7 +55,7 @@ class RegionFinder:
         self._features = features
         self._model = _load(folder).to(features.model.mean.device)
         self._side = self._model.config.prompt_encoder_config.image_size
-        settings = SIDE, PROMPTS, MIN_IOU, MIN_STABILITY, MIN_CELLS, SAME, TWIN, TWIN_LEAD
+        settings = SIDE, PROMPTS, MIN_IOU, MIN_STABILITY, MIN_CELLS, SAME
         self._key = " ".join([weights_hash(folder / WEIGHTS), *map(str, settings)])
         width, cells = self._model.config.mask_decoder_config.hidden_size, self._side // STRIDE
         self._shapes = [torch.Size((1, width // n, cells // k, cells // k)) for n, k in ((8, 1), (4, 2), (1, 4))]
@@ -107,43 +103,24 @@ class RegionFinder:
         """Return one row for each region, with its quality and then the logits of its mask."""
         embedding = self._encode(image)
         self._features.derived(f"{self._key} embedding", image, lambda: embedding)  # for `regions_at`
-        features = self._features.of(image).chunk(BLOCKS)[-1].float()
-        logits, iou = self._decode(embedding, prompts(features)[:, None])
+        points = prompts(frame_embeddings(self._features.of(image)))
+        logits, iou = self._decode(embedding, points[:, None])
         stability = (logits > 1).sum((1, 2)) / (logits > -1).sum((1, 2)).clamp(min=1)
         good = (iou > MIN_IOU) & (stability > MIN_STABILITY) & ((logits > 0).sum((1, 2)) >= MIN_CELLS)
-        logits, quality = logits[good], (iou * stability)[good]
-        kept = distinct(logits.flatten(1) > 0, quality)
-        found = without_twins(Regions(logits[kept], quality[kept]), features)
-        return torch.cat([found.quality[:, None], found.logits.flatten(1)], 1)
+        logits = logits[good].flatten(1)
+        quality = (iou * stability)[good]
+        return torch.cat([quality[:, None], logits], 1)[distinct(logits > 0, quality)]
 
 
-def prompts(features: Tensor) -> Tensor:
+def prompts(embeddings: Tensor) -> Tensor:
     """Choose the innermost point of each group of similar patches (C, h, w), as (N, 2) fractions x and y."""
-    looks = _looks(features).flatten(1).T
-    groups = group(looks, PROMPTS).argmax(1).view(features.shape[1:]).numpy().repeat(3, 0).repeat(3, 1)
+    groups = group(embeddings.flatten(1).T, PROMPTS).argmax(1).view(embeddings.shape[1:]).numpy()
+    groups = groups.repeat(3, 0).repeat(3, 1)
     points = []
     for k in np.unique(groups):
         depth = cv2.distanceTransform(np.pad(groups == k, 1).astype(np.uint8), cv2.DIST_L2, 3)[1:-1, 1:-1]
         points.append(cv2.minMaxLoc(depth)[3])
     return (torch.tensor(points) + 0.5) / torch.tensor(groups.shape[::-1])
-
-
-def without_twins(regions: Regions, features: Tensor) -> Regions:
-    """Leave gaps where patches (C, h, w) look like a distant region, and unlike those around them.
-
-    Of five bananas, some get no prompt, and SAM's mask of the belt below would outvote them.
-    """
-    if not len(regions.quality):
-        return regions
-    looks = _looks(features)
-    cosines = torch.einsum("rc,chw->rhw", F.normalize(regions.pool(looks), dim=1), looks)
-    cover = F.adaptive_avg_pool2d((regions.logits > 0).float(), (looks.shape[1], looks.shape[2]))
-    nearby = cosines.masked_fill(F.max_pool2d(cover, 3, 1, 1) < 0.25, -1).amax(0)  # a border looks like its thing
-    lead = cosines.amax(0) - (nearby + TWIN_LEAD).clamp(min=TWIN)
-    twins = F.interpolate(lead[None, None], regions.logits.shape[1:], mode="bilinear")[0] > 0
-    logits = torch.where(twins, -regions.logits.abs(), regions.logits)
-    left = (logits > 0).sum((1, 2)) >= MIN_CELLS
-    return Regions(logits[left], regions.quality[left])
 
 
 def distinct(masks: Tensor, quality: Tensor) -> list[int]:
@@ -155,10 +132,6 @@ def distinct(masks: Tensor, quality: Tensor) -> list[int]:
         if not same[k, kept].any():
             kept.append(k)
     return kept
-
-
-def _looks(features: Tensor) -> Tensor:
-    return F.normalize(features - features.mean((1, 2), keepdim=True), dim=0)
 
 
 def _load(folder: Path) -> Any:

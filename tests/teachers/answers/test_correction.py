@@ -23,6 +23,7 @@ from crossfade.teachers.base import LabeledPoint, TeacherContext, TeacherData
 from crossfade.teachers.foundation import FoundationTeacher
 from crossfade.teachers.foundation_options import FoundationOptions
 from crossfade.teachers.regions.outlines import Outlines
+from crossfade.teachers.rules import Rules
 
 RED, GREEN, BLUE = range(3)
 CONFIG = FoundationOptions(
@@ -120,8 +121,9 @@ def test_lines_teach_a_part_that_no_region_outlines(fitted, corrector, monkeypat
     monkeypatch.setattr(ColorFinder, "groups", ((0,), (1, 2)))
     data = fitted[0]
     points = [on_the_block(data, k) for k in range(3)]
-    corrected = Corrected(Corrector(corrector.outlines, data.target, data.frames, 0.3), points)
-    assert corrected.outlines.lacking == {BLUE}
+    outlines = replace(corrector.outlines, rules=Rules(region_similarity=-1))  # as if it looked like its region
+    corrected = Corrected(Corrector(outlines, data.target, data.frames, 0.3), points)
+    assert corrected.outlines.parts == {BLUE}
     assert (corrected.labels(data.frames[8], (32, 48))[scene(8) == BLUE] == BLUE).mean() > 0.6
 
 

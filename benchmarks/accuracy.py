@@ -1,11 +1,13 @@
-"""What `crossfade adapt --source` reaches with its defaults, beside what a user could do instead.
+"""What `crossfade adapt` delivers with its defaults, beside what a user could do instead.
 
-    python -m benchmarks.sources --domains PATH --camvid PATH --carla PATH --car-parts PATH --work FOLDER
+    python -m benchmarks.accuracy --domains PATH --camvid PATH --carla PATH --car-parts PATH --work FOLDER
 
-Each pair is adapted to the first half of its target, without labels, by the command itself. `crossfade predict` then
-segments the second half, which is scored at the size of its labels. The rows are:
+The command adapts to the first half of a target, without labels, from the class names and the pair's source, if it has
+one. `crossfade predict` then segments the second half, clips as video, and its masks are scored at the size of the
+labels. The rows are:
 
     adapted   that model
+    clicks    the same after 40 answers of a simulated person (see benchmarks/persons.py)
     control   the same network, which trains on the source alone for as many steps
     unet      a U-Net that trains on the source for the CPU time of the whole command (see benchmarks/unet.py)
     before    the same commands in the checkout `--before`
@@ -34,8 +36,10 @@ from safetensors.torch import load_file
 from benchmarks.adapt import by_class, kept, spread
 from benchmarks.domain_sets import LabeledSet, add_arguments, find_sets
 from benchmarks.drives import print_table
+from benchmarks.persons import answer_until, true_labels
 from benchmarks.unet import UNet
 from crossfade import visualization
+from crossfade.adaptation.teaching import open_lesson
 from crossfade.cli.command import run
 from crossfade.config.presets import preset
 from crossfade.data.checks import count_classes
@@ -55,17 +59,24 @@ from crossfade.training.config import Runtime, TrainingConfig
 from crossfade.training.domains import Domains
 from crossfade.training.trainer import Trainer
 
-ROWS = ("adapted", "control", "unet", "before")
-MAX_SCORED, SHOWN, DEFAULT_MINUTES = 50, 3, 3.0
+ROWS = ("adapted", "control", "unet", "clicks", "before")
+ON_THE_SOURCE = ("control", "unet")
+MAX_SCORED, SHOWN, DEFAULT_MINUTES, ANSWERS = 50, 3, 3.0, 40
 
 
 @dataclass(frozen=True)
 class Pair:
-    """A source and a target, and whether settings were chosen with the labels of the target's first half."""
+    """A source, if there is one, and a target.
 
-    source: str
+    Attributes:
+        tuned: whether settings were chosen with the labels of the target's first half.
+        is_video: whether the target consists of clips, all of whose frames are scored.
+    """
+
+    source: str | None
     target: str
     tuned: bool = False
+    is_video: bool = False
 
 
 PAIRS = {
@@ -74,10 +85,17 @@ PAIRS = {
     "camvid": Pair("idda", "camvid", True),
     "vessels": Pair("first_vessels", "later_vessels", True),
     "cityscapes": Pair("idda", "cityscapes"),
-    "rooms": Pair("indoor_sim", "indoor_real"),
-    "dusk": Pair("CARLA", "0001TP"),
-    "car_parts": Pair("other_cars", "cars"),
+    "rooms": Pair("indoor_sim", "indoor_real", True),
+    "dusk": Pair("CARLA", "0001TP", True),
+    "car_parts": Pair("other_cars", "cars", True),
     "crops": Pair("first_crops", "later_crops"),
+    "xiph": Pair(None, "xiph", True, is_video=True),
+    "cctv": Pair(None, "cctv", is_video=True),
+    "davis": Pair(None, "davis", is_video=True),
+    "tabletop": Pair(None, "tabletop", True, is_video=True),
+    "underwater": Pair(None, "underwater", True),
+    "aerial": Pair(None, "aerial", True),
+    "crops_by_names": Pair(None, "crops"),
 }
 
 
@@ -87,7 +105,7 @@ class Trial:
 
     name: str
     seed: int
-    source: LabeledSet
+    source: LabeledSet | None
     target: LabeledSet
     options: argparse.Namespace
 
@@ -100,15 +118,26 @@ class Trial:
         return kept(self.options.work / f"{self.title(row)}.json", getattr(self, row))
 
     @property
+    def half(self) -> LabeledSet:
+        return self.target.first_half if self.options.tune else self.target.second_half
+
+    @property
     def scored(self) -> list[tuple[Path, Path]]:
-        half = self.target.first_half if self.options.tune else self.target.second_half
-        return sorted(spread_evenly(half.pairs, MAX_SCORED))
+        return sorted(self.half.pairs if PAIRS[self.name].is_video else spread_evenly(self.half.pairs, MAX_SCORED))
 
     def folder(self, kind: str, row: str) -> Path:
         return self.options.work / kind / self.title(row)
 
     def adapted(self) -> dict[str, Any]:
         return self._by_commands("adapted", None, "--minutes", str(self.options.minutes))
+
+    def clicks(self) -> dict[str, Any]:
+        self.result("adapted")
+        if not (out := self.folder("models", "clicks")).exists():
+            shutil.copytree(self.folder("models", "adapted"), out)
+        lesson = open_lesson(out)
+        answer_until(lesson, true_labels(lesson, self.target), ANSWERS, self.seed)
+        return self._by_commands("clicks", None, "--minutes", str(self.options.minutes))
 
     def before(self) -> dict[str, Any]:
         if self.options.before is None:
@@ -138,15 +167,18 @@ class Trial:
 
     def _by_commands(self, row: str, checkout: Path | None, *more: str) -> dict[str, Any]:
         work, out = self.options.work, self.folder("models", row)
-        source = self.source.as_source(work / "sources" / PAIRS[self.name].source)
         frames = self.target.first_half.as_videos(work / "frames" / self.name)
-        given = ["--source", source, "--classes", *self.target.classes, "--out", out, "--seed", self.seed, *more]
+        given = ["--classes", *self.target.classes, "--out", out, "--seed", self.seed, *more]
+        if self.source is not None:
+            given += ["--source", self.source.as_source(work / "sources" / PAIRS[self.name].source)]
         times = run_crossfade(checkout, "adapt", *frames, *given)
         return self._predicted(row, checkout) | times | {"size": read_json(out / "model.json")["size"]}
 
     def _predicted(self, row: str, checkout: Path | None) -> dict[str, Any]:
         shutil.rmtree(self.folder("masks", row), ignore_errors=True)  # of an interrupted run
         images, model = [image for image, _ in self.scored], self.folder("models", row)
+        if PAIRS[self.name].is_video:
+            images = self.half.as_videos(self.folder("scored", "clips"))
         times = run_crossfade(checkout, "predict", *images, "--model", model, "--labels", self.folder("masks", row))
         return self._scores(row) | {"predict_seconds": times["seconds"]}
 
@@ -159,7 +191,8 @@ class Trial:
 
     def ids(self, row: str, image: Path, label: Path) -> np.ndarray:
         """The class ids of a scored frame by a row, or the "truth"."""
-        file = label if row == "truth" else self.folder("masks", row) / f"{image.stem}.png"
+        clip = self.folder("masks", row) / image.parent.name  # only several clips get a folder each
+        file = label if row == "truth" else (clip if clip.is_dir() else clip.parent) / f"{image.stem}.png"
         ids = read_label(file.parent, file.name)
         return np.where(ids < len(self.target.classes), ids, np.uint8(IGNORE))
 
@@ -188,7 +221,7 @@ def main(words: Sequence[str] | None = None) -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     add_arguments(parser)
     parser.add_argument("--pairs", nargs="+", choices=PAIRS, default=[*PAIRS])
-    parser.add_argument("--rows", nargs="+", choices=ROWS, default=ROWS[:-1])
+    parser.add_argument("--rows", nargs="+", choices=ROWS, default=ROWS[:3])
     parser.add_argument("--seeds", nargs="+", type=int, default=[0])
     parser.add_argument("--minutes", type=float, default=DEFAULT_MINUTES, help="the budget of crossfade adapt")
     parser.add_argument("--tune", action="store_true", help="score the first halves, to choose settings")
@@ -197,11 +230,12 @@ def main(words: Sequence[str] | None = None) -> int:
     options.work = options.work.absolute()
     sets, results = find_sets(options), {}
     for name in options.pairs:
-        trials = [
-            Trial(name, seed, sets[PAIRS[name].source], sets[PAIRS[name].target], options) for seed in options.seeds
-        ]
-        results[name] = {row: [trial.result(row) for trial in trials] for row in options.rows}
-        trials[0].write_sheets(options.rows)
+        pair = PAIRS[name]
+        source = pair.source and sets[pair.source]
+        trials = [Trial(name, seed, source, sets[pair.target], options) for seed in options.seeds]
+        rows = [row for row in options.rows if source or row not in ON_THE_SOURCE]
+        results[name] = {row: [trial.result(row) for trial in trials] for row in rows}
+        trials[0].write_sheets(rows)
     print_tables(results, sets)
     return 0
 
