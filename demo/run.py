@@ -24,8 +24,8 @@ from examples import render_belt
 
 EXPERIMENT, TIMELINE = (Path(__file__).absolute().with_name(name) for name in ("params.yaml", "timeline.csv"))
 PAIR, VIDEO = "belt", Path("before_after.mp4")
-SHOWN = ("detail_stcl", "stcl")
-"""The video shows the first of these recipes that the project has."""
+SHOWN = {"detail_stcl": "detail_source", "stcl": "source_only"}
+"""The video shows the first of these recipes that the project has, beside the same network on the source alone."""
 ON_DINOV2 = ("dinov2", "detail")
 """How the names of the entries begin that need the downloads."""
 
@@ -66,7 +66,9 @@ def set_up(project: Path, is_online: bool) -> None:
 
 def write_video(recipe: str) -> None:
     """Show a video that no training has seen, as the source model and an adapted one segment it."""
-    models = [cf.load_model(f"{PAIR}/{name}/seed-{read_params().seeds[0]}") for name in ("source_only", recipe)]
+    params, control = read_params(), SHOWN.get(recipe)
+    names = control if control in params.recipe_names else "source_only", recipe
+    models = [cf.load_model(f"{PAIR}/{name}/seed-{params.seeds[0]}") for name in names]
     titles, colors = ["footage", "trained in the simulator", "adapted, without labels"], models[0].colors
     with VideoWriter(VIDEO, render_belt.RATE, BROWSER_CODEC) as writer:
         for found in zip(*(cf.predict(model, "data/belt.mp4", steady=True) for model in models), strict=True):

@@ -1,9 +1,9 @@
 """Make the pictures of the manual in docs/images.
 
 python docs/pictures.py                   the diagrams of the pipeline and of STCL's mixing
-python docs/pictures.py demo FOLDER       both domains, the README's animation and the report, from the demo's project
+python docs/pictures.py demo FOLDER       both domains, the README's animation and the recipe's steps, from the demo's project
 python docs/pictures.py highway FOLDER    a frame of drive.mp4, for the adaptation in docs/own-footage.md
-python docs/pictures.py names FOLDER      the README's frames of drives/, for the adaptation to class names on that page
+python docs/pictures.py names FOLDER      frames of drives/, for the adaptation to class names on that page
 python docs/pictures.py adapted FOLDER    the page of the adaptation in docs/own-footage.md
 python docs/pictures.py review FOLDER     the page of a review for that adaptation
 python docs/pictures.py teach FOLDER      the page of `review --teach`, for the same adaptation
@@ -14,6 +14,7 @@ python docs/pictures.py prefect URL       Prefect's page of the latest flow run,
 import html
 import io
 import json
+import os
 import re
 import shutil
 import sys
@@ -34,7 +35,7 @@ if TYPE_CHECKING:
 
     from crossfade.review.web import PageServer
 
-PROJECT = Path(__file__).parents[1]
+PROJECT = Path(__file__).absolute().parents[1]
 IMAGES = PROJECT / "docs/images"
 INK, ACCENT = "#1f2937", "#4f5fb5"
 
@@ -189,12 +190,13 @@ def draw_diagrams() -> None:
 
 
 def draw_demo(folder: str) -> None:
-    """Draw both domains of the demo's project, animate its video, and take a screenshot of its report."""
+    """Draw both domains of the demo's project, animate its video, and draw the steps of its recipe."""
     import crossfade as cf
     from crossfade.data.video.reader import open_frames
     from crossfade.visualization import colorize
 
-    pair = cf.DomainPair.open(cf.Workspace(Path(folder)), "belt")
+    os.chdir(folder)  # paths.yaml is relative to the project
+    pair = cf.DomainPair.open(cf.Workspace(Path()), "belt")
     assert pair.source is not None
     colors, video = pair.label_space.colors, pair.source.videos[0]
     domains = {
@@ -203,11 +205,48 @@ def draw_demo(folder: str) -> None:
         "footage (rendered)": pair.target.image(pair.target.videos[0], 0),
     }
     save_grid([domains], "belt-domains.jpg")
-    first, *rest = map(Image.fromarray, open_frames(Path(folder, "before_after.mp4")))
+    first, *rest = map(Image.fromarray, open_frames(Path("before_after.mp4")))
     first.save(IMAGES / "belt.webp", save_all=True, append_images=rest, duration=83, loop=0, quality=55, method=6)
-    with browser_page(1200, 900) as page:
-        page.goto(Path(folder, "artifacts/reports/belt/index.html").resolve().as_uri())
-        save_screenshot(page, "report.png")
+    draw_steps(Path())
+
+
+def draw_steps(project: Path) -> None:
+    """Draw one pseudo-labeled frame of the demo's project at each step of the default recipe."""
+    import crossfade as cf
+    from crossfade.config.schema import read_params
+    from crossfade.inference.enlarging import labels_at
+    from crossfade.pipeline.teach import teacher_context
+    from crossfade.teachers.foundation import FoundationTeacher
+    from crossfade.teachers.label import read_pseudo_labels
+    from crossfade.teachers.names.reading import NameReader
+    from crossfade.teachers.select import varied_frames
+    from crossfade.training.config import Runtime
+    from crossfade.visualization import overlay
+
+    place, options = cf.Workspace(project), read_params(project / "params.yaml").teachers["dinov2"]
+    pair = cf.DomainPair.open(place, "belt")
+    target, context = pair.target, teacher_context(pair, Runtime(device="cpu"))
+    frames, fitted = varied_frames(target, options.frames), place.teacher("belt", "dinov2", 0)
+    teacher, image = FoundationTeacher.load(options, context, fitted), target.image(*frames[0])
+    reader = NameReader(options.names, project, pair.label_space, teacher.network, options.rules)
+    names = reader.probabilities(reader.in_windows(target, frames, "target"))[:1]
+    regions, outlined = teacher.outlines(options, context, fitted).regions(target, frames[0]), image.copy()
+    for mask in regions.at(target.size).logits.numpy() > 0:
+        outlined[(mask != np.roll(mask, 1, 0)) | (mask != np.roll(mask, 1, 1))] = 255
+    labeled = read_pseudo_labels(target, place.pseudo_labels("belt", "dinov2", "dinov2_small", 0))
+    models = place.pretrained("belt", "dinov2_small", 0), place.model("belt", "detail_stcl", 0)
+    before, after = (cf.predict(cf.load_model(model), image).labels for model in models)
+
+    def painted(labels: np.ndarray) -> np.ndarray:
+        return overlay(image, labels, pair.label_space.colors, 0.75)
+
+    first = {"footage": image, "pretrained on the source": painted(before)}
+    first["class names"] = painted(labels_at(names, target.size, False)[0].byte().numpy())
+    second = {
+        "regions": outlined,
+        "pseudo-labels": painted(labeled.label_of(*varied_frames(labeled, options.frames)[0])),
+    }
+    save_grid([first, second | {"adapted student": painted(after)}], "recipe-steps.jpg")
 
 
 def draw_highway(folder: str) -> None:

@@ -5,6 +5,7 @@ file in place after every stage, which takes half a minute with 5,000 stages and
 """
 
 import os
+import re
 import sys
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager, suppress
@@ -21,6 +22,7 @@ COMMAND = ("--wait-for-lock", "repro", "--single-item")
 """DVC's command-line arguments, to which the stage's name is appended."""
 
 _LOADER = getattr(yaml, "CSafeLoader", yaml.SafeLoader)  # libyaml is several times faster, but optional
+_ALIAS = re.compile(r" \*id\d+$", re.MULTILINE)
 
 
 def adapt_dvc() -> None:
@@ -46,25 +48,33 @@ def modify_lock(path: str | Path, fs: object = None) -> Iterator[dict[str, Any]]
         return
     parts = _split_entries(lock.read_text(encoding="utf-8")) if known else None
     if parts is None:
-        replace_text(lock, dumps_yaml(content))
+        replace_text(lock, dumps_yaml(_unshared(content)))
         return
     before, entries, after = parts
     for name, entry in content["stages"].items():
         if entry is not known.get(name):
-            entries[name] = dumps_yaml({"stages": {name: entry}}).removeprefix("stages:\n")
+            entries[name] = dumps_yaml({"stages": {name: _unshared(entry)}}).removeprefix("stages:\n")
     replace_text(lock, "".join([before, *entries.values(), after]))
+
+
+def _unshared(value: Any) -> Any:
+    """Copy what params.yaml has named by aliases, which would get anchors of the same name in several entries."""
+    if isinstance(value, dict):
+        return {key: _unshared(each) for key, each in value.items()}
+    return [*map(_unshared, value)] if isinstance(value, list) else value
 
 
 def _split_entries(text: str) -> tuple[str, dict[str, str], str] | None:
     """Split dvc.lock into the text before the stages, the text of each stage by name, and the text after them.
 
-    Returns None if another program has formatted the stages differently from DVC, so that entries cannot be mixed.
+    Returns None if another program has formatted the stages differently from DVC, or if they have YAML aliases, so
+    that entries cannot be mixed.
     """
     text = text.removesuffix("\n") + "\n"
     lines = text.splitlines(keepends=True)
     root: Any = yaml.compose(text, _LOADER)
     (stages,) = (value for key, value in root.value if key.value == "stages")
-    if stages.flow_style or stages.start_mark.column != 2:
+    if stages.flow_style or stages.start_mark.column != 2 or _ALIAS.search(text):
         return None
     starts = [*(key.start_mark.line for key, _ in stages.value), stages.end_mark.line]
     entries = {key.value: "".join(lines[starts[k] : starts[k + 1]]) for k, (key, _) in enumerate(stages.value)}

@@ -1,7 +1,7 @@
 """The numbers by which class names and regions shape a foundation teacher's labels.
 
-They are options of the teacher, so DVC and MLflow see them. `benchmarks.rules` switches each rule off in turn, and a
-rule stays only as long as a set needs it. How SigLIP and SAM read a frame is no rule, but part of their cached output.
+They are options of the teacher, so DVC and MLflow see them. `benchmarks.rules` switches the rules off in turn. How
+SigLIP and SAM read a frame is no rule, but part of their cached output.
 """
 
 from typing import Annotated

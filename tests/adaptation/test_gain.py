@@ -14,6 +14,7 @@ from helpers import toy_lines, weights
 
 import crossfade as cf
 from crossfade.adaptation import compare, page
+from crossfade.config.presets import preset
 from crossfade.data.label_space import load_label_space
 from crossfade.io.files import write_png
 from crossfade.metrics.confusion import ConfusionMatrix
@@ -24,7 +25,8 @@ SIZE, STREET = (192, 256), load_label_space("cityscapes19")
 SCORED = {"road": "asphalt", "building": "house facade", "vegetation": "foliage", "sky": "clouds", "car": "automobile"}
 """The large classes, with names that no street table has."""
 TEACHER = {"encoder": "dinov2-small", "size": (288, 384), "source_frames": 4, "frames": 12, "refine": {"edges": 2}}
-NAMED = TEACHER | {"frames": 6, "names": "siglip2-base", "regions": "sam2.1-tiny", "head": {"source_steps": 150}}
+SMALLER = {"size": TEACHER["size"], "source_frames": 4, "frames": 6, "towns": 0, "head": {"source_steps": 150}}
+NAMED = preset("teachers", "dinov2_names") | SMALLER
 TINT = (1.0, 0.7, 0.15)
 ADD_RAIN = runpy.run_path(str(Path(__file__).parents[2] / "examples/render_drive.py"))["add_rain"]
 
@@ -38,13 +40,13 @@ def downloaded(request):
 
 @pytest.fixture(scope="module")
 def drive(tmp_path_factory):
-    """A folder with frames of four rainy streets in yellow light, and frames of three others with their labels."""
+    """A folder with frames of four rainy streets in yellow light, and clips of three others with their labels."""
     folder, random = tmp_path_factory.mktemp("drive"), np.random.default_rng(0)
     frames = [frame for town in range(7) for frame in render_video((9, town), "camera", 4, SIZE, spans=())]
     images = [(ADD_RAIN(frame.image, random) * TINT).astype(np.uint8) for frame in frames]
     for k, image in enumerate(images[:16]):
         cv2.imwrite(str(folder / f"{k:02d}.png"), image[..., ::-1])
-    return folder, [(image, frame.labels) for image, frame in zip(images[16::2], frames[16::2], strict=True)]
+    return folder, [(images[k : k + 4], [frame.labels for frame in frames[k : k + 4]]) for k in (16, 20, 24)]
 
 
 @pytest.fixture(autouse=True)
@@ -53,15 +55,15 @@ def short_page(monkeypatch):
     monkeypatch.setattr(compare, "MAX_HELD_OUT_FRAMES", 1)
 
 
-def miou(model, frames, names):
+def miou(model, clips, names):
     """The mIoU in percent over the large classes, which the model calls `names`."""
     truth, predicted = np.full(256, 255), np.full(256, len(names))
     truth[[STREET.classes.index(name) for name in SCORED]] = range(len(names))
     predicted[[model.classes.index(name) for name in names]] = range(len(names))
     matrix = ConfusionMatrix(len(names) + 1)
-    for image, labels in frames:
-        found = cf.predict(model, image, device="cpu").labels
-        matrix.update(torch.from_numpy(predicted[found]), torch.from_numpy(truth[labels]))
+    for images, labels in clips:
+        found = np.stack([each.labels for each in cf.predict(model, images, device="cpu")])
+        matrix.update(torch.from_numpy(predicted[found]), torch.from_numpy(truth[np.stack(labels)]))
     return 100 * matrix.miou(leave_out=[len(names)])
 
 
@@ -77,6 +79,7 @@ def test_the_street_model_gains_in_the_rain_with_the_source_mixed_in(drive, tmp_
 def test_a_model_is_learned_from_names_alone(drive, tmp_path):
     teacher, names = FoundationOptions(**NAMED), [*SCORED.values()]
     adapted = cf.adapt(drive[0], classes=names, size=SIZE, out=tmp_path, teacher=teacher, steps=100, device="cpu")
+    assert adapted.model.network.memory is not None
     assert miou(adapted.model, drive[1], names) > 35  # chance is below 10
 
 

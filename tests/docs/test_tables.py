@@ -48,7 +48,7 @@ def test_every_key_of_params_yaml_is_explained(models):
 def test_every_experiment_is_listed_once():
     listed = [name for row in rows("experiments.md", "# Experiments") for name in names(row[1])]
     superseded = {"street_hard", "street_stcl_parts"}  # by those on CamVid; they were released, and keep working
-    assert set(listed) & set(experiment_names()) == set(experiment_names()) - superseded
+    assert sorted(name for name in listed if name in experiment_names()) == sorted({*experiment_names()} - superseded)
 
 
 def test_published_settings_have_their_recipes_and_importers():

@@ -140,7 +140,9 @@ def voting(folder: Path) -> np.ndarray:
     classes, known = torch.arange(600).view(20, 30) // 200, torch.tensor([True, True, True, False])
     names = (torch.randn(4, 20, 30, generator=generator) + torch.eye(4)[:, classes]).softmax(0)
     learned = (torch.randn(4, 20, 30, generator=generator) - 99 * ~known[:, None, None]).softmax(0)
-    weights = NameWeights.of([Check.of(names[None], classes)], known, torch.ones(4, dtype=torch.bool), None, Rules())
+    weights = NameWeights.of(
+        [Check.of(names[None], classes[None])], known, torch.ones(4, dtype=torch.bool), None, Rules()
+    )
     regions = regions_of(classes == 0, classes < 2)
     found += [each.numpy().ravel() for each in (weights.combine(learned, names), regions.vote(names))]
     features = FeatureCache(frozen_vit(load_model(folder / "teacher").network), folder / "cache")
@@ -201,7 +203,7 @@ def outlines(folder: Path) -> np.ndarray:
         block = scene(0, (48, 48)) == 9
         block[15:33, 4 : 14 + width] = True
         regions = regions_of(block, *((np.arange(48) // 24 == k)[:, None] & ~block for k in (0, 1)))
-        with patch.object(Outlines, "regions", return_value=regions):
+        with patch.object(Outlines, "voters", return_value=regions):
             found += [len(Outlines(None, ColorFinder).tested_on(domain, [(place, scene(0))]).parts)]
     kept = Outlines(None, None, parts=frozenset({2})).keep_parts(own, own.roll(1, 0))
     return np.array([*found, kept[2].sum()])

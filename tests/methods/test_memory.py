@@ -4,6 +4,7 @@ import pytest
 import torch
 from helpers.toy_memory import SIZE, SPEED, as_clip, remembering_model, squares
 from helpers.toy_network import toy_video
+from helpers.toy_video import SPACE
 
 from crossfade.errors import UserError
 from crossfade.methods import build_method
@@ -34,6 +35,18 @@ def test_options_change_the_memory_and_never_the_frame_model():
     assert all(each.isfinite().all() for network in networks for each in network.parameters())
     assert len({module_hash(network.temporal) for network in networks}) == 4
     assert len({module_hash(network.frame) for network in networks}) == 1
+
+
+@pytest.mark.parametrize(("option", "term"), [("temporal_weight", "temporal"), ("pair_weight", "pairs")])
+def test_an_optional_loss_falls_when_it_is_trained(option, term):
+    def loss(weight):
+        network = remembering_model(**{option: weight}).network
+        method = build_method("memory", network, SPACE.classes, **{option: 1.0})
+        method.prepare(None, [as_clip(squares(4, seed)[0], str(seed)) for seed in (20, 21, 22)])
+        torch.manual_seed(0)
+        return sum(float(method.step(step, 4, None, None).terms[term].detach()) for step in range(4))
+
+    assert 0 < loss(100.0) < 0.8 * loss(0.0)
 
 
 def test_each_end_of_a_clip_has_its_motion_to_the_other():

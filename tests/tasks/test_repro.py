@@ -38,6 +38,18 @@ def test_a_stage_is_replaced_as_dvc_does(tmp_path, changed):
     assert load_yaml(ours)["stages"][changed]["cmd"] == "new"
 
 
+@pytest.mark.parametrize("first_writer", [modify_lock, modify_yaml])
+def test_values_that_params_yaml_names_by_aliases_leave_the_file_readable(tmp_path, first_writer):
+    path, shared = tmp_path / "dvc.lock", {"steps": 1}
+    entries = {name: {"params": {"pretraining": shared, "adaptation": shared}} for name in "abcd"}
+    with first_writer(path) as lock:
+        lock.update({"schema": "2.0", "stages": {name: entries[name] for name in "ab"}})
+    for name in "acd":
+        with modify_lock(path) as lock:
+            lock["stages"][name] = entries[name]
+    assert load_yaml(path)["stages"] == entries
+
+
 DATASETS = {"datasets": [{"name": "data", "url": "/data", "type": "dvc", "rev_lock": "a" * 40}]}
 
 

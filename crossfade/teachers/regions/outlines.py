@@ -77,7 +77,7 @@ class Outlines:
         classes = len(domain.label_space.classes)
         matrix = ConfusionMatrix(classes)
         for place, ids in frames:
-            regions = self.regions(domain, place)
+            regions = self.voters(domain, place)
             side = regions.logits.shape[1]
             truth = torch.from_numpy(resize_labels(ids, (side, side)).copy()).long()
             shown = F.one_hot(truth.clamp(max=classes), classes + 1).permute(2, 0, 1)[:classes]
