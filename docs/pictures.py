@@ -1,7 +1,7 @@
 """Make the pictures of the manual in docs/images.
 
 python docs/pictures.py                   the diagrams of the pipeline and of STCL's mixing
-python docs/pictures.py demo FOLDER       both domains, the README's animation and the recipe's steps, from the demo's project
+python docs/pictures.py demo FOLDER       both domains, the README's animation and the recipe's steps, of the demo
 python docs/pictures.py highway FOLDER    a frame of drive.mp4, for the adaptation in docs/own-footage.md
 python docs/pictures.py names FOLDER      frames of drives/, for the adaptation to class names on that page
 python docs/pictures.py adapted FOLDER    the page of the adaptation in docs/own-footage.md

@@ -70,7 +70,8 @@ class FeatureCache:
         `CROSSFADE_FEATURES` replaces `folder`. Without either, nothing is kept.
         """
         place = os.environ.get(VARIABLE) or folder
-        self.model, self.folder = model, None if place is None else expanded(place)
+        self.model = model
+        self.folder = None if place is None else expanded(place)
         self.precision = precision or Precision()
         self._key = f"{module_hash(model.encoder)} {self.precision}".encode()
         self._lock = threading.Lock()  # so that the encoder is converted only once
@@ -122,7 +123,8 @@ class FeatureCache:
         if self.folder is None:
             return
         existing = next(folder for folder in (self.folder, *self.folder.absolute().parents) if folder.exists())
-        total, free = sum(entry.size for entry in entries), shutil.disk_usage(existing).free
+        total = sum(entry.size for entry in entries)
+        free = shutil.disk_usage(existing).free
         # Looking an entry up reads its frame, which is not worth the time while there is room for all.
         if total > free and (needed := self._missing(entries)) > free:
             raise UserError(

@@ -67,7 +67,8 @@ def _multiplies_exactly(weight_bits: int) -> bool:
     """Try a product of the largest integers, because an overflow raises no error."""
     signs = torch.ones((64, 64), dtype=torch.int8, device="cpu")
     signs[::2] = -1
-    tokens, weights = MAX_INT8 * signs, (2 ** (weight_bits - 1) - 1) * signs
+    tokens = MAX_INT8 * signs
+    weights = (2 ** (weight_bits - 1) - 1) * signs
     return torch.equal(_IntegerProduct(weights)(tokens).int(), tokens.int() @ weights.int().T)
 
 
@@ -76,7 +77,8 @@ class _IntegerProduct:
 
     def __init__(self, weights: Tensor) -> None:
         self._packed = torch.ops.onednn.qlinear_prepack(weights, None)
-        self._scales, self._zeros = weights.new_ones(1, dtype=torch.float32), weights.new_zeros(1, dtype=torch.int64)
+        self._scales = weights.new_ones(1, dtype=torch.float32)
+        self._zeros = weights.new_zeros(1, dtype=torch.int64)
 
     def __deepcopy__(self, memo: object) -> Self:
         return self  # packed weights cannot be copied, and never change
@@ -97,7 +99,8 @@ class ReducedEncoder:
 
     def __init__(self, model: FrozenViT, precision: Precision) -> None:
         """Copy the model if its weights have to be converted."""
-        self.precision, self.model = precision, model if precision == Precision() else copy.deepcopy(model)
+        self.precision = precision
+        self.model = model if precision == Precision() else copy.deepcopy(model)
         for parent in self.model.encoder.modules():
             if precision.bf16 and model.mean.is_cpu and hasattr(parent, "fused_attn"):
                 parent.fused_attn = False  # the CPU's fused kernel is slow in bfloat16
@@ -159,7 +162,8 @@ class Int8Linear(nn.Module):
         """Quantize the weights of a layer, with one scale for each output channel."""
         super().__init__()
         weights, scales = quantize_rows(layer.weight.detach(), 2 ** (weight_bits - 1) - 1)
-        self._product, self.scales = _IntegerProduct(weights), scales.flatten()
+        self._product = _IntegerProduct(weights)
+        self.scales = scales.flatten()
         self.bias = torch.zeros_like(self.scales) if layer.bias is None else layer.bias.detach()
 
     def forward(self, tokens: Tensor) -> Tensor:

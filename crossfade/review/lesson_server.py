@@ -59,7 +59,8 @@ class LessonServer(PageServer):
 
     def __init__(self, lesson: Lesson, port: int = 0) -> None:
         """Listen on a port, by default on any free one; a port that cannot be used is a UserError."""
-        self.lesson, self._frame = lesson, max(lesson.taught().questions).frame
+        self.lesson = lesson
+        self._frame = max(lesson.taught().questions).frame
         self._made: Sequence[Choice] = ()
         self._effect: Effect | None = None
         self._regions = lru_cache(1)(lambda frame: [*map(_describe, lesson.regions(frame))])
@@ -67,9 +68,14 @@ class LessonServer(PageServer):
 
     def state(self) -> dict[str, Any]:
         """Describe the frame that was acted on last, with its question, and the predictions for all frames."""
-        lesson, frame, taught = self.lesson, self._frame, self.lesson.taught()
-        self.classes, corrected, last = taught.space.classes, taught.corrected, lesson.to_undo
-        question, seen = taught.questions[frame], lesson.seen[frame]
+        lesson = self.lesson
+        frame = self._frame
+        taught = self.lesson.taught()
+        self.classes = taught.space.classes
+        corrected = taught.corrected
+        last = lesson.to_undo
+        question = taught.questions[frame]
+        seen = lesson.seen[frame]
         x, y = question.corner if question.region is None else innermost(lesson.regions(frame)[question.region].mask)
         pictures = [f"frames/{k}.jpg" for k in range(len(lesson.places))]
         point = {"x": x, "y": y, "region": question.region, "pictures": [pictures[frame]], "center": 0}
@@ -103,7 +109,9 @@ class LessonServer(PageServer):
 
     def act(self, action: str, body: dict[str, Any]) -> bool:
         """See PageServer. "look" only chooses the frame, and "undo" and "redo" go to that of their answer."""
-        request, lesson, own = validated(_Request, body), self.lesson, self.lesson.taught().own
+        request = validated(_Request, body)
+        lesson = self.lesson
+        own = self.lesson.taught().own
         if request.frame >= len(lesson.places) or (action in ("answer", "outline") and not request.corners):
             raise UserError(INVALID)
         self._frame = request.frame
@@ -171,7 +179,8 @@ def _path(mask: Mask) -> str:
 
 def _overlay(labels: np.ndarray, space: LabelSpace) -> str:
     """Paint class ids (H, W) except for the rest, and encode the picture as an address."""
-    image, rest = Image.fromarray(labels), rest_class(space.classes)
+    image = Image.fromarray(labels)
+    rest = rest_class(space.classes)
     image.putpalette(space.overlay_colors.tobytes())
     if rest is not None:
         image.info["transparency"] = rest

@@ -49,7 +49,10 @@ class EncodedNetwork:
         context: TeacherContext,
     ) -> None:
         """Move the network to the context's device; `precision` is "fastest" or "fp32"."""
-        self.network, self.config, self.size, self.device = network.to(context.device), config, size, context.device
+        self.network = network.to(context.device)
+        self.config = config
+        self.size = size
+        self.device = context.device
         formats = Precision.fastest(context.device) if precision == "fastest" else Precision()
         self.features = FeatureCache(frozen_vit(network), context.cache / FEATURES, formats)
 
@@ -90,7 +93,8 @@ class EncodedNetwork:
     def patches(self, domain: Domain, places: Sequence[Place], name: str) -> Patches:
         """Collect the patches of some frames of a domain, with their labels where there are any."""
         _, rows, columns = self.features.shape(self._fitted(domain).size)
-        positions, chosen = torch.arange(rows * columns).view(1, rows, columns), []
+        positions = torch.arange(rows * columns).view(1, rows, columns)
+        chosen = []
         for video, k in places:  # the choice depends on the labels alone, so positions can stand in for the features
             labels = None if video.frames[k].label is None else self._fitted(domain).label_of(video, k)
             most = max(1, (MAX_PATCHES if labels is not None else MAX_PATCHES // 4) // len(places))

@@ -111,7 +111,9 @@ class Fitting:
     @property
     def trained_on(self) -> dict[str, str | int]:
         """A description of the training data for the model card."""
-        config, data, extra = self.config, self.data, self.sources.extra
+        config = self.config
+        data = self.data
+        extra = self.sources.extra
         sources = [data.source.manifest.data_set] if data.source is not None else []
         sources += [f"{config.towns} {extra.title}"] if extra and config.towns else []
         labels = "without labels" if data.labeled_target is None else "with the labels of a few frames"
@@ -130,7 +132,8 @@ class Fitting:
 
     def _resembles(self, extra: ExtraSource) -> bool:
         """Compare the target with an extra source, by the encoder that is used if they differ."""
-        config, context = self.config, self.context
+        config = self.config
+        context = self.context
         torch.manual_seed(self.seed)
         head = self._head_of(extra) if config.encoder != ANY_SIZE else None  # which may bring an encoder of its own
         start = None if head is None else load_model(model_path(head, context.root))
@@ -140,17 +143,20 @@ class Fitting:
 
     def _prepare(self, extra: ExtraSource | None) -> None:
         """Choose the labeled frames and the names, with or without an extra source, and build a head for them."""
-        config, classes = self.config, self.context.label_space.classes
+        config = self.config
+        classes = self.context.label_space.classes
         self.sources = sources = Sources.of(self.data, config.source_frames, extra)
         in_extra_source = frozenset(k for k, ids in enumerate(sources.parts) if ids)
         readable = frozenset(k for k, phrases in enumerate(self.phrases) if phrases) if config.names else None
         self.plan = plan_teaching(classes, sources.shown, in_extra_source, readable, self.data.source_model is not None)
         torch.manual_seed(self.seed)
-        head, wanted = self._head_of(extra), self.plan.taught | self.plan.named
+        head = self._head_of(extra)
+        wanted = self.plan.taught | self.plan.named
         start = None if head is None else load_model(model_path(head, self.context.root))
         outputs = 0 if extra is None else extra.classes
         built = build_network(self._encoder(extra), config.pretrained, sources.parts, outputs, wanted, start)
-        self.network, self._is_new = EncodedNetwork(*built, config.size, config.precision, self.context), start is None
+        self.network = EncodedNetwork(*built, config.size, config.precision, self.context)
+        self._is_new = start is None
 
     @property
     def _bf16(self) -> bool:
@@ -162,7 +168,10 @@ class Fitting:
 
     def _labeled(self) -> list[Labeled]:
         """List the labeled domains; that of the target comes last."""
-        data, context, extra, count = self.data, self.context, self.sources.extra, self.config.towns
+        data = self.data
+        context = self.context
+        extra = self.sources.extra
+        count = self.config.towns
         found = [] if data.source is None else [Labeled("source", data.source, self.sources.source)]
         if extra is not None and count:
             frames = extra.frames(count, context.label_space, context.cache / "towns", context.workers)
@@ -173,7 +182,8 @@ class Fitting:
 
     def _check_room(self, labeled: Sequence[Labeled], reader: NameReader | None, finder: RegionFinder | None) -> None:
         """Say how large the cache gets, and raise a UserError if the disk has no room for it."""
-        network, target = self.network, self.data.target
+        network = self.network
+        target = self.data.target
         entries = network.entries(target, [*self.data.frames, *(point.place for point in self.data.points)])
         entries += [entry for _, domain, places in labeled for entry in network.entries(domain, places)]
         if helpers := [each.entry for each in (reader and reader.scorer, finder) if each]:
@@ -198,7 +208,9 @@ class Fitting:
 
     def _self_train(self, labeled: list[Patches]) -> None:
         """Train the head on the labeled patches, unless it knows every class already, and adapt it to the target."""
-        frame, config, parts = self.network.frame, self.config.head, self.sources.parts
+        frame = self.network.frame
+        config = self.config.head
+        parts = self.sources.parts
         target = self.network.patches(self.data.target, self.data.frames, "target")
         if self._is_new or any(not parts[k] for k in self.sources.shown):
             supervise(frame, labeled, config, self._is_new, self.log)
@@ -232,12 +244,14 @@ class Fitting:
 
     def _learn_target(self, labels: Iterable[Tensor], patches: Sequence[Patches], is_new: bool, term: str) -> None:
         """Train the head on labels (2h, 2w) of the target's frames, and on the labeled patches."""
-        network, most = self.network, max(1, MAX_PATCHES // len(self.data.frames))
+        network = self.network
+        most = max(1, MAX_PATCHES // len(self.data.frames))
         frames = [
             Patches.of_frame(network.embed(self.data.target, place), ids.to(torch.uint8).numpy(), most)
             for place, ids in zip(self.data.frames, labels, strict=True)
         ]
-        domains, shares = [Patches.joined(frames), *patches], [1.0, *[LABELED_SHARE] * len(patches)]
+        domains = [Patches.joined(frames), *patches]
+        shares = [1.0, *[LABELED_SHARE] * len(patches)]
         supervise(network.frame, domains, self.config.head, is_new, self.log, shares, term, self._bf16)
 
     def _first_predictions(self, patches: Sequence[Patches]) -> Tensor:
@@ -245,7 +259,9 @@ class Fitting:
 
         Without labeled patches, they are those of the source model, or else 0.
         """
-        network, target, model = self.network, self.data.target, self.data.source_model
+        network = self.network
+        target = self.data.target
+        model = self.data.source_model
         # The earlier blocks describe textures, which differ most between the domains.
         visible = last_block if self._is_new and self.config.rules.last_block else lambda features, dim: features
         if patches:

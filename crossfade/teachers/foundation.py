@@ -50,7 +50,8 @@ class FoundationTeacher(Teacher):
     config_class = FoundationOptions
 
     def __init__(self, network: EncodedNetwork) -> None:
-        self.network, self.frame = network, network.frame
+        self.network = network
+        self.frame = network.frame
         self.unknown = self.frame.unknown
         self._unanswered: FrameModel | None = None
 
@@ -69,7 +70,8 @@ class FoundationTeacher(Teacher):
             data = replace(data, points=[*data.points, *points])
         fitting = Fitting(config, data, context, seed, log)
         notes = {"learned_from": fitting.train(), "trained_on": fitting.trained_on}
-        trained, size = fitting.network, fitted_size(data.target.size, config.size)
+        trained = fitting.network
+        size = fitted_size(data.target.size, config.size)
         save_head(folder, trained.network, trained.config, _as_drawn(context), size, **notes)
         Understood(
             words={context.label_space.classes[k]: fitting.phrases[k] for k in sorted(fitting.plan.named)},
@@ -87,7 +89,8 @@ class FoundationTeacher(Teacher):
         cls, config: FoundationOptions, data: TeacherData, context: TeacherContext, folder: Path, seed: int, log: Log
     ) -> None:
         """Replace the teacher in a folder by one that has learned from `data.points`."""
-        teacher, described = cls.load(config, context, folder), read_description(folder)
+        teacher = cls.load(config, context, folder)
+        described = read_description(folder)
         network = teacher.network
         for name in (WEIGHTS, DESCRIPTION):
             with atomic_path(folder / UNANSWERED / name) as copy:
@@ -97,16 +100,16 @@ class FoundationTeacher(Teacher):
         parts = None if outlines.finder is None else tuple(sorted(outlines.parts))
         changed = {"without_outline": parts, "given": dict(context.label_space.phrases)}
         Understood.read(folder).model_copy(update=changed).write(folder)
-        learned_from, trained_on = dict(described.get("learned_from", {})), dict(described["trained_on"])
+        learned_from = dict(described.get("learned_from", {}))
+        trained_on = dict(described["trained_on"])
         for k, count in Counter(point.label for point in points).items():
-            name, answers = context.label_space.classes[k], f"{count} answer{'s' * (count > 1)}"
+            name = context.label_space.classes[k]
+            answers = f"{count} answer{'s' * (count > 1)}"
             before = learned_from.get(name, "nothing")
             learned_from[name] = answers if before.startswith("nothing") else f"{before}, and {answers}"
         trained_on["target"] += f", with {len(points)} labeled points"
-        size, notes = (
-            fitted_size(data.target.size, config.size),
-            {"learned_from": learned_from, "trained_on": trained_on},
-        )
+        size = fitted_size(data.target.size, config.size)
+        notes = {"learned_from": learned_from, "trained_on": trained_on}
         save_head(folder, network.network, network.config, _as_drawn(context), size, **notes)
 
     @classmethod
@@ -145,7 +148,8 @@ class FoundationTeacher(Teacher):
         """See Teacher."""
         if self._unanswered is None:
             return None
-        features, (stride,) = self.embed(domain, place), self.frame.channels
+        features = self.embed(domain, place)
+        (stride,) = self.frame.channels
         before = self._unanswered.decode({stride: features.to(self.network.device).float()[None]}).logits[0]
         return (self.network.logits(features).softmax(0) - before.softmax(0)).abs().sum(0) / 2
 

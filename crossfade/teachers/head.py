@@ -84,7 +84,8 @@ def self_train(
 
     `known` has the patches of the "source" and of the "labeled_target"; each gives a loss term.
     """
-    optimizer, steps = _optimizer(model), config.target_steps
+    optimizer = _optimizer(model)
+    steps = config.target_steps
     factors = {"source": config.source_weight, "labeled_target": 1.0, "target": 1.0}
     labeled = {name: Patches.joined(parts) for name, parts in known.items() if parts and factors[name] > 0}
     weights = {name: patches.weights(config.class_balance) for name, patches in labeled.items()}
@@ -95,7 +96,8 @@ def self_train(
             model.train()
             for layer in batch_norms(model):
                 layer.eval()
-        terms, centroids = {}, {}
+        terms = {}
+        centroids = {}
         for name, patches in labeled.items():
             loss, logits, labels = batch_loss(model, patches.sample(weights[name], config.batch))
             terms[name] = factors[name] * loss

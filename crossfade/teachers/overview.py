@@ -91,7 +91,8 @@ def class_table(summary: Mapping[str, Any]) -> list[tuple[str, ...]]:
 
 def class_lines(summary: Mapping[str, Any]) -> list[str]:
     """Return the table of the classes as aligned lines for a terminal, and then the notes."""
-    rows, lines = class_table(summary), []
+    rows = class_table(summary)
+    lines = []
     widths = [max(len(row[k]) for row in rows) for k in range(len(rows[0]) - 1)]
     for *cells, last in rows:
         start = "".join(f"  {cell:{width}}" for cell, width in zip(cells, widths, strict=True))

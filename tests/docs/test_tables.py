@@ -61,22 +61,15 @@ def test_published_settings_have_their_recipes_and_importers():
 
 
 def cells(page: str, heading: str) -> dict[str, dict[str, str]]:
-    """The cells of a table without their deviations, by the first cell of their row and the title of their column."""
+    """The cells of a table, by the first cell of their row and the title of their column."""
     titles, _, *body = rows(page, heading, skip=0)
-    return {row[0]: {title: cell.split(" ±")[0] for title, cell in zip(titles, row, strict=True)} for row in body}
+    return {row[0]: dict(zip(titles, row, strict=True)) for row in body}
 
 
 def test_the_headline_table_has_the_figures_of_the_results():
-    drives, domains, clicks = (
-        cells("results.md", f"## {heading}") for heading in ("Real drives", "Other domains", "What a few labels add")
-    )
-    for footage, _, baselines, adapted, clicked in rows("../README.md", "## What it gains"):
-        name = re.search(r"\((.*)\)", footage)[1].split(", ")[-1]
-        row = (domains | drives)[name]
-        shown = dict(each.split(": ") for each in baselines.split("<br>"))
-        assert shown.items() <= row.items()
-        expected = (clicks[name]["no answers"], clicks[name]["40 regions"]) if name in clicks else (row["adapted"], "")
-        assert (adapted, clicked) == expected
+    results = cells("results.md", "## From a simulator") | cells("results.md", "## From class names")
+    for name, _, *figures in rows("../README.md", "## What it gains"):
+        assert figures == [results[name].get(title, "") for title in ("U-Net", "control", "adapted")]
 
 
 def test_every_method_has_a_row():

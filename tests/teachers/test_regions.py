@@ -132,7 +132,7 @@ def test_classes_that_regions_cannot_redraw_are_left_to_the_patches(label, teach
     monkeypatch.setattr(ColorFinder, "groups", ((0, 1, 2),))
     by_model = {"model": ModelTeacher(reader(), ONCE), "names": "never read"} if teacher == "source model" else {}
     monkeypatch.setattr(fitting, "class_phrases", lambda space: [()] * len(space.classes))
-    labels, (note,) = label("colors", **by_model)
+    labels, (note,) = label("colors", rules={"region_similarity": -1}, **by_model)  # as a door is like its car
     assert "Blue" in note
     assert (labels[scene(11) == 2] == 2).mean() > 0.6
 

@@ -100,9 +100,12 @@ class Corrector:
 
     def __init__(self, outlines: Outlines, target: Domain, frames: Sequence[Place], weight: float) -> None:
         """Find the principal components of some `frames`; `weight` is how much an answer counts, above 0."""
-        self.outlines, self.target, self.places = outlines, target, spread_evenly(frames, MAX_FRAMES)
+        self.outlines = outlines
+        self.target = target
+        self.places = spread_evenly(frames, MAX_FRAMES)
         self._ridge = RIDGE / weight
-        network, generator = outlines.network, torch.Generator().manual_seed(0)
+        network = outlines.network
+        generator = torch.Generator().manual_seed(0)
         patches = (each.flatten(1).T for each in network.each(network.features.of, target, self.places, "features"))
         count = -(-SAMPLED_PATCHES // len(self.places))
         sample = torch.cat([each[torch.randperm(len(each), generator=generator)[:count]] for each in patches]).float()
@@ -118,7 +121,8 @@ class Corrector:
 
     def solve(self, points: Sequence[LabeledPoint]) -> Correction:
         """Fit the regression to answers. One with the label 255, "can't tell", only says where not to ask again."""
-        by_frame, dimensions = defaultdict(list), self._axes.shape[1] + 1
+        by_frame = defaultdict(list)
+        dimensions = self._axes.shape[1] + 1
         for point in points:
             by_frame[point.place].append(point)
         examples = {place: self._examples(*own) for place, own in by_frame.items()}
@@ -133,7 +137,8 @@ class Corrector:
         vectors, probabilities, weights, labels = rows.split(columns, 1)
         lacking = (labels == torch.arange(max([known, *(point.label + 1 for point in named)]))).float()
         lacking[:, :known] -= trust * probabilities
-        penalty, weighted = self._ridge * torch.eye(dimensions), (vectors * weights * (labels != IGNORE)).T
+        penalty = self._ridge * torch.eye(dimensions)
+        weighted = (vectors * weights * (labels != IGNORE)).T
         solved = torch.linalg.solve(penalty + weighted @ vectors, weighted @ lacking)
         return Correction(trust, solved, torch.linalg.inv(penalty + (vectors * weights).T @ vectors), marks)
 
@@ -150,7 +155,9 @@ class Corrector:
     def _list_examples(self, *points: LabeledPoint) -> tuple[list[Mark], Tensor]:
         """Return the marks of one frame, and their examples: rows as in `Frame.patches`, with a weight and a label."""
         frame = self.frame(points[0].place)
-        marks, patches, examples = remaining_marks(points, frame.grid), frame.patches, []
+        marks = remaining_marks(points, frame.grid)
+        patches = frame.patches
+        examples = []
         for point, mask in marks:
             cells = torch.from_numpy(coverage(mask, frame.grid)).flatten()
             mean = (cells / cells.sum())[None] @ patches

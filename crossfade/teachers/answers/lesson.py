@@ -80,13 +80,17 @@ class Lesson:
         self, corrector: Corrector, outlines: Outlines, locator: Locator, file: Path, has_source_model: bool
     ) -> None:
         """Prepare all frames; `outlines` has the regions that can be named."""
-        self.corrector, self.file, self.has_source_model = corrector, file, has_source_model
+        self.corrector = corrector
+        self.file = file
+        self.has_source_model = has_source_model
         self.fixed = outlines.network.frame.unknown if has_source_model else ()
-        self._outlines, self._locator = outlines, locator
+        self._outlines = outlines
+        self._locator = locator
         answers = read_answers(file)
         earlier = [found for each, found in zip(answers, locator.frames(answers), strict=True) if each.review is None]
         frames = dict([*map(locator.kept, corrector.places), *filter(None, earlier)])
-        self.places, self.seen = [*frames], [*frames.values()]
+        self.places = [*frames]
+        self.seen = [*frames.values()]
         outlines.find(corrector.target, self.places, "target")
         self._questions = Questions(corrector, self.places, self._found_regions)
         self._added = corrector.target.label_space.added

@@ -49,9 +49,11 @@ class PhraseScorer:
         """Load a model (see `Helper.folder`) onto the device of `features`, in its precision, and embed phrases."""
         folder = SIGLIP.folder(name, root)
         tokenizer, model = _load(folder)
-        self._features, self._device = features, features.model.mean.device
+        self._features = features
+        self._device = features.model.mean.device
         self._key = f"{weights_hash(folder / WEIGHTS)} {WINDOW} {SHARPNESS}"
-        self._vision, self._side = model.vision_model.to(self._device), model.config.vision_config.image_size
+        self._vision = model.vision_model.to(self._device)
+        self._side = model.config.vision_config.image_size
         self._vision.use_head = False
         for tower in (self._vision, model.text_model.to(self._device)):
             reduce_linear_layers(tower.encoder, features.precision)
@@ -93,7 +95,8 @@ class PhraseScorer:
     def _embed(self, image: NDArray[np.uint8], features: Tensor) -> Tensor:
         """Compute an embedding (C, h, w) of unit length for each patch of DINOv2's `features`."""
         guide = features.chunk(BLOCKS)[-1].to(self._device).float()
-        grid, head = guide.shape[1:], self._vision.head
+        grid = guide.shape[1:]
+        head = self._vision.head
         guide = F.normalize((guide - guide.mean((1, 2), keepdim=True)).flatten(1).T, dim=1)
         with self._autocast():
             tokens = F.interpolate(self._tokens(image).float(), grid, mode="bilinear")[0].flatten(1).T

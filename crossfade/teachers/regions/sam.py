@@ -57,7 +57,8 @@ class RegionFinder:
         self._side = self._model.config.prompt_encoder_config.image_size
         settings = SIDE, PROMPTS, MIN_IOU, MIN_STABILITY, MIN_CELLS, SAME
         self._key = " ".join([weights_hash(folder / WEIGHTS), *map(str, settings)])
-        width, cells = self._model.config.mask_decoder_config.hidden_size, self._side // STRIDE
+        width = self._model.config.mask_decoder_config.hidden_size
+        cells = self._side // STRIDE
         self._shapes = [torch.Size((1, width // n, cells // k, cells // k)) for n, k in ((8, 1), (4, 2), (1, 4))]
         reduce_linear_layers(self._model.vision_encoder, features.precision)
 
