@@ -120,7 +120,12 @@ def test_a_model_is_learned_from_class_names(result):
 
 
 def test_the_student_with_a_detail_branch_is_learned_from_a_source(result):
-    assert result("with_detail") == {"kind": "detailed_vit", "frames": 36, "float64": 0}
+    assert (result("with_detail")["kind"], result("with_detail")["float64"]) == ("detailed_vit", 0)
+
+
+def test_a_memory_runs_on_the_device_only_if_its_interval_is_given(result):
+    by_default, asked = result("with_detail")["carried"]
+    assert by_default == 0 < asked
 
 
 def test_stcl_trains_deterministically(result):

@@ -26,7 +26,9 @@ import crossfade as cf
 from crossfade.config.experiments import experiment_text
 from crossfade.config.schema import check_params
 from crossfade.data.dataset import ClipDataset
+from crossfade.data.video.reader import open_frames
 from crossfade.errors import UserError
+from crossfade.inference.stream import segment
 from crossfade.methods import METHODS, build_method, method_config
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
 from crossfade.models.frame.frozen_vit import FrozenViT, FrozenViTConfig
@@ -237,15 +239,18 @@ def from_classes(folder, device, counted):
 
 
 def with_detail(folder, device, counted):
-    """Run `cf.adapt` with a source, and segment the video with the memory; return the network's kind and the frames."""
+    """Run `cf.adapt` with a source, and segment the video by default and with the memory; count the frames it carries."""
     toy_lines.write_pan(folder / "lines.mp4", (96, 128))
     toy_lines.write_source(folder / "sim", (96, 128))
     with pytest.MonkeyPatch.context() as patch, counted() as seen:
         make_small(patch)
         given = {"classes": toy_lines.CLASSES, "source": folder / "sim", "device": device, "steps": 2}
         model = cf.adapt(folder / "lines.mp4", out=folder / "fine", **given).model
-        frames = len([*cf.predict(model, folder / "lines.mp4", device=device)])
-    return {"kind": model.config.frame.kind, "frames": frames, "float64": len(seen["float64"])}
+        carried = [
+            sum(frame.is_carried for frame in segment(each, open_frames(folder / "lines.mp4"), device))
+            for each in (model, model.with_interval(12))
+        ]
+    return {"kind": model.config.frame.kind, "carried": carried, "float64": len(seen["float64"])}
 
 
 def main(folder, *parts):
