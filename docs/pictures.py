@@ -4,8 +4,7 @@ python docs/pictures.py                   the diagrams of the pipeline and of ST
 python docs/pictures.py demo FOLDER       both domains, the README's animation and the recipe's steps, of the demo
 python docs/pictures.py highway FOLDER    a frame of drive.mp4, for the adaptation in docs/own-footage.md
 python docs/pictures.py names FOLDER      frames of drives/, for the adaptation to class names on that page
-python docs/pictures.py adapted FOLDER    the page of the adaptation in docs/own-footage.md
-python docs/pictures.py review FOLDER     the page of a review for that adaptation
+python docs/pictures.py review FOLDER     the page of a review, for the adaptation to drive.mp4
 python docs/pictures.py teach FOLDER      the page of `review --teach`, for the same adaptation
 python docs/pictures.py mlflow URL        MLflow's comparison for the demo, while `mlflow ui` serves it
 python docs/pictures.py prefect URL       Prefect's page of the latest flow run, for docs/clusters.md
@@ -260,7 +259,11 @@ def draw_highway(folder: str) -> None:
     for which, title in (("source", "trained on rendered towns"), ("adapted", "adapted, without labels")):
         model = cf.load_model(Path(folder, "models", which))
         row[title] = overlay(frame, cf.predict(model, Image.fromarray(frame)).labels, model.colors)
-    save_grid([{title: fit(image, 270) for title, image in row.items()}], "highway.jpg")
+    height, width = frame.shape[:2]
+    ahead = np.s_[9 * height // 20 : 3 * height // 4, 7 * width // 20 : 13 * width // 20]
+    whole = {title: fit(image, 270) for title, image in row.items()}
+    enlarged = {f"{title}: the road ahead": fit(image[ahead], 270) for title, image in row.items()}
+    save_grid([whole, enlarged], "highway.jpg")
 
 
 def draw_names(folder: str) -> None:
@@ -276,13 +279,6 @@ def draw_names(folder: str) -> None:
     panels = strip(painted, [""] * len(painted))
     sheet = stacked([panels, *legend(model.classes, colors, panels.shape[1])])
     Image.fromarray(sheet).save(IMAGES / "names.jpg", quality=90, optimize=True)
-
-
-def shoot_adaptation(folder: str) -> None:
-    """Take a screenshot of the page that `crossfade adapt` has written."""
-    with browser_page(1100, 1000) as page:
-        page.goto((Path(folder) / "index.html").resolve().as_uri())
-        save_screenshot(page, "adapted.png")
 
 
 def shoot_review(folder: str) -> None:
@@ -320,7 +316,7 @@ def shoot_mlflow(url: str) -> None:
     with browser_page(1400, 760) as page:
         view = urllib.parse.urlencode({"orderByKey": "metrics.`eval/miou`", "compareRunsMode": "CHART"})
         page.goto(f"{url}/#/experiments/{experiment}/runs?{view}&workflowType=machine_learning")
-        page.get_by_text("dinov2_stcl seed-0").first.wait_for()
+        page.get_by_text("detail_stcl seed-0").first.wait_for()
         page.mouse.click(1364, 36)  # closes the side panel that MLflow opens on a first visit
         page.get_by_placeholder("Search metric charts").fill("eval/miou$|eval/temporal_consistency$")
         save_screenshot(page, "mlflow-runs.png")
@@ -371,7 +367,6 @@ if __name__ == "__main__":
         "demo": draw_demo,
         "highway": draw_highway,
         "names": draw_names,
-        "adapted": shoot_adaptation,
         "review": shoot_review,
         "teach": shoot_lesson,
         "mlflow": shoot_mlflow,

@@ -239,7 +239,7 @@ def from_classes(folder, device, counted):
 
 
 def with_detail(folder, device, counted):
-    """Run `cf.adapt` with a source, and segment the video by default and with the memory; count the frames it carries."""
+    """Run `cf.adapt` with a source, and count the frames that its memory carries by default and if it is asked to."""
     toy_lines.write_pan(folder / "lines.mp4", (96, 128))
     toy_lines.write_source(folder / "sim", (96, 128))
     with pytest.MonkeyPatch.context() as patch, counted() as seen:
