@@ -2,8 +2,9 @@
 
 import sys
 import time
+from collections.abc import Iterable, Iterator
 from datetime import timedelta
-from typing import Literal, Self, final
+from typing import Literal, Self, TypeVar, final
 
 from rich.console import Console
 from rich.progress import (
@@ -18,6 +19,8 @@ from rich.progress import (
     TimeRemainingColumn,
     TransferSpeedColumn,
 )
+
+Item = TypeVar("Item")
 
 _COUNTS: dict[str, tuple[type[ProgressColumn], ...]] = {
     "items": (MofNCompleteColumn,),
@@ -93,6 +96,14 @@ class StepProgress:
             left = timedelta(seconds=round((self.total - done) * self.seconds_per_step))
             note += f"  {left} left" if left else ""
             print(f"{self.title}: step {done}/{self.total}  {note}", file=sys.stderr, flush=True)
+
+
+def tracked(items: Iterable[Item], title: str, total: int) -> Iterator[Item]:
+    """Yield the items, of which there are `total`, under a progress bar; without a title, none is drawn."""
+    with ProgressBar(title, total, shown=bool(title)) as bar:
+        for item in items:
+            yield item
+            bar.advance()
 
 
 def readable(size: float) -> str:

@@ -25,8 +25,8 @@ TRAINING = 1
 TEACHING = 1
 """The version of fitted teachers and of their pseudo-labels."""
 
-VOTING = 3
-"""The version of how names and regions label the target; only teachers that have either depend on it."""
+VOTING = 4
+"""The version of how names, regions and a student label the target; teachers with names or regions depend on it."""
 
 CORRECTION = 4
 """The version of how answers correct a teacher; in a project, only answers about regions depend on it."""

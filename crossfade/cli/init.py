@@ -65,9 +65,9 @@ def main(options: argparse.Namespace) -> int:
 
         write_png(options.folder / SHEET, own.sheet)
         print(f"check the labels:     {options.folder / SHEET}")
-    print(f"run it:               cd {quote(str(options.folder))} && crossfade run")
+    print(f"run it:               cd {quote(str(options.folder))} && crossfade run   (or: dvc repro)")
     if is_own:
-        print("see the table again:  crossfade compare")
+        print("then compare runs:    crossfade compare   (or: mlflow ui)")
     else:
         print("choose another one:   crossfade use   (lists all experiments)")
     return 0

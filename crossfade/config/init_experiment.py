@@ -28,7 +28,7 @@ from crossfade.data.survival import InputPlan
 from crossfade.datasets.folder.config import OwnFolderConfig
 from crossfade.datasets.folder.index import as_footage, find_files
 from crossfade.datasets.folder.labels import id_table
-from crossfade.datasets.folder.splits import find_videos
+from crossfade.datasets.folder.splits import describe_scored, find_videos
 from crossfade.datasets.frames_with_labels import open_footage
 from crossfade.datasets.street.towns import TOWNS, street_classes, street_synonyms
 from crossfade.errors import UserError, error_context
@@ -263,7 +263,7 @@ def plan_experiment(source: Side, target: Side, classes: Path | None, on_gpu: bo
     if found.reader is None:
         said.append(
             "the target has no labels, so the table will have no mIoU: to get one, label some of its images like those "
-            "of the source, and put these PNGs into labels/ there"
+            "of the source, and put these PNGs into labels/ there, or name their folder by --target-labels"
         )
     elif target.table is None and not found.reader.is_named:
         assumed = found.examples, found.reader
@@ -348,8 +348,10 @@ def _inspect_domain(name: str, side: Side) -> _DomainSummary:
         files = find_files(config)
         splits: tuple[str, ...] = ("train", "val")
         if files.images:
-            splits = tuple({split for split, _ in find_videos(config, files)})
-            labels, notes = [*files.matched.values()], files.notes
+            videos = find_videos(config.model_copy(update={"frames": None}), files)
+            splits = tuple({split for split, _ in videos})
+            labels = [*files.matched.values()]
+            notes = [*files.notes, *(describe_scored(files, videos) if name == "target" else ())]
             photos = [files.root / image.path for image in spread_evenly(files.images, PREVIEW_FRAMES)]
             frames = [Example.of(photo.name, read_image(photo.parent, photo.name)) for photo in photos]
             size = image_size(photos[0])

@@ -6,7 +6,7 @@
 seeds: [0]             # for real: [0, 1, 2], which shows how much a result varies
 
 pairs:
-  own: {source: source, target: target, label_space: own, size: $size$scored}   # height, width
+  own: {source: source, target: target, label_space: own, size: $size$scored}   # height, width; DINOv2 needs about 480×640, so smaller frames are enlarged
 
 data_sets:             # paths.yaml says where they are
   source: {kind: folder, frames: $source_images$source}   # for real: without `frames`

@@ -31,6 +31,7 @@ from crossfade.models.frame.base import resized_labels
 from crossfade.models.video_network import VideoNetwork
 from crossfade.optical_flow.archive import OpticalFlowArchive, check_fits
 from crossfade.optical_flow.field import OpticalFlow
+from crossfade.progress import tracked
 
 WARM_UP = 3
 """Number of initial frames that are excluded from the timing."""
@@ -42,13 +43,14 @@ Between = tuple[OpticalFlow | None, OpticalFlow | None]
 
 @dataclass(frozen=True)
 class Options:
-    """Which visualizations an evaluation produces besides the metrics.
+    """What an evaluation shows besides the metrics.
 
     Attributes:
         strips: number of frames that are shown side by side with their label and predictions.
         clip_frames: number of frames of the side-by-side video.
         reference: caption of the reference network.
         rate: frames per second of the side-by-side video.
+        title: of the progress bar; empty: none is drawn.
     """
 
     recipe: str = "prediction"
@@ -56,6 +58,7 @@ class Options:
     clip_frames: int = 24
     reference: str = "source_only"
     rate: float = 8.0
+    title: str = ""
 
 
 def evaluate(
@@ -99,7 +102,8 @@ def evaluate(
     confusion, pictures = ConfusionMatrix(wanted), _sample_writer(domain, options, with_reference=reference is not None)
     by_frame: list[tuple[str, np.ndarray]] = []
     seconds: list[float] = []
-    for sample, elapsed in _predict_samples(networks, domain, pictures, device, steady):
+    samples = _predict_samples(networks, domain, pictures, device, steady)
+    for sample, elapsed in tracked(samples, options.title, sum(len(video.frames) for video in domain.videos)):
         seconds.append(elapsed)
         for metric in metrics.values():
             metric.observe(sample)

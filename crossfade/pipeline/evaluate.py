@@ -43,6 +43,7 @@ from crossfade.models.video_network import VideoNetwork
 from crossfade.pipeline.domain_pair import DomainPair, indexed_pair
 from crossfade.pipeline.prepare import prepare_pair
 from crossfade.pipeline.workspace import LEFT_OUT, SOURCE, TARGET, Workspace
+from crossfade.progress import tracked
 from crossfade.tracking.base import NoTracker, Tracker
 from crossfade.tracking.mlflow import open_tracker
 from crossfade.tracking.provenance import is_untrained, read_run
@@ -130,6 +131,7 @@ def _scored(pair: DomainPair, recipe: str, folder: Path, start: Path, device: to
     reference = None if is_untrained(start) else load_model(start, pair.label_space)
     # The recipe `source_only` is its own source model, but not that of a recipe with another network.
     options = Options(recipe=recipe) if recipe == Options.reference else Options(recipe, reference="source model")
+    options = replace(options, title=f"evaluate {recipe}")
     shown = None if reference is None else reference.network
     result = _evaluate_network(model, model.network, pair.evaluation, device, shown, options)
     gap, features = measure_gaps(pair, reference, model, device) if pair.source and reference else ({}, {})
@@ -315,6 +317,7 @@ def category_features(
     chosen = spread_evenly(known, frames)
     few = len({video for video, _ in chosen}) < FOLDS
     outputs = _embed_frames(network, domain, [frame for _, frame in chosen], device)
+    outputs = tracked(outputs, f"domain gap: features of {domain.manifest.data_set}", len(chosen))
     for place, ((video, frame), (embedding, logits)) in enumerate(zip(chosen, outputs, strict=True)):
         group = place * FOLDS // len(chosen) if few else video
         grid = (embedding.shape[-2], embedding.shape[-1])

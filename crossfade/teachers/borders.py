@@ -1,9 +1,10 @@
 """Join a teacher's probabilities with those of a student that has learned the source down to its pixels.
 
-The teacher knows more about what the target shows, from names, regions and answers, but it decides for cells of 8
-pixels. The student has a say in a class as far as two things hold. It draws the class better on the source, where the
-truth is known. And it recognizes the class in the target, which shows in its agreeing with the teacher there as much as
-on the source. So the student decides about a cable, and the teacher about real clutter that no simulator has shown.
+The teacher knows more about a strange target, from names, regions and answers, but it decides for cells of 8 pixels.
+The student has a say in a class as far as two things hold. It draws the class better on the source, where the truth is
+known, by a margin that grows with the gap between the domains. And it recognizes the class in the target, which shows
+in its agreeing with the teacher there as much as on the source. So the student decides about a cable, and the teacher
+about real clutter that no simulator has shown.
 """
 
 from collections.abc import Sequence
@@ -25,6 +26,7 @@ from crossfade.inference.enlarging import labels_at
 from crossfade.metrics.confusion import ConfusionMatrix
 from crossfade.models.frame.base import upsample
 from crossfade.models.frame.detailed_vit import reduced, reduced_size, shrink_of
+from crossfade.models.frame.frozen_vit import BLOCKS
 from crossfade.models.video_network import VideoNetwork
 from crossfade.teachers.base import Teacher, TeacherContext
 from crossfade.teachers.overview import labeled_places
@@ -57,12 +59,20 @@ class Student:
     @torch.no_grad()
     def predict(self, domain: Domain, place: Place) -> Tensor:
         """Return the probabilities (K, h, w) for a frame in its own shape, at the stride of the logits, on the CPU."""
-        own, coarse = domain.undistorted(place[0]), self.features.model
-        _, frame = frame_to_tensor(own.image(*place), own.size)
-        features = self.features.of_frame(reduced(frame, shrink_of(self.network.frame)))
-        given = {1: frame, coarse.stride: features.float()}
-        logits = self.network.frame.decode({k: each.to(coarse.mean.device) for k, each in given.items()}).logits
+        coarse = self.features.model
+        given = zip((1, coarse.stride), self._encode(domain, place), strict=True)
+        logits = self.network.frame.decode({k: each.to(coarse.mean.device) for k, each in given}).logits
         return logits[0].cpu().softmax(0)
+
+    def embed(self, domain: Domain, place: Place) -> Tensor:
+        """Return the patches of a frame as unit vectors (N, C) of the encoder's last block."""
+        _, features = self._encode(domain, place)
+        return F.normalize(features[0].chunk(BLOCKS)[-1].flatten(1).T, dim=1)
+
+    def _encode(self, domain: Domain, place: Place) -> tuple[Tensor, Tensor]:
+        own = domain.undistorted(place[0])
+        _, frame = frame_to_tensor(own.image(*place), own.size)
+        return frame, self.features.of_frame(reduced(frame, shrink_of(self.network.frame))).float()
 
 
 @dataclass(frozen=True)
@@ -73,6 +83,7 @@ class Borders:
         teacher_iou, student_iou: (K,) in [0, 1], on the source; NaN for a class that it does not show.
         transfer: (K,) in [0, 1], 1 less what the IoU between the two loses from the source to the target. A teacher
             that hardly finds a class on the source thus cannot object to it.
+        overlap: see `domain_overlap`.
     """
 
     student: Student
@@ -80,6 +91,7 @@ class Borders:
     teacher_iou: Tensor
     student_iou: Tensor
     transfer: Tensor
+    overlap: float = 0.0
 
     @classmethod
     def of(cls, student: Student, teacher: Teacher, source: Domain, target: Domain, places: Sequence[Place]) -> Self:
@@ -90,23 +102,35 @@ class Borders:
             return [labels_at(each[None].cpu(), domain.size, False)[0] for each in both]
 
         taught, own, on_source, on_target = (ConfusionMatrix(len(source.label_space.classes)) for _ in range(4))
-        for place in _scored_frames(source):
+        scored = _scored_frames(source)
+        compared = spread_evenly(places, COMPARED_FRAMES)
+        for place in scored:
             truth, (theirs, ours) = torch.from_numpy(source.label_of(*place).copy()).long(), labels(source, place)
             taught.update(theirs, truth)
             own.update(ours, truth)
             on_source.update(ours, theirs)
-        for place in spread_evenly(places, COMPARED_FRAMES):
+        for place in compared:
             on_target.update(*labels(target, place))
         absent = own.counts.sum(1) == 0
         teacher_iou, student_iou = (matrix.iou().float().masked_fill(absent, torch.nan) for matrix in (taught, own))
         transfer = 1 - (on_source.iou().nan_to_num() - on_target.iou().nan_to_num())
-        return cls(student, target, teacher_iou, student_iou, transfer.float().clamp(max=1))
+        overlap = domain_overlap(
+            [student.embed(source, place) for place in scored[:SCORED_FRAMES]],
+            [student.embed(target, place) for place in compared],
+        )
+        return cls(student, target, teacher_iou, student_iou, transfer.float().clamp(max=1), overlap)
 
     @property
     def lead(self) -> Tensor:
-        """How clearly (K,) the student draws each class better: 1 with half as many wrong pixels for each right one."""
-        odds = (self.student_iou.logit(1e-3) - self.teacher_iou.logit(1e-3)).exp()
-        return (odds - 1).nan_to_num(0.0).clamp(0, 1).square()
+        """How much (K,) it counts that the student draws each class better, in [0, 1].
+
+        For a strange target, it is 0 for equal IoUs, and 1 with half as many wrong pixels for each right one. For a
+        target like the source, the teacher knows nothing more, so equal IoUs give each of the two half of the say.
+        """
+        odds = (self.student_iou.logit(1e-3) - self.teacher_iou.logit(1e-3)).exp().nan_to_num(0.0)
+        strange = (odds - 1).clamp(0, 1).square()
+        alike = odds.square() / (1 + odds.square())
+        return strange.maximum(self.overlap * alike)
 
     def labels(self, scores: Tensor, place: Place, answered: Tensor | None = None) -> NDArray[np.uint8]:
         """Return the class ids (H, W) of a frame of the target, given the teacher's `scores` (K, h, w).
@@ -135,17 +159,38 @@ class Borders:
 
         drawn = listed(self.lead * self.transfer > 0.5, self.student_iou, self.teacher_iou)
         unfit = listed(self.student_iou < MIN_FIT, self.student_iou)
-        notes = (
-            [f"The student outvotes the teacher where its IoU on the source is clearly higher: {drawn}."]
-            if drawn
-            else []
-        )
+        notes = []
+        if drawn:
+            notes.append(
+                "The pseudo-labels follow the pretrained student rather than the teacher for these classes, in which "
+                f"its IoU on the source is higher: {drawn}."
+            )
+        if self.overlap > 0.5:
+            notes.append("The target looks much like the source, so adapting may gain little over the source alone.")
         if unfit:
             notes.append(
                 f"After its pretraining, the student has a low IoU even on its own source: {unfit}. Check the labels "
                 "of these classes, train for longer, or choose a larger size if they are small."
             )
         return notes
+
+
+def domain_overlap(source: Sequence[Tensor], target: Sequence[Tensor]) -> float:
+    """Rate in [0, 1] how hard two domains are to tell apart by the unit vectors (N, C) of some frames of each.
+
+    It is a two-sample test: if they are the same, half of the target's patches have their nearest neighbor in the
+    source rather than in another frame of the target. Frames of one scene therefore count as a strange target.
+    """
+    count = min(len(source), len(target))
+    if count < 2:
+        return 0.0
+    frames = spread_evenly(target, count)
+    in_source = torch.cat([*source[: count - 1]])
+    nearer = [
+        (own @ in_source.T).amax(1) > (own @ torch.cat([*frames[:k], *frames[k + 1 :]]).T).amax(1)
+        for k, own in enumerate(frames)
+    ]
+    return min(1.0, 2 * float(torch.cat(nearer).float().mean()))
 
 
 def _scored_frames(source: Domain) -> list[Place]:

@@ -8,7 +8,7 @@ import pytest
 import torch
 from helpers.toy_video import scene, video_on_disk
 
-from crossfade.teachers.borders import Borders
+from crossfade.teachers.borders import Borders, domain_overlap
 
 RED, GREEN, BLUE, NEVER = range(4)
 
@@ -19,7 +19,11 @@ def sure(ids):
 
 def saying(labels_of):
     """A teacher or a student that gives these labels to frame k."""
-    return SimpleNamespace(predict=lambda domain, place: sure(labels_of(place[1])), coarse=lambda domain: domain)
+    return SimpleNamespace(
+        predict=lambda domain, place: sure(labels_of(place[1])),
+        coarse=lambda domain: domain,
+        embed=lambda domain, place: torch.ones(1, 1),
+    )
 
 
 def blunt(k):
@@ -46,8 +50,31 @@ def test_the_student_draws_what_the_teacher_cannot_and_the_teacher_decides_the_r
     expected[:4, 30:], expected[12, 6] = GREEN, NEVER  # the source has no such class, so the student has no say
     assert np.array_equal(borders.labels(sure(taught), place), expected)
     assert borders.notes == [
-        "The student outvotes the teacher where its IoU on the source is clearly higher: Blue (80 against 33)."
+        "The pseudo-labels follow the pretrained student rather than the teacher for these classes, in which its IoU "
+        "on the source is higher: Blue (80 against 33)."
     ]
+
+
+@pytest.mark.parametrize(
+    ("overlap", "own_iou", "decides"), [(0.1, 0.83, "teacher"), (1.0, 0.83, "student"), (1.0, 0.75, "teacher")]
+)
+def test_a_small_lead_on_the_source_decides_only_in_a_target_that_is_like_it(domain, overlap, own_iou, decides):
+    scores = torch.tensor([[0.9, 0.9, 0.8, torch.nan], [0.89, 0.89, own_iou, torch.nan]])
+    borders = Borders(saying(scene), domain, *scores, torch.ones(4), overlap)
+    labels = borders.labels(sure(blunt(0)), (domain.videos[0], 0))
+    assert np.array_equal(labels, {"teacher": blunt(0), "student": scene(0)}[decides])
+    assert any("looks much like the source" in note for note in borders.notes) == (overlap == 1)
+
+
+def test_domains_overlap_less_the_further_apart_they_are_however_many_frames_each_has():
+    torch.manual_seed(0)
+
+    def frames(count, shift):
+        return [*torch.nn.functional.normalize(torch.randn(count, 300, 16) + shift, dim=2)]
+
+    same, near, far = (domain_overlap(frames(4, 0.0), frames(12, shift)) for shift in (0.0, 0.4, 3.0))
+    assert same > 0.9 > near > 0.1 > far
+    assert domain_overlap(frames(1, 0.0), frames(12, 0.0)) == 0
 
 
 def test_a_student_that_is_lost_in_the_target_has_little_say_however_well_it_draws_the_source(domain):

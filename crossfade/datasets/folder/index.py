@@ -12,7 +12,14 @@ from crossfade.data.video.folder import in_order
 from crossfade.data.video.reader import VIDEO_SUFFIXES
 from crossfade.datasets.folder.config import OwnFolderConfig, input_paths
 from crossfade.datasets.folder.labels import check_classes, id_table, read_labels
-from crossfade.datasets.folder.splits import CLIP_FRAMES, SHARES, Files, find_videos, held_out_sequences
+from crossfade.datasets.folder.splits import (
+    CLIP_FRAMES,
+    SHARES,
+    Files,
+    describe_scored,
+    find_videos,
+    held_out_sequences,
+)
 from crossfade.datasets.footage import index as footage
 from crossfade.datasets.footage.config import FootageConfig, FootageLabels
 from crossfade.datasets.spec import DatasetSpec
@@ -35,7 +42,8 @@ def prepare(config: OwnFolderConfig, folder: Path, workers: int = 1) -> Manifest
     found = find_videos(config, files)
     used = [files.labels[image.path] for _, images in found for image in images if image.path in files.labels]
     labels = read_labels([files.matched[path] for path in used], config, folder)
-    for sentence in (*files.notes, *labels.notes, *footage.describe_held_out(held_out_sequences(config, found))):
+    held_out = footage.describe_held_out(held_out_sequences(config, found))
+    for sentence in (*files.notes, *labels.notes, *held_out, *describe_scored(files, found)):
         print(f"{folder.name}: {sentence}")
     videos = []
     for split, images in found:

@@ -61,7 +61,7 @@ def find_videos(config: OwnFolderConfig, files: Files) -> list[tuple[str, Sequen
     """
     sequences = _is_video(files) if config.sequences is None else config.sequences
     found: list[tuple[str, Sequence[Picture]]] = []
-    for split, images in _assign_splits(config, files).items():
+    for split, images in _assign_splits(config, files, sequences).items():
         length = 1 if not sequences else CLIP_FRAMES if config.frames else len(images)
         runs = [[*group] for _, group in groupby(images, _sequence_of)]
         clips = [run[k : k + length] for run in runs for k in range(0, len(run), length)]
@@ -84,7 +84,21 @@ def held_out_sequences(config: OwnFolderConfig, found: Sequence[tuple[str, Seque
     return sorted(name.strip("/") for name in {_sequence_of(clip[0]) for _, clip in found} - trained)
 
 
-def _assign_splits(config: OwnFolderConfig, files: Files) -> dict[str, Sequence[Picture]]:
+def describe_scored(files: Files, found: Sequence[tuple[str, Sequence[Picture]]]) -> list[str]:
+    """Say so if the split "val" of `find_videos` has labeled frames of a video that is also trained on."""
+    trained = {_sequence_of(clip[0]) for split, clip in found if split == "train" and len(clip) > 1}
+    scored = [image for split, clip in found if split == "val" for image in clip if image.path in files.labels]
+    shared = [image for image in scored if _sequence_of(image) in trained]
+    if not shared:
+        return []
+    return [
+        f"{len(shared)} of the {len(scored)} labeled frames in the split val, first {shared[0].path}, are from videos "
+        "whose other frames are in the split train, which flatters a score; the data set's key "
+        "`splits: {val: VIDEO/*, train: 1.0}` holds out a whole video"
+    ]
+
+
+def _assign_splits(config: OwnFolderConfig, files: Files, sequences: bool) -> dict[str, Sequence[Picture]]:
     """Assign the images to splits by `config.splits`, folder names or list files, or else by default fractions."""
     found: dict[str, Sequence[Picture]] = {}
     named = {picture.split for picture in files.images if picture.split}
@@ -102,10 +116,33 @@ def _assign_splits(config: OwnFolderConfig, files: Files) -> dict[str, Sequence[
     of_each = not files.labels if config.validation_of_each is None else config.validation_of_each
     divide = _divide_each if of_each and shares else _divide
     found |= zip(shares, divide(left, [*shares.values()], files), strict=True)
+    if "train" in shares:
+        found |= _unlabeled_to_train({split: found[split] for split in shares}, files, sequences)
     for split in given:
         if not found[split]:
             raise UserError(f"the split '{split}' of {files.root} has no image: change `splits`, or add images")
     return found
+
+
+def _unlabeled_to_train(
+    splits: Mapping[str, Sequence[Picture]], files: Files, sequences: bool
+) -> dict[str, Sequence[Picture]]:
+    """Move the videos or single images without any label from the splits that have labels to the split "train".
+
+    They would add nothing to a score, and they are what a model adapts to.
+    """
+
+    def video_of(image: Picture) -> str:
+        return _sequence_of(image) if sequences else image.path
+
+    labeled = {video_of(image) for image in files.images if image.path in files.labels}
+    kept = {
+        split: [image for image in images if video_of(image) in labeled] or images
+        for split, images in splits.items()
+        if split != "train"
+    }
+    trained = {image for images in splits.values() for image in images}.difference(*kept.values())
+    return {"train": [image for image in files.images if image in trained], **kept}
 
 
 def _divide_each(images: Sequence[Picture], shares: Sequence[float], files: Files) -> list[Sequence[Picture]]:
