@@ -142,7 +142,7 @@ class Borders:
         taught = upsample(F.normalize(scores.cpu(), 1, 0)[None], grid)[0]
         ours, theirs = own.max(0).indices, taught.max(0).indices
         # A dispute is about a thin class if either names one. The student has to recognize both classes in the target.
-        weight = self.lead[ours].maximum(self.lead[theirs]) * self.transfer[ours].minimum(self.transfer[theirs])
+        weight = self.lead[ours].maximum(self.lead[theirs]) * self.transfer[ours] * self.transfer[theirs]
         say = torch.where(self.student_iou[theirs].isnan(), 1.0, 1 - weight)  # it cannot object to what it never saw
         if answered is not None:
             say = say.maximum(upsample(answered.cpu()[None, None], grid)[0, 0])

@@ -85,6 +85,12 @@ def test_a_student_that_is_lost_in_the_target_has_little_say_however_well_it_dra
     assert np.array_equal(labels, np.roll(scene(0), 1, 1))
 
 
+def test_the_teacher_tells_two_classes_apart_that_the_student_recognizes_only_in_part(domain):
+    scores = torch.tensor([[0.9, 0.9, 0.33, torch.nan], [0.9, 0.9, 0.8, torch.nan], [1.0, 0.6, 0.6, 1.0]])
+    labels = Borders(saying(scene), domain, *scores).labels(sure(blunt(0)), (domain.videos[0], 0))
+    assert np.array_equal(labels, blunt(0))
+
+
 def test_a_teacher_that_hardly_finds_a_class_in_the_source_cannot_erase_it_in_the_target(domain):
     target, teacher = replace(domain), saying(blunt)
     teacher.predict = lambda seen, place: sure(np.minimum(blunt(place[1]), GREEN if seen is target else BLUE))
