@@ -88,7 +88,7 @@ PAIRS = {
     "rooms": Pair("indoor_sim", "indoor_real", True),
     "dusk": Pair("CARLA", "0001TP", True),
     "car_parts": Pair("other_cars", "cars", True),
-    "crops": Pair("first_crops", "later_crops"),
+    "crops": Pair("first_crops", "later_crops", True),
     "xiph": Pair(None, "xiph", True, is_video=True),
     "cctv": Pair(None, "cctv", is_video=True),
     "davis": Pair(None, "davis", is_video=True),
