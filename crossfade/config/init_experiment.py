@@ -358,7 +358,7 @@ def _inspect_domain(name: str, side: Side) -> _DomainSummary:
         else:
             footage = as_footage(config)
             opened = open_footage(footage.patterns, footage.labels)
-            labels, notes, size = [*opened.labels], opened.notes, opened.sources[0].size
+            labels, notes, size = [*opened.labels], [*opened.notes], opened.sources[0].size
             firsts = (
                 frame for source in spread_evenly(opened.sources, PREVIEW_FRAMES) for _, _, frame in source.picked({0})
             )
