@@ -19,7 +19,7 @@ pytestmark = [pytest.mark.cluster, pytest.mark.timeout(900)]
 
 @pytest.fixture
 def slurm():
-    if local_slurm.missing() or os.geteuid() != 0:
+    if local_slurm.missing() or os.geteuid() != 0:  # a real Slurm cannot start without its daemons and root
         pytest.skip(f"needs root, and apt install {' '.join(sorted(local_slurm.PROGRAMS.values()))}")
     with TemporaryDirectory(prefix="slurm-") as folder, local_slurm.cluster(Path(folder)) as cluster:
         yield "slurm:partition=long,cpus-per-task=1,mem=2G", cluster.environment
