@@ -20,7 +20,7 @@ from crossfade.data.manifest import Manifest
 from crossfade.data.video.identity import content_id
 from crossfade.datasets import data_set_spec, input_states, prepare_data_set
 from crossfade.errors import UserError
-from crossfade.io.files import read_json, read_note, write_json
+from crossfade.io.files import read_json, read_note, remove_leftovers, write_json
 from crossfade.io.readable import discard_unreadable
 from crossfade.io.steps import make_once
 from crossfade.methods.stcl import STCLConfig
@@ -65,6 +65,7 @@ class Work:
     ) -> None:
         """Write the source model `start` and params.yaml into a folder; `workers` render and read data."""
         self.place, self.seed, self.runtime, self.workers = ResultWorkspace(folder), seed, runtime, workers
+        remove_leftovers(folder)
         if start is not None:
             remember_module(start)
             start = replace(start, label_space=config.label_space.name, classes=config.label_space.classes)

@@ -34,6 +34,7 @@ DAMAGED_ZIP = (OSError, KeyError, ValueError, RuntimeError, EOFError, struct.err
 """The exceptions that zipfile raises for a damaged file, depending on where the damage is."""
 _COMMA = re.compile(r'("(?:[^"\\]|\\.)*")|,(?=\s*[}\]])')
 """Matches a JSON string, which is kept, or a trailing comma, which is removed."""
+_PARTS = ".*.part*"
 _PART = re.compile(r"\.(?P<process>\w+-\d+-\d+)-\w+\.part(\.\w+)?")
 
 
@@ -134,10 +135,22 @@ def part_of(path: Path, suffix: str = "") -> Path:
     return path.parent.absolute() / f".{this_process()}-{secrets.token_hex(4)}.part{suffix}"
 
 
+def remove_leftovers(folder: Path) -> None:
+    """Delete the temporary files that dead processes left anywhere below a folder.
+
+    A writer cleans only the folder that it writes to, and a step that was killed just after its swap is not run again.
+    """
+    _remove_abandoned([*folder.rglob(_PARTS)])
+
+
 @cache
 def _sweep(folder: Path) -> None:
     """Delete the temporary files that dead processes left in a folder; runs once per folder and process."""
-    for left in folder.glob(".*.part*"):
+    _remove_abandoned(folder.glob(_PARTS))
+
+
+def _remove_abandoned(temporaries: Iterable[Path]) -> None:
+    for left in temporaries:
         match = _PART.fullmatch(left.name)
         if match and has_ended(match["process"]):
             shutil.rmtree(left, ignore_errors=True) if left.is_dir() else left.unlink(missing_ok=True)

@@ -61,6 +61,18 @@ def test_a_kill_before_any_change_leaves_the_old_or_the_new(tmp_path, name):
     assert len(seen) > 4
 
 
+def test_leftovers_go_without_another_writer_unless_their_process_lives(tmp_path):
+    path = tmp_path / "steps" / "folder"
+    write(path, "old")
+    with atomic_path(tmp_path / "file") as mine:
+        mine.write_text("still being written")
+        assert killed(lambda: write(path, "new"), 4)
+        assert len([*path.parent.iterdir()]) == 2
+        io.remove_leftovers(tmp_path)
+        assert [*path.parent.iterdir()] == [path]
+    assert (tmp_path / "file").read_text() == "still being written"
+
+
 @pytest.mark.parametrize("name", ["file", "folder"])
 def test_everything_is_on_the_disk_before_and_after_it_is_renamed(tmp_path, name, monkeypatch):
     synced, sync = [], os.fsync
