@@ -105,7 +105,8 @@ class Borders:
         scored = _scored_frames(source)
         compared = spread_evenly(places, COMPARED_FRAMES)
         for place in scored:
-            truth, (theirs, ours) = torch.from_numpy(source.label_of(*place).copy()).long(), labels(source, place)
+            truth = torch.from_numpy(source.label_of(*place).copy()).long()
+            theirs, ours = labels(source, place)
             taught.update(theirs, truth)
             own.update(ours, truth)
             on_source.update(ours, theirs)
@@ -140,7 +141,8 @@ class Borders:
         own = self.student.predict(self.target, place)
         grid = own.shape[1], own.shape[2]
         taught = upsample(F.normalize(scores.cpu(), 1, 0)[None], grid)[0]
-        ours, theirs = own.max(0).indices, taught.max(0).indices
+        ours = own.max(0).indices
+        theirs = taught.max(0).indices
         # A dispute is about a thin class if either names one. The student has to recognize both classes in the target.
         weight = self.lead[ours].maximum(self.lead[theirs]) * self.transfer[ours] * self.transfer[theirs]
         say = torch.where(self.student_iou[theirs].isnan(), 1.0, 1 - weight)  # it cannot object to what it never saw
@@ -194,8 +196,10 @@ def domain_overlap(source: Sequence[Tensor], target: Sequence[Tensor]) -> float:
 
 
 def _scored_frames(source: Domain) -> list[Place]:
-    places, classes = labeled_places(source), len(source.label_space.classes)
-    chosen, lacking = spread_evenly(places, SCORED_FRAMES), np.ones(classes, bool)
+    places = labeled_places(source)
+    classes = len(source.label_space.classes)
+    chosen = spread_evenly(places, SCORED_FRAMES)
+    lacking = np.ones(classes, bool)
     for place in [*chosen, *spread_evenly(places, SEARCHED_FRAMES)]:
         shown = np.bincount(source.label_of(*place).ravel(), minlength=classes)[:classes] > 0
         if (lacking & shown).any() and place not in chosen:

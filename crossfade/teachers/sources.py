@@ -52,7 +52,8 @@ class Sources:
         parts = [()] * len(space.classes) if extra is None else extra.parts(space)
         source = _labeled_frames(data.source, count, parts)
         given = _labeled_frames(data.labeled_target, MAX_PATCHES, parts)
-        in_source, in_given = _classes_in(data.source, source), _classes_in(data.labeled_target, given)
+        in_source = _classes_in(data.source, source)
+        in_given = _classes_in(data.labeled_target, given)
         is_rendered = any(video.truth is not None for video, _ in source)  # only these have exact optical flow
         rendered = frozenset(in_source - in_given if is_rendered else ())
         return cls(source, given, frozenset(in_source | in_given), rendered, extra, parts)

@@ -133,14 +133,18 @@ def label_target(
     Raises:
         DownloadError: there is neither a teacher nor a source model.
     """
-    options, refine, teacher = fitted_options(fitted), config.refine, load_fitted(fitted, context)
+    options = fitted_options(fitted)
+    refine = config.refine
+    teacher = load_fitted(fitted, context)
     start = None if start is None else start.to(context.device).eval()
     if teacher is None:
         if start is None:
             raise DownloadError("no teacher could be downloaded, and there is no source model to take its place")
-        teacher, refine = ModelTeacher(start, SOURCE_MODEL_AVERAGING), refine.model_copy(update={"start_weight": 0.0})
+        teacher = ModelTeacher(start, SOURCE_MODEL_AVERAGING)
+        refine = refine.model_copy(update={"start_weight": 0.0})
     places = frames or varied_frames(target, config.frames)
-    understood, outlines = Understood.read(fitted), None
+    understood = Understood.read(fitted)
+    outlines = None
     if isinstance(teacher, FoundationTeacher) and isinstance(options, FoundationOptions):
         outlines = teacher.outlines(options, context, fitted)
     borders = None

@@ -27,7 +27,8 @@ def learn_answers(
     corrected = Corrected(Corrector(outlines, data.target, data.frames, config.point_weight), points)
     points = [mark.point for marks in corrected.correction.marks.values() for mark in marks]
     new = sorted({point.label for point in points} & {*network.frame.unknown})
-    places, parts = dict.fromkeys([*data.frames, *(point.place for point in points if point.region)]), []
+    places = dict.fromkeys([*data.frames, *(point.place for point in points if point.region)])
+    parts = []
     torch.manual_seed(seed)
     for place in places:
         ids = corrected.labels(place, wary=True)

@@ -56,8 +56,10 @@ class Questions:
     """All that can be asked about some frames, which are known by their positions."""
 
     def __init__(self, corrector: Corrector, places: Sequence[Place], regions: Callable[[int], Regions]) -> None:
-        self._places, self._grid = places, corrector.frame(places[0]).grid
-        count, generator = -(-PATCHES // len(places)), torch.Generator().manual_seed(0)
+        self._places = places
+        self._grid = corrector.frame(places[0]).grid
+        count = -(-PATCHES // len(places))
+        generator = torch.Generator().manual_seed(0)
         frames = [_candidates(corrector.frame(place), regions(k), count, generator) for k, place in enumerate(places)]
         self._sizes = [len(each.rows) for each in frames]
         self._all = _Candidates(*map(torch.cat, zip(*frames, strict=True)))
@@ -76,14 +78,16 @@ class Questions:
         return questions
 
     def _worth(self, corrected: Corrected) -> Tensor:
-        correction, is_patch = corrected.correction, self._all.is_patch
+        correction = corrected.correction
+        is_patch = self._all.is_patch
         vectors, probabilities = self._all.rows.tensor_split([len(correction.weights)], 1)
         scores = F.pad(vectors @ correction.weights, (0, 1), value=-1.0)  # there may be one class only
         scores[:, : probabilities.shape[1]] += correction.trust * probabilities
         (first, second), (best, _) = (part.unbind(1) for part in scores.topk(2))
         shares = best[is_patch].bincount(minlength=scores.shape[1]) / is_patch.sum()
         interest = shares.clamp(min=MIN_CLASS_SHARE)[best] ** -0.5 * torch.exp(CLOSENESS * (second - first))
-        moved, patches = vectors @ correction.covariance, vectors[is_patch]
+        moved = vectors @ correction.covariance
+        patches = vectors[is_patch]
         removed = ((moved @ (patches.T * interest[is_patch] @ patches)) * moved).sum(1)
         removed /= torch.where(is_patch, 1.0, 1 / region_weights(vectors)) + (moved * vectors).sum(1)
         is_part = is_patch & torch.isin(best, torch.tensor([*corrected.outlines.parts]))
@@ -122,7 +126,8 @@ def _candidates(frame: Frame, regions: Regions, count: int, generator: torch.Gen
 
 def _uniformity(means: Tensor, cover: Tensor) -> Tensor:
     """Rate regions from 0 to 1. One that holds several things has a short mean vector, and is unlike its own parts."""
-    areas, directions = cover.sum(1), F.normalize(means)
+    areas = cover.sum(1)
+    directions = F.normalize(means)
     shared = cover.sqrt() @ cover.sqrt().T
     is_part = (shared > (1 - MIN_PART) * areas) & (shared > MIN_PART * areas[:, None])
     likeness = F.pad((directions @ directions.T).masked_fill(~is_part, 1), (0, 1), value=1.0)  # there may be no region
