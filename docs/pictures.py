@@ -259,7 +259,11 @@ def draw_highway(folder: str) -> None:
     for which, title in (("source", "trained on rendered towns"), ("adapted", "adapted, without labels")):
         model = cf.load_model(Path(folder, "models", which))
         row[title] = overlay(frame, cf.predict(model, Image.fromarray(frame)).labels, model.colors)
-    save_grid([{title: fit(image, 270) for title, image in row.items()}], "highway.jpg")
+    height, width = frame.shape[:2]
+    ahead = np.s_[9 * height // 20 : 3 * height // 4, 7 * width // 20 : 13 * width // 20]
+    whole = {title: fit(image, 270) for title, image in row.items()}
+    enlarged = {f"{title}: the road ahead": fit(image[ahead], 270) for title, image in row.items()}
+    save_grid([whole, enlarged], "highway.jpg")
 
 
 def draw_names(folder: str) -> None:

@@ -17,10 +17,12 @@ optical_flow:
 
 networks:
   lite0: {kind: deeplab, encoder: tf_efficientnet_lite0, pretrained: true, output_stride: 32, skips: [16, 8, 4], channels: 96}
-  dinov2_small: {kind: frozen_vit, encoder: vit_small_patch14_dinov2, pretraining: {name: frozen_head}}
+  dinov2_small:        # a head on a frozen DINOv2, and a branch on the pixels
+    preset: dinov2_detail
+    pretraining: {training: &short {steps: 150, crop: [128, 128]}}
 
 teachers:
-  dinov2: {preset: dinov2_names, towns: 0}
+  dinov2: {preset: dinov2_names, towns: 0, size: [288, 384], frames: 12, source_frames: 12}
 
 pretraining:
   method: {name: supervised, domain: source}
@@ -40,19 +42,22 @@ recipes:
   source_only: {network: lite0, method: {name: supervised, domain: source}, training: {steps: 0}}
   source_longer: {network: lite0, method: {name: supervised, domain: source}}   # the control: more steps, and no footage
   adabn: {network: lite0, method: {name: adabn}}
-  minent: {network: lite0, method: {name: advent, form: entropy}}
   advent: {network: lite0, method: {name: advent}}
-  pixmatch: {network: lite0, method: {name: pixmatch}}
   self_training: {network: lite0, method: {name: self_training, teacher: &ema {decay: 0.97}}}
   mic:
     network: lite0
     method: {name: mic, teacher: *ema, threshold: 0.9, class_balance: 0.5, feature_distance: {things: [apple, orange, banana, leaf]}}
+  stcl:                # on single frames, with its own EMA teacher
+    network: lite0
+    method: {name: stcl, teacher: *ema, alignment: {spans: [1]}}
+    training: {batch: 2}
   dinov2_stcl:         # twice the steps of the others, with half the batch
     preset: dinov2_stcl
     network: lite0
     method: {guards: {start_share: 0.0}}
     training: {optimizer: {lr: 1.0e-3}}
-  dinov2_head: {preset: dinov2_head, network: dinov2_small, method: {frames: 80, source_frames: 24}}
+  detail_source: {preset: detail_source, network: dinov2_small, training: *short}   # the control of the next one
+  detail_stcl: {preset: detail_stcl, network: dinov2_small, training: *short}       # the default recipe
 
 continued: []
 
