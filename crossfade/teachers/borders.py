@@ -127,11 +127,12 @@ class Borders:
 
         For a strange target, it is 0 for equal IoUs, and 1 with half as many wrong pixels for each right one. For a
         target like the source, the teacher knows nothing more, so equal IoUs give each of the two half of the say.
+        Either reason suffices, and two weak ones add up, because IoUs on a few frames vary with the seed.
         """
         odds = (self.student_iou.logit(1e-3) - self.teacher_iou.logit(1e-3)).exp().nan_to_num(0.0)
         strange = (odds - 1).clamp(0, 1).square()
         alike = odds.square() / (1 + odds.square())
-        return strange.maximum(self.overlap * alike)
+        return 1 - (1 - strange) * (1 - self.overlap * alike)
 
     def labels(self, scores: Tensor, place: Place, answered: Tensor | None = None) -> NDArray[np.uint8]:
         """Return the class ids (H, W) of a frame of the target, given the teacher's `scores` (K, h, w).

@@ -56,7 +56,14 @@ def test_the_student_draws_what_the_teacher_cannot_and_the_teacher_decides_the_r
 
 
 @pytest.mark.parametrize(
-    ("overlap", "own_iou", "decides"), [(0.1, 0.83, "teacher"), (1.0, 0.83, "student"), (1.0, 0.75, "teacher")]
+    ("overlap", "own_iou", "decides"),
+    [
+        (0.1, 0.83, "teacher"),
+        (1.0, 0.83, "student"),
+        (1.0, 0.75, "teacher"),
+        (0.0, 0.86, "teacher"),
+        (0.5, 0.86, "student"),  # neither this lead nor this overlap would do alone
+    ],
 )
 def test_a_small_lead_on_the_source_decides_only_in_a_target_that_is_like_it(domain, overlap, own_iou, decides):
     scores = torch.tensor([[0.9, 0.9, 0.8, torch.nan], [0.89, 0.89, own_iou, torch.nan]])
