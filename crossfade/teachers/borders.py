@@ -18,6 +18,7 @@ from numpy.typing import NDArray
 from torch import Tensor
 
 from crossfade.data.dataset import Domain, Place, frame_to_tensor
+from crossfade.data.manifest import Video
 from crossfade.data.spacing import spread_evenly
 from crossfade.frozen.encoder import frozen_vit
 from crossfade.frozen.features import FEATURES, FeatureCache
@@ -75,6 +76,16 @@ class Student:
         return frame, self.features.of_frame(reduced(frame, shrink_of(self.network.frame))).float()
 
 
+class _Mirrored(Domain):
+    """A domain with left and right exchanged. A teacher's head knows its few frames of the source by heart."""
+
+    def image(self, video: Video, k: int) -> np.ndarray:
+        return super().image(video, k)[:, ::-1].copy()
+
+    def label_of(self, video: Video, k: int) -> np.ndarray:
+        return super().label_of(video, k)[:, ::-1].copy()
+
+
 @dataclass(frozen=True)
 class Borders:
     """A student, the target at its size, and how it compares with a teacher on the source.
@@ -95,17 +106,18 @@ class Borders:
 
     @classmethod
     def of(cls, student: Student, teacher: Teacher, source: Domain, target: Domain, places: Sequence[Place]) -> Self:
-        """Compare the two on some frames of the source, and on some of the `places` of the target."""
+        """Compare the two on some mirrored frames of the source, and on some of the `places` of the target."""
 
         def labels(domain: Domain, place: Place) -> list[Tensor]:
             both = teacher.predict(student.coarse(domain), place), student.predict(domain, place)
             return [labels_at(each[None].cpu(), domain.size, False)[0] for each in both]
 
         taught, own, on_source, on_target = (ConfusionMatrix(len(source.label_space.classes)) for _ in range(4))
+        source = _Mirrored(**vars(source))
         scored = _scored_frames(source)
         compared = spread_evenly(places, COMPARED_FRAMES)
         for place in scored:
-            truth = torch.from_numpy(source.label_of(*place).copy()).long()
+            truth = torch.from_numpy(source.label_of(*place)).long()
             theirs, ours = labels(source, place)
             taught.update(theirs, truth)
             own.update(ours, truth)

@@ -22,7 +22,7 @@ from crossfade.teachers.names.reading import NameReader
 from crossfade.teachers.names.weighing import Check, NameWeights
 from crossfade.teachers.overview import changed_classes
 from crossfade.teachers.regions.catalog import Catalog
-from crossfade.teachers.regions.clutter import labeled_objects, similarity, without_clutter
+from crossfade.teachers.regions.clutter import false_alarms, labeled_objects, similarity, without_clutter
 from crossfade.teachers.regions.outlines import Outlines
 
 MIN_TESTED, TESTED_FRACTION = 6, 0.25
@@ -122,7 +122,10 @@ class Voting:
             similarity(objects, self._catalog.patches.of(place), outlines.regions(self._target, place), outlines.rules)
             for place in self._places
         ]
-        return without_clutter(probabilities, torch.stack(alike), names, self._background, classes, outlines.rules)
+        expected = false_alarms(objects, outlines, labeled[-1].domain, labeled[-1].tested, classes)
+        return without_clutter(
+            probabilities, torch.stack(alike), names, self._background, classes, outlines.rules, expected
+        )
 
     def _unclaimed(self, probabilities: Tensor) -> np.ndarray | None:
         """Draw things that went to the background, or without one, things that another word matches better."""

@@ -41,7 +41,8 @@ class Rules(Section):
             fraction of what a true object usually reaches.
         clutter_neighbors: The number of the most similar labeled objects that count for it.
         clutter_quantile: The quantile, over the frames, of a class's best similarity that stands for a true object.
-        min_clutter: If no more of the objects' area is clutter, these are unusual objects, and nothing is removed.
+        min_clutter: The fraction of the objects' area by which clutter has to exceed what the same test finds in
+            the labeled objects. With less, these are unusual objects, and nothing is removed.
         steepness: The slope of the sigmoids at `region_similarity` and `clutter_similarity`.
     """
 
@@ -64,5 +65,5 @@ class Rules(Section):
     clutter_similarity: Fraction = 0.7
     clutter_neighbors: PositiveInt = 3
     clutter_quantile: Fraction = 0.75
-    min_clutter: Fraction = 0.4
+    min_clutter: Fraction = 0.25
     steepness: PositiveFloat = 15.0

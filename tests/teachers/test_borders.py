@@ -8,6 +8,7 @@ import pytest
 import torch
 from helpers.toy_video import scene, video_on_disk
 
+from crossfade.data.dataset import Domain
 from crossfade.teachers.borders import Borders, domain_overlap
 
 RED, GREEN, BLUE, NEVER = range(4)
@@ -17,10 +18,18 @@ def sure(ids):
     return torch.eye(4)[:, np.asarray(ids, int)]
 
 
+def is_mirrored(domain, place):
+    return not np.array_equal(domain.image(*place), Domain.image(domain, *place))
+
+
+def as_seen(domain, place, ids):
+    return sure(ids).flip(2) if is_mirrored(domain, place) else sure(ids)
+
+
 def saying(labels_of):
-    """A teacher or a student that gives these labels to frame k."""
+    """A teacher or a student that gives these labels to frame k, mirrored if the frame is."""
     return SimpleNamespace(
-        predict=lambda domain, place: sure(labels_of(place[1])),
+        predict=lambda domain, place: as_seen(domain, place, labels_of(place[1])),
         coarse=lambda domain: domain,
         embed=lambda domain, place: torch.ones(1, 1),
     )
@@ -86,9 +95,10 @@ def test_domains_overlap_less_the_further_apart_they_are_however_many_frames_eac
 
 def test_a_student_that_is_lost_in_the_target_has_little_say_however_well_it_draws_the_source(domain):
     target, student = replace(domain), saying(scene)
-    student.predict = lambda seen, place: sure(np.roll(scene(place[1]), 20 * (seen is target), 1))
+    student.predict = lambda seen, place: as_seen(seen, place, np.roll(scene(place[1]), 20 * (seen is target), 1))
     teacher = saying(lambda k: np.roll(scene(k), 1, 1))
-    labels = compared(student, teacher, domain, target).labels(teacher.predict(target, (0, 0)), (0, 0))
+    place = target.videos[0], 0
+    labels = compared(student, teacher, domain, target).labels(teacher.predict(target, place), place)
     assert np.array_equal(labels, np.roll(scene(0), 1, 1))
 
 
@@ -100,8 +110,18 @@ def test_the_teacher_tells_two_classes_apart_that_the_student_recognizes_only_in
 
 def test_a_teacher_that_hardly_finds_a_class_in_the_source_cannot_erase_it_in_the_target(domain):
     target, teacher = replace(domain), saying(blunt)
-    teacher.predict = lambda seen, place: sure(np.minimum(blunt(place[1]), GREEN if seen is target else BLUE))
-    labels = compared(saying(scene), teacher, domain, target).labels(teacher.predict(target, (0, 0)), (0, 0))
+    teacher.predict = lambda seen, at: as_seen(seen, at, np.minimum(blunt(at[1]), GREEN if seen is target else BLUE))
+    place = target.videos[0], 0
+    labels = compared(saying(scene), teacher, domain, target).labels(teacher.predict(target, place), place)
+    assert np.array_equal(labels, scene(0))
+
+
+def test_a_teacher_gains_no_say_by_knowing_the_frames_of_the_source_by_heart(domain):
+    target, teacher = replace(domain), saying(blunt)
+    teacher.predict = lambda seen, at: as_seen(
+        seen, at, blunt(at[1]) if seen is target or is_mirrored(seen, at) else scene(at[1])
+    )
+    labels = compared(saying(scene), teacher, domain, target).labels(sure(blunt(0)), (target.videos[0], 0))
     assert np.array_equal(labels, scene(0))
 
 

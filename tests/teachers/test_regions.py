@@ -1,6 +1,7 @@
 """Regions give labels their outlines, leave alone what has none, and find clutter."""
 
 import shutil
+from types import SimpleNamespace
 from unittest.mock import Mock
 
 import numpy as np
@@ -22,7 +23,7 @@ from crossfade.teachers.base import TeacherContext
 from crossfade.teachers.foundation_options import FoundationOptions
 from crossfade.teachers.label import read_pseudo_labels
 from crossfade.teachers.model import ModelTeacher
-from crossfade.teachers.regions import sam
+from crossfade.teachers.regions import clutter, sam
 from crossfade.teachers.regions.clutter import without_clutter
 from crossfade.teachers.regions.outlines import Outlines
 from crossfade.teachers.rules import Rules
@@ -83,14 +84,31 @@ def test_of_two_copies_of_a_mask_the_better_one_stays():
 
 
 @pytest.mark.parametrize(
-    ("alike", "expected"), [([0.8, 0.2, 0.2, 0.2, 0.2], [1, 1, 0, 0, 0]), ([0.8, 0.8, 0.8, 0.8, 0.2], [1] * 5)]
+    ("alike", "false_alarms", "expected"),
+    [
+        ([0.8, 0.2, 0.2, 0.2, 0.2], 0.1, [1, 1, 0, 0, 0]),
+        ([0.8, 0.2, 0.2, 0.2, 0.2], 0.6, [1] * 5),  # the source's own objects fare no better
+        ([0.8, 0.8, 0.8, 0.8, 0.2], 0.1, [1] * 5),
+    ],
 )
-def test_much_that_resembles_neither_source_nor_name_goes_to_the_rest(alike, expected):
+def test_much_that_resembles_neither_source_nor_name_goes_to_the_rest(alike, false_alarms, expected):
     def maps(values):
         return torch.stack([1 - torch.tensor(values), torch.tensor(values)])[None, :, None]
 
-    found = without_clutter(maps([0.9] * 5), maps(alike), maps([0.0, 1, 0, 0, 0]), 0, [1], Rules())
+    found = without_clutter(maps([0.9] * 5), maps(alike), maps([0.0, 1, 0, 0, 0]), 0, [1], Rules(), false_alarms)
     assert found.argmax(1).flatten().tolist() == expected
+
+
+@pytest.mark.parametrize("similarity", [0.8, 0.2])
+def test_false_alarms_are_the_labeled_area_that_is_far_less_alike_than_the_best(tmp_path, monkeypatch, similarity):
+    domain, alike = video_on_disk(tmp_path), torch.full((4, 32, 48), 0.8)
+    alike[2, 14:] = similarity
+    monkeypatch.setattr(clutter, "DomainEmbeddings", lambda *_: SimpleNamespace(of=lambda place: None))
+    monkeypatch.setattr(clutter, "similarity", lambda *_: alike)
+    blue, place = scene(0) == 2, (domain.videos[0], 0)
+    expected = blue[14:].sum() / blue.sum() if similarity < 0.5 else 0
+    assert clutter.false_alarms([], Outlines(None, None), domain, [place], [2]) == pytest.approx(expected, abs=0.02)
+    assert clutter.false_alarms([], Outlines(None, None), domain, [place], [3]) == 0
 
 
 @pytest.fixture

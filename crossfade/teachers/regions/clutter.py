@@ -1,10 +1,13 @@
 """Find real clutter, which a head takes for its objects because a simulator has never shown it anything else.
 
 Regions are compared with the labeled objects, as CNOS compares them with renders (Nguyen et al., ICCV Workshops 2023).
+That also rejects true objects, such as the cells among a hundred that SAM has missed. So the same test runs on labeled
+frames, and only what the target has in excess of these false alarms shows that there is clutter.
 """
 
 from collections.abc import Collection, Sequence
 
+import numpy as np
 import torch
 import torch.nn.functional as F
 from torch import Tensor
@@ -14,6 +17,7 @@ from crossfade.data.spacing import spread_evenly
 from crossfade.models.frame.base import upsample
 from crossfade.teachers.encoded import EncodedNetwork
 from crossfade.teachers.regions.masks import Regions
+from crossfade.teachers.regions.outlines import Outlines
 from crossfade.teachers.regions.similarity import DomainEmbeddings
 from crossfade.teachers.rules import Rules
 
@@ -46,19 +50,44 @@ def similarity(objects: Sequence[Tensor], patches: Tensor, regions: Regions, rul
     return regions.paint(rate(F.normalize(regions.pool(patches), dim=1)), own)
 
 
+def false_alarms(
+    objects: Sequence[Tensor], outlines: Outlines, domain: Domain, places: Sequence[Place], classes: Collection[int]
+) -> float:
+    """Return the fraction of the labeled area of some classes that is taken for clutter, in some frames of a domain."""
+    embeddings, rules = DomainEmbeddings(outlines.network, domain, places), outlines.rules
+    alike = torch.stack([similarity(objects, embeddings.of(at), outlines.regions(domain, at), rules) for at in places])
+    labels = np.stack([resize_labels(domain.label_of(*at), (alike.shape[2], alike.shape[3])) for at in places])
+    return _mean_in_objects(_unlike(alike, rules), torch.from_numpy(labels).long(), classes)
+
+
 def without_clutter(
-    probabilities: Tensor, alike: Tensor, names: Tensor, background: int, classes: Collection[int], rules: Rules
+    probabilities: Tensor,
+    alike: Tensor,
+    names: Tensor,
+    background: int,
+    classes: Collection[int],
+    rules: Rules,
+    expected: float = 0.0,
 ) -> Tensor:
-    """Move from some classes to the background what is neither `alike` nor found by `names`; all are (N, K, H, W)."""
-    ids = [*classes]
-    usual = alike.amax((2, 3)).quantile(rules.clutter_quantile, 0).clamp(min=1e-6)[:, None, None]
-    resembles = torch.sigmoid(rules.steepness * (alike / usual - rules.clutter_similarity))
+    """Move from some classes to the background what is neither `alike` nor found by `names`; all are (N, K, H, W).
+
+    `expected` is the rate of `false_alarms`.
+    """
     unlike = torch.zeros_like(alike)
-    unlike[:, ids] = 1 - resembles.maximum(names)[:, ids]
-    labels = probabilities.max(1, keepdim=True).indices
-    of_objects = unlike.gather(1, labels)[torch.isin(labels, torch.tensor(ids))]
-    if of_objects.sum() <= rules.min_clutter * len(of_objects):
+    unlike[:, [*classes]] = _unlike(alike, rules).minimum(1 - names)[:, [*classes]]
+    if _mean_in_objects(unlike, probabilities.max(1).indices, classes) <= expected + rules.min_clutter:
         return probabilities
     result = probabilities * (1 - unlike)
     result[:, background] += (probabilities * unlike).sum(1)
     return result
+
+
+def _unlike(alike: Tensor, rules: Rules) -> Tensor:
+    usual = alike.amax((2, 3)).quantile(rules.clutter_quantile, 0).clamp(min=1e-6)[:, None, None]
+    return torch.sigmoid(rules.steepness * (rules.clutter_similarity - alike / usual))
+
+
+def _mean_in_objects(maps: Tensor, labels: Tensor, classes: Collection[int]) -> float:
+    """Average each pixel's value in maps (N, K, H, W) for its label (N, H, W), where that is one of some classes."""
+    inside = torch.isin(labels, torch.tensor([*classes]))
+    return float(maps.movedim(1, -1)[inside].gather(1, labels[inside, None]).sum() / inside.sum().clamp(min=1))
