@@ -10,6 +10,7 @@ labels. The rows are:
     clicks    the same after 40 answers of a simulated person (see benchmarks/persons.py)
     control   the same network, which trains on the source alone for as many steps
     unet      a U-Net that trains on the source for the CPU time of the whole command (see benchmarks/unet.py)
+    scenes    that U-Net with its settings for whole scenes
     before    the same commands in the checkout `--before`
 
 `sheets/` in the work folder gets some frames of each pair at their full size, with the masks of all rows. Several
@@ -59,8 +60,8 @@ from crossfade.training.config import Runtime, TrainingConfig
 from crossfade.training.domains import Domains
 from crossfade.training.trainer import Trainer
 
-ROWS = ("adapted", "control", "unet", "clicks", "before")
-ON_THE_SOURCE = ("control", "unet")
+ROWS = ("adapted", "control", "unet", "scenes", "clicks", "before")
+ON_THE_SOURCE = ("control", "unet", "scenes")
 MAX_SCORED, SHOWN, DEFAULT_MINUTES, ANSWERS = 50, 3, 3.0, 40
 
 
@@ -85,6 +86,9 @@ PAIRS = {
     "camvid": Pair("idda", "camvid", True),
     "vessels": Pair("first_vessels", "later_vessels", True),
     "cityscapes": Pair("idda", "cityscapes"),
+    "nuclei": Pair("nuclei_sim", "nuclei_real", True),
+    "cracks": Pair("first_cracks", "later_cracks", True),
+    "membranes": Pair("first_membranes", "later_membranes"),
     "rooms": Pair("indoor_sim", "indoor_real", True),
     "dusk": Pair("CARLA", "0001TP", True),
     "car_parts": Pair("other_cars", "cars", True),
@@ -158,12 +162,18 @@ class Trial:
         return self._predicted("control", None)
 
     def unet(self) -> dict[str, Any]:
+        return self._by_unet("unet")
+
+    def scenes(self) -> dict[str, Any]:
+        return self._by_unet("scenes")
+
+    def _by_unet(self, row: str) -> dict[str, Any]:
         adapted = replace(self, seed=self.options.seeds[0]).result("adapted")
-        unet = UNet(len(self.target.classes), tuple(adapted["size"]), self.seed)
+        unet = UNet(len(self.target.classes), tuple(adapted["size"]) if row == "unet" else None, self.seed)
         steps = unet.fit(self.source, adapted["cpu_seconds"])
         for image, _ in self.scored:
-            write_png(self.folder("masks", "unet") / f"{image.stem}.png", unet.predict(image))
-        return self._scores("unet") | {"steps": steps}
+            write_png(self.folder("masks", row) / f"{image.stem}.png", unet.predict(image))
+        return self._scores(row) | {"steps": steps}
 
     def _by_commands(self, row: str, checkout: Path | None, *more: str) -> dict[str, Any]:
         work, out = self.options.work, self.folder("models", row)
@@ -221,7 +231,7 @@ def main(words: Sequence[str] | None = None) -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     add_arguments(parser)
     parser.add_argument("--pairs", nargs="+", choices=PAIRS, default=[*PAIRS])
-    parser.add_argument("--rows", nargs="+", choices=ROWS, default=ROWS[:3])
+    parser.add_argument("--rows", nargs="+", choices=ROWS, default=ROWS[:4])
     parser.add_argument("--seeds", nargs="+", type=int, default=[0])
     parser.add_argument("--minutes", type=float, default=DEFAULT_MINUTES, help="the budget of crossfade adapt")
     parser.add_argument("--tune", action="store_true", help="score the first halves, to choose settings")

@@ -18,7 +18,8 @@ from crossfade.io.files import read_json, write_png
 
 FOLDERS = (
     "indoor_sim", "indoor_real", "desk_sim", "desk_real", "underwater", "aerial", "crops", "davis", "xiph", "cctv",
-    "tabletop", "cables_sim", "cables_real", "vessels", "idda", "cityscapes",
+    "tabletop", "cables_sim", "cables_real", "vessels", "cracks", "membranes", "nuclei_sim", "nuclei_real", "idda",
+    "cityscapes",
 )  # fmt: skip
 """The sets in `--domains`."""
 DRIVE_CLASSES = (
@@ -28,7 +29,9 @@ DRIVE_CLASSES = (
 """CamVid's classes under names that no street table has, so that no rendered town helps."""
 CAR_PARTS = ("background", "bumper", "glass", "door", "light", "hood", "mirror", "trunk", "wheel")
 """The car parts without their sides."""
-CAR_SIZE, SOURCE_CARS, SOURCE_CROPS, SOURCE_VESSELS = (512, 512), 60, 8, 14
+CAR_SIZE, SOURCE_CARS, SOURCE_CROPS = (512, 512), 60, 8
+OWN_SOURCES = {"vessels": 14, "cracks": 30, "membranes": 8}
+"""The sets whose first half gives so many frames of the source, and the rest of it the footage."""
 
 
 @dataclass(frozen=True)
@@ -90,12 +93,10 @@ def find_sets(options: argparse.Namespace) -> dict[str, LabeledSet]:
         found["first_crops"] = replace(crops, pairs=crops.pairs[:SOURCE_CROPS])
         # The first half has none of the source's frames.
         found["later_crops"] = replace(crops, pairs=crops.pairs[SOURCE_CROPS:])
-    if vessels := found.get("vessels"):  # its second half is scored, and the first gives the source and the footage
-        first, second = vessels.first_half.pairs, vessels.second_half.pairs
-        found["first_vessels"] = replace(vessels, pairs=first[:SOURCE_VESSELS])
-        found["later_vessels"] = replace(
-            vessels, pairs=[*first[SOURCE_VESSELS:], *second], half=len(first) - SOURCE_VESSELS
-        )
+    for name, count in OWN_SOURCES.items():
+        if whole := found.get(name):
+            found[f"first_{name}"] = replace(whole, pairs=whole.pairs[:count])
+            found[f"later_{name}"] = replace(whole, pairs=whole.pairs[count:], half=len(whole.first_half.pairs) - count)
     found["camvid"] = replace(found["0016E5"], classes=drives.CLASSES.classes)
     return found
 

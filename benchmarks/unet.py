@@ -1,6 +1,7 @@
 """The baseline of every pair with a source: a U-Net of segmentation_models_pytorch, trained on that source alone.
 
 It gets what crossfade's student gets: the same input size, crops around rare classes, color changes, and the Dice loss.
+A second setting suits whole scenes, of which such a crop shows too little.
 """
 
 import math
@@ -28,6 +29,8 @@ from crossfade.losses.dice import dice_loss
 from crossfade.methods.supervised import SupervisedConfig
 
 BATCH, CROP, LR, ENCODER_LR, WARMUP = 4, 160, 2e-3, 3e-4, 0.03
+SCENE_SIZE, SCENE_ENCODER_LR = (192, 256), 5e-5
+"""For scenes, frames are small, and the encoder stays near ImageNet's, whose BatchNorm statistics it keeps."""
 DECODER = (128, 64, 32, 24, 16)
 """Half of the usual widths, which doubles the steps in a given time."""
 MAX_PIXELS = 500_000_000
@@ -36,11 +39,11 @@ MEAN, DEVIATION = 0.45, 0.225
 
 
 class UNet:
-    """A U-Net on ResNet-18 with ImageNet weights, for inputs with the pixels of `size`."""
+    """A U-Net on ResNet-18 with ImageNet weights, for inputs with the pixels of `size`, or else for scenes."""
 
-    def __init__(self, classes: int, size: tuple[int, int], seed: int) -> None:
+    def __init__(self, classes: int, size: tuple[int, int] | None, seed: int) -> None:
         torch.manual_seed(seed)
-        self.classes, self.size = classes, size
+        self.classes, self.size, self.for_scenes = classes, size or SCENE_SIZE, size is None
         network = smp.Unet("tu-resnet18", classes=classes, decoder_channels=DECODER)
         self.network = network.to(memory_format=torch.channels_last)
 
@@ -53,6 +56,8 @@ class UNet:
         pixels = sum(np.bincount(ids[::4, ::4].ravel(), minlength=IGNORE + 1)[: self.classes] for _, ids in frames)
         options = SupervisedConfig(**preset("networks", "dinov2_detail")["pretraining"]["method"])
         weights, network = balanced_weights(pixels.tolist(), options.class_balance), self.network.train()
+        network.encoder.train(not self.for_scenes)
+        rates = SCENE_ENCODER_LR if self.for_scenes else ENCODER_LR, LR
         groups = [
             network.encoder.parameters(),
             [*network.decoder.parameters(), *network.segmentation_head.parameters()],
@@ -60,7 +65,7 @@ class UNet:
         optimizer = torch.optim.AdamW([{"params": group} for group in groups], fused=True)
         began, steps = time.process_time(), 0
         while (done := (time.process_time() - began) / seconds) < 1:
-            for group, lr in zip(optimizer.param_groups, (ENCODER_LR, LR), strict=True):
+            for group, lr in zip(optimizer.param_groups, rates, strict=True):
                 group["lr"] = lr * min(done / WARMUP, 1 - done)
             batch = collate([_crop(*frames[k]) for k in torch.randint(len(frames), (BATCH,))])
             batch = photometric(geometric(batch, options.geometric), options.photometric)

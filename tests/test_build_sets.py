@@ -3,6 +3,7 @@
 import numpy as np
 import pytest
 from PIL import Image
+from scipy.io import savemat
 
 from benchmarks.build_sets.__main__ import main
 from benchmarks.build_sets.frames import LabeledFrame
@@ -68,6 +69,24 @@ def test_a_render_without_a_mask_is_left_out_and_a_mask_is_thresholded(tmp_path)
     save(folder / "masks/1.png", [[0, 127, 128]])
     (label,) = (build(tmp_path, "cables_sim") / "labels").iterdir()
     assert (label.name, np.array(Image.open(label)).tolist()) == ("far_1.png", [[0, 0, 1]])
+
+
+def test_segments_of_a_crack_photo_without_a_stated_class_are_ignored(tmp_path):
+    clone = tmp_path / "cuilimeng/CrackForest-dataset"
+    save(clone / "image/001.jpg", [[(9, 9, 9)] * 3] * 2)
+    (clone / "groundTruth").mkdir()
+    savemat(clone / "groundTruth/001.mat", {"groundTruth": {"Segmentation": np.array([[1, 2, 3]] * 2, np.uint16)}})
+    assert np.array(Image.open(build(tmp_path, "cracks") / "labels/001.png"))[0].tolist() == [0, 1, 255]
+
+
+def test_nuclei_keep_their_brightness_and_lose_their_numbers(tmp_path):
+    root = tmp_path / "DeepTrackAI/cell_counting_dataset/cell nuclei"
+    save(root / "masks/a.png", [[(0, 0, 0), (1, 0, 0), (3, 0, 0)]])
+    (root / "images").mkdir()
+    Image.fromarray(np.array([[120, 800, 4095]], np.uint16)).save(root / "images/a.tif")
+    out = build(tmp_path, "nuclei_real")
+    assert np.array(Image.open(out / "labels/a.png")).tolist() == [[0, 1, 1]]
+    assert np.allclose(np.array(Image.open(out / "images/a.jpg"))[0, :, 0], (15, 100, 255), atol=3)
 
 
 def test_a_set_that_is_in_no_repository_names_its_download(tmp_path):

@@ -31,7 +31,7 @@ class LabeledFrame:
 
 
 def read_pixels(path: Path, mode: str = "RGB") -> np.ndarray:
-    """Decode an image to uint8, (H, W, 3) for "RGB" and (H, W) for "L"; UserError if it is missing or damaged."""
+    """Decode an image in a Pillow mode, (H, W, 3) for "RGB" and else (H, W); UserError if it is missing or damaged."""
     try:
         with Image.open(path) as image:
             return np.asarray(image.convert(mode))

@@ -4,10 +4,12 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
+import cv2
 import numpy as np
+from scipy.io import loadmat
 
 from benchmarks.build_sets.frames import LabeledFrame, ids_from_colors, ids_from_grays, read_pixels, resized
-from crossfade.data.label_space import load_label_space
+from crossfade.data.label_space import IGNORE, load_label_space
 from crossfade.errors import UserError
 
 NYU_STILLS = (
@@ -24,6 +26,7 @@ NYU_STILLS = (
 SUIM_STILLS = 109
 HRF_LEFT_OUT = ("11_h", "12_h", "13_h")
 """The measured copy lacks the labels of these photos."""
+NUCLEI_SHAPE, NUCLEI_RENDERS = (520, 696), 60
 IDDA_ROWS = 888
 """The rows above the hood, which is labeled as a car."""
 CITYSCAPES_FRAMES = (
@@ -157,6 +160,42 @@ def _vessels(clone: Path) -> Iterator[LabeledFrame]:
             yield _thresholded(image.stem, image, clone / f"vessel_mask_images/{image.stem}.tif")
 
 
+def _cracks(clone: Path) -> Iterator[LabeledFrame]:
+    """The labeled photos of CrackForest (Shi et al., 2016). Segments after the second have no stated class."""
+    for file in _files(clone, "groundTruth/*.mat"):
+        segments = loadmat(file, simplify_cells=True)["groundTruth"]["Segmentation"]
+        ids = np.where(segments > 2, IGNORE, segments - 1).astype(np.uint8)
+        yield LabeledFrame(file.stem, read_pixels(clone / f"image/{file.stem}.jpg"), ids)
+
+
+def _membranes(clone: Path) -> Iterator[LabeledFrame]:
+    """The labeled sections of the ISBI 2012 challenge (Arganda-Carreras et al., 2015), in the order of their depth."""
+    root = clone / "data/membrane/train"
+    for k in range(30):
+        yield _thresholded(f"{k:02d}", root / f"image/{k}.png", root / f"label/{k}.png")
+
+
+def _nuclei_real(clone: Path) -> Iterator[LabeledFrame]:
+    """BBBC039 (Caicedo et al., 2019). The lower half of the camera's 12 bits has nearly all pixels."""
+    for image in _files(clone, "cell nuclei/images/*.tif"):
+        gray = (read_pixels(image, "I") // 8).clip(max=255).astype(np.uint8)
+        ids = read_pixels(clone / f"cell nuclei/masks/{image.stem}.png").any(2).astype(np.uint8)
+        yield LabeledFrame(image.stem, np.dstack([gray] * 3), ids)
+
+
+def _nuclei_sim(_: Path) -> Iterator[LabeledFrame]:
+    """A crude simulator for those pictures: blurred, noisy ellipses of one brightness each."""
+    random = np.random.default_rng(0)
+    for k in range(NUCLEI_RENDERS):
+        gray, ids = np.full(NUCLEI_SHAPE, random.uniform(5, 30)), np.zeros(NUCLEI_SHAPE, np.uint8)
+        for _ellipse in range(random.integers(20, 140)):
+            box = random.uniform(0, NUCLEI_SHAPE[::-1]), random.uniform(14, (30, 44)), random.uniform(0, 180)
+            cv2.ellipse(gray, box, random.uniform(50, 200), -1)
+            cv2.ellipse(ids, box, 1, -1)
+        gray = cv2.GaussianBlur(gray, (0, 0), 1.5) + random.normal(0, 4, NUCLEI_SHAPE)
+        yield LabeledFrame(f"{k:03d}", np.dstack([gray.clip(0, 255).astype(np.uint8)] * 3), ids)
+
+
 def _idda(clone: Path) -> Iterator[LabeledFrame]:
     """IDDA (Alberti et al., 2020) in CamVid's classes, at its full width."""
     ids = ((20,), (1, 11), (5,), (6, 7), (8,), (9, 19), (12, 13), (2,), (10,), (4,), (16, 17, 18))
@@ -205,6 +244,10 @@ SETS = {
     "cables_sim": PublishedSet("pablomalvido/cables_segmentation", _cables_sim, ("background", "cable"), 98),
     "cables_real": PublishedSet("pablomalvido/cables_segmentation", _cables_real, ("background", "cable"), 98),
     "vessels": PublishedSet("zcienka/blood-vessels-segmentation", _vessels, ("background", "blood vessel"), 98),
+    "cracks": PublishedSet("cuilimeng/CrackForest-dataset", _cracks, ("background", "crack"), 98),
+    "membranes": PublishedSet("zhixuhao/unet", _membranes, ("membrane", "cell interior"), 98),
+    "nuclei_sim": PublishedSet("DeepTrackAI/cell_counting_dataset", _nuclei_sim, ("background", "cell nucleus"), 98),
+    "nuclei_real": PublishedSet("DeepTrackAI/cell_counting_dataset", _nuclei_real, ("background", "cell nucleus"), 98),
     "idda": PublishedSet("lambdavi/SatDrive-SegFL", _idda, CAMVID.classes, 95),
     "cityscapes": PublishedSet(
         "cityscapes", _cityscapes, CAMVID.classes, 98, "leftImg8bit/ and gtFine/ from cityscapes-dataset.com"
