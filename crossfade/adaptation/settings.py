@@ -35,7 +35,7 @@ from crossfade.errors import UserError, error_context
 from crossfade.frozen.encoder import ENCODERS
 from crossfade.io.files import expanded
 from crossfade.labels.classes.class_list import find_classes
-from crossfade.methods.frozen_head import FrozenHeadConfig
+from crossfade.methods.frozen_head import USEFUL_STEPS, FrozenHeadConfig
 from crossfade.methods.memory import TrainMemoryConfig
 from crossfade.methods.stcl import STCLConfig
 from crossfade.models.checkpoint_io import Model
@@ -167,7 +167,8 @@ def resolve(given: Given) -> AdaptConfig:
     # A longer training gets more pseudo-labels too.
     config = replace(config, teacher=updated(teacher, frames=round(teacher.frames * max(1.0, factor) ** 0.5)))
     if config.pretraining is None:  # a trial or the seconds of a frozen head leave no need for fewer steps
-        return config.with_steps(given.steps or round(config.steps * max(1.0, factor)))
+        steps = round(config.steps * max(1.0, factor))
+        return config.with_steps(given.steps or (min(steps, USEFUL_STEPS) if start.is_frozen else steps))
     config = config.with_steps(given.steps or max(1, round(config.steps * factor)))
     assert isinstance(config.source, OwnFolderConfig)
     drawn = 2 * config.steps * config.training.batch  # indexing more frames than the trainings draw would be in vain

@@ -30,6 +30,9 @@ from crossfade.threads import parallel_map
 
 BATCH = 512
 """Patches of the target in a step, or of the source if there is no teacher."""
+KEPT_PATCHES = 2 * MAX_PATCHES
+USEFUL_STEPS = 50 * KEPT_PATCHES // BATCH
+"""The steps of fifty passes over the patches that are kept of a domain, which `--minutes` does not exceed."""
 
 
 class FrozenHeadConfig(MethodConfig):
@@ -154,6 +157,6 @@ def _patches(frames: Sequence[LabeledFrame], features: FeatureCache, name: str) 
     encoded, parts = parallel_map(features.of, [image for image, _ in frames], features.model.mean.is_cpu), []
     with ProgressBar(f"student: features of the {name}", len(frames)) as bar:
         for (_, labels), each in zip(frames, encoded, strict=True):
-            parts.append(Patches.of_frame(each, labels, max(1, 2 * MAX_PATCHES // len(frames))))
+            parts.append(Patches.of_frame(each, labels, max(1, KEPT_PATCHES // len(frames))))
             bar.advance()
     return Patches.joined(parts)

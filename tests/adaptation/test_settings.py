@@ -43,6 +43,13 @@ def test_more_minutes_bring_more_steps_and_more_labeled_frames():
     assert [(each.steps, each.teacher.frames) for each in found] == [(300, 40), (300, 40), (1200, 80)]
 
 
+def test_hours_bring_a_frozen_head_more_frames_but_not_more_passes_over_its_patches():
+    hour, four = (settings(classes=["reef", "fish"], budget="gpu", minutes=minutes) for minutes in (60, 240))
+    assert hour.steps == four.steps < 10_000
+    assert four.teacher.frames > hour.teacher.frames
+    assert settings(classes=["reef", "fish"], steps=20_000).steps == 20_000
+
+
 def test_a_long_training_with_rendered_towns_keeps_less_of_the_source_model():
     found = map(with_final_steps, (settings(), settings(), settings(source="none")), (300, 1200, 1200))
     assert [each.method.guards.start_share for each in found] == [0.5, 0.25, 0.5]
