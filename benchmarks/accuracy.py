@@ -251,14 +251,13 @@ def main(words: Sequence[str] | None = None) -> int:
 
 
 def print_tables(results: Mapping[str, Mapping[str, list[dict[str, Any]]]], sets: Mapping[str, LabeledSet]) -> None:
-    """For each pair, the mIoU, the seconds of the command with the first seed, and the IoU by class."""
+    """For each pair, the mIoU, the seconds of both commands with the first seed, and the IoU by class."""
     for name, rows in results.items():
-        title = f"{name} (chose settings)" if PAIRS[name].tuned else name
-        lines = [
-            [row, spread([each["miou"] for each in runs]), f"{runs[0].get('seconds', np.nan):.0f}", *by_class(runs)]
-            for row, runs in rows.items()
-        ]
-        print_table([title, "mIoU", "seconds", *sets[PAIRS[name].target].classes], lines)
+        title, lines = f"{name} (chose settings)" if PAIRS[name].tuned else name, []
+        for row, runs in rows.items():
+            times = (f"{runs[0][key]:.0f}" if key in runs[0] else "" for key in ("seconds", "predict_seconds"))
+            lines.append([row, spread([each["miou"] for each in runs]), *times, *by_class(runs)])
+        print_table([title, "mIoU", "adapt, s", "predict, s", *sets[PAIRS[name].target].classes], lines)
 
 
 if __name__ == "__main__":
