@@ -179,7 +179,8 @@ def adapt_footage(
     )
     given = Given(
         patterns, start, shape, _budget(budget, earlier or out, runtime), minutes=minutes, steps=steps, batches=batches,
-        copies=out / WORK / "converted", **{name: values.get(name) for name in ("teacher", *DATA)},
+        copies=out / WORK / "converted", other_shapes={each.size for each in opened.values()},
+        **{name: values.get(name) for name in ("teacher", *DATA)},
     )  # fmt: skip
     config = resolve(given)
     config.check_teachable(has_model)

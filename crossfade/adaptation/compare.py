@@ -14,6 +14,7 @@ from crossfade.adaptation.footage import moment_of, thumbnail_of
 from crossfade.adaptation.report import Findings, Scores, Shrunk, verdict_by_agreement
 from crossfade.adaptation.steps import Work
 from crossfade.adaptation.verdict import Verdict
+from crossfade.config.schema import Params
 from crossfade.data.clip import IGNORE
 from crossfade.data.dataset import Domain, Place
 from crossfade.data.manifest import Video
@@ -23,8 +24,11 @@ from crossfade.device import choose_device
 from crossfade.metrics.confusion import ConfusionMatrix
 from crossfade.models.checkpoint_io import Model
 from crossfade.models.frame.third_party import can_run_in_threads
+from crossfade.pipeline.domain_pair import DomainPair
+from crossfade.pipeline.teach import pretrained_student
 from crossfade.review.predictions import Predictions, Reviewed, contents_of, fingerprint, last_labels
 from crossfade.teachers.base import Teacher, TeacherContext
+from crossfade.teachers.borders import Borders, Student
 from crossfade.teachers.teach import fitted_version, load_fitted
 from crossfade.threads import in_background, parallel_map, per_thread
 from crossfade.tracking.mlflow import open_tracker
@@ -82,7 +86,8 @@ def compare(
     clips = [_frames_until(domain, place, whole) for place in places]
     labels, reference, agreement, other_light = _segment(models, clips, device), None, None, None
     if (teacher := load_fitted(fitted, work.context)) is not None:
-        reference = _reference(teacher, domain, places, labels[0])
+        borders = None if before is None else borders_on(work.pair, work.params, work.seed, teacher, work.context)
+        reference = _reference(teacher, borders, domain, places, labels[0])
         agreement = _mean_iou(labels, reference, len(classes))
         relit = [[_change_light(frame, k) for frame in clip] for k, clip in enumerate(clips)]
         other_light = _mean_iou(_segment(models, relit, device), reference, len(classes))
@@ -132,11 +137,32 @@ def log_findings(trained: Path, findings: Findings, page: Path, work: Work) -> N
         tracker.close()
 
 
-def judge(before: Model, after: Model, teacher: Teacher, held_out: Domain, device: str | None = None) -> Verdict:
+def borders_on(
+    pair: DomainPair, params: Params, seed: int, teacher: Teacher, context: TeacherContext
+) -> Borders | None:
+    """Let a student with a detail branch have its say on held-out frames, as it has in the pseudo-labels.
+
+    The teacher alone would prefer a model that draws thin things as badly as it does itself.
+    """
+    network = pretrained_student(pair, params, seed)
+    if network is None or pair.source is None:
+        return None
+    held_out = pair.evaluation
+    return Borders.of(Student.of(network, context), teacher, pair.source, held_out, _compared_frames(held_out))
+
+
+def judge(
+    before: Model,
+    after: Model,
+    teacher: Teacher,
+    held_out: Domain,
+    device: str | None = None,
+    borders: Borders | None = None,
+) -> Verdict:
     """Give the verdict that the findings of `compare` would give, for two models with the classes of any domain."""
     models, places = [before, after], _compared_frames(held_out)
     labels = _segment(models, [_frames_until(held_out, place, models) for place in places], device)
-    reference = _reference(teacher, held_out, places, labels[0])
+    reference = _reference(teacher, borders, held_out, places, labels[0])
     agreement = _mean_iou(labels, reference, len(after.classes))
     return verdict_by_agreement(agreement, _shrunk_classes(labels, reference, after.classes))
 
@@ -161,9 +187,18 @@ def _segment(models: Sequence[Model], clips: Sequence[Sequence[np.ndarray]], dev
     )
 
 
-def _reference(teacher: Teacher, domain: Domain, places: Sequence[Place], source: np.ndarray) -> np.ndarray:
+def _reference(
+    teacher: Teacher, borders: Borders | None, domain: Domain, places: Sequence[Place], source: np.ndarray
+) -> np.ndarray:
     """Return the teacher's class ids (N, H, W), and 255 where it or the source model has a class that it lacks."""
-    labels = np.array([teacher.predict(domain, place).max(0).indices.cpu().numpy() for place in places], np.uint8)
+
+    def label(place: Place) -> np.ndarray:
+        if borders is None:
+            return teacher.predict(domain, place).max(0).indices.cpu().numpy()
+        coarse = borders.student.coarse(domain)
+        return borders.labels(teacher.predict(coarse, place), place, teacher.changed_by_answers(coarse, place))
+
+    labels = np.array([*map(label, places)], np.uint8)
     return np.where(np.isin(labels, teacher.unknown) | np.isin(source, teacher.unknown), np.uint8(IGNORE), labels)
 
 

@@ -7,7 +7,7 @@
 
 import copy
 import math
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import reduce
 from pathlib import Path
@@ -23,7 +23,7 @@ from crossfade.adaptation.start import Start, is_default_model
 from crossfade.config.presets import KEY, merged, preset, read_presets, resolved_network
 from crossfade.config.schema import Pretraining
 from crossfade.config.students import BUDGETS, DETAILED, DETAILED_ON_GPU, FROZEN, MEMORY_RECIPE, STUDENTS, Student
-from crossfade.data.dataset import fitted_size, shrinking_note
+from crossfade.data.dataset import fitted_size, rows_to_store, shrinking_note
 from crossfade.data.folders import existing_folder
 from crossfade.data.label_space import OWN
 from crossfade.data.survival import InputPlan
@@ -73,6 +73,7 @@ class Given:
 
     Attributes:
         shape: (H, W) of the frames.
+        other_shapes: those of any further frames, such as upright photos among wide ones.
         batches: as in `FootageConfig`.
         copies: the folder into which a teacher of another library is converted.
     """
@@ -89,6 +90,7 @@ class Given:
     steps: int | None = None
     batches: tuple[int, ...] = ()
     copies: Path = Path()
+    other_shapes: Collection[tuple[int, int]] = ()
 
     @property
     def fine_tuned(self) -> Model | None:
@@ -172,7 +174,7 @@ def resolve(given: Given) -> AdaptConfig:
     config = config.with_steps(given.steps or max(1, round(config.steps * factor)))
     assert isinstance(config.source, OwnFolderConfig)
     drawn = 2 * config.steps * config.training.batch  # indexing more frames than the trainings draw would be in vain
-    return replace(config, source=updated(config.source, frames=max(drawn, config.source.frames or 0)))
+    return replace(config, source=updated(config.source, frames=max(drawn, config.source.frames or 0), sequences=False))
 
 
 def size_notes(config: AdaptConfig, shape: tuple[int, int]) -> list[str]:
@@ -215,12 +217,13 @@ def fitted_to_source(config: AdaptConfig, given: Given, labels: Sequence[NDArray
     def cropped(training: TrainingConfig) -> TrainingConfig:
         return updated(training, crop=plan.crop(min(training.crop or plan.size)))
 
-    height = max(config.footage.height, plan.size[0])
+    height = max(config.footage.height, rows_to_store(given.other_shapes, plan.size))
+    shapes = [(each.shape[0], each.shape[1]) for each in labels]
     return replace(
         config,
         size=plan.size,
         footage=updated(config.footage, height=height),
-        source=updated(config.source, height=height),
+        source=updated(config.source, height=max(height, rows_to_store(shapes, plan.size))),
         training=cropped(config.training),
         pretraining=updated(first, training=cropped(first.training)),
         network=config.network if known else {**config.network, "shrink": plan.shrink},
@@ -284,8 +287,8 @@ def _for_size(given: Given, values: Mapping[str, Any]) -> Values:
     if given.start.is_sized and given.detail is None and math.prod(size) > math.prod(teacher):
         factor = min(1.0, (max(TEACHER_PIXELS[1], math.prod(teacher)) / math.prod(size)) ** 0.5)
         teacher = round(factor * size[0]), round(factor * size[1])
-    rows = max(FootageConfig(**values["footage"]).height, size[0], fitted_size(given.shape, teacher)[0])
-    return {"teacher": {"size": teacher}, "footage": {"height": rows}}
+    rows = (rows_to_store(given.other_shapes, each) for each in (size, fitted_size(given.shape, teacher)))
+    return {"teacher": {"size": teacher}, "footage": {"height": max(FootageConfig(**values["footage"]).height, *rows)}}
 
 
 def _with_detail(config: AdaptConfig, student: Student) -> AdaptConfig:

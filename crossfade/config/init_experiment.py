@@ -19,16 +19,17 @@ from crossfade.config.paths import Paths
 from crossfade.config.presets import preset, read_presets
 from crossfade.config.schema import check_params
 from crossfade.config.students import DETAILED, DETAILED_ON_GPU, LITE, STUDENTS
-from crossfade.data.dataset import fitted_size
+from crossfade.data.dataset import fitted_size, rows_to_store
 from crossfade.data.folders import existing_folder
 from crossfade.data.images import image_size, read_image
 from crossfade.data.label_space import NO_CLASS, OWN, LabelSpace, plain, published_table
 from crossfade.data.spacing import spread_evenly
 from crossfade.data.survival import InputPlan
+from crossfade.data.video.sizes import usual_shape
 from crossfade.datasets.folder.config import OwnFolderConfig
 from crossfade.datasets.folder.index import as_footage, find_files
 from crossfade.datasets.folder.labels import id_table
-from crossfade.datasets.folder.splits import describe_scored, find_videos
+from crossfade.datasets.folder.splits import describe_scored, find_videos, own_splits
 from crossfade.datasets.frames_with_labels import open_footage
 from crossfade.datasets.street.towns import TOWNS, street_classes, street_synonyms
 from crossfade.errors import UserError, error_context
@@ -44,6 +45,7 @@ from crossfade.labels.overview import (
     read_classes_at_full_size,
     read_examples,
     sheet_rows,
+    shown_classes,
 )
 from crossfade.teachers.names.phrases import class_phrases
 from crossfade.teachers.names.siglip import SIGLIP
@@ -111,8 +113,8 @@ TARGET_IMAGES_RANGE = (96, 200)
 """Minimum and maximum number of target images per split; large images get fewer, as their optical flow is slow."""
 LARGE_IMAGE_PIXELS = 480 * 640
 """The number of pixels above which an image counts as large."""
-SAMPLED_LABELS = 24
-"""Number of labels of each domain that are read."""
+SAMPLED_LABELS, SAMPLED_SIZES = 24, 100
+"""Number of labels of each domain that are read, and of images whose size is looked up."""
 MAX_ORIENTATION_CHECKS = 2000
 """Largest number of labeled photos of a domain whose orientation is looked up."""
 
@@ -170,15 +172,21 @@ class Experiment(NamedTuple):
 
 
 class _DomainSummary(NamedTuple):
-    """A summary of one domain: the (H, W) of its frames, its splits, examples, their label reader, and notes."""
+    """A summary of one domain: the (H, W) of some frames, its splits, examples, their label reader, and notes."""
 
-    size: tuple[int, int]
+    sizes: Sequence[tuple[int, int]]
     splits: tuple[str, ...]
     examples: Sequence[Example]
     reader: LabelReader | None
     notes: Sequence[str]
     has_videos: bool
     labels: Sequence[Label] = ()
+    has_own_splits: bool = False
+
+    @property
+    def size(self) -> tuple[int, int]:
+        """The (H, W) of a frame in the usual orientation."""
+        return usual_shape(self.sizes)
 
 
 def own_experiment(source: Side, target: Side, classes: Path | None) -> tuple[str, Paths, list[str]]:
@@ -241,10 +249,14 @@ def plan_experiment(source: Side, target: Side, classes: Path | None, on_gpu: bo
     values |= _for_gpu(plan, len(street) == len(space.classes)) if on_gpu else LAPTOP
     memory = Template(MEMORY).substitute(values)
     values["continued"] = f"\n  - {memory}" if found.has_videos else f"[]   # for frames of video: [{memory}]"
+    if not known.has_own_splits and source.root.resolve() != target.root.resolve():  # nothing of it is scored
+        sections["source"] |= {"splits": {"train": 1.0}}
+    teacher = tuple(read_presets()["adapt"]["gpu"]["teacher"]["size"]) if on_gpu else SIZE
     for name, each in (("source", known), ("target", found)):
         section = sections[name]
-        if each.has_videos and min(each.size[0], plan.size[0]) > OwnFolderConfig.model_fields["height"].default:
-            section = section | {"height": plan.size[0]}
+        rows = max(rows_to_store(each.sizes, size) for size in (plan.size, fitted_size(found.size, teacher)))
+        if each.has_videos and min(max(each.sizes)[0], rows) > OwnFolderConfig.model_fields["height"].default:
+            section = section | {"height": rows}
         values[name] = "".join(f", {_inline_yaml({key: value})[1:-1]}" for key, value in section.items())
     text = Template(TEMPLATE.read_text(encoding="utf-8")).substitute(values).replace(": \n", ":\n")
     paths: Paths = {name: {"root": str(side.root.resolve())} for name, side in (("source", source), ("target", target))}
@@ -252,7 +264,7 @@ def plan_experiment(source: Side, target: Side, classes: Path | None, on_gpu: bo
     said.append(f"classes, from {short(file)}: {', '.join(space.classes)}")
     said += assumptions
     said += [f"'{name}' counts as '{own}'" for name, own in also.items()]
-    present = space.table(known.reader.labels)[np.flatnonzero(np.sum([e.counts for e in known.examples], 0))]
+    present = {k for ids in labels for k in shown_classes(ids)}
     if absent := [name for k, name in enumerate(space.classes) if k not in present]:
         said.append(
             f"absent from the sampled source labels: {', '.join(absent)}; if these classes should occur, correct their "
@@ -268,10 +280,8 @@ def plan_experiment(source: Side, target: Side, classes: Path | None, on_gpu: bo
     elif target.table is None and not found.reader.is_named:
         assumed = found.examples, found.reader
         said.append("assumed: the target's labels use the source's ids; --target-classes corrects it")
-    rows = [
-        sheet_rows(name, each.examples, each.reader, space) for name, each in (("source", known), ("target", found))
-    ]
-    sheet = visualization.stacked(rows, gap=12)
+    both = ("source", known), ("target", found)
+    sheet = visualization.stacked([sheet_rows(name, each.examples, each.reader, space) for name, each in both], gap=12)
     return Experiment(text, paths, said, sheet, space if street else None, (known.examples, known.reader), assumed)
 
 
@@ -354,27 +364,28 @@ def _inspect_domain(name: str, side: Side) -> _DomainSummary:
             notes = [*files.notes, *(describe_scored(files, videos) if name == "target" else ())]
             photos = [files.root / image.path for image in spread_evenly(files.images, PREVIEW_FRAMES)]
             frames = [Example.of(photo.name, read_image(photo.parent, photo.name)) for photo in photos]
-            size = image_size(photos[0])
+            sizes = [image_size(files.root / image.path) for image in spread_evenly(files.images, SAMPLED_SIZES)]
         else:
             footage = as_footage(config)
             opened = open_footage(footage.patterns, footage.labels)
-            labels, notes, size = [*opened.labels], [*opened.notes], opened.sources[0].size
+            labels, notes, sizes = [*opened.labels], [*opened.notes], [each.size for each in opened.sources]
             firsts = (
                 frame for source in spread_evenly(opened.sources, PREVIEW_FRAMES) for _, _, frame in source.picked({0})
             )
             frames = [Example.of("first frame of a video", frame) for frame in firsts]
         if not labels:
-            return _DomainSummary(size, splits, frames, None, notes, not files.images)
+            return _DomainSummary(sizes, splits, frames, None, notes, not files.images)
         labels = spread_evenly(labels, MAX_ORIENTATION_CHECKS)
         reader = LabelReader(labels, id_table(config))
         return _DomainSummary(
-            size,
+            sizes,
             splits,
             read_examples(labels, reader, SAMPLED_LABELS),
             reader,
             [*notes, *reader.sentences()],
             not files.images,
             labels,
+            own_splits(files) is not None,
         )
 
 

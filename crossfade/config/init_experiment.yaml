@@ -9,7 +9,7 @@ pairs:
   own: {source: source, target: target, label_space: own, size: $size$scored}   # height, width; DINOv2 needs about 480×640, so smaller frames are enlarged
 
 data_sets:             # paths.yaml says where they are
-  source: {kind: folder, frames: $source_images$source}   # for real: without `frames`
+  source: {kind: folder, frames: $source_images, sequences: false$source}   # for real: without `frames`; a temporal module needs `sequences: true`
   target: {kind: folder, frames: $frames$target}   # for real: without `frames`
 
 optical_flow:

@@ -1,6 +1,6 @@
 """A source or target domain as a data set of short clips, or as whole videos."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
 from pathlib import Path
@@ -162,6 +162,11 @@ def fitted_size(shape: tuple[int, int], size: tuple[int, int]) -> tuple[int, int
     factor = (size[0] * size[1] / (shape[0] * shape[1])) ** 0.5
     height, width = (max(32, 32 * round(side * factor / 32)) for side in shape)
     return height, width
+
+
+def rows_to_store(shapes: Iterable[tuple[int, int]], size: tuple[int, int]) -> int:
+    """Return the most rows that a network of `size` reads, if it reads frames of these (H, W) undistorted."""
+    return max([size[0], *(fitted_size(shape, size)[0] for shape in shapes if stretch(shape, size) > STRETCHED)])
 
 
 def shrinking_note(shape: tuple[int, int], size: tuple[int, int]) -> str | None:

@@ -57,6 +57,11 @@ class InputPlan:
                 f"warning: small things will be lost at {read}, where even the source's own labels keep an IoU of "
                 f"only: {lost}; {advice}"
             )
+        if (unseen := ", ".join(compress(classes, np.isnan(iou)))) and math.prod(size) < math.prod(shape) and not given:
+            sentences.append(
+                f"frames are read at {read}; choose a larger size if these classes are small, which none of the labels "
+                f"that were read shows: {unseen}"
+            )
         return cls(size, shrink, sentences)
 
     def crop(self, side: int) -> Size:

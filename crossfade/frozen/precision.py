@@ -18,6 +18,7 @@ from torch.overrides import TorchFunctionMode
 from crossfade.device import has_native_bf16
 from crossfade.models.frame.detailed_vit import find_coarse
 from crossfade.models.frame.frozen_vit import FrozenViT
+from crossfade.models.frame.windows import in_windows
 from crossfade.models.video_network import VideoNetwork
 
 MAX_INT8 = 127
@@ -109,9 +110,13 @@ class ReducedEncoder:
     @torch.no_grad()
     def __call__(self, frame: Tensor) -> Tensor:
         """Compute the features (B, C, h, w) of frames (B, 3, H, W) in [0, 1], on the model's device."""
-        with self.precision.autocast(self.model.mean.device):
-            (features,) = self.model.encode(frame.to(self.model.mean.device)).values()
-        return features
+
+        def encode(rows: slice, columns: slice) -> Tensor:
+            with self.precision.autocast(self.model.mean.device):
+                (features,) = self.model.encode(frame[..., rows, columns].to(self.model.mean.device)).values()
+            return features
+
+        return in_windows(encode, frame.shape[-2:], self.model.window)  # the same windows as in a prediction
 
 
 @final

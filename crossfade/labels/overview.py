@@ -12,7 +12,7 @@ import numpy as np
 from crossfade import visualization
 from crossfade.data.checks import check_colors
 from crossfade.data.fonts import drawn_name
-from crossfade.data.images import read_image
+from crossfade.data.images import image_size, read_image
 from crossfade.data.label_space import IGNORE, NO_CLASS, OWN, LabelSpace, plain
 from crossfade.data.spacing import spread_evenly
 from crossfade.errors import UserError
@@ -21,6 +21,8 @@ from crossfade.labels.matches import Label, counted
 
 CHECKED_LABELS = 24
 """Number of labels that are read and checked up front."""
+SEARCHED_LABELS = 300
+"""Number of labels among which a rare class is sought."""
 MAX_EXAMPLE_HEIGHT = 720
 """Height in pixels to which larger examples are downscaled."""
 MAX_LISTED_IDS = 32
@@ -69,10 +71,31 @@ def read_examples(labels: Sequence[Label], reader: LabelReader, count: int = CHE
 
 
 def read_classes_at_full_size(labels: Sequence[Label], reader: LabelReader, space: LabelSpace) -> list[np.ndarray]:
-    """Read some evenly spaced labels as (H, W) uint8 class ids of a label space; those without a class are ignored."""
-    table, found = space.table(reader.labels), _with_frames(spread_evenly(labels, CHECKED_LABELS))
-    ids = (table[reader.read(label.path, (image.shape[0], image.shape[1]))] for label, image in found)
-    return [np.where(each < len(space.classes), each, IGNORE).astype(np.uint8) for each in ids]
+    """Read some labels as (H, W) uint8 class ids of a label space; those without a class are ignored.
+
+    They are evenly spaced, and one more is sought for each class that these lack.
+    """
+    table, classes = space.table(reader.labels), len(space.classes)
+
+    def read(label: Label) -> np.ndarray:
+        size = label.frame[0].size_of(label.frame[1]) if label.frame else image_size(label.photo or label.path)
+        ids = table[reader.read(label.path, size)]
+        return np.where(ids < classes, ids, IGNORE).astype(np.uint8)
+
+    found = [*map(read, spread_evenly(labels, CHECKED_LABELS))]
+    lacking = {*range(classes)}.difference(*map(shown_classes, found))
+    for label in spread_evenly(labels, SEARCHED_LABELS) if len(labels) > CHECKED_LABELS else ():
+        if not lacking:
+            break
+        if lacking & (shown := shown_classes(ids := read(label))):
+            found.append(ids)
+            lacking -= shown
+    return found
+
+
+def shown_classes(ids: np.ndarray) -> set[int]:
+    """Return the ids that occur in a label image (H, W)."""
+    return set(np.flatnonzero(np.bincount(ids.ravel())).tolist())
 
 
 def _with_frames(labels: Sequence[Label]) -> Iterator[tuple[Label, np.ndarray]]:

@@ -179,6 +179,17 @@ def _source_model(pair: DomainPair, config: TeacherOptions) -> Model | None:
     return replace(model, network=with_classes(model, pair.label_space))
 
 
+def pretrained_student(pair: DomainPair, params: Params, seed: int) -> VideoNetwork | None:
+    """Load the first network that has learned the pair's source with a detail branch; None if there is none."""
+    for name in params.networks if pair.source is not None else ():
+        folder = pair.workspace.pretrained(pair.name, name, seed)
+        if (folder / DESCRIPTION).is_file() and not is_untrained(folder):
+            network = load_model(folder, pair.label_space).network
+            if find_detailed(network.frame):
+                return network
+    return None
+
+
 def _helping_networks(
     pair: DomainPair, config: TeacherOptions, pretrained: Path
 ) -> tuple[VideoNetwork | None, VideoNetwork | None]:

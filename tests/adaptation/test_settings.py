@@ -95,6 +95,11 @@ def test_a_large_size_holds_for_the_stored_frames_and_the_teacher_follows_or_say
     assert any("the teacher reads frames at" in note for note in size_notes(config, size)) == is_said
 
 
+def test_upright_frames_among_wide_ones_are_stored_at_the_size_that_is_read():
+    heights = [settings(other_shapes=[shape]).footage.height for shape in ((1080, 1920), (1920, 1080))]
+    assert heights == [480, 736]
+
+
 def test_footage_that_is_shrunk_a_lot_gets_a_note():
     notes = [size_notes(settings(), shape) for shape in ((720, 960), (2160, 2880))]
     assert (notes[0], "give a larger --size, up to 2160 2880" in notes[1][0]) == ([], True)

@@ -8,7 +8,7 @@ import pytest
 import torch
 import yaml
 from helpers.small_adaptation import make_small
-from helpers.toy_lines import CLASSES, write_pan, write_source
+from helpers.toy_lines import CLASSES, draw_lines, write_pan, write_source
 
 import crossfade as cf
 from crossfade.adaptation import start
@@ -19,8 +19,10 @@ from crossfade.data.manifest import Manifest
 from crossfade.data.video.reader import open_frames
 from crossfade.errors import DownloadError
 from crossfade.evaluation.config import EvaluationConfig
+from crossfade.io.files import write_png
 from crossfade.labels.classes.class_list import typed_classes
 from crossfade.models.starting_weights import with_classes
+from crossfade.review.predictions import PREDICTIONS, Predictions
 from crossfade.teachers.answers.file import Answer, write_answers
 from crossfade.teachers.borders import Borders
 
@@ -112,6 +114,21 @@ def test_it_is_adapted_further_with_its_size_and_its_branch(place, source, recip
     model = cf.load_model("further")
     assert (model.size, model.network.frame.shrink) == ((120, 160), 2.5)
     assert model.description["trained_on"]["recipe"] == recipe
+
+
+def test_the_pretrained_student_has_its_say_in_the_verdict(place, monkeypatch):
+    monkeypatch.setattr(Borders, "labels", lambda self, *_: np.ones(self.target.size, np.uint8))
+    assert adapt(place, "--model", "adapted", out="further") == 0
+    assert (Predictions.load(Path("further") / PREDICTIONS).teacher == 1).all()
+
+
+def test_the_source_may_be_a_video_with_every_frame_labeled(place):
+    write_pan(Path("sim/run.mp4"), SHAPE)
+    for k in range(36):
+        write_png(Path(f"sim/labels/run_{k}.png"), draw_lines(k, SHAPE)[1])
+    shutil.copy(place / "pan.mp4", "pan.mp4")
+    assert adapt(Path(), "--classes", *CLASSES, "--steps", "1", out="filmed") == 0
+    assert len(Manifest.load(Path("filmed/.work/source")).split("train")) == 36
 
 
 def test_it_needs_a_source(place, capsys):

@@ -6,6 +6,7 @@ import numpy as np
 import pytest
 import yaml
 from datasets.test_footage import drive
+from helpers.quick_adaptation import write_video
 
 from crossfade.cli.main import main
 from crossfade.config.load import parse
@@ -133,6 +134,35 @@ def test_a_target_with_a_split_for_tests(here):
     write_png(here / "drives/test/9.png", np.zeros((64, 128, 3), np.uint8))
     assert init() == 0
     assert read_params(here / "mine/params.yaml").pairs["own"].evaluate_on == "test"
+
+
+def test_all_of_the_source_is_trained_on_and_a_rare_thin_class_decides_the_size(here, capsys):
+    for k in range(100):
+        ids = np.ones((960, 1280), np.uint8) if k == 99 else np.ones((48, 64), np.uint8)
+        ids[:, ::40] = 7 if k == 99 else 1
+        write_png(here / f"sim/labels/{k}.png", ids)
+        write_png(here / f"sim/images/{k}.png", np.full((*ids.shape, 3), k, np.uint8))
+    (here / "classes.txt").write_text("1 ground\n7 wire\n")
+    assert init() == 0
+    assert "small things" in (said := capsys.readouterr().out)
+    assert "absent from" not in said
+    place, params = Workspace(here / "mine"), read_params(here / "mine/params.yaml")
+    prepare_pair(place, params, "own")
+    assert len(DomainPair.open(place, "own", params).source.videos) == 100
+
+
+def test_one_upright_photo_does_not_decide_the_size(here):
+    write_png(here / "drives/images/0.png", np.zeros((128, 64, 3), np.uint8))
+    assert init() == 0
+    height, width = read_params(here / "mine/params.yaml").pairs["own"].size
+    assert height < width
+
+
+def test_video_is_stored_at_the_size_of_a_gpus_teacher(here):
+    shutil.rmtree(here / "drives")
+    write_video(here / "drives/a.mp4", [np.zeros((720, 1280, 3), np.uint8)] * 3)
+    assert init("--budget", "gpu") == 0
+    assert yaml.safe_load((here / "mine/params.yaml").read_text())["data_sets"]["target"]["height"] >= 544
 
 
 def test_a_target_of_videos(here):

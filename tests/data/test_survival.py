@@ -47,3 +47,9 @@ def test_a_given_size_holds():
 def test_crops_are_whole_patches_and_fit_the_frames():
     assert [InputPlan((1200, 1600), shrink).crop(224)[0] for shrink in (1, 1.5, 2, 2.5)] == [224, 288, 320, 320]
     assert InputPlan((128, 800), 1).crop(224) == (128, 224)
+
+
+def test_a_class_that_no_label_shows_is_named_if_frames_are_shrunk():
+    empty = [np.zeros(SHAPE, np.uint8)]
+    assert InputPlan.of(empty, CLASSES, SHAPE, BASE, None).sentences[0].endswith("that were read shows: wire")
+    assert not InputPlan.of(empty, CLASSES, BASE, BASE, None).sentences

@@ -1,6 +1,7 @@
 """Any folder of images: layouts, splits, ids and colors, sequences, and what is refused."""
 
 import json
+from unittest.mock import ANY
 
 import cv2
 import numpy as np
@@ -259,6 +260,22 @@ def test_a_folder_of_videos(tmp_path):
     manifest = prepared(root, frames=24)
     assert {split for split, shown in matched(manifest).items() if any(shown.values())} == {"train", "val"}
     assert count_classes(manifest, ("train", "val"), SPACE).tolist() == [0, 3 * 72 * 96]
+
+
+@pytest.mark.parametrize(
+    ("options", "counts"),
+    [
+        ({"splits": {"train": 1.0}}, {"train": 36}),
+        ({"splits": {"train": 1.0}, "sequences": False, "frames": 10}, {"train": 10}),
+        ({}, {"train": ANY, "val": ANY}),
+    ],
+)
+def test_a_video_with_every_frame_labeled(tmp_path, options, counts):
+    write_video(tmp_path / "mine/sim.mp4", frames := pan(0, 36) + pan(1, 36) * (not options))
+    for k, frame in enumerate(frames):
+        write_png(tmp_path / f"mine/labels/sim_{k}.png", np.full(frame.shape[:2], 7, np.uint8))
+    manifest = prepared(tmp_path / "mine", **options)
+    assert {split: sum(map(bool, labels.values())) for split, labels in matched(manifest).items()} == counts
 
 
 @pytest.mark.parametrize("suffix", [".mp4", ""], ids=["videos", "folders of frames"])

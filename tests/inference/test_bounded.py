@@ -8,10 +8,18 @@ from torch import nn
 
 import crossfade as cf
 from crossfade.data.video.writer import VideoWriter
-from crossfade.inference.bounded import BoundedStream, spans
+from crossfade.frozen.features import FeatureCache
+from crossfade.inference.bounded import BoundedStream
 from crossfade.inference.predict import Request, predict_video
+from crossfade.inference.runner import frame_logits, open_stream
 from crossfade.models.checkpoint_io import Model
+from crossfade.models.factory import VideoNetworkConfig, build_video_network
+from crossfade.models.frame import detail_branch
 from crossfade.models.frame.base import FrameOutput
+from crossfade.models.frame.frozen_vit import FrozenViT
+from crossfade.models.frame.windows import spans
+
+TINY = {"encoder": "test_vit", "pretrained": False, "channels": 16}
 
 
 @pytest.fixture
@@ -48,6 +56,28 @@ def test_predict_and_evaluate_never_give_the_network_a_whole_large_frame(seen, t
     assert np.mean(labels[1] == scene(1, size)) > 0.999
     assert cf.evaluate(model.network, video_on_disk(tmp_path, 2, size), device="cpu").metrics["miou"] > 0.99
     assert max(map(max, seen)) <= 160
+
+
+@pytest.mark.parametrize("temporal", ["none", {"kind": "memory", "patches": True}], ids=["photo", "with a memory"])
+def test_the_detail_branch_has_windows_of_its_own_that_change_nothing(monkeypatch, temporal):
+    config = VideoNetworkConfig(frame={"kind": "detailed_vit", "shrink": 4, **TINY}, temporal=temporal)
+    network, frame, read = build_video_network(config, 3).eval(), torch.rand(1, 3, 650, 730), []
+    nn.init.normal_(network.frame.detail.classifier.weight)
+    whole = frame_logits(open_stream(network), frame, None, "cpu")
+    monkeypatch.setattr(detail_branch, "WINDOW", 544)
+    network.frame.detail.stem.register_forward_pre_hook(lambda _, given: read.append(max(given[0].shape)))
+    torch.testing.assert_close(frame_logits(open_stream(network), frame, None, "cpu"), whole)
+    assert (len(read), max(read) < 544) == (4, True)
+    assert network.frame.window == 4 * network.frame.coarse.window
+
+
+def test_a_head_learns_from_the_features_of_the_windows_that_it_predicts_in(monkeypatch):
+    monkeypatch.setattr(FrozenViT, "window", 128)
+    network = build_video_network(VideoNetworkConfig(frame={"kind": "frozen_vit", **TINY}), 3).eval()
+    frame = (255 * torch.rand(1, 3, 192, 256)).round() / 255
+    features = FeatureCache(network.frame, None).of_frame(frame).float()
+    logits = network.frame.decode({network.frame.stride: features}).logits
+    torch.testing.assert_close(logits, BoundedStream(network).step(frame, None), atol=2e-3, rtol=0)
 
 
 @pytest.mark.parametrize(("size", "is_said"), [((32, 48), True), ((64, 96), False)])

@@ -27,7 +27,8 @@ class OwnFolderConfig(FolderConfig):
             `crossfade labels NAME` shows, or a file that lists classes.
         splits: {split: a list of images, a pattern of their paths, or a fraction of them}. By default, folders such as
             `train` and `val` are used, or the lists train.txt and val.txt; otherwise the last fifth is "val".
-        sequences: whether the images of a folder are the frames of a video; by default this is detected.
+        sequences: whether the images of a folder are the frames of a video; by default this is detected. If false, and
+            "train" is the only split, only the labeled frames of videos are kept.
         rate: frames per second of sequences and videos.
         frames: the largest number of images in a split, evenly spread, labeled ones first.
         height: larger frames of videos are reduced to this height, pixels; images are read as they are.
@@ -45,6 +46,11 @@ class OwnFolderConfig(FolderConfig):
     frames: PositiveInt | None = None
     height: int = Field(default=480, ge=32)
     validation_of_each: bool | None = Field(default=None, repr=False)
+
+    @property
+    def is_all_for_training(self) -> bool:
+        """Whether nothing is held out, as for a source."""
+        return self.splits == {"train": 1.0}
 
     @property
     def table_file(self) -> Path | None:

@@ -22,6 +22,7 @@ from crossfade.datasets.folder.splits import (
 )
 from crossfade.datasets.footage import index as footage
 from crossfade.datasets.footage.config import FootageConfig, FootageLabels
+from crossfade.datasets.footage.labeled_frames import keep_labeled_frames
 from crossfade.datasets.spec import DatasetSpec
 from crossfade.errors import UserError
 from crossfade.io.files import expanded
@@ -37,7 +38,10 @@ def prepare(config: OwnFolderConfig, folder: Path, workers: int = 1) -> Manifest
     """Index the images, print what was found, and write `folder`/manifest.parquet with any converted labels."""
     files = find_files(config)
     if not files.images:
-        return footage.prepare(as_footage(config), folder, workers)
+        videos = as_footage(config)
+        if config.sequences is False and config.is_all_for_training and videos.labels is not None:
+            return keep_labeled_frames(videos, folder, config.frames)
+        return footage.prepare(videos, folder, workers)
     root = files.root
     found = find_videos(config, files)
     used = [files.labels[image.path] for _, images in found for image in images if image.path in files.labels]
@@ -45,17 +49,17 @@ def prepare(config: OwnFolderConfig, folder: Path, workers: int = 1) -> Manifest
     held_out = footage.describe_held_out(held_out_sequences(config, found))
     for sentence in (*files.notes, *labels.notes, *held_out, *describe_scored(files, found)):
         print(f"{folder.name}: {sentence}")
-    videos = []
+    clips = []
     for split, images in found:
         size, frames = image_size(root / images[0].path), []
         for k, image in enumerate(images):
             ref = labels.refs[files.labels[image.path]] if image.path in files.labels else None
             frames.append(Frame(str(root / image.path), ref, round(k / config.rate, 6)))
         name = images[0].path.rpartition(".")[0].replace("/", "-")
-        videos.append(Video(name, split, size, tuple(frames)))
+        clips.append(Video(name, split, size, tuple(frames)))
     bases = {"root": root} | ({"labels": (root / expanded(config.labels)).resolve()} if config.labels else {})
     reading = Reading(labels="palette")
-    return Manifest(folder.name, labels.table, folder, tuple(videos), reading=reading, bases=bases).save(folder)
+    return Manifest(folder.name, labels.table, folder, tuple(clips), reading=reading, bases=bases).save(folder)
 
 
 def find_files(config: OwnFolderConfig) -> Files:
@@ -146,6 +150,7 @@ def as_footage(config: OwnFolderConfig) -> FootageConfig:
     folder = root / expanded(config.labels) if config.labels else next(iter(inside), None)
     table = str(config.table_file or config.table)
     has_labels = folder is not None and config.labels is not False
+    trained = 1.0 if config.is_all_for_training else 1 - share
     return FootageConfig(
         videos=tuple(sorted({str((root / video).parent) for video in videos})),
         rate=config.rate,
@@ -153,7 +158,7 @@ def as_footage(config: OwnFolderConfig) -> FootageConfig:
         height=config.height,
         validation=min(share, 0.9),
         validation_of_each=not has_labels if config.validation_of_each is None else config.validation_of_each,
-        labels=FootageLabels(folder=folder, table=table, for_oracle=1 - share) if folder and has_labels else None,
+        labels=FootageLabels(folder=folder, table=table, for_oracle=trained) if folder and has_labels else None,
     )
 
 

@@ -98,15 +98,23 @@ def describe_scored(files: Files, found: Sequence[tuple[str, Sequence[Picture]]]
     ]
 
 
+def own_splits(files: Files) -> Mapping[str, str] | None:
+    """Return {split: its list of images} if the folder has such lists, {} if its folders name splits, and else None."""
+    named = {picture.split for picture in files.images if picture.split}
+    if "train" in named and len(named) > 1:
+        return {}
+    lists = ({s: f"{place}{s}.txt" for s in SHARES} for place in SPLIT_LIST_FOLDERS)
+    return next((both for both in lists if all((files.root / file).is_file() for file in both.values())), None)
+
+
 def _assign_splits(config: OwnFolderConfig, files: Files, sequences: bool) -> dict[str, Sequence[Picture]]:
     """Assign the images to splits by `config.splits`, folder names or list files, or else by default fractions."""
     found: dict[str, Sequence[Picture]] = {}
-    named = {picture.split for picture in files.images if picture.split}
-    if not config.splits and "train" in named and len(named) > 1:
-        return {split: [p for p in files.images if p.split == split] for split in sorted(named)}
-    lists = ({s: f"{place}{s}.txt" for s in SHARES} for place in SPLIT_LIST_FOLDERS)
-    usual = next((both for both in lists if all((files.root / file).is_file() for file in both.values())), SHARES)
-    given: Mapping[str, float | str] = config.splits or usual
+    own = own_splits(files)
+    if not config.splits and own == {}:
+        named = sorted({picture.split for picture in files.images if picture.split})
+        return {split: [p for p in files.images if p.split == split] for split in named}
+    given: Mapping[str, float | str] = config.splits or own or SHARES
     for split, value in given.items():
         if isinstance(value, str):
             found[split] = _select_listed(files, value)

@@ -21,14 +21,14 @@ class FootageLabels(BaseModel):
             "cityscapes_ids", "camvid11", …), "own" for the ids of the pair's `label_spaces` entry, or a file that lists
             classes, in any of the forms of crossfade/labels/classes/class_list.py.
         for_oracle: the fraction of the labeled clips, taken from the start, that go to the split "train" instead of
-            "val". Only the oracle, the baseline that trains on target labels, reads their labels.
+            "val", which keeps at least one unless it is 1. Of a target, only the oracle reads their labels.
     """
 
     model_config = ConfigDict(extra="forbid", frozen=True)
 
     folder: Path
     table: str
-    for_oracle: float = Field(default=0.0, ge=0.0, lt=1.0)
+    for_oracle: float = Field(default=0.0, ge=0.0, le=1.0)
 
 
 class FootageConfig(BaseModel):

@@ -88,9 +88,11 @@ def prepare(config: FootageConfig, folder: Path, workers: int = 1) -> Manifest:
     while sum(stretch.count > 1 for stretch in found) < least and config.clip_frames > MIN_CLIP_FRAMES:
         config = config.model_copy(update={"clip_frames": max(MIN_CLIP_FRAMES, config.clip_frames // 2)})
         found = _find_unlabeled_clips(config, surveys, labeled)
-    if len(found) < least:
+    # Labeled clips that are trained on may cover all of the footage, as they do a simulator's.
+    is_covered = config.labels is not None and any(clip.video.split == "train" for clip in labeled)
+    if len(found) < least and not is_covered:
         raise _too_short_error(config, surveys, least)
-    selected, splits = _select_batches(found, config, least - 1)
+    selected, splits = _select_batches(found, config, least - 1) if found else ([], [])
     kept = [replace(clip.video, batch=config.batch_of(clip.source)) for clip in labeled]
     with ProgressBar(f"writing clips of {folder.name}", len(selected)) as bar:
         for v, source in enumerate(sources):
@@ -118,6 +120,8 @@ def prepare(config: FootageConfig, folder: Path, workers: int = 1) -> Manifest:
 
 def _describe_found(surveys: Sequence[Survey], found: Sequence[Stretch], rate: float) -> str:
     photos = sum(stretch.count == 1 for stretch in found)
+    if not found:
+        return "found no clips without labels"
     if photos == len(found):
         return f"found {counted(photos, 'photo')}"
     usable, sampled = sum(s.count for s in found) - photos, sum(len(s.times) for s in surveys) - photos
@@ -233,7 +237,7 @@ def _write_stretches(
         images.append(shrink(frame, config.height))
         if len(images) == stretch.count:
             times = survey.times[stretch.first : stretch.first + stretch.count]
-            yield _write_clip(folder, split, f"{stretch.video:03d}-{stretch.first:06d}", images, times)
+            yield write_clip(folder, split, f"{stretch.video:03d}-{stretch.first:06d}", images, times)
             current, images = next(pending, None), []
 
 
@@ -253,7 +257,8 @@ def _write_labeled_clips(
     splits: dict[int, str] = {}
     if config.labels is not None:
         scored = _plan_labeled(config, matches[config.labels], footage, surveys)
-        for_oracle = round(config.labels.for_oracle * (len(scored) - 1))
+        share = config.labels.for_oracle
+        for_oracle = len(scored) if share == 1 else round(share * (len(scored) - 1))
         splits = {id(plan): "train" if k < for_oracle else "val" for k, plan in enumerate(scored)}
     plans = list(scored)
     if config.train_labels is not None:
@@ -269,7 +274,7 @@ def _write_labeled_clips(
                 for k, label in read_labels(plan, reader, source.size_of(indices[0])).items()
             }
             name, split = f"{v:03d}-labeled-{indices[0]:06d}", splits.get(id(plan), "train")
-            kept.append(Labeled(v, _write_clip(folder, split, name, images, np.array(times), resized)))
+            kept.append(Labeled(v, write_clip(folder, split, name, images, np.array(times), resized)))
     return kept, reader.labels
 
 
@@ -306,7 +311,7 @@ def _plan_labeled(
     return plans
 
 
-def _write_clip(
+def write_clip(
     folder: Path,
     split: str,
     name: str,

@@ -11,6 +11,9 @@ from torch import Tensor, nn
 from crossfade.errors import UserError
 from crossfade.models.config import Arguments
 
+WINDOW = 1536
+"""The side of the largest square that a convolutional network reads at once."""
+
 Edits = dict[int, Callable[[Tensor], Tensor]]
 """Maps a stride to a function that modifies the encoder's feature map at that stride before later layers see it."""
 
@@ -86,7 +89,7 @@ class FrameModel(nn.Module, ABC):
     @property
     def window(self) -> int:
         """Return the side of the largest square that is segmented at once; inputs with more pixels get windows."""
-        return 1536
+        return WINDOW
 
     @abstractmethod
     def encode(self, image: Tensor, edits: Edits | None = None) -> dict[int, Tensor]:

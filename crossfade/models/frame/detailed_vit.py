@@ -62,8 +62,8 @@ class DetailedViT(FrameModel):
 
     @property
     def window(self) -> int:
-        """See FrameModel."""
-        return min(super().window, round(self.shrink * self.coarse.window))
+        """See FrameModel. The detail branch has windows of its own, so that the transformer keeps the whole view."""
+        return round(self.shrink * self.coarse.window)
 
     def train(self, mode: bool = True) -> Self:
         """Set the mode, but keep the head's BatchNorm statistics: those of a few crops would hide what these show."""

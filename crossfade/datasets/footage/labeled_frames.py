@@ -1,0 +1,44 @@
+"""Keep the labeled frames of videos as single images, for a training that reads no neighbors."""
+
+from itertools import groupby
+from pathlib import Path
+
+import cv2
+import numpy as np
+
+from crossfade.data.manifest import Manifest
+from crossfade.data.spacing import spread_evenly
+from crossfade.datasets.footage.config import FootageConfig
+from crossfade.datasets.footage.files import open_videos
+from crossfade.datasets.footage.index import shrink, write_clip
+from crossfade.datasets.footage.labels import match_footage, read_table
+from crossfade.errors import UserError
+from crossfade.labels.masks.reader import LabelReader
+from crossfade.progress import ProgressBar
+
+
+def keep_labeled_frames(config: FootageConfig, folder: Path, most: int | None) -> Manifest:
+    """Write at `most` so many labeled frames, evenly spread, into the split "train" below `folder`.
+
+    Raises:
+        UserError: a video or a label cannot be read, or they do not fit each other.
+    """
+    assert config.labels is not None
+    footage, notes = open_videos(config.patterns)
+    sources = [*footage.values()]
+    matches = match_footage(config.labels, [*footage], sources)
+    reader = LabelReader([*matches.labels.values()], read_table(config.labels.table))
+    places, kept = spread_evenly([*matches.labels], most or len(matches.labels)), []
+    with ProgressBar(f"writing frames of {folder.name}", len(places)) as bar:
+        for v, own in groupby(places, lambda place: place[0]):
+            wanted = {k: matches.labels[v, k] for _, k in own}
+            for k, _, frame in sources[v].picked({*wanted}):
+                ids, image = reader.read(wanted.pop(k).path, sources[v].size_of(k)), shrink(frame, config.height)
+                ids = cv2.resize(ids, image.shape[1::-1], interpolation=cv2.INTER_NEAREST_EXACT)
+                kept.append(write_clip(folder, "train", f"{v:03d}-labeled-{k:06d}", [image], np.zeros(1), {0: ids}))
+                bar.advance()
+            for k, label in wanted.items():
+                raise UserError(f"{label.title} labels frame {k}, which its video does not have: rename it")
+    for sentence in (*notes, *matches.notes, *reader.sentences(), f"kept {len(kept)} of the labeled frames"):
+        print(f"{folder.name}: {sentence}")
+    return Manifest(folder.name, reader.labels, folder, tuple(kept)).save(folder)
