@@ -13,6 +13,8 @@ labels. The rows are:
     scenes    that U-Net with its settings for whole scenes
     before    the same commands in the checkout `--before`
 
+Several `--minutes` give each row a line for each budget.
+
 `sheets/` in the work folder gets some frames of each pair at their full size, with the masks of all rows. Several
 processes may share `--work` if they have other `--pairs`.
 """
@@ -26,6 +28,7 @@ import time
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
+from itertools import product
 from pathlib import Path
 from typing import Any
 
@@ -105,17 +108,17 @@ PAIRS = {
 
 @dataclass(frozen=True)
 class Trial:
-    """One pair with one seed; each row returns its scores, and keeps its model and its masks below `work`."""
+    """One pair with one seed and budget; each row returns its scores, and keeps its model and masks below `work`."""
 
     name: str
     seed: int
+    minutes: float
     source: LabeledSet | None
     target: LabeledSet
     options: argparse.Namespace
 
     def title(self, row: str) -> str:
-        minutes = self.options.minutes
-        budget = [] if minutes == DEFAULT_MINUTES or row == "before" else [f"{minutes:g}min"]
+        budget = [] if self.minutes == DEFAULT_MINUTES or row == "before" else [f"{self.minutes:g}min"]
         return "-".join([self.name, row, *budget, *["tune"] * self.options.tune, str(self.seed)])
 
     def result(self, row: str) -> dict[str, Any]:
@@ -133,7 +136,7 @@ class Trial:
         return self.options.work / kind / self.title(row)
 
     def adapted(self) -> dict[str, Any]:
-        return self._by_commands("adapted", None, "--minutes", str(self.options.minutes))
+        return self._by_commands("adapted", None, "--minutes", str(self.minutes))
 
     def clicks(self) -> dict[str, Any]:
         self.result("adapted")
@@ -141,7 +144,7 @@ class Trial:
             shutil.copytree(self.folder("models", "adapted"), out)
         lesson = open_lesson(out)
         answer_until(lesson, true_labels(lesson, self.target), ANSWERS, self.seed)
-        return self._by_commands("clicks", None, "--minutes", str(self.options.minutes))
+        return self._by_commands("clicks", None, "--minutes", str(self.minutes))
 
     def before(self) -> dict[str, Any]:
         if self.options.before is None:
@@ -213,7 +216,8 @@ class Trial:
         for k, (file, label) in enumerate(spread_evenly(self.scored, SHOWN)):
             image = read_image(file.parent, file.name)
             panels = [paint(image, self.ids(row, file, label)) for row in rows]
-            write_png(self.options.work / f"sheets/{self.name}-{k}.png", visualization.strip(panels, rows, len(image)))
+            sheet = self.options.work / "sheets" / f"{self.title(f'frame{k}')}.png"
+            write_png(sheet, visualization.strip(panels, rows, len(image)))
 
 
 def run_crossfade(checkout: Path | None, *words: object) -> dict[str, float]:
@@ -233,18 +237,20 @@ def main(words: Sequence[str] | None = None) -> int:
     parser.add_argument("--pairs", nargs="+", choices=PAIRS, default=[*PAIRS])
     parser.add_argument("--rows", nargs="+", choices=ROWS, default=ROWS[:4])
     parser.add_argument("--seeds", nargs="+", type=int, default=[0])
-    parser.add_argument("--minutes", type=float, default=DEFAULT_MINUTES, help="the budget of crossfade adapt")
+    parser.add_argument("--minutes", nargs="+", type=float, default=[DEFAULT_MINUTES], help="budgets of crossfade adapt")
     parser.add_argument("--tune", action="store_true", help="score the first halves, to choose settings")
     parser.add_argument("--before", type=Path, help="a checkout of an earlier version, for the row of that name")
     options = parser.parse_args(words)
     options.work = options.work.absolute()
     sets, results = find_sets(options), {}
-    for name in options.pairs:
+    for name, minutes in product(options.pairs, options.minutes):
         pair = PAIRS[name]
         source = pair.source and sets[pair.source]
-        trials = [Trial(name, seed, source, sets[pair.target], options) for seed in options.seeds]
+        trials = [Trial(name, seed, minutes, source, sets[pair.target], options) for seed in options.seeds]
         rows = [row for row in options.rows if source or row not in ON_THE_SOURCE]
-        results[name] = {row: [trial.result(row) for trial in trials] for row in rows}
+        for row in rows:
+            line = row if minutes == DEFAULT_MINUTES or row == "before" else f"{row}, --minutes {minutes:g}"
+            results.setdefault(name, {})[line] = [trial.result(row) for trial in trials]
         trials[0].write_sheets(rows)
     print_tables(results, sets)
     return 0
