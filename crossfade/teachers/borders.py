@@ -1,14 +1,17 @@
 """Join a teacher's probabilities with those of a student that has learned the source down to its pixels.
 
 The teacher knows more about a strange target, from names, regions and answers, but it decides for cells of 8 pixels.
-The student has a say in a class as far as two things hold. It draws the class better on the source, where the truth is
-known, by a margin that grows with the gap between the domains. And it recognizes the class in the target, which shows
-in its agreeing with the teacher there as much as on the source. So the student decides about a cable, and the teacher
-about real clutter that no simulator has shown.
+So it corrects what the student's head sees, and the student's detail branch draws the borders of the result.
+
+That drawing has a say in a class as far as two things hold. The student draws the class better on the source, where the
+truth is known, by a margin that grows with the gap between the domains. And it recognizes the class in the target,
+which shows in its agreeing with the teacher there as much as on the source. So the student draws a cable, and the
+teacher decides about real clutter that no simulator has shown.
 """
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
+from functools import partial
 from typing import Self
 
 import numpy as np
@@ -26,8 +29,9 @@ from crossfade.frozen.precision import Precision
 from crossfade.inference.enlarging import labels_at
 from crossfade.metrics.confusion import ConfusionMatrix
 from crossfade.models.frame.base import upsample
-from crossfade.models.frame.detailed_vit import reduced, reduced_size, shrink_of
+from crossfade.models.frame.detailed_vit import find_detailed, reduced, reduced_size, shrink_of
 from crossfade.models.frame.frozen_vit import BLOCKS
+from crossfade.models.frame.merged_classes import MergedClasses
 from crossfade.models.video_network import VideoNetwork
 from crossfade.teachers.base import Teacher, TeacherContext
 from crossfade.teachers.overview import labeled_places
@@ -58,11 +62,24 @@ class Student:
         return domain.at(reduced_size(domain.size, shrink_of(self.network.frame)))
 
     @torch.no_grad()
-    def predict(self, domain: Domain, place: Place) -> Tensor:
-        """Return the probabilities (K, h, w) for a frame in its own shape, at the stride of the logits, on the CPU."""
-        coarse = self.features.model
-        given = zip((1, coarse.stride), self._encode(domain, place), strict=True)
-        logits = self.network.frame.decode({k: each.to(coarse.mean.device) for k, each in given}).logits
+    def predict(self, domain: Domain, place: Place, correct: Callable[[Tensor], Tensor] = lambda same: same) -> Tensor:
+        """Return the probabilities (K, h, w) for a frame in its own shape, at the stride of the logits, on the CPU.
+
+        `correct` changes the head's probabilities, on the CPU, before the detail branch draws their borders.
+        """
+        model, coarse = self.network.frame, self.features.model
+        detailed = find_detailed(model)
+        assert detailed is not None
+        frame, features = (each.to(coarse.mean.device) for each in self._encode(domain, place))
+        head = coarse.decode({coarse.stride: features}).logits
+
+        def corrected(logits: Tensor) -> Tensor:
+            return correct(logits[0].cpu().softmax(0))[None].log().to(frame.device)
+
+        if isinstance(model, MergedClasses):  # the branch reads the classes that it was built for
+            logits = model.merge(detailed.detail(frame, model.split(corrected(model.merge(head)), head))[0])
+        else:
+            logits, _ = detailed.detail(frame, corrected(head))
         return logits[0].cpu().softmax(0)
 
     def embed(self, domain: Domain, place: Place) -> Tensor:
@@ -151,9 +168,10 @@ class Borders:
 
         `answered` (h, w) is how much a person's answers have changed these; the teacher has at least that say.
         """
-        own = self.student.predict(self.target, place)
+        scores = F.normalize(scores.cpu(), 1, 0)
+        own = self.student.predict(self.target, place, partial(self._corrected, scores))
         grid = own.shape[1], own.shape[2]
-        taught = upsample(F.normalize(scores.cpu(), 1, 0)[None], grid)[0]
+        taught = upsample(scores[None], grid)[0]
         ours = own.max(0).indices
         theirs = taught.max(0).indices
         # A dispute is about a thin class if either names one. The student has to recognize both classes in the target.
@@ -162,6 +180,18 @@ class Borders:
         if answered is not None:
             say = say.maximum(upsample(answered.cpu()[None, None], grid)[0, 0])
         return labels_at(own.lerp(taught, say)[None], self.target.size, False)[0].to(torch.uint8).numpy()
+
+    def _corrected(self, scores: Tensor, head: Tensor) -> Tensor:
+        """Blend the teacher's probabilities (K, H, W) into the head's (K, h, w), in favor of the harder class.
+
+        In a new domain, a model overlooks a hard class more often than it invents one. So the teacher's fence
+        replaces the head's wall, and the head's cable outlasts the teacher's background. The student's own IoUs play no
+        part, because a long training raises them on the source alone.
+        """
+        taught = F.adaptive_avg_pool2d(scores, (head.shape[1], head.shape[2]))
+        error = (1 - self.teacher_iou.nan_to_num()).clamp(min=1e-3)
+        ours, theirs = error[head.max(0).indices], error[taught.max(0).indices]
+        return head.lerp(taught, theirs / (ours + theirs))
 
     @property
     def notes(self) -> list[str]:
@@ -177,8 +207,8 @@ class Borders:
         notes = []
         if drawn:
             notes.append(
-                "The pseudo-labels follow the pretrained student rather than the teacher for these classes, in which "
-                f"its IoU on the source is higher: {drawn}."
+                "The pretrained student draws these classes in the pseudo-labels, because its IoU on the source is "
+                f"higher than the teacher's: {drawn}."
             )
         if self.overlap > 0.5:
             notes.append("The target looks much like the source, so adapting may gain little over the source alone.")

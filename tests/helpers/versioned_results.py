@@ -244,9 +244,9 @@ def borders(folder: Path) -> np.ndarray:
     """Who decides the labels, as a student draws the source better and better, in a strange and a familiar target."""
     domain, found = video_on_disk(folder), []
     own, taught = ((3 * _smooth(4, seed=seed)).softmax(0) for seed in (0, 1))
-    student, place = SimpleNamespace(predict=lambda *_: own), (domain.videos[0], 0)
+    student, place = SimpleNamespace(predict=lambda domain, place, correct: correct(own)), (domain.videos[0], 0)
     for overlap, iou in product((0.0, 1.0), torch.linspace(0.3, 0.8, 6)):
-        scores = torch.full((4,), 0.5), iou * torch.linspace(0.8, 1, 4), torch.linspace(0.7, 1, 4)
+        scores = torch.linspace(0.3, 0.6, 4), iou * torch.linspace(0.8, 1, 4), torch.linspace(0.7, 1, 4)
         found.append(Borders(student, domain, *scores, overlap).labels(taught, place).ravel())
     return np.concatenate(found)
 

@@ -8,8 +8,11 @@ import pytest
 import torch
 from helpers.toy_video import scene, video_on_disk
 
-from crossfade.data.dataset import Domain
-from crossfade.teachers.borders import Borders, domain_overlap
+from crossfade.data.dataset import Domain, frame_to_tensor
+from crossfade.frozen.features import FeatureCache
+from crossfade.models.factory import VideoNetworkConfig, build_video_network
+from crossfade.models.frame.detailed_vit import find_detailed
+from crossfade.teachers.borders import Borders, Student, domain_overlap
 
 RED, GREEN, BLUE, NEVER = range(4)
 
@@ -28,11 +31,11 @@ def as_seen(domain, place, ids):
 
 def saying(labels_of):
     """A teacher or a student that gives these labels to frame k, mirrored if the frame is."""
-    return SimpleNamespace(
-        predict=lambda domain, place: as_seen(domain, place, labels_of(place[1])),
-        coarse=lambda domain: domain,
-        embed=lambda domain, place: torch.ones(1, 1),
-    )
+
+    def predict(domain, place, correct=torch.clone):
+        return sure(correct(as_seen(domain, place, labels_of(place[1]))).argmax(0))
+
+    return SimpleNamespace(predict=predict, coarse=lambda domain: domain, embed=lambda domain, place: torch.ones(1, 1))
 
 
 def blunt(k):
@@ -59,8 +62,8 @@ def test_the_student_draws_what_the_teacher_cannot_and_the_teacher_decides_the_r
     expected[:4, 30:], expected[12, 6] = GREEN, NEVER  # the source has no such class, so the student has no say
     assert np.array_equal(borders.labels(sure(taught), place), expected)
     assert borders.notes == [
-        "The pseudo-labels follow the pretrained student rather than the teacher for these classes, in which its IoU "
-        "on the source is higher: Blue (80 against 33)."
+        "The pretrained student draws these classes in the pseudo-labels, because its IoU on the source is higher than "
+        "the teacher's: Blue (80 against 33)."
     ]
 
 
@@ -82,6 +85,26 @@ def test_a_small_lead_on_the_source_decides_only_in_a_target_that_is_like_it(dom
     assert any("looks much like the source" in note for note in borders.notes) == (overlap == 1)
 
 
+@pytest.mark.parametrize(("student", "teacher"), [(scene, blunt), (blunt, scene)])
+def test_a_hard_class_that_either_finds_is_kept_even_if_the_student_knows_the_source_by_heart(domain, student, teacher):
+    scores = torch.tensor([[0.9, 0.9, 0.5, torch.nan], [0.99, 0.99, 0.99, torch.nan]])
+    labels = Borders(saying(student), domain, *scores, torch.ones(4)).labels(sure(teacher(0)), (domain.videos[0], 0))
+    assert np.array_equal(labels, scene(0))
+
+
+@pytest.mark.parametrize("merging", [None, {"classes": 7, "merged": [[0, 5], [1], [2, 4], [3]]}])
+def test_the_branch_draws_what_the_head_is_told_and_otherwise_what_the_network_predicts(domain, merging):
+    frame = {"kind": "detailed_vit", "encoder": "test_vit", "pretrained": False, "channels": 16}
+    network = build_video_network(VideoNetworkConfig(frame=frame, merging=merging), 4).eval()
+    detailed, place = find_detailed(network.frame), (domain.videos[0], 0)
+    student = Student(network, FeatureCache(detailed.coarse, None))
+    told = student.predict(domain, place, lambda head: sure(np.full(head.shape[1:], BLUE)))
+    assert told[BLUE].min() > 0.9
+    torch.nn.init.normal_(detailed.detail.classifier.weight, std=10.0)
+    logits = network.frame(frame_to_tensor(domain.image(*place), domain.size)[1]).logits
+    torch.testing.assert_close(student.predict(domain, place), logits[0].softmax(0), atol=1e-3, rtol=0)
+
+
 def test_domains_overlap_less_the_further_apart_they_are_however_many_frames_each_has():
     torch.manual_seed(0)
 
@@ -95,7 +118,7 @@ def test_domains_overlap_less_the_further_apart_they_are_however_many_frames_eac
 
 def test_a_student_that_is_lost_in_the_target_has_little_say_however_well_it_draws_the_source(domain):
     target, student = replace(domain), saying(scene)
-    student.predict = lambda seen, place: as_seen(seen, place, np.roll(scene(place[1]), 20 * (seen is target), 1))
+    student.predict = lambda seen, at, *_: as_seen(seen, at, np.roll(scene(at[1]), 20 * (seen is target), 1))
     teacher = saying(lambda k: np.roll(scene(k), 1, 1))
     place = target.videos[0], 0
     labels = compared(student, teacher, domain, target).labels(teacher.predict(target, place), place)

@@ -86,3 +86,11 @@ class MergedClasses(FrameModel):
         """Compute logits whose softmax is the sum of the probabilities of the merged classes."""
         never = torch.full_like(logits[:, 0], UNKNOWN_CLASS_LOGIT)
         return torch.stack([logits[:, list(ids)].logsumexp(1) if ids else never for ids in self.merged], 1)
+
+    def split(self, merged: Tensor, inner: Tensor) -> Tensor:
+        """Change `inner` logits so that they merge into the probabilities of `merged`, keeping the ratios of parts."""
+        wanted = merged.log_softmax(1) + self.merge(inner).logsumexp(1, keepdim=True)
+        changed = inner.clone()
+        for k, ids in enumerate(map(list, self.merged)):
+            changed[:, ids] = inner[:, ids].log_softmax(1) + wanted[:, k, None]
+        return changed
