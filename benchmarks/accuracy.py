@@ -237,7 +237,7 @@ def main(words: Sequence[str] | None = None) -> int:
     parser.add_argument("--pairs", nargs="+", choices=PAIRS, default=[*PAIRS])
     parser.add_argument("--rows", nargs="+", choices=ROWS, default=ROWS[:4])
     parser.add_argument("--seeds", nargs="+", type=int, default=[0])
-    parser.add_argument("--minutes", nargs="+", type=float, default=[DEFAULT_MINUTES], help="budgets of crossfade adapt")
+    parser.add_argument("--minutes", nargs="+", type=float, default=[DEFAULT_MINUTES], help="budgets of `adapt`")
     parser.add_argument("--tune", action="store_true", help="score the first halves, to choose settings")
     parser.add_argument("--before", type=Path, help="a checkout of an earlier version, for the row of that name")
     options = parser.parse_args(words)
