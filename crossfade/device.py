@@ -136,6 +136,11 @@ def wait_for(device: torch.device) -> None:
         torch.accelerator.synchronize(device)
 
 
+def takes_threads(device: torch.device) -> bool:
+    """Return whether several threads may use a device. On Apple's GPU, two can crash or hang the process."""
+    return device.type != "mps"
+
+
 def may_be_any(mask: Tensor) -> bool:
     """Return `mask.any()` on the CPU, and True on a GPU, where skipping work would cost more than doing it."""
     return mask.device.type != "cpu" or bool(mask.any())

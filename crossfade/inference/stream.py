@@ -19,7 +19,7 @@ from crossfade.data.dataset import fitted_size, frame_to_tensor
 from crossfade.data.video.live import LiveVideo, Position
 from crossfade.data.video.reader import FrameSource
 from crossfade.data.video.sizes import shrunk
-from crossfade.device import choose_device
+from crossfade.device import choose_device, takes_threads
 from crossfade.errors import UserError
 from crossfade.frozen.precision import in_int8
 from crossfade.inference.averaging import ONCE, AveragingConfig
@@ -126,7 +126,7 @@ class Segmenter:
         model.network.to(self.device).eval()
         self.model, self.notes = model, list[str]()
         self.averaging, self.runtime, self.confidence, self.teacher = averaging, runtime, confidence, teacher
-        self.takes_threads = not next(model.network.parameters()).is_mps  # there, two can crash or hang the process
+        self.takes_threads = takes_threads(next(model.network.parameters()).device)
         self.overlap, self._optical_flow = overlap and self.takes_threads, optical_flow
         self._computing = lru_cache(MAX_CONVERTED)(self._convert)
 

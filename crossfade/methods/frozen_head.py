@@ -16,6 +16,7 @@ from numpy.typing import NDArray
 from pydantic import Field, NonNegativeFloat, PositiveFloat, PositiveInt, field_validator
 
 from crossfade.data.clip import Clip, ClipNeeds
+from crossfade.device import takes_threads
 from crossfade.errors import UserError
 from crossfade.frozen.encoder import find_frozen_vit, frozen_vit
 from crossfade.frozen.features import FeatureCache
@@ -154,7 +155,8 @@ def _frames(clip: Clip) -> dict[str, LabeledFrame]:
 def _patches(frames: Sequence[LabeledFrame], features: FeatureCache, name: str) -> Patches:
     """Encode labeled frames, and keep as many of their patches as a domain may have in memory."""
     features.check_room("student", [features.entry(image.shape, image.copy) for image, _ in frames])
-    encoded, parts = parallel_map(features.of, [image for image, _ in frames], features.model.mean.is_cpu), []
+    images, parts = [image for image, _ in frames], []
+    encoded = parallel_map(features.of, images, takes_threads(features.model.mean.device))
     with ProgressBar(f"student: features of the {name}", len(frames)) as bar:
         for (_, labels), each in zip(frames, encoded, strict=True):
             parts.append(Patches.of_frame(each, labels, max(1, KEPT_PATCHES // len(frames))))

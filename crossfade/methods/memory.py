@@ -15,6 +15,7 @@ from torch import Tensor
 
 from crossfade.data.clip import Clip, ClipNeeds
 from crossfade.data.spacing import spread_evenly
+from crossfade.device import takes_threads
 from crossfade.errors import NoVideoError, UserError
 from crossfade.frozen.encoder import find_frozen_vit, frozen_vit
 from crossfade.frozen.features import FeatureCache
@@ -156,7 +157,7 @@ class TrainMemory(Method):
         cache = FeatureCache(model, self.cache, Precision.fastest(device))
         cache.check_room("memory", [cache.entry(image.shape, image.copy) for image in images])
         with ProgressBar("memory: key frames", len(images)) as bar:
-            for features in parallel_map(cache.of, images, device.type == "cpu"):
+            for features in parallel_map(cache.of, images, takes_threads(device)):
                 output = self.network.frame.decode({model.stride: features[None].to(device, torch.float32)})
                 embedding = F.normalize(upsample(output.embedding, grid)).half()
                 targets.append(Target(upsample(output.logits, grid).softmax(1), embedding))

@@ -11,6 +11,7 @@ from torch import Tensor
 
 from crossfade.data.dataset import Domain, Place, fitted_size
 from crossfade.data.extra_source import Parts
+from crossfade.device import takes_threads
 from crossfade.frozen.encoder import ENCODERS, frozen_vit
 from crossfade.frozen.features import FEATURES, Entry, FeatureCache
 from crossfade.frozen.patches import MAX_PATCHES, Patches
@@ -157,7 +158,7 @@ class EncodedNetwork:
 
     def map(self, function: Callable[[Item], Tensor], items: Sequence[Item], title: str) -> Iterator[Tensor]:
         """Yield a thread-safe function of some items, with a progress bar."""
-        results = parallel_map(function, items, self.device.type == "cpu")
+        results = parallel_map(function, items, takes_threads(self.device))
         with ProgressBar(f"teacher: {title}", len(items)) as bar:
             for result in results:
                 yield result

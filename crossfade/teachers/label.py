@@ -41,6 +41,7 @@ def write_pseudo_labels(
     title: str = "",
     outlines: Outlines | None = None,
     borders: Borders | None = None,
+    device: torch.device | str = "cpu",
 ) -> Domain:
     """Label some frames of a domain, and return the domain with these labels in place of its own.
 
@@ -51,12 +52,13 @@ def write_pseudo_labels(
         title: of the progress bar; empty: none is drawn.
         outlines: the regions in which the teacher's probabilities vote.
         borders: the student that shares the decision with the teacher.
+        device: the one that teacher and student are on.
     """
     files = _files(domain, folder)
     wanted = {video.frames[k].image: (video, k) for video, k in places}
     missing = {image: place for image, place in wanted.items() if not files[image].is_file()}
     if missing:
-        refiner = Refiner(teacher, start, domain, places, config, outlines, borders)
+        refiner = Refiner(teacher, start, domain, places, config, outlines, borders, device)
         refined = refiner.label_all(missing.values())
         with ProgressBar(title, len(wanted), completed=len(wanted) - len(missing), shown=bool(title)) as bar:
             for (image, (video, _)), labels in zip(missing.items(), refined, strict=True):

@@ -17,6 +17,7 @@ from torch import Tensor
 
 from crossfade.data.dataset import Domain, Place, frame_to_tensor
 from crossfade.data.spacing import spread_evenly
+from crossfade.device import takes_threads
 from crossfade.inference.averaging import AveragingConfig
 from crossfade.models.frame.base import best_classes
 from crossfade.models.frame.third_party import can_run_in_threads
@@ -56,17 +57,18 @@ class Refiner:
         config: RefinementConfig,
         outlines: Outlines | None = None,
         borders: Borders | None = None,
+        device: torch.device | str = "cpu",
     ) -> None:
         """Estimate the spatial prior on the frames `places`, with the source model `start`, which is in eval mode.
 
-        Without a source model, there is no prior and no ensemble. With `borders`, only its student works at the
-        domain's size, and all else at that of the student's encoder.
+        Without a source model, there is no prior and no ensemble, and `device` is that of the teacher. With `borders`,
+        only its student works at the domain's size, and all else at that of the student's encoder.
         """
         domain = domain if borders is None else borders.student.coarse(domain)
         self.teacher, self.start, self.domain, self.config = teacher, start, domain, config
         self.outlines, self.borders = outlines, borders
         self.surfaces = [k for k, name in enumerate(domain.label_space.classes) if name.lower() in SURFACES]
-        self.prior = torch.ones((), device="cpu" if start is None else next(start.parameters()).device)
+        self.prior = torch.ones((), device=device if start is None else next(start.parameters()).device)
         if start is not None and config.spatial_prior > 0:
             self.prior = spatial_prior(start, domain, spread_evenly(places, PRIOR_FRAMES)) ** config.spatial_prior
 
@@ -75,8 +77,8 @@ class Refiner:
         return self._refine(place, self.teacher.predict(self.domain, place), self.start)
 
     def label_all(self, places: Iterable[Place]) -> Iterator[NDArray[np.uint8]]:
-        """Yield the pseudo-labels (H, W) of each frame in `places`; on a CPU, they are refined in parallel threads."""
-        if self.start is not None and not can_run_in_threads(self.start):
+        """Yield the pseudo-labels (H, W) of each frame in `places`, refining several at once where that is safe."""
+        if not takes_threads(self.prior.device) or (self.start is not None and not can_run_in_threads(self.start)):
             return map(self.labels, places)
         start = per_thread(self.start)
         # The teacher stays in this thread, because one of the user's own need not be thread-safe.

@@ -150,7 +150,9 @@ def label_target(
     borders = None
     if student is not None and source is not None:
         borders = Borders.of(Student.of(student, context), teacher, source, target, places)
-    labeled = write_pseudo_labels(teacher, start, target, places, refine, folder, "pseudo-labels", outlines, borders)
+    labeled = write_pseudo_labels(
+        teacher, start, target, places, refine, folder, "pseudo-labels", outlines, borders, context.device
+    )
     summary = {
         "teacher": None if options is None else options.title,
         "unknown": [context.label_space.classes[k] for k in teacher.unknown],

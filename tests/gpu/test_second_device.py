@@ -123,6 +123,10 @@ def test_the_student_with_a_detail_branch_is_learned_from_a_source(result):
     assert (result("with_detail")["kind"], result("with_detail")["float64"]) == ("detailed_vit", 0)
 
 
+def test_pseudo_labels_are_refined_on_the_device_and_several_at_once(result):
+    assert result("with_detail")["edges"] == [["standin", "frame"]]
+
+
 def test_a_memory_runs_on_the_device_only_if_its_interval_is_given(result):
     by_default, asked = result("with_detail")["carried"]
     assert by_default == 0 < asked

@@ -23,6 +23,7 @@ from helpers.toy_towns import STREET, TOWNS
 from torch import nn
 
 import crossfade as cf
+import crossfade.threads
 from crossfade.config.experiments import experiment_text
 from crossfade.config.schema import check_params
 from crossfade.data.dataset import ClipDataset
@@ -39,6 +40,7 @@ from crossfade.optical_flow.config import OpticalFlowConfig
 from crossfade.optical_flow.estimators import build_estimator
 from crossfade.pipeline.domain_pair import DomainPair
 from crossfade.pipeline.workspace import Workspace
+from crossfade.teachers import refine
 from crossfade.training.config import Runtime, TrainingConfig
 from crossfade.training.domains import Domains, with_pseudo_labels
 from crossfade.training.trainer import Trainer
@@ -239,18 +241,29 @@ def from_classes(folder, device, counted):
 
 
 def with_detail(folder, device, counted):
-    """Run `cf.adapt` with a source, and count the frames that its memory carries by default and if it is asked to."""
+    """Run `cf.adapt` with a source, in two threads.
+
+    Returns where the pseudo-labels got their edges, and how many frames the memory carries by default and if asked.
+    """
+    refined, snap = set(), refine.snapped_to_edges
+
+    def watched(scores, *more):
+        refined.add((scores.device.type, threading.current_thread().name.partition("_")[0]))
+        return snap(scores, *more)
+
     toy_lines.write_pan(folder / "lines.mp4", (96, 128))
     toy_lines.write_source(folder / "sim", (96, 128))
     with pytest.MonkeyPatch.context() as patch, counted() as seen:
         make_small(patch)
+        patch.setattr(refine, "snapped_to_edges", watched)
+        patch.setattr(crossfade.threads, "most_workers", lambda: 2)
         given = {"classes": toy_lines.CLASSES, "source": folder / "sim", "device": device, "steps": 2}
         model = cf.adapt(folder / "lines.mp4", out=folder / "fine", **given).model
         carried = [
             sum(frame.is_carried for frame in segment(each, open_frames(folder / "lines.mp4"), device))
             for each in (model, model.with_interval(12))
         ]
-    return {"kind": model.config.frame.kind, "carried": carried, "float64": len(seen["float64"])}
+    return {"kind": model.config.frame.kind, "carried": carried, "float64": len(seen["float64"]), "edges": [*refined]}
 
 
 def main(folder, *parts):

@@ -1,15 +1,18 @@
 """Which frames a teacher labels, and how optical flow carries its labels to others."""
 
+import threading
 from dataclasses import replace
 
 import cv2
 import numpy as np
 import pytest
+import torch
 from helpers.toy_video import SPACE, reader, scene, video_on_disk
 
+from crossfade.device import takes_threads
 from crossfade.inference.averaging import ONCE
 from crossfade.labels.classes.class_list import ClassList
-from crossfade.teachers import label
+from crossfade.teachers import label, refine
 from crossfade.teachers.config import RefinementConfig
 from crossfade.teachers.label import propagate_labels, read_pseudo_labels, write_pseudo_labels
 from crossfade.teachers.model import ModelTeacher
@@ -52,6 +55,20 @@ def test_labels_stay_where_optical_flow_is_missing_or_mostly_invalid(target, tmp
     assert list(propagated(target, (3,), 0, tmp_path / "off")) == [3]
     monkeypatch.setattr(label, "MIN_TRACKED_SHARE", 0.98)  # each step loses 24 of 1536 pixels
     assert list(propagated(target, (3,), 3, tmp_path / "invalid")) == [2, 3, 4]
+
+
+@pytest.mark.parametrize(("device", "alone"), [("mps", True), ("cuda", False)])
+def test_only_one_thread_refines_labels_on_apples_gpu(target, tmp_path, monkeypatch, two_threads, device, alone):
+    threads, (video,) = set(), target.videos
+
+    def watched(labels, *_):
+        threads.add(threading.current_thread())
+        return labels
+
+    monkeypatch.setattr(refine, "takes_threads", lambda _: takes_threads(torch.device(device)))
+    monkeypatch.setattr(refine, "without_islands", watched)
+    write_pseudo_labels(ModelTeacher(reader().eval(), ONCE), None, target, [(video, 0), (video, 1)], PLAIN, tmp_path)
+    assert (threads == {threading.current_thread()}) == alone
 
 
 def test_a_short_scene_is_chosen_although_evenly_spaced_frames_miss_it(target):
