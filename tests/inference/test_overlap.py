@@ -12,7 +12,8 @@ from crossfade.data.dataset import resize_frame
 from crossfade.data.video.live import Position
 from crossfade.data.video.sizes import shrunk
 from crossfade.data.video.writer import VideoWriter
-from crossfade.inference import speed_advice
+from crossfade.device import takes_threads
+from crossfade.inference import speed_advice, stream
 from crossfade.inference.export import export
 from crossfade.inference.exported import load_exported
 from crossfade.inference.predict import Request, predict_video
@@ -112,9 +113,10 @@ def test_advice_names_what_is_not_installed_and_only_what_applies(tmp_path, monk
     assert speed_advice.speed_advice(graph).endswith("pip install openvino")
 
 
-def test_on_apples_gpu_the_network_runs_in_the_thread_that_smooths(monkeypatch):
+@pytest.mark.parametrize(("device", "alone"), [("mps", True), ("cuda", False)])
+def test_on_apples_gpu_the_network_runs_in_the_thread_that_smooths(monkeypatch, device, alone):
     model, threads = toy(fusion=True), set()
     model.network.temporal.sf_layer.register_forward_hook(lambda *_: threads.add(threading.current_thread()))
-    monkeypatch.setattr(torch.nn.Parameter, "is_mps", True)
+    monkeypatch.setattr(stream, "takes_threads", lambda _: takes_threads(torch.device(device)))
     assert len([*segment(model, frames(4), "cpu", overlap=True)]) == 4
-    assert threads == {threading.current_thread()}
+    assert (threads == {threading.current_thread()}) == alone
