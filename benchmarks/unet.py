@@ -1,7 +1,7 @@
 """The baseline of every pair with a source: a U-Net of segmentation_models_pytorch, trained on that source alone.
 
-It gets what crossfade's student gets: the same input size, crops around rare classes, color changes, and the Dice loss.
-A second setting suits whole scenes, of which such a crop shows too little.
+It gets what crossfade's student gets: the same input size, frames and crops with rare classes, color changes, and the
+Dice loss. A second setting suits whole scenes, of which such a crop shows too little.
 """
 
 import math
@@ -26,6 +26,7 @@ from crossfade.data.transforms.photometric import photometric
 from crossfade.inference.enlarging import labels_at
 from crossfade.losses.cross_entropy import balanced_weights, cross_entropy
 from crossfade.losses.dice import dice_loss
+from crossfade.methods.components.mic_parts import rare_class_weights
 from crossfade.methods.supervised import SupervisedConfig
 
 BATCH, CROP, LR, ENCODER_LR, WARMUP = 4, 160, 2e-3, 3e-4, 0.03
@@ -53,9 +54,10 @@ class UNet:
             self._read(*pair)
             for pair in source.pairs[:: math.ceil(len(source.pairs) * math.prod(self.size) / MAX_PIXELS)]
         ]
-        pixels = sum(np.bincount(ids[::4, ::4].ravel(), minlength=IGNORE + 1)[: self.classes] for _, ids in frames)
+        counts = np.stack([np.bincount(ids.ravel(), minlength=IGNORE + 1)[: self.classes] for _, ids in frames])
         options = SupervisedConfig(**preset("networks", "dinov2_detail")["pretraining"]["method"])
-        weights, network = balanced_weights(pixels.tolist(), options.class_balance), self.network.train()
+        chances = torch.from_numpy(rare_class_weights(counts, math.prod(self.size), options.rare_classes))
+        weights, network = balanced_weights(counts.sum(0).tolist(), options.class_balance), self.network.train()
         network.encoder.train(not self.for_scenes)
         rates = SCENE_ENCODER_LR if self.for_scenes else ENCODER_LR, LR
         groups = [
@@ -67,7 +69,7 @@ class UNet:
         while (done := (time.process_time() - began) / seconds) < 1:
             for group, lr in zip(optimizer.param_groups, rates, strict=True):
                 group["lr"] = lr * min(done / WARMUP, 1 - done)
-            batch = collate([_crop(*frames[k]) for k in torch.randint(len(frames), (BATCH,))])
+            batch = collate([_crop(*frames[k]) for k in torch.multinomial(chances, BATCH, replacement=True)])
             batch = photometric(geometric(batch, options.geometric), options.photometric)
             logits, labels = self._logits(batch.now), batch.labels_now
             optimizer.zero_grad()
