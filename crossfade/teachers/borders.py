@@ -195,20 +195,28 @@ class Borders:
 
     @property
     def notes(self) -> list[str]:
-        """Sentences on the classes that the student draws itself, and on those that it has not learned."""
+        """Sentences on the classes that the student draws itself, is overruled in, or has not learned."""
         classes = self.target.label_space.classes
 
         def listed(chosen: Tensor, *columns: Tensor) -> str:
             scores = {k: " against ".join(f"{100 * each[k]:.0f}" for each in columns) for k in range(len(classes))}
             return ", ".join(f"{classes[k]} ({scores[k]})" for k in chosen.nonzero().flatten().tolist())
 
-        drawn = listed(self.lead * self.transfer > 0.5, self.student_iou, self.teacher_iou)
+        is_drawn = self.lead * self.transfer > 0.5
+        drawn = listed(is_drawn, self.student_iou, self.teacher_iou)
+        overruled = listed((self.lead > 0.5) & ~is_drawn, self.student_iou, self.teacher_iou)
         unfit = listed(self.student_iou < MIN_FIT, self.student_iou)
         notes = []
         if drawn:
             notes.append(
                 "The pretrained student draws these classes in the pseudo-labels, because its IoU on the source is "
                 f"higher than the teacher's: {drawn}."
+            )
+        if overruled:  # without labels of the target, nothing tells which of the two is wrong there
+            notes.append(
+                "The pretrained student has a higher IoU than the teacher on the source, but they disagree on the "
+                f"target, where the teacher is assumed to be right: {overruled}. If the pseudo-labels miss these "
+                "classes, correct them by clicks, or use a project's recipe detail_source, which needs no teacher."
             )
         if self.overlap > 0.5:
             notes.append("The target looks much like the source, so adapting may gain little over the source alone.")

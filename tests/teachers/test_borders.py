@@ -121,8 +121,10 @@ def test_a_student_that_is_lost_in_the_target_has_little_say_however_well_it_dra
     student.predict = lambda seen, at, *_: as_seen(seen, at, np.roll(scene(at[1]), 20 * (seen is target), 1))
     teacher = saying(lambda k: np.roll(scene(k), 1, 1))
     place = target.videos[0], 0
-    labels = compared(student, teacher, domain, target).labels(teacher.predict(target, place), place)
-    assert np.array_equal(labels, np.roll(scene(0), 1, 1))
+    borders = compared(student, teacher, domain, target)
+    assert np.array_equal(borders.labels(teacher.predict(target, place), place), np.roll(scene(0), 1, 1))
+    (note,) = (note for note in borders.notes if "Blue" in note)
+    assert "the teacher is assumed to be right: Blue (100 against" in note
 
 
 def test_the_teacher_tells_two_classes_apart_that_the_student_recognizes_only_in_part(domain):
