@@ -163,6 +163,13 @@ class Borders:
         alike = odds.square() / (1 + odds.square())
         return 1 - (1 - strange) * (1 - self.overlap * alike)
 
+    @property
+    def weights(self) -> Tensor:
+        """The student's say (K, K) in [0, 1] where it sees the class of the row, and the teacher that of the column."""
+        # A dispute is about a thin class if either names one. The student has to recognize both classes in the target.
+        weights = self.lead[:, None].maximum(self.lead) * self.transfer[:, None] * self.transfer
+        return weights.masked_fill(self.student_iou.isnan(), 0.0)  # it cannot object to what it never saw
+
     def labels(self, scores: Tensor, place: Place, answered: Tensor | None = None) -> NDArray[np.uint8]:
         """Return the class ids (H, W) of a frame of the target, given the teacher's `scores` (K, h, w).
 
@@ -172,11 +179,7 @@ class Borders:
         own = self.student.predict(self.target, place, partial(self._corrected, scores))
         grid = own.shape[1], own.shape[2]
         taught = upsample(scores[None], grid)[0]
-        ours = own.max(0).indices
-        theirs = taught.max(0).indices
-        # A dispute is about a thin class if either names one. The student has to recognize both classes in the target.
-        weight = self.lead[ours].maximum(self.lead[theirs]) * self.transfer[ours] * self.transfer[theirs]
-        say = torch.where(self.student_iou[theirs].isnan(), 1.0, 1 - weight)  # it cannot object to what it never saw
+        say = 1 - self.weights[own.max(0).indices, taught.max(0).indices]
         if answered is not None:
             say = say.maximum(upsample(answered.cpu()[None, None], grid)[0, 0])
         return labels_at(own.lerp(taught, say)[None], self.target.size, False)[0].to(torch.uint8).numpy()
@@ -202,9 +205,9 @@ class Borders:
             scores = {k: " against ".join(f"{100 * each[k]:.0f}" for each in columns) for k in range(len(classes))}
             return ", ".join(f"{classes[k]} ({scores[k]})" for k in chosen.nonzero().flatten().tolist())
 
-        is_drawn = self.lead * self.transfer > 0.5
-        drawn = listed(is_drawn, self.student_iou, self.teacher_iou)
-        overruled = listed((self.lead > 0.5) & ~is_drawn, self.student_iou, self.teacher_iou)
+        wins_any = self.weights.fill_diagonal_(0).amax(1) > 0.5
+        drawn = listed((self.lead * self.transfer > 0.5) & wins_any, self.student_iou, self.teacher_iou)
+        overruled = listed((self.lead > 0.5) & ~wins_any, self.student_iou, self.teacher_iou)
         unfit = listed(self.student_iou < MIN_FIT, self.student_iou)
         notes = []
         if drawn:

@@ -133,6 +133,21 @@ def test_the_teacher_tells_two_classes_apart_that_the_student_recognizes_only_in
     assert np.array_equal(labels, blunt(0))
 
 
+@pytest.mark.parametrize(
+    ("own_iou", "transfer", "is_overruled"),
+    [
+        ([0.9, 0.9, 0.8], [0.8, 0.8, 0.55], True),  # the class itself would do, but not together with its neighbor
+        ([0.99, 0.99, 0.47], [1.0, 1.0, 0.7], False),  # its neighbor's lead decides
+    ],
+)
+def test_the_note_on_an_overruled_class_agrees_with_the_labels(domain, own_iou, transfer, is_overruled):
+    scores = torch.tensor([[0.9, 0.9, 0.33, torch.nan], [*own_iou, torch.nan], [*transfer, 1.0]])
+    borders = Borders(saying(scene), domain, *scores)
+    labels = borders.labels(sure(blunt(0)), (domain.videos[0], 0))
+    assert np.array_equal(labels, blunt(0) if is_overruled else scene(0))
+    assert ["assumed to be right" in note for note in borders.notes] == [is_overruled]
+
+
 def test_a_teacher_that_hardly_finds_a_class_in_the_source_cannot_erase_it_in_the_target(domain):
     target, teacher = replace(domain), saying(blunt)
     teacher.predict = lambda seen, at: as_seen(seen, at, np.minimum(blunt(at[1]), GREEN if seen is target else BLUE))
