@@ -45,7 +45,7 @@ class UNet:
     def __init__(self, classes: int, size: tuple[int, int] | None, seed: int) -> None:
         torch.manual_seed(seed)
         self.classes, self.size, self.for_scenes = classes, size or SCENE_SIZE, size is None
-        network = smp.Unet("tu-resnet18", classes=classes, decoder_channels=DECODER)
+        network = smp.Unet("tu-resnet18", encoder_weights=True, classes=classes, decoder_channels=DECODER)
         self.network = network.to(memory_format=torch.channels_last)
 
     def fit(self, source: LabeledSet, seconds: float) -> int:
