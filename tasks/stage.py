@@ -1,6 +1,7 @@
 """Run stages as Prefect tasks."""
 
 import logging
+import re
 from collections.abc import Callable, Sequence
 from typing import Any
 
@@ -25,6 +26,12 @@ REFUSED = "Refused"
 
 HINTS = ("To track the changes", "To enable auto staging", "Use `dvc push`", "Updating lock file", "\t")
 """Prefixes of the hints that DVC prints after every stage, which are left out of the log."""
+
+EXCEPTION = re.compile(r"[\w.]+(:|$)")
+"""Matches the line that follows the frames of a traceback."""
+
+RANK = re.compile(r"^\[rank\d+\]: ")
+"""Matches what torch puts before the lines of a traceback in a training with several processes."""
 
 
 def _worth_retrying(_task: Any, run: Any, state: State[Any]) -> bool:
@@ -104,9 +111,26 @@ def cause_of(run: PrefectFuture[Any]) -> str:
 
 
 def _failure(stage: Stage, lines: list[str]) -> str:
-    """Build a failed stage's message from its error line (or its last output lines) and DVC's error."""
-    own = [line for line in lines if line.startswith("error: ")]
-    if own or any(line.startswith("ERROR: ") for line in lines[-1:]):
-        return "\n".join(dict.fromkeys([*(own or lines[-6:-1]), *lines[-1:]]))
+    """Build a failed stage's message, whose first line is the cause: the stage's own error, or else DVC's."""
+    of_dvc = [line for line in lines if line.startswith("ERROR: ")][-1:]
+    if own := [line for line in lines if line.startswith("error: ")]:
+        return "\n".join(dict.fromkeys([*own, *of_dvc, *lines[-1:]]))
     lacking = "its result is missing" if stage.command else f"dvc.lock does not record it: see dvc status {stage.name}"
-    return "\n".join([f"the stage ended, but {lacking}", *lines[-6:]])
+    causes = [*_exceptions(lines)[-1:], *of_dvc] or [f"the stage ended, but {lacking}"]
+    return "\n".join(dict.fromkeys([*causes, *lines[-6:]]))
+
+
+def _exceptions(lines: Sequence[str]) -> list[str]:
+    """Return the line that names the exception of each traceback, except for those that Python has ignored."""
+    found = []
+    in_traceback = is_ignored = False
+    for line in (RANK.sub("", each) for each in lines):
+        if line.startswith("Exception ignored "):
+            is_ignored = True
+        elif line.startswith('  File "'):  # the heading of a long traceback is not among the lines that are kept
+            in_traceback = True
+        elif in_traceback and EXCEPTION.match(line):
+            if not is_ignored and "ChildFailedError" not in line:  # with which torchrun follows a process's error
+                found.append(line)
+            in_traceback = is_ignored = False
+    return found

@@ -61,6 +61,33 @@ def test_a_lost_node_is_no_success(project):
     assert not is_done("made")
 
 
+FRAME = ['  File "stages/teach.py", line 3, in main', "    keys = torch.cat(parts)", "           ^^^^^^^^^^^^^^^^"]
+CAUSE, OF_DVC = "RuntimeError: wrong type", "ERROR: failed to reproduce 'made': failed to run: teach, exited with 1"
+CRASH = ["Traceback (most recent call last):", *FRAME, *FRAME, CAUSE]
+
+
+@pytest.mark.parametrize(
+    ("lines", "cause"),
+    [
+        ([*CRASH, OF_DVC], CAUSE),
+        (CRASH, CAUSE),
+        ([*CRASH, *["Hint: more of the message"] * 9, OF_DVC], CAUSE),
+        ([*FRAME, "KeyError: 1", "During handling of the above exception:", *CRASH, OF_DVC], CAUSE),
+        ([*CRASH, "Exception ignored in: <function close>", *FRAME, "OSError: closed", OF_DVC], CAUSE),
+        ([*(f"[rank1]: {line}" for line in CRASH), *FRAME, "errors.ChildFailedError:", OF_DVC], CAUSE),
+        ([*FRAME * 100, "AssertionError", OF_DVC], "AssertionError"),
+        (["step 1 of 9", "Killed", OF_DVC], OF_DVC),
+        ([*CRASH, "error: no labels", OF_DVC], "error: no labels"),
+    ],
+)
+def test_the_message_of_a_failed_stage_begins_with_its_cause(project, lines, cause):
+    (stage,) = read_graph()
+    with disable_run_logger():
+        message = run_stage.fn(stage, Reporting(*lines)).message
+    assert message.splitlines()[0] == cause
+    assert lines[-1] in message
+
+
 def test_what_a_stage_needs_is_in_its_meta(project):
     (stage,) = read_graph()
     assert stage.resources == Resources(gpu=2, cpus=8, memory=0.5, hours=None, resumes=True)
