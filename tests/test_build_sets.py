@@ -92,3 +92,21 @@ def test_nuclei_keep_their_brightness_and_lose_their_numbers(tmp_path):
 def test_a_set_that_is_in_no_repository_names_its_download(tmp_path):
     with pytest.raises(UserError, match=r"unpack leftImg8bit/ and gtFine/ from cityscapes-dataset\.com"):
         build(tmp_path, "cityscapes")
+
+
+def test_photos_of_eyes_are_kept_exactly_once_and_only_with_a_pupil(tmp_path):
+    clone = tmp_path / "melihoz/EYEDATASET"
+    for name, gray, ids in (("r9", 50, [3, 4]), ("r10", 50, [3, 0]), ("r11", 90, [2, 0])):
+        save(clone / f"images/{name}.jpg", [[(gray,) * 3] * 2])
+        save(clone / f"masks/{name}.png", [ids])
+    out = build(tmp_path, "eyes_real")
+    assert [file.name for file in out.glob("*/*")] == ["0009.png"] * 2
+    assert np.array(Image.open(out / "labels/0009.png")).tolist() == [[3, 255]]
+
+
+def test_a_second_repository_and_a_needed_history_are_asked_for(tmp_path):
+    with pytest.raises(UserError, match=r"(?s)ColinBalfour.*git clone https://github\.com/Sunyouh"):
+        build(tmp_path, "gates_sim", "gates_real")
+    (tmp_path / "Sunyouh/ae4317_individual_assignment").mkdir(parents=True)
+    with pytest.raises(UserError, match="clone it again, without --depth"):
+        build(tmp_path, "gates_real")

@@ -22,7 +22,10 @@ def main(arguments: Sequence[str] | None = None) -> None:
     options = parser.parse_args(arguments)
     needed = [SETS[name] for name in options.sets if not (options.out / name).exists()]
     if lacking := {
-        _how_to_get(each, options.clones) for each in needed if not (options.clones / each.repository).is_dir()
+        _how_to_get(each, repository, options.clones)
+        for each in needed
+        for repository in (each.repository, *each.also)
+        if not (options.clones / repository).is_dir()
     }:
         raise UserError("\n".join([f"not all repositories are in {options.clones}: get them with", *sorted(lacking)]))
     for name in options.sets:
@@ -34,11 +37,12 @@ def main(arguments: Sequence[str] | None = None) -> None:
             print(f"built {folder}")
 
 
-def _how_to_get(published: PublishedSet, clones: Path) -> str:
-    folder = clones / published.repository
+def _how_to_get(published: PublishedSet, repository: str, clones: Path) -> str:
+    folder = clones / repository
     if published.download is not None:
         return f"# unpack {published.download} in {folder}"
-    return shlex.join(["git", "clone", "--depth", "1", f"https://github.com/{published.repository}", str(folder)])
+    depth = [] if published.reads_history else ["--depth", "1"]
+    return shlex.join(["git", "clone", *depth, f"https://github.com/{repository}", str(folder)])
 
 
 if __name__ == "__main__":

@@ -4,6 +4,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
+import cv2
 import numpy as np
 from PIL import Image
 
@@ -46,6 +47,16 @@ def resized(
     return np.asarray(Image.fromarray(pixels).resize((shape[1], shape[0]), method))
 
 
+def averaged(pixels: np.ndarray, shape: Sequence[int]) -> np.ndarray:
+    """Shrink a uint8 image to the (H, W) of `shape`, by the mean of the area that each new pixel covers."""
+    return cv2.resize(pixels, (shape[1], shape[0]), interpolation=cv2.INTER_AREA)
+
+
+def thresholded(name: str, image: Path, mask: Path) -> LabeledFrame:
+    """Read a frame whose mask is bright for the class 1, and dark for the class 0."""
+    return LabeledFrame(name, read_pixels(image), (read_pixels(mask, "L") > 127).astype(np.uint8))
+
+
 def ids_from_grays(path: Path, classes: Mapping[int, int]) -> np.ndarray:
     """Read (H, W) uint8 class ids by {gray value: id}; other values are ignored."""
     return _mapped(read_pixels(path, "L"), classes)
@@ -63,13 +74,15 @@ def _mapped(values: np.ndarray, classes: Mapping[int, int]) -> np.ndarray:
     return ids
 
 
-def write_set(folder: Path, classes: Sequence[str], frames: Iterable[LabeledFrame], quality: int) -> None:
-    """Write images/ with a JPEG `quality` of 0 to 100, labels/ and classes.txt, whole or not at all."""
+def write_set(folder: Path, classes: Sequence[str], frames: Iterable[LabeledFrame], quality: int | None) -> None:
+    """Write images/ with a JPEG `quality` of 0 to 100 (None: as PNG), labels/ and classes.txt, whole or not at all."""
+    suffix = "png" if quality is None else "jpg"
     with atomic_folder(folder) as new:
         (new / "classes.txt").write_text("".join(f"{name}\n" for name in classes), encoding="utf-8")
         for frame in frames:
+            image = png_bytes(frame.image) if quality is None else jpeg_bytes(frame.image, quality)
             for file, content in (
-                (new / "images" / f"{frame.name}.jpg", jpeg_bytes(frame.image, quality)),
+                (new / "images" / f"{frame.name}.{suffix}", image),
                 (new / "labels" / f"{frame.name}.png", png_bytes(frame.ids)),
             ):
                 file.parent.mkdir(parents=True, exist_ok=True)

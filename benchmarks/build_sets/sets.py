@@ -8,7 +8,17 @@ import cv2
 import numpy as np
 from scipy.io import loadmat
 
-from benchmarks.build_sets.frames import LabeledFrame, ids_from_colors, ids_from_grays, read_pixels, resized
+from benchmarks.build_sets import pairs
+from benchmarks.build_sets.clones import files_in
+from benchmarks.build_sets.drawn_gates import BACKDROPS, gates_sim
+from benchmarks.build_sets.frames import (
+    LabeledFrame,
+    ids_from_colors,
+    ids_from_grays,
+    read_pixels,
+    resized,
+    thresholded,
+)
 from crossfade.data.label_space import IGNORE, load_label_space
 from crossfade.errors import UserError
 
@@ -36,20 +46,26 @@ CITYSCAPES_FRAMES = (
     "munster_000172_000019",
 )  # fmt: skip
 CAMVID = load_label_space("camvid11")
+WALLS, OCTA, GATES = (("background", name) for name in ("crack", "large blood vessel", "racing gate"))
+EYES = ("background", "sclera", "iris", "pupil")
 
 
 @dataclass(frozen=True)
 class PublishedSet:
     """A set's repository on GitHub, the reader of a clone, and the names of the classes in the order of their ids.
 
-    With `download`, the set is in no repository: it says what to put into the folder that `repository` names.
+    With `download`, the set is in no repository: it says what to put into the folder that `repository` names. Without a
+    `jpeg_quality`, the images are PNGs. `also` names other repositories that are read, and a set that `reads_history`
+    cannot be built from a shallow clone.
     """
 
     repository: str
     frames: Callable[[Path], Iterator[LabeledFrame]]
     classes: Sequence[str]
-    jpeg_quality: int = 90
+    jpeg_quality: int | None = 90
     download: str | None = None
+    also: Sequence[str] = ()
+    reads_history: bool = False
 
 
 def _xiph(clone: Path) -> Iterator[LabeledFrame]:
@@ -136,33 +152,29 @@ def _indoor_real(clone: Path) -> Iterator[LabeledFrame]:
         yield LabeledFrame(f"{k:03d}_{still}", image[8:-8, 8:-8], ids[8:-8, 8:-8])
 
 
-def _thresholded(name: str, image: Path, mask: Path) -> LabeledFrame:
-    return LabeledFrame(name, read_pixels(image), (read_pixels(mask, "L") > 127).astype(np.uint8))
-
-
 def _cables_sim(clone: Path) -> Iterator[LabeledFrame]:
     """The published sample of the renders of Malvido Fresnillo et al., 2024, without the one that has no mask."""
-    for image in _files(clone, "synthetic_images/*/images/*.png"):
+    for image in files_in(clone, "synthetic_images/*/images/*.png"):
         if (mask := image.parents[1] / "masks" / image.name).is_file():
-            yield _thresholded(f"{image.parents[1].name}_{image.stem}", image, mask)
+            yield thresholded(f"{image.parents[1].name}_{image.stem}", image, mask)
 
 
 def _cables_real(clone: Path) -> Iterator[LabeledFrame]:
     """The photos on which that paper scores its networks."""
-    for image in _files(clone, "real_images/images/*"):
-        yield _thresholded(image.stem, image, clone / "real_images/masks" / image.name)
+    for image in files_in(clone, "real_images/images/*"):
+        yield thresholded(image.stem, image, clone / "real_images/masks" / image.name)
 
 
 def _vessels(clone: Path) -> Iterator[LabeledFrame]:
     """HRF (Budai et al., 2013), at its full size."""
-    for image in _files(clone, "train-images/*"):
+    for image in files_in(clone, "train-images/*"):
         if image.stem not in HRF_LEFT_OUT:
-            yield _thresholded(image.stem, image, clone / f"vessel_mask_images/{image.stem}.tif")
+            yield thresholded(image.stem, image, clone / f"vessel_mask_images/{image.stem}.tif")
 
 
 def _cracks(clone: Path) -> Iterator[LabeledFrame]:
     """The labeled photos of CrackForest (Shi et al., 2016). Segments after the second have no stated class."""
-    for file in _files(clone, "groundTruth/*.mat"):
+    for file in files_in(clone, "groundTruth/*.mat"):
         segments = loadmat(file, simplify_cells=True)["groundTruth"]["Segmentation"]
         ids = np.where(segments > 2, IGNORE, segments - 1).astype(np.uint8)
         yield LabeledFrame(file.stem, read_pixels(clone / f"image/{file.stem}.jpg"), ids)
@@ -172,12 +184,12 @@ def _membranes(clone: Path) -> Iterator[LabeledFrame]:
     """The labeled sections of the ISBI 2012 challenge (Arganda-Carreras et al., 2015), in the order of their depth."""
     root = clone / "data/membrane/train"
     for k in range(30):
-        yield _thresholded(f"{k:02d}", root / f"image/{k}.png", root / f"label/{k}.png")
+        yield thresholded(f"{k:02d}", root / f"image/{k}.png", root / f"label/{k}.png")
 
 
 def _nuclei_real(clone: Path) -> Iterator[LabeledFrame]:
     """BBBC039 (Caicedo et al., 2019). The lower half of the camera's 12 bits has nearly all pixels."""
-    for image in _files(clone, "cell nuclei/images/*.tif"):
+    for image in files_in(clone, "cell nuclei/images/*.tif"):
         gray = (read_pixels(image, "I") // 8).clip(max=255).astype(np.uint8)
         ids = read_pixels(clone / f"cell nuclei/masks/{image.stem}.png").any(2).astype(np.uint8)
         yield LabeledFrame(image.stem, np.dstack([gray] * 3), ids)
@@ -200,7 +212,7 @@ def _idda(clone: Path) -> Iterator[LabeledFrame]:
     """IDDA (Alberti et al., 2020) in CamVid's classes, at its full width."""
     ids = ((20,), (1, 11), (5,), (6, 7), (8,), (9, 19), (12, 13), (2,), (10,), (4,), (16, 17, 18))
     classes = {value: k for k, values in enumerate(ids) for value in values}
-    for image in _files(clone, "data/idda/images/*.jpg"):
+    for image in files_in(clone, "data/idda/images/*.jpg"):
         labels = ids_from_grays(clone / f"data/idda/labels/{image.stem}.png", classes)
         yield LabeledFrame(image.stem, read_pixels(image)[:IDDA_ROWS], labels[:IDDA_ROWS])
 
@@ -213,12 +225,6 @@ def _cityscapes(root: Path) -> Iterator[LabeledFrame]:
         place = f"{'train' if city == 'aachen' else 'val'}/{city}/{name}"
         ids = ids_from_grays(root / f"gtFine/{place}_gtFine_labelIds.png", classes)
         yield LabeledFrame(name, read_pixels(root / f"leftImg8bit/{place}_leftImg8bit.png"), ids)
-
-
-def _files(clone: Path, pattern: str) -> list[Path]:
-    if not (files := sorted(clone.glob(pattern))):
-        raise UserError(f"{clone} has no {pattern}: delete it and clone it again")
-    return files
 
 
 SETS = {
@@ -248,6 +254,16 @@ SETS = {
     "membranes": PublishedSet("zhixuhao/unet", _membranes, ("membrane", "cell interior"), 98),
     "nuclei_sim": PublishedSet("DeepTrackAI/cell_counting_dataset", _nuclei_sim, ("background", "cell nucleus"), 98),
     "nuclei_real": PublishedSet("DeepTrackAI/cell_counting_dataset", _nuclei_real, ("background", "cell nucleus"), 98),
+    "walls_sim": PublishedSet("supervisely-ecosystem/cracks-synthetic-dataset", pairs.walls_sim, WALLS, None),
+    "walls_real": PublishedSet("supervisely-ecosystem/cracks-synthetic-dataset", pairs.walls_real, WALLS, None),
+    "octa_sim": PublishedSet("aiforvision/OCTA-autosegmentation", pairs.octa_sim, OCTA, None, reads_history=True),
+    "octa_real": PublishedSet("nhjydywd/OCTA-FRNet", pairs.octa_real, OCTA, None),
+    "eyes_sim": PublishedSet("melihoz/EYEDATASET", pairs.eyes_sim, EYES, None),
+    "eyes_real": PublishedSet("melihoz/EYEDATASET", pairs.eyes_real, EYES, None),
+    "gates_sim": PublishedSet("Shakthi-Bala/blender_dataset_generator", gates_sim, GATES, None, also=[BACKDROPS]),
+    "gates_real": PublishedSet(
+        "Sunyouh/ae4317_individual_assignment", pairs.gates_real, GATES, None, reads_history=True
+    ),
     "idda": PublishedSet("lambdavi/SatDrive-SegFL", _idda, CAMVID.classes, 95),
     "cityscapes": PublishedSet(
         "cityscapes", _cityscapes, CAMVID.classes, 98, "leftImg8bit/ and gtFine/ from cityscapes-dataset.com"
