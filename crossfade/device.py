@@ -93,21 +93,10 @@ def _warn_once(message: str) -> None:
     _log.warning("%s", message)
 
 
-def has_native_bf16(device: torch.device) -> bool:
-    """Return whether a device has instructions for bfloat16; others emulate it, usually more slowly than float32."""
-    if device.type == "cuda":
-        with torch.cuda.device(device):
-            return torch.cuda.is_bf16_supported(including_emulation=False)
-    if device.type == "cpu":
-        features = torch.cpu.get_capabilities()
-        return any(features.get(name, False) for name in ("avx512_bf16", "amx_bf16", "bf16"))
-    return False
-
-
 def warn_of_emulated_bf16(device: torch.device) -> None:
-    """Warn if a CPU or a CUDA GPU has no instructions for bfloat16; torch does not say which of Apple's GPUs have."""
-    if device.type in ("cpu", "cuda") and not has_native_bf16(device):
-        _warn_once(f"{device_name(device)} only emulates bf16, which is usually slower than `precision: fp32`")
+    """Warn that bfloat16 is slow on a CPU or a CUDA GPU; torch does not say which of Apple's GPUs emulate it."""
+    if device.type in ("cpu", "cuda"):
+        _warn_once(f"{device_name(device)} probably only emulates bf16, which is slower than `precision: fp32`")
 
 
 def widest_float(device: torch.device) -> torch.dtype:

@@ -46,7 +46,9 @@ class Patches:
     @staticmethod
     def joined(parts: Sequence["Patches"]) -> "Patches":
         """Concatenate the patches of several frames."""
-        return Patches(torch.cat([part.features for part in parts]), torch.cat([part.labels for part in parts]))
+        with torch.autocast("cpu", enabled=False):  # which refuses to concatenate float16
+            features = torch.cat([part.features for part in parts])
+        return Patches(features, torch.cat([part.labels for part in parts]))
 
     def at(self, indices: Tensor) -> "Patches":
         """Select patches by their indices."""

@@ -15,7 +15,6 @@ import torch.nn.functional as F
 from torch import Tensor, nn
 from torch.overrides import TorchFunctionMode
 
-from crossfade.device import has_native_bf16
 from crossfade.models.frame.detailed_vit import find_coarse
 from crossfade.models.frame.frozen_vit import FrozenViT
 from crossfade.models.frame.windows import in_windows
@@ -44,9 +43,13 @@ class Precision:
 
     @classmethod
     def fastest(cls, device: torch.device) -> Self:
-        """Return the formats that a device has instructions for; emulating them is slower than float32."""
+        """Return the formats that a device has instructions for; emulating them is slower than float32.
+
+        Encoders, heads and the trainer all take their formats from here.
+        """
         if device.type == "cuda":
-            return cls(False, has_native_bf16(device))
+            with torch.cuda.device(device):
+                return cls(False, torch.cuda.is_bf16_supported(including_emulation=False))
         has = torch.cpu.get_capabilities() if device.type == "cpu" else {}
         bf16 = bool(has.get("avx512_bf16")) and torch.backends.cpu.get_cpu_capability() != "AVX2"  # as the user asks
         if has.get("avx2") and torch.backends.mkldnn.is_available():
@@ -56,7 +59,10 @@ class Precision:
         return cls(False, bf16)
 
     def autocast(self, device: torch.device) -> torch.autocast:
-        """Return the context in which a device computes in these formats."""
+        """Return the context in which a device computes in these formats.
+
+        In it, `torch.cat` and `torch.stack` refuse float16, which cached features have: convert these first.
+        """
         return torch.autocast(device.type if self.bf16 else "cpu", torch.bfloat16, self.bf16)
 
     def __str__(self) -> str:

@@ -165,7 +165,7 @@ class TrainMemory(Method):
         return [targets[k : k + 2] for k in range(0, len(targets), 2)]
 
     def _stored(self, keys: Sequence[End], states: Sequence[Tensor]) -> list[Tensor]:
-        features = torch.cat([key.features for key in keys]).float()
+        features = torch.cat([key.features.float() for key in keys])
         return self.memory.store(features, torch.cat([key.target.probabilities for key in keys]), states)
 
     def _terms(
@@ -185,8 +185,8 @@ class TrainMemory(Method):
             change = logits.softmax(2) - memory.classify(others, states)[0].softmax(2)
             terms["temporal"] = config.temporal_weight * (likeness * change.square().sum(2)).mean()
         if config.pair_weight:
-            found = cells.embedding @ memory.embed(torch.cat([sampled(key.features) for key in keys]).float()).mT
-            theirs = torch.cat([sampled(key.target.embedding) for key in keys]).float()
+            found = cells.embedding @ memory.embed(torch.cat([sampled(key.features).float() for key in keys])).mT
+            theirs = torch.cat([sampled(key.target.embedding).float() for key in keys])
             taught = _picked([end.target.embedding for end in ends], drawn) @ theirs.mT
             terms["pairs"] = config.pair_weight * ((found - taught).square() * (taught != 0)).mean()  # 0: pasted cells
         return terms
@@ -202,4 +202,4 @@ class TrainMemory(Method):
 
 def _picked(maps: Sequence[Tensor], drawn: Tensor) -> Tensor:
     """Return the rows (B, N, C) of the cells `drawn` (B, N) from B maps (1, C, h, w)."""
-    return torch.cat([rows_of(each)[:, cells] for each, cells in zip(maps, drawn, strict=True)]).float()
+    return torch.cat([rows_of(each)[:, cells].float() for each, cells in zip(maps, drawn, strict=True)])

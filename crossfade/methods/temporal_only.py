@@ -80,7 +80,7 @@ class CachedOutputs:
 
     def __call__(self, frames: Tensor) -> FrameOutput:
         """Return the frame model's output for frames (B, 3, H, W) in [0, 1], without the encoder's features."""
-        both = torch.stack([self._of(frame) for frame in frames]).to(frames.device, torch.float32)
+        both = torch.stack([self._of(frame).float() for frame in frames]).to(frames.device)
         classes = self._frame.num_classes
         return FrameOutput(both[:, :classes], {1: frames}, both[:, classes:])
 

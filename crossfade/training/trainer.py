@@ -19,9 +19,9 @@ import torch
 
 from crossfade.data.clip import Clip
 from crossfade.data.transforms.crop import Windows
-from crossfade.device import deterministic_algorithms, has_native_bf16, warn_of_emulated_bf16
+from crossfade.device import deterministic_algorithms, warn_of_emulated_bf16
 from crossfade.errors import UserError, error_context
-from crossfade.frozen.precision import FrozenInInt8
+from crossfade.frozen.precision import FrozenInInt8, Precision
 from crossfade.methods.base import Method, Schedule, StepOutput
 from crossfade.progress import StepProgress
 from crossfade.tracking.base import NoTracker, Tracker
@@ -143,7 +143,7 @@ class _Training:
         )
         if self.runtime.compile:
             method.network.frame.compile()
-        if self.config.precision == "bf16":
+        if self.config.precision == "bf16" and not Precision.fastest(self.accelerator.device).bf16:
             warn_of_emulated_bf16(self.accelerator.device)
         unfrozen = self.config.optimizer.model_copy(update={"frozen_stride": 0})  # not every network has stages
         self.optimizer = build_optimizer(method.network, self.config.optimizer if method.trains else unfrozen)
@@ -198,7 +198,7 @@ class _Training:
         device, precision = self.accelerator.device, self.config.precision
         if precision == "fastest" and device.type == "cpu":
             return self._frozen_in_int8
-        in_bf16 = precision == "bf16" or (precision == "fastest" and has_native_bf16(device))
+        in_bf16 = precision == "bf16" or (precision == "fastest" and Precision.fastest(device).bf16)
         return torch.autocast(device.type, torch.bfloat16, in_bf16)
 
     @cached_property

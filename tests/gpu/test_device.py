@@ -7,6 +7,7 @@ from helpers.toy_training import ToyPair, toy_method
 from crossfade import device
 from crossfade.device import choose_device
 from crossfade.errors import UserError, message_for
+from crossfade.frozen.precision import Precision
 from crossfade.models.config import EncoderArguments
 from crossfade.models.frame.encoders import Encoder
 from crossfade.training.config import Runtime, TrainingConfig
@@ -76,7 +77,7 @@ def test_apples_gpu_is_chosen_where_there_is_one(monkeypatch):
 
 @pytest.mark.parametrize("native", [True, False])
 def test_emulated_bf16_is_warned_of(monkeypatch, caplog, native):
-    monkeypatch.setattr(torch.cpu, "get_capabilities", lambda: {"avx512_bf16": native})
+    monkeypatch.setattr(Precision, "fastest", lambda device: Precision(bf16=native))
     Trainer(TrainingConfig(steps=0, precision="bf16"), Runtime(device="cpu")).fit(toy_method(), ToyPair())
     assert ("only emulates bf16" in caplog.text) != native
 

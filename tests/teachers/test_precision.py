@@ -3,6 +3,7 @@
 import os
 import subprocess
 import sys
+from contextlib import nullcontext
 
 import numpy as np
 import pytest
@@ -51,8 +52,9 @@ def test_only_instructions_that_the_cpu_has_are_used(monkeypatch):
     monkeypatch.setattr(torch.cpu, "get_capabilities", lambda: {"avx2": True})
     assert Precision.fastest(torch.device("cpu")).int8
     assert not Precision.fastest(torch.device("cpu")).bf16
+    monkeypatch.setattr(torch.cuda, "device", nullcontext)
     for native in (False, True):
-        monkeypatch.setattr("crossfade.frozen.precision.has_native_bf16", lambda _, native=native: native)
+        monkeypatch.setattr(torch.cuda, "is_bf16_supported", lambda including_emulation, native=native: native)
         assert Precision.fastest(torch.device("cuda")) == Precision(bf16=native)
     monkeypatch.setattr(torch.cpu, "get_capabilities", lambda: {"neon": True})
     assert Precision.fastest(torch.device("cpu")) == Precision()

@@ -58,7 +58,7 @@ class WholeFrames:
         coarse = self._model.coarse
         parts = zip(*(self._crop(frame, size) for frame in frames), strict=True)
         images, features, labels = (torch.cat(part).to(coarse.mean.device) for part in parts)
-        return {1: images, coarse.stride: features.float().contiguous(memory_format=torch.channels_last)}, labels
+        return {1: images, coarse.stride: features.contiguous(memory_format=torch.channels_last)}, labels
 
     def _crop(self, frame: Clip, size: tuple[int, int]) -> tuple[Tensor, Tensor, Tensor]:
         features = self._cache.of_frame(reduced(frame.now, self._model.shrink))
@@ -69,4 +69,4 @@ class WholeFrames:
             patches.append(slice(first, first + count))
             pixels.append(slice(round(first * side / cells), round((first + count) * side / cells)))
         image, labels = frame.now[..., pixels[0], pixels[1]], frame.labels_now[..., pixels[0], pixels[1]]
-        return upsample(image, size), features[..., patches[0], patches[1]], resized_labels(labels, size)
+        return upsample(image, size), features[..., patches[0], patches[1]].float(), resized_labels(labels, size)

@@ -24,7 +24,7 @@ def propagated(scores: Tensor, embeddings: Sequence[Tensor], rules: Rules, devic
         return scores
     flat = scores.flatten(2).transpose(1, 2)
     drawn = [torch.randperm(flat.shape[1])[: max(1, CANDIDATES // len(flat))] for _ in flat]
-    keys = torch.cat([each.flatten(1).T[own] for each, own in zip(embeddings, drawn, strict=True)]).to(device).float()
+    keys = torch.cat([each.flatten(1).T[own].float() for each, own in zip(embeddings, drawn, strict=True)]).to(device)
     values = torch.cat([flat[k, own] for k, own in enumerate(drawn)]).to(device)
     frames = torch.arange(len(flat), device=device).repeat_interleave(len(drawn[0]))
     result = torch.empty_like(flat)
