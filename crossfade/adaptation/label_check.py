@@ -8,9 +8,9 @@ import numpy as np
 
 from crossfade import visualization
 from crossfade.adaptation.config import AdaptConfig, updated
+from crossfade.adaptation.source_folder import find_labels
 from crossfade.data.label_space import OWN
 from crossfade.datasets.folder.config import OwnFolderConfig
-from crossfade.datasets.folder.index import as_footage, find_files
 from crossfade.datasets.frames_with_labels import open_footage
 from crossfade.errors import UserError, error_context
 from crossfade.evaluation.agreement import agreement, describe_contradictions, predictions_by_id
@@ -84,15 +84,6 @@ def _given(config: AdaptConfig) -> dict[str, tuple[Sequence[Label], Sequence[str
         given["--labels"] = opened.labels, opened.notes[1:], labels.table
     if isinstance(source := config.source, OwnFolderConfig):
         with error_context("--source"):
-            files = find_files(source)
-            found: Sequence[Label] = [*files.matched.values()]
-            notes = files.notes[1:]
-            if not files.images:
-                footage = as_footage(source)
-                opened = open_footage(footage.patterns, footage.labels)
-                found, notes = opened.labels, opened.notes[1:]
-            if not found:
-                reasons = "".join(f" ({note})" for note in notes)
-                raise UserError(f"there are no labels in {source.root}{reasons}: put PNGs into labels/ there")
+            found, notes = find_labels(source)
         given["--source"] = found, notes, str(source.table_file or source.table)
     return given

@@ -7,16 +7,16 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any, Self
 
+from crossfade.adaptation.source_folder import stated_classes
 from crossfade.config.students import DETAILED, FROZEN, LITE, STUDENTS
 from crossfade.data.label_space import OWN, VOID, LabelSpace, label_space_names, load_label_space, plain
 from crossfade.data.rest import rest_class
 from crossfade.datasets.street.dataset import LABELS
 from crossfade.datasets.street.towns import ROAD, TOWNS, street_classes, street_synonyms, with_street_table
-from crossfade.errors import DownloadError, UserError, unknown_name
+from crossfade.errors import DownloadError, UserError, error_context, unknown_name
 from crossfade.frozen.encoder import find_frozen_vit
 from crossfade.io.files import expanded
-from crossfade.labels.classes.class_list import ClassList, OwnClass, find_classes, read_classes, typed_classes
-from crossfade.labels.classes.id_table import read_table
+from crossfade.labels.classes.class_list import ClassList, OwnClass, typed_classes
 from crossfade.labels.classes.synonyms import with_synonyms
 from crossfade.models.checkpoint_io import Model, read_description
 from crossfade.models.frame.detailed_vit import find_detailed
@@ -62,7 +62,7 @@ class Start:
         """Load the source model, or read the classes if there is none, and say what was understood.
 
         `options` are the arguments of `crossfade.load_model`. Without a model, their `classes` are the classes, or else
-        those of the folder `source`, unless the default model knows them. Those that were `added` in lessons follow.
+        those of the folder `source`, unless they are the default model's. Those that were `added` in lessons follow.
         If the user `has_source` and names no model, the default student is the one with a detail branch.
 
         Raises:
@@ -146,14 +146,21 @@ def _has_dinov2() -> bool:
 
 
 def _listed_classes(classes: Sequence[str] | None, source: str | Path | None) -> ClassList | None:
-    """Read the classes that were typed, or else those of a source that the default model does not know."""
+    """Read the classes that were typed, or else those of a source, unless they are exactly the default model's."""
     if classes is not None:
         return typed_classes([str(classes)] if isinstance(classes, str | Path) else classes)
-    file = find_classes(expanded(source)) if source is not None and expanded(source).is_dir() else None
-    if file is None or load_label_space(LABELS).knows(read_table(str(file)).labels):
+    if source is None or not expanded(source).is_dir():
         return None
-    print(f"assumed: the classes are those of {file}, which {DEFAULT_MODEL} does not know; --classes gives others")
-    return read_classes(file)
+    with error_context("--source"):
+        stated = stated_classes(expanded(source))
+    if stated is None:
+        return None
+    listed, file, notes = stated
+    names = [plain(entry.name) for entry in listed.classes if not VOID.fullmatch(plain(entry.name))]
+    if names == [*map(plain, load_label_space(LABELS).classes)]:
+        return None
+    print(f"assumed: the classes are those of {file}; --classes gives others", *notes, sep="\n")
+    return listed
 
 
 def _with_background(listed: ClassList) -> ClassList:

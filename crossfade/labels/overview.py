@@ -175,9 +175,21 @@ def mapping_lines(examples: Sequence[Example], reader: LabelReader, space: Label
             f"warning: no label covers {bare:.0%} of the pixels, so mistakes there are neither trained on nor scored: "
             f"if only objects are labeled, the classes need the entry `{entry}`, as in --classes of init and adapt"
         )
+    elif (ignored := _ignored_background(counts, reader, space)) > MAX_UNANNOTATED_SHARE:
+        said.append(
+            f"warning: the labels' background ({ignored:.0%} of the pixels) is no class of '{space.name}', so objects "
+            "that are wrongly found there are neither trained away nor scored: use a model or classes with `background`"
+        )
     if is_black_and_white(examples, reader, space):
         said.append(f"warning: {white_is_ignored(space)}")
     return said
+
+
+def _ignored_background(counts: np.ndarray, reader: LabelReader, space: LabelSpace) -> float:
+    """Return the fraction of the pixels, by their `counts` (256,), that are named background and yet are ignored."""
+    names = json.loads(reader.labels) if reader.labels.startswith("{") else {}
+    ids = [int(k) for k, name in names.items() if plain(name or "") == "background"]
+    return float(counts[ids][space.table(reader.labels)[ids] == IGNORE].sum() / counts.sum())
 
 
 def white_is_ignored(space: LabelSpace) -> str:

@@ -186,3 +186,12 @@ def test_a_simulators_large_ids_need_no_table(capsys):
     assert capsys.readouterr().out.count(shares) == 2
     listed = read_classes(Path("frames/semantic_segmentation_labels_0.json"))
     assert [entry.name for entry in listed.classes] == [CITY.classes[k] for k in SHOWN]
+
+
+@pytest.mark.parametrize(("rest", "warns"), [("background", True), ("void", False)])
+def test_a_background_that_cannot_be_scored_is_warned_of(rest, warns):
+    for k in range(2):
+        write_png(Path(f"masks/{k}.png"), (STRIPES == 0).astype(np.uint8))
+    Path("masks/classes.txt").write_text(f"{rest}\nroad\n")
+    said = find_labeled_frames(["frames"], Path("masks"), None, [perfect()]).sentences
+    assert any("warning: the labels' background (62%" in line for line in said) == warns
