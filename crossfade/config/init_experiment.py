@@ -23,7 +23,7 @@ from crossfade.data.dataset import fitted_size, rows_to_store
 from crossfade.data.folders import existing_folder
 from crossfade.data.images import image_size, read_image
 from crossfade.data.label_space import NO_CLASS, OWN, LabelSpace, plain, published_table
-from crossfade.data.spacing import spread_evenly
+from crossfade.data.spacing import spread_evenly, spread_irregularly
 from crossfade.data.survival import InputPlan
 from crossfade.data.video.sizes import usual_shape
 from crossfade.datasets.folder.config import OwnFolderConfig
@@ -375,7 +375,7 @@ def _inspect_domain(name: str, side: Side) -> _DomainSummary:
             frames = [Example.of("first frame of a video", frame) for frame in firsts]
         if not labels:
             return _DomainSummary(sizes, splits, frames, None, notes, not files.images)
-        labels = spread_evenly(labels, MAX_ORIENTATION_CHECKS)
+        labels = spread_irregularly(labels, MAX_ORIENTATION_CHECKS)
         reader = LabelReader(labels, id_table(config))
         return _DomainSummary(
             sizes,

@@ -1,6 +1,8 @@
-"""Evenly spaced samples of a sequence."""
+"""Samples from all parts of a sequence."""
 
 from collections.abc import Sequence
+from itertools import pairwise
+from random import Random
 from typing import TypeVar
 
 import numpy as np
@@ -21,3 +23,14 @@ def spread_evenly(items: Sequence[Item], count: int) -> list[Item]:
     """
     number = min(count, len(items))
     return [items[int((k + 0.5) * len(items) / number)] for k in range(number)]
+
+
+def spread_irregularly(items: Sequence[Item], count: int) -> list[Item]:
+    """Choose up to `count` items, in order: a random one of each equal part, and the same ones in every call.
+
+    This is for a source. A simulator loops over objects, cameras or lights, of which a fixed stride meets only some.
+    """
+    number = min(count, len(items))
+    bounds = [k * len(items) // max(number, 1) for k in range(number + 1)]
+    draw = Random(0).random  # the one method whose numbers every version of Python keeps
+    return [items[first + int(draw() * (end - first))] for first, end in pairwise(bounds)]

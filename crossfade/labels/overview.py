@@ -14,7 +14,7 @@ from crossfade.data.checks import check_colors
 from crossfade.data.fonts import drawn_name
 from crossfade.data.images import image_size, read_image
 from crossfade.data.label_space import IGNORE, NO_CLASS, OWN, LabelSpace, plain
-from crossfade.data.spacing import spread_evenly
+from crossfade.data.spacing import spread_evenly, spread_irregularly
 from crossfade.errors import UserError
 from crossfade.labels.masks.reader import LabelReader
 from crossfade.labels.matches import Label, counted
@@ -62,9 +62,9 @@ class Example:
 
 
 def read_examples(labels: Sequence[Label], reader: LabelReader, count: int = CHECKED_LABELS) -> list[Example]:
-    """Read `count` evenly spaced labels with their frames; raises UserError if one of them cannot be used."""
+    """Read a sample of `count` labels with their frames; raises UserError if one of them cannot be used."""
     examples = []
-    for label, image in _with_frames(spread_evenly(labels, count)):
+    for label, image in _with_frames(spread_irregularly(labels, count)):
         name = label.photo.name if label.photo else label.path.stem
         examples.append(Example.of(name, image, label.path, reader.read(label.path, (image.shape[0], image.shape[1]))))
     return examples
@@ -73,24 +73,28 @@ def read_examples(labels: Sequence[Label], reader: LabelReader, count: int = CHE
 def read_classes_at_full_size(labels: Sequence[Label], reader: LabelReader, space: LabelSpace) -> list[np.ndarray]:
     """Read some labels as (H, W) uint8 class ids of a label space; those without a class are ignored.
 
-    They are evenly spaced, and one more is sought for each class that these lack.
+    They are spread over all labels, and one more is sought for each class that these lack.
     """
     table, classes = space.table(reader.labels), len(space.classes)
 
     def read(label: Label) -> np.ndarray:
-        size = label.frame[0].size_of(label.frame[1]) if label.frame else image_size(label.photo or label.path)
-        ids = table[reader.read(label.path, size)]
+        ids = table[reader.read(label.path, frame_size(label))]
         return np.where(ids < classes, ids, IGNORE).astype(np.uint8)
 
-    found = [*map(read, spread_evenly(labels, CHECKED_LABELS))]
+    found = [*map(read, spread_irregularly(labels, CHECKED_LABELS))]
     lacking = {*range(classes)}.difference(*map(shown_classes, found))
-    for label in spread_evenly(labels, SEARCHED_LABELS) if len(labels) > CHECKED_LABELS else ():
+    for label in spread_irregularly(labels, SEARCHED_LABELS) if len(labels) > CHECKED_LABELS else ():
         if not lacking:
             break
         if lacking & (shown := shown_classes(ids := read(label))):
             found.append(ids)
             lacking -= shown
     return found
+
+
+def frame_size(label: Label) -> tuple[int, int]:
+    """Return the (H, W) of the frame or photo that a label belongs to."""
+    return label.frame[0].size_of(label.frame[1]) if label.frame else image_size(label.photo or label.path)
 
 
 def shown_classes(ids: np.ndarray) -> set[int]:

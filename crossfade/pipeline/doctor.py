@@ -23,7 +23,7 @@ from crossfade.data.checks import check_files, check_optical_flow, check_times, 
 from crossfade.data.dataset import STRETCHED, Domain, stretch
 from crossfade.data.folders import existing_folder
 from crossfade.data.manifest import UNLABELED, Manifest, optical_flow_file
-from crossfade.data.spacing import evenly_spaced
+from crossfade.data.spacing import evenly_spaced, spread_irregularly
 from crossfade.errors import UserError, unknown_name
 from crossfade.io.files import expanded
 from crossfade.methods import Method, MethodConfig, build_method
@@ -169,7 +169,8 @@ def _examine_frames(report: Report, domain: Domain, labeled: bool, sample: int |
     manifest, space, name = domain.manifest, domain.label_space, domain.manifest.data_set
     counts = np.zeros(len(space.classes), np.int64)
     frames = [(video, frame) for video in domain.videos for frame in video.frames]
-    looked = [frames[k] for k in evenly_spaced(len(frames), len(frames) if sample is None else sample)]
+    count = len(frames) if sample is None else sample
+    looked = spread_irregularly(frames, count) if labeled else [frames[k] for k in evenly_spaced(len(frames), count)]
     for video, frame in looked:
         one = replace(manifest, videos=(replace(video, frames=(frame,)),))
         if report.attempt("picture", check_videos, one, (video.split,)):

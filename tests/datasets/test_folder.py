@@ -313,3 +313,22 @@ def test_user_errors(tmp_path):
     assert "labels/a.png is 32x12, its frame 32x24: resize it" in message()
     write(root, [], ["labels/a.png"], np.random.default_rng(0).integers(0, 255, (24, 32, 3), np.uint8))
     assert "a.png has too many colors to be classes" in message()
+
+
+@pytest.mark.parametrize("kind", ["images", "listed", "colors", "video"])
+def test_a_part_of_a_source_has_each_object_of_a_loop_and_a_rare_one(tmp_path, capsys, kind):
+    root, space = tmp_path / "mine", load_label_space("cityscapes19")
+    write_video(root / ("sim.mp4" if kind == "video" else "images"), pan(0, 120))
+    for k in range(120):
+        ids = np.full((72, 96), 4 if k == 116 else k % 4, np.uint8)
+        write_png(
+            root / f"labels/{'sim_' * (kind == 'video')}{k:03d}.png", space.colors[ids] if kind == "colors" else ids
+        )
+    (root / "list.txt").write_text("\n".join(space.classes[:5]))
+    options = {"splits": {"train": 1.0}, "sequences": False, "table": "list.txt" if kind == "listed" else "own"}
+    frames = count_classes(prepared(root, frames=30, **options), ("train",), space) // ids.size
+    assert min(frames[:4]) >= 3
+    assert frames[4] == 1
+    assert "31 of the 120 frames are used; for more" in capsys.readouterr().out
+    assert len(prepared(root, frames=120, **options).videos) == 120
+    assert "for more" not in capsys.readouterr().out

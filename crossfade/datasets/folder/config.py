@@ -30,7 +30,8 @@ class OwnFolderConfig(FolderConfig):
         sequences: whether the images of a folder are the frames of a video; by default this is detected. If false, and
             "train" is the only split, only the labeled frames of videos are kept.
         rate: frames per second of sequences and videos.
-        frames: the largest number of images in a split, evenly spread, labeled ones first.
+        frames: the largest number of images in a split, from all parts of it, labeled ones first. If "train" is the
+            only split or `sequences` is false, it gets one more image or clip for each class that these lack.
         height: larger frames of videos are reduced to this height, pixels; images are read as they are.
         validation_of_each: whether a fraction in `splits` is taken from the end of each video or sequence, and not from
             the last ones, which are then never trained on. By default it is if there are no labels to score.
@@ -51,6 +52,11 @@ class OwnFolderConfig(FolderConfig):
     def is_all_for_training(self) -> bool:
         """Whether nothing is held out, as for a source."""
         return self.splits == {"train": 1.0}
+
+    @property
+    def is_like_a_source(self) -> bool:
+        """Whether it has one of the settings that `init` and `adapt` give to a source, and never to a target."""
+        return self.is_all_for_training or self.sequences is False
 
     @property
     def table_file(self) -> Path | None:

@@ -32,6 +32,7 @@ from crossfade.labels.files.kinds import Sorted, label_pictures, sort_pictures
 from crossfade.labels.files.paths import Picture, describe, list_pictures, match
 from crossfade.labels.matches import Label, Matches, counted, label_count, left_out, places, range_notes
 from crossfade.labels.pictures.array_formats import ARRAY_SUFFIXES, HDF5_SUFFIXES
+from crossfade.labels.subset import describe_subset
 
 
 def prepare(config: OwnFolderConfig, folder: Path, workers: int = 1) -> Manifest:
@@ -44,10 +45,13 @@ def prepare(config: OwnFolderConfig, folder: Path, workers: int = 1) -> Manifest
         return footage.prepare(videos, folder, workers)
     root = files.root
     found = find_videos(config, files)
-    used = [files.labels[image.path] for _, images in found for image in images if image.path in files.labels]
-    labels = read_labels([files.matched[path] for path in used], config, folder)
+    used = [image for _, images in found for image in images]
+    labels = read_labels(files.labels_of(used), config, folder)
+    is_limited = config.frames is not None and config.frames < len(files.images)
+    unlimited = find_videos(config.model_copy(update={"frames": None}), files) if is_limited else found
+    subset = describe_subset(len(used), sum(len(images) for _, images in unlimited))
     held_out = footage.describe_held_out(held_out_sequences(config, found))
-    for sentence in (*files.notes, *labels.notes, *held_out, *describe_scored(files, found)):
+    for sentence in (*files.notes, *subset, *labels.notes, *held_out, *describe_scored(files, found)):
         print(f"{folder.name}: {sentence}")
     clips = []
     for split, images in found:
@@ -175,5 +179,5 @@ def _no_frames_error(root: Path) -> UserError:
 
 
 FOLDER = DatasetSpec(
-    config=OwnFolderConfig, prepare=prepare, inputs=input_paths, version=3, check_classes=check_classes
+    config=OwnFolderConfig, prepare=prepare, inputs=input_paths, version=4, check_classes=check_classes
 )

@@ -12,13 +12,15 @@ import numpy as np
 
 from crossfade.data.folders import listed_paths, read_lines
 from crossfade.data.images import read_image
-from crossfade.data.spacing import spread_evenly
+from crossfade.data.spacing import spread_evenly, spread_irregularly
 from crossfade.data.video.folder import IMAGE_SUFFIXES
 from crossfade.datasets.folder.config import OwnFolderConfig
+from crossfade.datasets.folder.labels import id_table
 from crossfade.datasets.footage.survey import THUMBNAIL
 from crossfade.errors import UserError
 from crossfade.labels.files.paths import Picture, describe, sort_out
 from crossfade.labels.matches import Label
+from crossfade.labels.subset import with_every_class
 
 SHARES: Mapping[str, float] = {"train": 0.8, "val": 0.2}
 """The default split fractions, for a folder that defines no splits."""
@@ -53,6 +55,11 @@ class Files:
     matched: Mapping[Path, Label] = field(default_factory=dict)
     notes: Sequence[str] = ()
 
+    def labels_of(self, images: Sequence[Picture]) -> list[Label]:
+        """Return the labels of those images that have one."""
+        paths = [self.labels[image.path] for image in images if image.path in self.labels]
+        return [self.matched.get(path) or Label(path) for path in paths]
+
 
 def find_videos(config: OwnFolderConfig, files: Files) -> list[tuple[str, Sequence[Picture]]]:
     """Return (split, images) of every video; a single image is a video of one frame.
@@ -69,7 +76,9 @@ def find_videos(config: OwnFolderConfig, files: Files) -> list[tuple[str, Sequen
             count = max(1, round(config.frames * len(clips) / len(images)))
             labeled = [k for k, clip in enumerate(clips) if any(p.path in files.labels for p in clip)]
             others = sorted({*range(len(clips))} - {*labeled})
-            chosen = spread_evenly(labeled, count)
+            chosen = (spread_irregularly if split == "train" else spread_evenly)(labeled, count)
+            if split == "train" and config.is_like_a_source:  # a target's labels must not choose what is trained on
+                chosen = with_every_class(chosen, [*map(files.labels_of, clips)], id_table(config))
             clips = [clips[k] for k in sorted(chosen + spread_evenly(others, count - len(chosen)))]
         found += [(split, clip) for clip in clips]
     return found

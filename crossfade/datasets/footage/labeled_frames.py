@@ -1,5 +1,6 @@
 """Keep the labeled frames of videos as single images, for a training that reads no neighbors."""
 
+from dataclasses import replace
 from itertools import groupby
 from pathlib import Path
 
@@ -7,18 +8,19 @@ import cv2
 import numpy as np
 
 from crossfade.data.manifest import Manifest
-from crossfade.data.spacing import spread_evenly
+from crossfade.data.spacing import spread_irregularly
 from crossfade.datasets.footage.config import FootageConfig
 from crossfade.datasets.footage.files import open_videos
 from crossfade.datasets.footage.index import shrink, write_clip
 from crossfade.datasets.footage.labels import match_footage, read_table
 from crossfade.errors import UserError
 from crossfade.labels.masks.reader import LabelReader
+from crossfade.labels.subset import describe_subset, with_every_class
 from crossfade.progress import ProgressBar
 
 
 def keep_labeled_frames(config: FootageConfig, folder: Path, most: int | None) -> Manifest:
-    """Write at `most` so many labeled frames, evenly spread, into the split "train" below `folder`.
+    """Write up to `most` labeled frames, and one for each class that they lack, into the split "train" below `folder`.
 
     Raises:
         UserError: a video or a label cannot be read, or they do not fit each other.
@@ -28,7 +30,10 @@ def keep_labeled_frames(config: FootageConfig, folder: Path, most: int | None) -
     sources = [*footage.values()]
     matches = match_footage(config.labels, [*footage], sources)
     reader = LabelReader([*matches.labels.values()], read_table(config.labels.table))
-    places, kept = spread_evenly([*matches.labels], most or len(matches.labels)), []
+    labeled = [*matches.labels]
+    chosen = spread_irregularly(range(len(labeled)), most or len(labeled))
+    clips = [[replace(label, frame=(sources[v], k))] for (v, k), label in matches.labels.items()]
+    places, kept = [labeled[k] for k in with_every_class(chosen, clips, reader.table)], []
     with ProgressBar(f"writing frames of {folder.name}", len(places)) as bar:
         for v, own in groupby(places, lambda place: place[0]):
             wanted = {k: matches.labels[v, k] for _, k in own}
@@ -39,6 +44,7 @@ def keep_labeled_frames(config: FootageConfig, folder: Path, most: int | None) -
                 bar.advance()
             for k, label in wanted.items():
                 raise UserError(f"{label.title} labels frame {k}, which its video does not have: rename it")
-    for sentence in (*notes, *matches.notes, *reader.sentences(), f"kept {len(kept)} of the labeled frames"):
+    subset = describe_subset(len(kept), len(labeled)) or [f"kept {len(kept)} of the labeled frames"]
+    for sentence in (*notes, *matches.notes, *reader.sentences(), *subset):
         print(f"{folder.name}: {sentence}")
     return Manifest(folder.name, reader.labels, folder, tuple(kept)).save(folder)

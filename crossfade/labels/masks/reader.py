@@ -11,7 +11,7 @@ import numpy as np
 from crossfade.data.images import image_orientation, image_size, read_image
 from crossfade.data.label_space import IGNORE, NEAR_COLOR, NO_CLASS, plain
 from crossfade.data.orientation import UPRIGHT, is_sideways, upright
-from crossfade.data.spacing import spread_evenly
+from crossfade.data.spacing import spread_evenly, spread_irregularly
 from crossfade.errors import UserError
 from crossfade.labels.classes.formats.frame_tables import FrameTables
 from crossfade.labels.classes.id_table import IdTable
@@ -166,14 +166,14 @@ class LabelReader:
     @cached_property
     def _colors(self) -> np.ndarray | None:
         """The distinct colors in a sample of the label images, (N, 3); None if these have only one channel."""
-        files = [] if self.exports else spread_evenly([*self._labels], SAMPLED_LABELS)
+        files = [] if self.exports else spread_irregularly([*self._labels], SAMPLED_LABELS)
         colored = [unique_colors(read_pixels(file))[0] for file in files if read_header(file)[1] not in ONE_CHANNEL]
         return np.concatenate(colored) if colored else None
 
     @cached_property
     def _surveys(self) -> list[Survey]:
         """What a sample of the color-coded label images is like."""
-        return [survey(read_pixels(file, True)) for file in spread_evenly([*self._labels], SAMPLED_LABELS)]
+        return [survey(read_pixels(file, True)) for file in spread_irregularly([*self._labels], SAMPLED_LABELS)]
 
     @cached_property
     def _channel(self) -> int | None:

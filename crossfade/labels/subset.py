@@ -1,0 +1,41 @@
+"""Keep every class in the part of a large source that is used."""
+
+import json
+from collections.abc import Sequence
+
+from crossfade.data.label_space import IGNORE
+from crossfade.labels.classes.id_table import IdTable
+from crossfade.labels.masks.reader import LabelReader
+from crossfade.labels.matches import Label
+from crossfade.labels.overview import frame_size, shown_classes
+from crossfade.progress import ProgressBar
+
+
+def with_every_class(chosen: Sequence[int], clips: Sequence[Sequence[Label]], table: IdTable) -> list[int]:
+    """Add to the positions of the `chosen` clips that of one clip for each id that only the others show.
+
+    All labels are read, unless the ids are listed and have all been found. Raises a UserError for an unreadable one.
+    """
+    kept, seen = {*chosen}, set[int]()
+    others = [k for k, labels in enumerate(clips) if labels and k not in kept]
+    if not others:
+        return sorted(kept)
+    reader = LabelReader([label for labels in clips for label in labels], table)
+    listed = json.loads(reader.labels) if reader.labels.startswith("{") else {}
+    possible = {int(k) for k, name in listed.items() if name} or {*range(IGNORE + 1)}
+    with ProgressBar("looking for rare classes", len(chosen) + len(others)) as bar:
+        for k in (*chosen, *others):
+            shown = {each for label in clips[k] for each in shown_classes(reader.read(label.path, frame_size(label)))}
+            if shown - seen:
+                kept.add(k)
+                seen |= shown
+            if seen >= possible:
+                break
+            bar.advance()
+    return sorted(kept)
+
+
+def describe_subset(used: int, total: int) -> list[str]:
+    """Say how many frames are used and how to use more, unless all are."""
+    advice = "for more, raise the data set's `frames` in a project, or --minutes or --steps of `crossfade adapt`"
+    return [f"{used} of the {total} frames are used; {advice}"] if used < total else []
