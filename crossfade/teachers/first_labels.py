@@ -10,7 +10,7 @@ from torch import Tensor
 
 from crossfade.data.dataset import Domain, Place, resize_labels
 from crossfade.data.rest import rest_class
-from crossfade.data.spacing import spread_evenly
+from crossfade.data.spacing import spread_irregularly
 from crossfade.models.frame.base import best_classes, upsample
 from crossfade.teachers.names.findings import (
     CLEAR_LEAD,
@@ -41,7 +41,7 @@ class Labeled(NamedTuple):
     @property
     def tested(self) -> list[Place]:
         """The frames on which names and regions are tested."""
-        return spread_evenly(self.places, max(MIN_TESTED, int(TESTED_FRACTION * len(self.places))))
+        return spread_irregularly(self.places, max(MIN_TESTED, int(TESTED_FRACTION * len(self.places))))
 
 
 @dataclass(frozen=True)

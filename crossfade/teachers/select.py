@@ -9,10 +9,10 @@ import numpy as np
 from numpy.typing import NDArray
 
 from crossfade.data.dataset import Domain, Place
-from crossfade.data.spacing import spread_evenly
+from crossfade.data.spacing import spread_evenly, spread_irregularly
 
 CANDIDATES_PER_FRAME = 12
-"""At most so many evenly spaced frames are looked at for each one that is chosen, which bounds time and memory."""
+"""At most so many frames are looked at for each one that is chosen, which bounds time and memory."""
 THUMBNAIL, GRID = (128, 96), (16, 12)
 """Width and height at which edges are found, and of the grid over which colors and edges are averaged."""
 
@@ -26,16 +26,16 @@ def varied_frames(domain: Domain, count: int, labeled: bool = False) -> list[Pla
     for video in domain.videos:
         own = [(video, k) for k, frame in enumerate(video.frames) if frame.label or not labeled]
         batches.setdefault(video.batch, []).extend(own)
-    return [place for places in batches.values() for place in _typical(domain, places, count)]
+    return [place for places in batches.values() for place in _typical(domain, places, count, labeled)]
 
 
-def _typical(domain: Domain, places: list[Place], count: int) -> list[Place]:
+def _typical(domain: Domain, places: list[Place], count: int, labeled: bool) -> list[Place]:
     if len(places) <= count:
         return places
     from sklearn.cluster import KMeans  # imported here because it takes a while to load
     from threadpoolctl import threadpool_limits
 
-    places = spread_evenly(places, CANDIDATES_PER_FRAME * count)
+    places = (spread_irregularly if labeled else spread_evenly)(places, CANDIDATES_PER_FRAME * count)
     looks, first = np.unique([_look(domain.image(*place)) for place in places], axis=0, return_index=True)
     with threadpool_limits(1):  # sums of several threads differ in their last digit, and with them the choice
         clusters = KMeans(min(count, len(looks)), n_init=1, random_state=0).fit(looks)
