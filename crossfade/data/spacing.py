@@ -32,5 +32,5 @@ def spread_irregularly(items: Sequence[Item], count: int) -> list[Item]:
     """
     number = min(count, len(items))
     bounds = [k * len(items) // max(number, 1) for k in range(number + 1)]
-    draw = Random(0).random  # the one method whose numbers every version of Python keeps
+    draw = Random(1).random  # the one method whose numbers every version of Python keeps
     return [items[first + int(draw() * (end - first))] for first, end in pairwise(bounds)]

@@ -193,5 +193,5 @@ def test_a_background_that_cannot_be_scored_is_warned_of(rest, warns):
     for k in range(2):
         write_png(Path(f"masks/{k}.png"), (STRIPES == 0).astype(np.uint8))
     Path("masks/classes.txt").write_text(f"{rest}\nroad\n")
-    said = find_labeled_frames(["frames"], Path("masks"), None, [perfect()]).sentences
+    said = find_labeled_frames(["frames"], Path("masks"), "masks/classes.txt", [perfect()]).sentences
     assert any("warning: the labels' background (62%" in line for line in said) == warns
