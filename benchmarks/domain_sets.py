@@ -19,7 +19,8 @@ from crossfade.io.files import read_json, write_png
 FOLDERS = (
     "indoor_sim", "indoor_real", "desk_sim", "desk_real", "underwater", "aerial", "crops", "davis", "xiph", "cctv",
     "tabletop", "cables_sim", "cables_real", "vessels", "cracks", "membranes", "nuclei_sim", "nuclei_real", "idda",
-    "cityscapes",
+    "cityscapes", "walls_sim", "walls_real", "octa_sim", "octa_real", "eyes_sim", "eyes_real", "gates_sim",
+    "gates_real",
 )  # fmt: skip
 """The sets in `--domains`."""
 DRIVE_CLASSES = (
@@ -103,7 +104,8 @@ def find_sets(options: argparse.Namespace) -> dict[str, LabeledSet]:
 
 def _folder(root: Path) -> LabeledSet:
     """Read a set. The frames of its clips take turns, so that a half of the set is a half of each clip."""
-    clips = groupby(sorted((root / "images").rglob("*.jpg")), lambda image: image.parent)
+    files = (file for file in (root / "images").rglob("*") if file.suffix in (".jpg", ".png"))
+    clips = groupby(sorted(files), lambda image: image.parent)
     images = [image for _, image in sorted(each for _, frames in clips for each in enumerate(frames))]
     if not images:
         raise UserError(f"there are no images in {root / 'images'}: correct --domains")

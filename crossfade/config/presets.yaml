@@ -10,7 +10,7 @@ networks:
     pretraining:
       method: &on_source
         name: supervised
-        rare_classes: {temperature: 0.1}
+        rare_classes: {temperature: 0.1, uniform: 0.5}
         class_balance: 0.25
         aux_weight: 0.5   # the head's own logits, which a memory of key frames learns from
         dice_weight: 1.0
@@ -96,7 +96,7 @@ recipes:               # params.yaml adds the `network`
       whole_frames: 1.0    # every step trains on the unmixed target,
       alternate: true      # and on one of the two mixed domains in turn
       source_weight: 0.0
-      rare_classes: {temperature: 0.1}
+      rare_classes: {temperature: 0.1, uniform: 0.5}
       class_balance: 0.25
       aux_weight: 0.5
       dice_weight: 1.0

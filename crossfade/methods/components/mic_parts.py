@@ -131,10 +131,13 @@ class RareClassConfig(Section):
         temperature: Temperature of the softmax over 1 − frequency; lower values draw rarer classes (published: 0.01).
         min_share: The share of a frame's pixels that a class needs to count as present in it (published: 3,000 pixels
             of GTA's 1914×1052).
+        uniform: The share of the draws in which all frames are equally likely (published: 0). Without it, frames that
+            show only a background, or only small objects, are almost never drawn.
     """
 
     temperature: PositiveFloat = 0.01
     min_share: float = Field(default=0.0015, ge=0.0, le=1.0)
+    uniform: float = Field(default=0.0, ge=0.0, le=1.0)
 
 
 class MICPartsConfig(Section):
@@ -167,4 +170,4 @@ def rare_class_weights(counts: np.ndarray, pixels: int, config: RareClassConfig)
     rarity = (1 - counts.sum(0) / counts.sum()) / config.temperature
     chance = np.exp(rarity - rarity.max())
     chance /= chance.sum()
-    return (shows / shows.sum(0)) @ chance
+    return (1 - config.uniform) * (shows / shows.sum(0)) @ chance + config.uniform / len(counts)
