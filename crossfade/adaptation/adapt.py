@@ -2,7 +2,8 @@
 
 It writes a params.yaml and runs its stages without DVC: a teacher on DINOv2 labels some frames, and a student learns
 from them, with the source mixed in so that it does not forget. The student is a copy of the source model, or a new
-network. The result keeps both models, and `crossfade.adaptation.report` decides which of them the folder loads as.
+network. If it is pretrained on the source and no model was given, it is then the source model itself. The result keeps
+both models, and `crossfade.adaptation.report` decides which of them the folder loads as.
 """
 
 import logging
@@ -40,7 +41,7 @@ from crossfade.adaptation.start import DEFAULT_MODEL as DEFAULT_MODEL
 from crossfade.adaptation.start import Start
 from crossfade.adaptation.steps import Work
 from crossfade.adaptation.verdict import Verdict
-from crossfade.adaptation.write import as_adapted, keep_previous, write_models, write_teacher
+from crossfade.adaptation.write import as_adapted, as_pretrained, keep_previous, write_models, write_teacher
 from crossfade.config.load import FILE as PARAMS
 from crossfade.config.students import BUDGETS
 from crossfade.data.dataset import fitted_size
@@ -58,6 +59,7 @@ from crossfade.labels.overview import SHEET
 from crossfade.legacy.verdicts import WithEarlierRecipes
 from crossfade.models.checkpoint_io import DESCRIPTION, Model, read_description
 from crossfade.pipeline.teach import as_inputs
+from crossfade.report.page import PictureRow
 from crossfade.review.predictions import PREDICTIONS, Predictions
 from crossfade.teachers.answers.file import ANSWERS, added_classes, mark_taught, read_answers, write_answers
 from crossfade.teachers.config import TeacherOptions
@@ -78,14 +80,16 @@ class Adapted:
     Attributes:
         model: the model folder; it holds the adapted model, unless the verdict is against that one.
         page: index.html, with the reasons, the video and the classes' shares.
-        video: the first video before and after the adaptation, side by side.
+        video: the first video before and after the adaptation, side by side; only after it if the source model is the
+            pretrained student.
         recipe: the recipe of the adapted model.
         deployed: whether `model` holds it.
         verdicts: recipe → how its model compares with the source model.
         shares: class → its share of the pixels of the first video before and after, in [0, 1]; before is 0 without a
-            source model.
+            source model. With the pretrained student, they are those of the held-out frames.
         loaded: the model of the folder, as `crossfade.load_model` returns it.
         without_source_model: the summary of an adaptation that had only classes; otherwise empty.
+        beside_pretrained: the summary if the source model is the pretrained student; otherwise empty.
     """
 
     model: Path
@@ -97,11 +101,12 @@ class Adapted:
     shares: Mapping[str, tuple[float, float]]
     loaded: Model
     without_source_model: str = ""
+    beside_pretrained: str = ""
 
     @property
     def summary(self) -> str:
         """Which model the folder holds and why, in a sentence."""
-        return self.without_source_model or self.verdicts[self.recipe].summary(self.deployed)
+        return self.without_source_model or self.beside_pretrained or self.verdicts[self.recipe].summary(self.deployed)
 
 
 def adapt_footage(
@@ -141,8 +146,8 @@ def adapt_footage(
         workers: processes that render and read data; their number changes no result.
         force: keep the adapted model even if the verdict is against it.
         model: the source model: a name or folder as for `crossfade.load_model`, or what that returns; None:
-            `street-lite0`, or none if there are `classes`. A model of one's own is written in the format of its
-            library.
+            `street-lite0`, or none if there are `classes`, or with a `source` the student after its pretraining. A
+            model of one's own is written in the format of its library.
         classes: without a model, the classes to learn, as in `crossfade.adapt`; with the name or folder of a model of
             one's own, the names of its classes.
         steps: the number of training steps, in place of `minutes`; the result then does not depend on the clock.
@@ -218,19 +223,25 @@ def adapt_footage(
         config = work.config = with_final_steps(work.config, steps or work.steps_within(minutes))
 
         answered = [point.place for point in points.values()]
-        with encoding_ahead(fitted, work.pair.evaluation, answered, work.context):
+        is_pretrained = config.pretraining is not None and "model" not in values
+        judging = None if is_pretrained else fitted
+        with encoding_ahead(judging, work.pair.evaluation, answered, work.context):
             trained = work.train()
         before = start.model and replace(start.model, size=fitted_size(shape, start.model.size))
         after = as_adapted(trained, start, paths, pseudo_labels, work)
+        before = as_pretrained(after, work) if is_pretrained else before
 
         forecast.announce("compare")
-        findings, predictions = compare(before, after, fitted, paths, work, answered)
+        findings, changes, predictions = compare(before, after, judging, paths, work, answered)
         title = paths[0].name + (f" and {len(paths) - 1} more" if len(paths) > 1 else "")
         footage = read_json(target.manifest.root / SELECTION)["sentences"] + located.sentences
         taught = describe_teacher(pseudo_labels.summary, config, has_model)
         used = learned(points, target.manifest, pseudo_labels.summary)
         with replacing_result(out) as new:
-            shown = write_before_after(paths[0], before, after, new / VIDEO, runtime.device, paths[1:])
+            filmed = None if is_pretrained else before  # it has no memory, so DINOv2 would read every frame
+            shown = write_before_after(paths[0], filmed, after, new / VIDEO, runtime.device, paths[1:])
+            shown = replace(shown, differences=[PictureRow(strip.name, strip.panels) for strip in changes.strips])
+            changes.save(new)
             loaded = write_models(new, before, after, start.given, work)
             write_teacher(new, fitted)
             write_settings(new / SETTINGS, config)
@@ -242,11 +253,12 @@ def adapt_footage(
             keep_previous(out, new)
             mark_taught(out / ANSWERS, used)  # before the exchange, after which nothing may fail
         if runtime.track and trained.folder is not None:
-            log_findings(trained.folder, findings, out / PAGE, work)
+            log_findings(trained.folder, findings, changes, out, work)
+    held_out = {each.name: (each.shares.before or 0.0, each.shares.after) for each in changes.classes}
     return Adapted(
         out, out / PAGE, out / VIDEO, config.recipe, report.kept == "adapted",
-        WithEarlierRecipes({config.recipe: report.verdict}), shown.shares, loaded[report.kept],
-        "" if has_model else report.summary,
+        WithEarlierRecipes({config.recipe: report.verdict}), held_out if is_pretrained else shown.shares,
+        loaded[report.kept], report.summary if before is None else "", report.summary if is_pretrained else "",
     )  # fmt: skip
 
 

@@ -34,8 +34,8 @@ from crossfade.threads import prefetched
 
 _log = logging.getLogger(__name__)
 
-VIDEO_FRAMES, SHOWN_FRAMES = 40, 4
-"""Number of frames of the before/after video, and of those that the page shows."""
+VIDEO_FRAMES = 40
+"""Number of frames of the before/after video."""
 HIGHEST_RATE = 8.0
 """Frames per second of that video, at most, so that its frames last five seconds and are segmented quickly."""
 SMALLEST = 0.005
@@ -50,12 +50,12 @@ class BeforeAfter:
 
     Attributes:
         video: an mp4 of the frames, before and after.
-        differences: for each part of the video, the frame on which the two models differ most, or else its first.
+        differences: the frames that the page shows: where two models differ most, or some with the result alone.
         shares: class name → its share of the pixels before and after, in [0, 1]; before is 0 without a source model.
         colors: {class name: (r, g, b)} of the classes that are painted.
         flicker: the share of the pixels whose class changes from one frame to the next along the optical flow, before
             and after; None if few pixels can be followed.
-        has_before: whether there is a source model; otherwise `flicker` has one value.
+        has_before: whether the video shows a source model; otherwise `flicker` has one value.
         smoothed: whether all models ran with temporal smoothing.
     """
 
@@ -98,10 +98,9 @@ def write_before_after(
     streams = [_predictions(opened(), model.with_steady(True), device, count) for model in models.values()]
     if before is not None and can_run_in_threads(before.network):
         streams = [prefetched(stream, 1) for stream in streams]
-    differing: dict[int, tuple[float, PictureRow]] = {}
     flicker = Flicker(len(models))
     with VideoWriter(out, rate, BROWSER_CODEC) as writer:
-        for k, found in enumerate(zip(*streams, strict=True)):
+        for found in zip(*streams, strict=True):
             frame, labels = found[0].frame, [each.labels for each in found]
             painted = [visualization.overlay(frame, ids, after.colors, classes=after.classes) for ids in labels]
             panels = dict(
@@ -111,16 +110,11 @@ def write_before_after(
             if frame.shape[:2] == source.size:
                 flicker.add(frame, labels)
             counts[-len(models) :] += [np.bincount(ids.ravel(), minlength=counts.shape[1]) for ids in labels]
-            share = 1.0 if before is None else float((labels[0] != labels[1]).mean())
-            if share > differing.get(part := k * SHOWN_FRAMES // count, (0.0, None))[0]:
-                small = {name: visualization.fit(panel, 240) for name, panel in panels.items()}
-                note = "" if before is None else f": {share:.0%} of the pixels differ"
-                differing[part] = share, PictureRow(f"{k / rate:.1f} s{note}", small)
     shares = (counts / counts.sum(1, keepdims=True).clip(min=1)).T.tolist()
     rest = rest_class(after.classes)
     return BeforeAfter(
         out,
-        [row for _, row in differing.values()],
+        (),
         {name: (old, new) for name, (old, new) in zip(after.classes, shares, strict=True)},
         {name: tuple(after.colors[k].tolist()) for k, name in enumerate(after.classes) if k != rest},
         flicker.shares(),
@@ -164,10 +158,18 @@ def describe_teacher(summary: Mapping[str, Any], config: AdaptConfig, has_source
 
 
 def adaptation_page(
-    title: str, result: Markup, shown: BeforeAfter, footage: Sequence[str], labels: PseudoLabels | None = None
+    title: str,
+    result: Markup,
+    shown: BeforeAfter,
+    footage: Sequence[str],
+    labels: PseudoLabels | None = None,
+    measured: Table | None = None,
 ) -> str:
-    """Render the page as one HTML file. `result` is from `result_section`; `footage` says what was read."""
-    parts: dict[str, Any] = {"shares": _shares(shown), "classes": None}
+    """Render the page as one HTML file. `result` is from `result_section`; `footage` says what was read.
+
+    `measured` is the table of the classes; without it, their areas in the video are listed.
+    """
+    parts: dict[str, Any] = {"shares": measured or _shares(shown), "classes": None}
     if labels is not None and (labels.folder / PREVIEW).is_file():
         parts |= {"classes": _classes(labels.summary), "preview": labels.folder / PREVIEW}
         parts["notes"] = labels.summary.get("notes", ())

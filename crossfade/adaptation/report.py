@@ -2,50 +2,49 @@
 
 from collections.abc import Sequence
 from pathlib import Path
-from typing import Literal, NamedTuple, Self
+from shlex import quote
+from typing import Any, Literal, Self
+
+from pydantic import model_validator
 
 from crossfade.adaptation.layout import Choice
-from crossfade.adaptation.verdict import Verdict
+from crossfade.adaptation.verdict import UNKNOWN, Answer, Verdict
 from crossfade.errors import UserError
+from crossfade.evaluation.changes import ClassChange, Scores, describe, mean_steadiness
 from crossfade.io.files import read_note, write_json
 from crossfade.report.tables import Cell, Column, Row, Table
 from crossfade.review.estimate import Estimate
 from crossfade.validation import Section, validated
 
 REPORT = "report.json"
+MAX_LOST_STEADINESS = 10.0
+"""A model that has lost more percentage points of its mean steadiness has been harmed by adapting."""
 
 
-class Scores(NamedTuple):
-    """One measure of the source model, if there is one, and of the adapted model, from 0 to 1."""
-
-    before: float | None
-    after: float
-
-    @classmethod
-    def of(cls, values: Sequence[float]) -> Self:
-        """Take the values of both models, or that of the adapted model alone."""
-        return cls(values[0] if len(values) > 1 else None, values[-1])
-
-
-class Shrunk(Section):
-    """A class that has lost most of its area, with its shares of the pixels; `teacher` is the teacher's share."""
-
-    name: str
-    shares: Scores
-    teacher: float | None
-
-
-def verdict_by_agreement(agreement: Scores | None, shrunk: Sequence[Shrunk]) -> Verdict:
+def verdict_by_agreement(agreement: Scores | None, left_out: Sequence[str], classes: Sequence[ClassChange]) -> Verdict:
     """Decide without labels: a model is better than the one before it if it agrees more with the teacher."""
     if agreement is None:
-        return Verdict.without_labels(0.0, ("there is no teacher to compare the two models with",))
+        return Verdict.without_labels(0.0, _reasons("there is no teacher to compare the two models with", classes))
     before, after = agreement
+    value = f"is {after:.1%}" if before is None else f"goes from {before:.1%} to {after:.1%}"
+    without = f", without {', '.join(left_out)}" if left_out else ""
+    reasons = _reasons(f"agreement with the teacher on held-out frames {value}{without}", classes)
+    return Verdict.without_labels(0.0 if before is None else 100 * (after - before), reasons)
+
+
+def verdict_by_steadiness(classes: Sequence[ClassChange]) -> Verdict:
+    """Look for evidence against a model. It is never called better, because it may be steadily wrong."""
+    before, after = mean_steadiness(classes) or (None, 0.0)
     if before is None:
-        return Verdict.without_labels(0.0, (f"agreement with the teacher on held-out frames is {after:.1%}",))
-    reasons = [f"agreement with the teacher on held-out frames goes from {before:.1%} to {after:.1%}"]
-    if shrunk:
-        reasons.append(f"these classes have lost most of their area: {', '.join(c.name for c in shrunk)}")
-    return Verdict.without_labels(100 * (after - before), tuple(reasons))
+        return Verdict.without_labels(0.0, _reasons("neither model finds a class steadily", classes))
+    change, reason = 100 * (after - before), f"steadiness on held-out frames goes from {before:.1%} to {after:.1%}"
+    answer: Answer = "worse" if change < -MAX_LOST_STEADINESS else "no clear difference"
+    return Verdict(answer, change, UNKNOWN, _reasons(reason, classes))
+
+
+def _reasons(first: str, classes: Sequence[ClassChange]) -> tuple[str, ...]:
+    found = "; ".join(sentence[0].lower() + sentence[1:-1] for sentence in describe(classes))
+    return (first, found) if found else (first,)
 
 
 class Findings(Section):
@@ -55,30 +54,48 @@ class Findings(Section):
         frames: the number of held-out frames.
         unseen: False if the teacher has learned from answers about them, because no other frames were left.
         has_source_model: False if the adaptation had only the classes; a review then compares with the teacher.
+        pretrained: whether the source model is the student after its pretraining on the source.
         changed: the share of their pixels on which the adapted model differs from the one that it is compared with.
         agreement: the mean IoU with the teacher's predictions for these frames.
-        other_light: the same for the frames in simulated dusk and glare.
+        left_out: the classes that are not part of that mean, because the teacher hardly finds them.
         source: the mean IoU on labeled frames of the source.
         flicker: see `BeforeAfter`.
         smoothed: whether all models had temporal smoothing for `flicker`, which otherwise is not shown.
-        shrunk: the classes that have lost most of their area in the held-out frames.
+        classes: the area and the steadiness of each class in the held-out frames.
     """
 
     frames: int
     unseen: bool = True
     has_source_model: bool = True
+    pretrained: bool = False
     changed: float
     agreement: Scores | None
-    other_light: Scores | None
+    left_out: Sequence[str] = ()
     source: Scores | None
     flicker: Scores | None = None
     smoothed: bool = False
-    shrunk: list[Shrunk]
+    classes: list[ClassChange]
+
+    @model_validator(mode="before")
+    @classmethod
+    def _read_earlier_formats(cls, values: Any) -> Any:
+        """Formats 1 and 2 list only the classes that have `shrunk`, and have an agreement in `other_light`."""
+        match values:
+            case {"shrunk": [*shrunk], "other_light": _, **others} if all(isinstance(c, dict) for c in shrunk):
+                return others | {"classes": [{key: c.get(key) for key in ("name", "shares")} for c in shrunk]}
+        return values
 
     @property
     def verdict(self) -> Verdict:
-        """The verdict by the agreement with the teacher."""
-        return verdict_by_agreement(self.agreement, self.shrunk)
+        """The verdict without labels."""
+        if self.pretrained:
+            return verdict_by_steadiness(self.classes)
+        return verdict_by_agreement(self.agreement, self.left_out, self.classes)
+
+    @property
+    def favored(self) -> Choice:
+        """The model to keep without a review. In doubt, a given model stays, and a pretrained student does not."""
+        return "adapted" if (self.verdict.answer != "worse" if self.pretrained else self.verdict.deploy) else "source"
 
     @property
     def header(self) -> tuple[str, ...]:
@@ -88,23 +105,55 @@ class Findings(Section):
     def rows(self) -> list[tuple[str, ...]]:
         """List each measure that is known with its values in percent."""
         flicker = self.flicker if self.smoothed else None
+        count = len(self.classes)
+        part = f", {count - len(self.left_out)} of {count} classes" if self.left_out else ""
         measures = {
-            "agreement with the teacher": self.agreement,
-            "agreement in dusk and glare": self.other_light,
+            f"agreement with the teacher{part}": self.agreement,
+            "steadiness of the steady classes": mean_steadiness(self.classes),
             "mIoU on the source": self.source,
-            "flicker, both smoothed" if self.has_source_model else "flicker, smoothed": flicker,
+            "flicker, both smoothed" if flicker and flicker.before is not None else "flicker, smoothed": flicker,
         }
-        for each in self.shrunk:
-            teacher = "" if each.teacher is None else f" (teacher: {100 * each.teacher:.1f})"
-            measures[f"area of {each.name}{teacher}"] = each.shares
-        return [(name, *(f"{100 * v:.1f}" for v in s if v is not None)) for name, s in measures.items() if s]
+        return [(name, *self._cells(scores)) for name, scores in measures.items() if scores]
+
+    def warnings(self, out: Path) -> list[str]:
+        """Name the classes that need a look, and say what to do about them in the result `out`."""
+        found, folder = describe(self.classes), quote(str(out))
+        if self.left_out:
+            found.append(f"The agreement leaves out what the teacher hardly finds: {', '.join(self.left_out)}.")
+        advice = (
+            f"If that is wrong for your footage, a few labeled frames help most: run `crossfade pick {folder} "
+            "--frames 4 --out picked`, correct these masks, and adapt again with `--labels`."
+        )
+        if self.has_source_model:
+            advice += f" `crossfade review {folder}` decides between the two models."
+        return [*found, advice] if found else []
+
+    def class_table(self) -> Table:
+        """Build the page's table of each class's area and steadiness."""
+        measures = [f"{measure}, {model}" for measure in ("area", "steadiness") for model in self.header]
+        rows = [
+            (c.name, _percent(c.source, 2), *self._cells(c.shares, 2), *self._cells(c.steadiness)) for c in self.classes
+        ]
+        return Table(
+            title="Each class in the held-out frames",
+            caption="Percent",
+            columns=[Column("class", True), Column("area in the source"), *map(Column, measures)],
+            rows=[Row([*map(Cell, row)]) for row in rows],
+        )
+
+    def _cells(self, scores: Scores | None, digits: int = 1) -> list[str]:
+        return [_percent(value, digits) for value in (scores or (None, None))[-len(self.header) :]]
+
+
+def _percent(value: float | None, digits: int) -> str:
+    return "–" if value is None else f"{100 * value:.{digits}f}"
 
 
 class Report(Section):
     """The content of report.json.
 
     Attributes:
-        format: the version of the file; version 1 has no `checksums`.
+        format: the version of the file; a result that was made with version 1 has no `checksums`.
         findings: what is known without labels.
         taught: sentences on what the student has learned from.
         predictions: the id of the predictions that a review of this result asks about.
@@ -113,7 +162,7 @@ class Report(Section):
         checksums: {file: SHA-256} of each of the two models.
     """
 
-    format: Literal[1, 2] = 1
+    format: Literal[1, 2, 3] = 1
     findings: Findings
     taught: str
     predictions: str
@@ -131,7 +180,7 @@ class Report(Section):
 
     def write(self, out: Path) -> None:
         """Write the report into the result's folder."""
-        write_json(out / REPORT, self.model_dump(mode="json"), checked=True)
+        write_json(out / REPORT, self.model_dump(mode="json") | {"format": 3}, checked=True)
 
     @property
     def verdict(self) -> Verdict:
@@ -143,6 +192,11 @@ class Report(Section):
     @property
     def summary(self) -> str:
         """Which model the folder holds and why."""
+        if self.findings.pretrained and self.review is None:
+            found = "Whether adapting has helped is not known without labels"
+            if self.findings.favored == "source":
+                found = "Adapting has made the masks much less steady, a sign of harm, but its gain is not known"
+            return f"{found}. The folder holds the {self.kept} model. The source model is the student before adapting."
         if self.findings.has_source_model:
             return self.verdict.summary(self.kept == "adapted")
         reviewed = "" if self.review is None else f" {self.review.sentence('It', 'its teacher')}"
@@ -155,27 +209,23 @@ class Report(Section):
         """Build the page's table of the findings."""
         findings = self.findings
         which = "The two models" if findings.has_source_model else "The model and its teacher"
-        notes = [
-            f"{which} differ in {findings.changed:.1%} of the pixels of {findings.frames} held-out frames. Agreement "
-            "is the mean IoU with the teacher's predictions for these frames. It shows what the student has learned, "
-            "and not whether the teacher is right.",
-            "Dusk and glare are simulated by changing the colors of the same frames."
-            + (
-                " The mIoU on the source is that of a few labeled source frames, which training may have seen."
-                if findings.source
-                else ""
-            ),
-        ]
+        notes = [f"{which} differ in {findings.changed:.1%} of the pixels of {findings.frames} held-out frames."]
+        if findings.agreement:
+            notes.append(
+                "Agreement is the mean IoU with the teacher's predictions for these frames. It shows what the student "
+                "has learned, and not whether the teacher is right."
+            )
+        if any(each.steadiness for each in findings.classes):
+            notes.append(
+                "Steadiness is the IoU between a model's masks of a frame at two scales. Its mean is over the classes "
+                "in which a model reaches 50, except the background. A model can be steadily wrong."
+            )
+        if findings.source:
+            notes.append("The mIoU on the source is that of a few labeled source frames, which training may have seen.")
         if findings.flicker and findings.smoothed:
             notes.append(
                 "Flicker is the share of the pixels that change their class between two frames of the video below."
             )
-        if findings.shrunk:
-            notes.append(
-                "The table lists the area of each class that has lost more than half of it in the held-out frames."
-            )
-        elif findings.has_source_model:
-            notes.append("No class has lost more than half of its area.")
         return Table(
             title="What is known without labels",
             caption="Percent",

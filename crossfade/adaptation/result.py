@@ -9,11 +9,12 @@ from markupsafe import Markup
 
 from crossfade.adaptation.layout import HISTORY, PAGE, WORK, Choice, model_folder
 from crossfade.adaptation.page import BeforeAfter, adaptation_page, replace_result, result_section, write_page
-from crossfade.adaptation.report import REPORT, Findings, Report, Scores
+from crossfade.adaptation.report import REPORT, Findings, Report
 from crossfade.adaptation.steps import PseudoLabels
 from crossfade.adaptation.without_checksums import model_seems_whole
 from crossfade.adaptation.write import MODEL_FILES, put_in_use
 from crossfade.errors import UserError
+from crossfade.evaluation.changes import Scores
 from crossfade.io.results import checksums, first_damaged, locked, recover, replacing
 from crossfade.models.checkpoint_io import CARD
 from crossfade.review.estimate import Estimate
@@ -76,19 +77,23 @@ def write_result(
     predictions = continued(predictions, out)
     predictions.save(new / PREDICTIONS)
     estimate, force = Review(predictions, out).estimate(learned), force or not findings.has_source_model
+    # What a person has labeled or taught outweighs a loss of steadiness.
+    is_corrected = labels.summary.get("train_labels") or any(answer.review is None for answer in learned)
+    favored: Choice = "adapted" if findings.pretrained and is_corrected else findings.favored
     flicker = {"flicker": shown.flicker and Scores.of(shown.flicker), "smoothed": shown.smoothed}
     report = Report(
-        format=2,
+        format=3,
         findings=findings.model_copy(update=flicker),
         taught=taught,
         predictions=predictions.id,
         review=estimate,
-        kept="adapted" if force else _choice(estimate, "adapted" if findings.verdict.deploy else "source"),
+        kept="adapted" if force else _choice(estimate, favored),
         # The model card is the user's to edit.
         checksums={which: checksums(model_folder(new, which), without=[CARD]) for which in _choices(findings)},
     )
     put_in_use(model_folder(new, report.kept), new)
-    write_page(new / PAGE, adaptation_page(title, _section(out, report), shown, footage, labels))
+    page = adaptation_page(title, _section(out, report), shown, footage, labels, findings.class_table())
+    write_page(new / PAGE, page)
     report.write(new)
     return report
 
@@ -168,11 +173,11 @@ def _update(out: Path, report: Report) -> Report:
 def _section(out: Path, report: Report) -> Markup:
     command, other = f"crossfade review {quote(str(out))}", "source" if report.kept == "adapted" else "adapted"
     if report.review is None:
-        check = f"`{command}` checks it in about two minutes, by asking you for the classes of a few points."
+        check = f"`{command}` checks the gain in about two minutes, by asking you for the classes of a few points."
     else:
         check = (
-            f"This rests on {report.review.answers} answers about {report.findings.frames} held-out frames, and the "
-            f"margin is that of an approximate 90 % interval. `{command}` asks for more."
+            f"The gain rests on {report.review.answers} answers about {report.findings.frames} held-out frames, and "
+            f"the margin is that of an approximate 90 % interval. `{command}` asks for more."
         )
     switch = f"`{command} --keep {other}` switches to the {other} model."
     advice = [f"{check} {switch}"]
@@ -187,4 +192,4 @@ def _section(out: Path, report: Report) -> Markup:
             "The teacher has learned from answers about every held-out clip, so these frames may flatter the adapted "
             f"model. `{command} VIDEO` compares the two models on other footage."
         )
-    return result_section(report.summary, advice, report.table())
+    return result_section(report.summary, [*report.findings.warnings(out), *advice], report.table())

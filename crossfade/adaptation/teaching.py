@@ -66,7 +66,8 @@ def open_lesson(out: Path, device: str | None = None) -> Lesson:
         footage = locator(out, present_videos(out), target)
         outlines = FoundationTeacher.load(options, context, folder).outlines(options, context, folder)
         corrector = Corrector(outlines, target, varied_frames(target, options.frames), options.head.point_weight)
-        has_model = Report.read(out).findings.has_source_model
+        findings = Report.read(out).findings  # a student is pretrained again, so it does not fix the classes
+        has_model = options.source_model is not None if findings.pretrained else findings.has_source_model
         return Lesson(corrector, with_regions(outlines), footage, out / ANSWERS, has_model)
 
 

@@ -6,7 +6,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from crossfade.adaptation.layout import Choice, model_folder
-from crossfade.adaptation.params import PAIR
+from crossfade.adaptation.params import NETWORK, PAIR
 from crossfade.adaptation.start import Start
 from crossfade.adaptation.steps import PseudoLabels, Work
 from crossfade.config.students import MEMORY_RECIPE
@@ -22,6 +22,8 @@ from crossfade.tracking.provenance import read_run, write_run
 
 MODEL_FILES = (DESCRIPTION, CONFIG, WEIGHTS, CARD, SETTINGS, *PREPROCESSING_FILES, "run.json")
 """The files of the model in use, in any format; the first two mark a model folder."""
+RUN_KEYS = ("stage", "recipe", "seed", "parameters", "mlflow_run")
+"""What a result's model keeps of the run.json of its training."""
 
 
 def write_models(new: Path, before: Model | None, after: Model, given: Model | None, work: Work) -> dict[Choice, Model]:
@@ -107,8 +109,22 @@ def as_adapted(trained: Model, start: Start, videos: Sequence[Path], labels: Pse
         "licenses": licenses,
         "steady": True,
         "words": {name: [*phrases] for name, phrases in start.space.phrases.items()},
-        "run": {key: read_run(student)[key] for key in ("stage", "recipe", "seed", "parameters", "mlflow_run")},
+        "run": {key: read_run(student)[key] for key in RUN_KEYS},
     }
     if start.student is None and start.model is not None:
         return replace(start.model, network=trained.network, size=config.size, description=description, folder=None)
     return replace(trained, size=config.size, colors=start.space.overlay_colors, description=description, folder=None)
+
+
+def as_pretrained(adapted: Model, work: Work) -> Model:
+    """Load the student as it was before it saw the footage, with the colors, words and size of the `adapted` one."""
+    folder, known = work.place.pretrained(PAIR, NETWORK, work.seed), adapted.description
+    model = load_model(folder)
+    description = dict(known) | {
+        "model": model.description["model"],
+        "trained_on": {key: known["trained_on"][key] for key in ("source", "pretraining", "seed")},
+        "checkpoint": model.description["checkpoint"],
+        "licenses": {name: terms for name, terms in known["licenses"].items() if name != "footage"},
+        "run": {key: value for key, value in read_run(folder).items() if key in RUN_KEYS},
+    }
+    return replace(adapted, network=model.network, description=description)

@@ -27,7 +27,10 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     """Declare the options of `crossfade adapt`."""
     parser.add_argument("videos", nargs="+", metavar="VIDEO", help="video files, or folders of videos or frames")
     parser.add_argument("--out", type=a_path, required=True, metavar="DIR", help="the model folder to write")
-    parser.add_argument("--model", help="the source model; default: street-lite0, or none with --classes")
+    parser.add_argument(
+        "--model",
+        help="the source model; default: street-lite0, none with --classes, the pretrained student with --source",
+    )
     add_model_options(parser, "the classes to learn (fish 'weed = dandelion, thistle'), or those of --model")
     parser.add_argument(
         "--student",
@@ -94,9 +97,9 @@ def print_result(result: "Adapted") -> None:
     findings = Report.read(result.model).findings
     for line in columns([("percent", *findings.header), *findings.rows()]):
         print(f"  {line}")
-    if findings.agreement is not None:
-        frames = counted(findings.frames, "held-out frame")
-        print(f"Agreement is the mean IoU with the teacher on {frames}; the report explains each row.")
+    print(f"The report explains each row, and has each class's area in {counted(findings.frames, 'held-out frame')}.")
+    for sentence in findings.warnings(result.model):
+        print(sentence)
     print(result.summary)
     print(f"model:         {result.model}")
     if (previous := model_folder(result.model, "previous")).is_dir():
@@ -105,4 +108,5 @@ def print_result(result: "Adapted") -> None:
     print(f"settings:      {result.model / FILE}")
     print(f"check it:      crossfade review {quote(str(result.model))}")
     print(f"correct it:    crossfade review {quote(str(result.model))} --teach")
+    print(f"label frames:  crossfade pick {quote(str(result.model))} --frames 4 --out picked   (then adapt --labels)")
     print(f"use it:        crossfade predict VIDEO --model {quote(str(result.model))} --out overlay.mp4")

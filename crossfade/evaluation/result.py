@@ -18,6 +18,8 @@ from crossfade.io.outputs import check_folder
 
 RESULTS = ("confusion.csv", "left_out.json")
 """Files that mark a folder as an earlier result, which may be overwritten."""
+DIFFERENCES = "differences.png"
+"""The picture of the frames on which a model differs most from its source model."""
 PANEL_HEIGHT, CLIP_HEIGHT = 240, 160
 """Height in pixels of the panels of a strip and of the video; both are for viewing only."""
 
@@ -123,7 +125,7 @@ class Evaluation:
             metric of `crossfade.metrics.METRICS` under its name, with None where nothing was measured;
             frames_per_second {network, with_decoding, with_optical_flow, with_both, device} (see `Speed`); frames (how
             many are labeled); checkpoint {which, rule}. The pipeline adds: network (its name), domain_gap {before,
-            after}, code, and for networks with key frames miou_by_distance.
+            after}, code, without labels changes {classes, findings}, and for networks with key frames miou_by_distance.
         confusion: (K, K) int64 pixel counts, row = label, column = prediction.
         classes: names of the K classes in order.
         strips: a few frames with label, reference and prediction side by side.

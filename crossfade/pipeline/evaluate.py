@@ -19,10 +19,11 @@ from crossfade.data.manifest import Frame
 from crossfade.data.spacing import spread_evenly
 from crossfade.device import choose_device
 from crossfade.errors import UserError
+from crossfade.evaluation.changes import COMPARED_FRAMES, Changes, describe, mean_steadiness
 from crossfade.evaluation.evaluator import Options, evaluate
 from crossfade.evaluation.keyframes import with_distances
 from crossfade.evaluation.labeled_frames import LabeledFrames, find_labeled_frames
-from crossfade.evaluation.result import Evaluation
+from crossfade.evaluation.result import DIFFERENCES, Evaluation
 from crossfade.io.files import (
     DAMAGED_ZIP,
     atomic_folder,
@@ -40,6 +41,7 @@ from crossfade.models.checkpoint_io import DESCRIPTION, Model, load_model
 from crossfade.models.frame.base import best_classes
 from crossfade.models.starting_weights import with_classes
 from crossfade.models.video_network import VideoNetwork
+from crossfade.models.weight_files import module_hash
 from crossfade.pipeline.domain_pair import DomainPair, indexed_pair
 from crossfade.pipeline.prepare import prepare_pair
 from crossfade.pipeline.workspace import LEFT_OUT, SOURCE, TARGET, Workspace
@@ -76,7 +78,7 @@ def score(
     device: str | None = None,
     keep: bool = False,
 ) -> str:
-    """Evaluate a recipe's model on the pair's evaluation split, and return a summary line.
+    """Evaluate a recipe's model on the pair's evaluation split, and return a summary, with any findings about classes.
 
     The sample frames and the video also show the source model of the same network and seed. With `keep`, an
     evaluation of the same two models on the same data is reused.
@@ -104,8 +106,10 @@ def score(
     if (known := read_note(pictures / SCORED) if keep else None) and known["inputs"] == inputs:
         metrics = known["metrics"]
     else:
-        result = _scored(pair, recipe, folder, start, choose_device(device))
+        result, changes = _scored(pair, recipe, folder, start, choose_device(device))
         result.save(pictures)
+        if changes is not None:
+            changes.save(pictures)
         if result.strips:
             panels = ([*strip.panels.values()] for strip in result.strips)
             overlays = [cv2.addWeighted(frame, 0.5, prediction, 0.5, 0) for frame, *_, prediction in panels]
@@ -114,6 +118,8 @@ def score(
         # MLflow receives complete evaluations only; DVC reports a failed one.
         tracker = open_tracker(pair_name, f"{recipe} seed-{seed}", run.get("mlflow_run") or fingerprint(run))
         _record(tracker, result, pictures)
+        if changes is not None:
+            record_changes(tracker, changes, pictures)
         tracker.close()
     write_json(metrics_file, metrics)
     scores = {name: NUMBERS[name].read(metrics) for name in SCORES}
@@ -122,10 +128,12 @@ def score(
     )
     miou, entropy = metrics["miou"], metrics["label_free"]["entropy"]
     said = f"no labels; entropy {entropy:.1%}" if miou is None else f"mIoU {miou:.1%}"
-    return f"{pair_name} {recipe} seed {seed}: {said}"
+    return "\n  ".join([f"{pair_name} {recipe} seed {seed}: {said}", *metrics.get("changes", {}).get("findings", ())])
 
 
-def _scored(pair: DomainPair, recipe: str, folder: Path, start: Path, device: torch.device) -> Evaluation:
+def _scored(
+    pair: DomainPair, recipe: str, folder: Path, start: Path, device: torch.device
+) -> tuple[Evaluation, Changes | None]:
     """Evaluate the model in a folder beside the one that it has started from, unless that has learned nothing."""
     model, run = load_model(folder, pair.label_space), read_run(folder)
     reference = None if is_untrained(start) else load_model(start, pair.label_space)
@@ -136,7 +144,20 @@ def _scored(pair: DomainPair, recipe: str, folder: Path, start: Path, device: to
     result = _evaluate_network(model, model.network, pair.evaluation, device, shown, options)
     gap, features = measure_gaps(pair, reference, model, device) if pair.source and reference else ({}, {})
     facts = {"network": run["network"], "domain_gap": gap, "code": {"trained": run.get("code"), "scored": TRAINED_BY}}
-    return replace(result, metrics=result.metrics | facts, features=features)
+    changes = None if result.metrics["frames"] else _changes(pair, reference, model, device)
+    if changes is not None:
+        classes = [each.model_dump(mode="json") for each in changes.classes]
+        facts["changes"] = {"classes": classes, "findings": describe(changes.classes)}
+    return replace(result, metrics=result.metrics | facts, features=features), changes
+
+
+def _changes(pair: DomainPair, reference: Model | None, model: Model, device: torch.device) -> Changes:
+    """Measure what shows without labels, beside the source model unless that is the same one."""
+    models = [model.without_memory()]
+    if reference is not None and module_hash(reference.network) != module_hash(model.network):
+        models.insert(0, reference.without_memory())
+    places = [(video, k) for video in pair.evaluation.videos for k in range(len(video.frames))]
+    return Changes.of(models, pair.evaluation, spread_evenly(places, COMPARED_FRAMES), pair.class_pixels, str(device))
 
 
 def score_folder(
@@ -345,6 +366,18 @@ def _embed_frames(
         output = network.frame(torch.cat(images).to(device))
         embedding = output.embedding if output.embedding.shape[1] else output.logits
         yield from zip(embedding.split(1), output.logits.split(1), strict=True)
+
+
+def record_changes(tracker: Tracker, changes: Changes, folder: Path) -> None:
+    """Log the measures of each class, and the picture that `Changes.save` has written into a folder."""
+    if (steadiness := mean_steadiness(changes.classes)) is not None:
+        tracker.metrics({"eval/steadiness": steadiness.after})
+    columns = "class", "findings", "source", "area_before", "area_after", "steadiness_before", "steadiness_after"
+    rows = [
+        (c.name, ", ".join(c.findings()), c.source, *c.shares, *(c.steadiness or (None, None))) for c in changes.classes
+    ]
+    tracker.table("changes", [dict(zip(columns, row, strict=True)) for row in rows])
+    tracker.file(folder / DIFFERENCES)
 
 
 def _record(tracker: Tracker, result: Evaluation, pictures: Path) -> None:

@@ -72,6 +72,11 @@ class Recipe:
         """Return the metrics of the lowest seed, for properties that do not depend on the seed."""
         return self.runs[min(self.runs)]
 
+    @property
+    def findings(self) -> list[str]:
+        """Return the sentences on the classes of the lowest seed that need a look; there are none with labels."""
+        return [*self.first.get("changes", {}).get("findings", ())]
+
 
 @dataclass(frozen=True)
 class Comparison:
@@ -108,6 +113,16 @@ class Comparison:
     def scored(self) -> bool:
         """Return whether any run was evaluated against labels."""
         return any(recipe.miou.seeds for recipe in self.recipes)
+
+    @property
+    def warnings(self) -> list[str]:
+        """Return the findings of each recipe, and what to do about them."""
+        found = [f"{recipe.name}: {' '.join(recipe.findings)}" for recipe in self.recipes if recipe.findings]
+        advice = (
+            "If that is wrong for your target, a few labeled frames help most: give them to `crossfade init --labels`, "
+            "or set `train_labels`. `crossfade review MODEL VIDEO --beside MODEL` decides between two models."
+        )
+        return [*found, advice] if found else []
 
     @property
     def devices(self) -> str:

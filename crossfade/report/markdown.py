@@ -13,7 +13,7 @@ def markdown(comparison: Comparison, figures: Sequence[tuple[str, str]] = ()) ->
     out = [f"# {_escape_inline(comparison.title)}", ""]
     result = result_sentence(comparison)
     out += [sentence(result), ""] if result else []
-    for note in comparison.notes:
+    for note in (*comparison.notes, *comparison.warnings):
         out += [f"> {sentence(note)}", ""]
     out += _render_table(results_table(comparison))
     out += ["", *(f"- left out: `{r.name}`: {sentence(r.left_out or '')}" for r in comparison.left_out)]

@@ -2,7 +2,7 @@
 
 import base64
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import cache
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -47,12 +47,14 @@ class Pictures:
         rows: frames with all recipes side by side.
         videos: {recipe: path of an mp4}.
         colors: {class name: (r, g, b)}, the legend of the rows.
+        differences: {recipe: a picture of the frames on which it differs most from its source model}.
     """
 
     figures: Mapping[str, Path]
     rows: Sequence[PictureRow]
     videos: Mapping[str, Path]
     colors: Mapping[str, tuple[int, int, int]]
+    differences: Mapping[str, np.ndarray] = field(default_factory=dict)
 
 
 def page(comparison: Comparison, pictures: Pictures) -> str:

@@ -70,6 +70,7 @@ def _footer_lines(comparison: Comparison) -> list[str]:
         lines.append(f"TC is measured with optical flow: {comparison.optical_flow.replace('`', '')}")
     lines += [f"left out: {recipe.name}: {recipe.left_out}" for recipe in comparison.left_out]
     lines += [f"note: {note}" for note in comparison.notes]
+    lines += comparison.warnings
     published = published_table(comparison)
     if published is not None:
         others = [f"{name} {miou}" for name, miou, *_ in published.texts if comparison.recipe(name) is None]

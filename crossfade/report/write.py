@@ -13,6 +13,7 @@ import numpy as np
 from crossfade import visualization
 from crossfade.data.label_space import LabelSpace
 from crossfade.errors import UserError
+from crossfade.evaluation.result import DIFFERENCES
 from crossfade.io.files import atomic_folder, read_json, write_png
 from crossfade.metrics.numbers import NUMBERS
 from crossfade.report.comparison import BASELINE, ORACLE, Comparison, Recipe, Value
@@ -51,7 +52,10 @@ def write_report(comparison: Comparison, evaluations: Path, folder: Path, label_
         (temporary / "comparison.md").write_text(markdown(comparison, [*linked, *strips]), encoding="utf-8")
         (temporary / "comparison.csv").write_text(csv_text(comparison), encoding="utf-8")
         (temporary / "comparison.txt").write_text(table_text(comparison), encoding="utf-8")
-        pictures = Pictures({name: temporary / "figures" / name for name, _ in figures}, rows, videos, colors)
+        differences = {name: _read_image(file) for name in shown if (file := shown[name] / DIFFERENCES).is_file()}
+        pictures = Pictures(
+            {name: temporary / "figures" / name for name, _ in figures}, rows, videos, colors, differences
+        )
         (temporary / "index.html").write_text(page(comparison, pictures), encoding="utf-8")
 
 

@@ -17,7 +17,7 @@ from crossfade.data.thumbnails import same_picture, thumbnail
 from crossfade.data.video.identity import content_id
 from crossfade.data.video.moments import Moment, read_clips
 from crossfade.errors import UserError
-from crossfade.inference.stream import segment
+from crossfade.inference.together import last_labels
 from crossfade.io.files import DAMAGED_ZIP, atomic_path
 from crossfade.models.checkpoint_io import Model
 from crossfade.models.starting_weights import with_classes
@@ -165,12 +165,6 @@ def contents_of(moments: Sequence[Moment]) -> dict[str, str]:
 def fingerprint(model: Model) -> str:
     """Return a hash of a model's weights and input size, which is the same wherever the model is stored."""
     return hashlib.sha256(f"{module_hash(model.network)} {tuple(model.size)}".encode()).hexdigest()[:16]
-
-
-def last_labels(model: Model, frames: Sequence[np.ndarray], device: str | None) -> np.ndarray:
-    """Segment the last of some consecutive frames; only a model with a temporal module uses the earlier ones."""
-    *_, last = segment(model.with_steady(False), frames[-1 - model.network.context :], device)
-    return last.labels
 
 
 def predict_both(

@@ -34,6 +34,7 @@ from crossfade.data.video.reader import open_frames
 from crossfade.data.video.writer import VideoWriter
 from crossfade.datasets import prepare_data_set
 from crossfade.errors import DownloadError, UserError
+from crossfade.io.files import read_json
 from crossfade.models.checkpoint_io import load_model, save_model
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
 from crossfade.models.frame import FrameModelConfig
@@ -119,7 +120,7 @@ def test_smoothing_alone_is_no_difference_between_two_models(out):
     model = load_model(out)
     shown = write_before_after(Path("drive.mp4"), model.with_steady(False), model, Path("both.mp4"), "cpu")
     assert shown.flicker[0] == shown.flicker[1] > 0
-    assert not shown.differences
+    assert all(before == after for before, after in shown.shares.values())
     page = (out / "index.html").read_text()
     assert "flicker, both smoothed" in page
     assert "Both models run with temporal smoothing." in page
@@ -135,7 +136,10 @@ def test_promote_compares_two_models_as_adapt_does(out):
     context = TeacherContext(config.label_space, Path(), out / ".work/cache", torch.device("cpu"))
     before, after = (load_model(out / "models" / which) for which in ("source", "adapted"))
     held_out = Domain(Manifest.load(out / ".work/footage"), None, config.label_space, after.size, ("val",))
-    verdict = judge(before, after, load_fitted(out / ".work/teacher", context), held_out)
+    pixels = read_json(out / ".work/pairs/own/source.json")["class_pixels"]
+    verdict = judge(
+        before, after, load_fitted(out / ".work/teacher", context), held_out, source_pixels=[*pixels.values()]
+    )
     assert verdict == Report.read(out).verdict
     assert verdict.reasons[0].startswith("agreement with the teacher on held-out frames goes from")
 

@@ -128,7 +128,7 @@ def test_the_classes_of_a_source_need_not_be_typed_and_their_ids_do_not_matter(v
     assert "  wall   your labels" in said
     assert "towns" not in said
     assert cf.load_model("adapted").classes == ("wall", "sofa", "lamp")
-    assert Report.read(Path("adapted")).findings.source.before is None
+    assert Report.read(Path("adapted")).findings.pretrained
     write_source("other", (1, 255), "0 void\n1 wall\n255 sofa\n2 lamp\n")
     assert main(["adapt", video, "--source", "other", *OPTIONS, "--out", "renumbered"]) == 0
     assert module_hash(cf.load_model("renumbered").network) == module_hash(cf.load_model("adapted").network)

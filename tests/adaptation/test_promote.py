@@ -72,7 +72,9 @@ def test_the_answers_of_a_review_overrule_the_label_free_score(registry, monkeyp
 
 def test_a_pair_is_judged_by_its_first_fitted_teacher_or_else_by_a_bundled_model(tmp_path, monkeypatch):
     place, params = Workspace(tmp_path), SimpleNamespace(teachers=["unused", "fitted", "later"])
-    pair = SimpleNamespace(workspace=place, name="street", label_space=None, evaluation=None, source=None)
+    pair = SimpleNamespace(
+        workspace=place, name="street", label_space=None, evaluation=None, source=None, class_pixels=()
+    )
     monkeypatch.setattr(promotion, "judge", lambda *given: Verdict.without_labels(1.0, (given[2],)))
     monkeypatch.setattr(promotion, "load_fitted", lambda folder, _: folder.name)
     monkeypatch.setattr(promotion.ModelTeacher, "load", Mock(side_effect=[DownloadError("offline"), "bundled"]))

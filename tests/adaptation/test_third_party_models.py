@@ -79,7 +79,7 @@ def test_the_example_adapts_a_module(place):
     (example,) = doctest.DocTestFinder(recurse=False).find(api.adapt, "adapt", globs=vars(api).copy())
     assert doctest.DocTestRunner().run(example, clear_globs=False).failed == 0
     assert isinstance(example.globs["adapted"].model, nn.Sequential)
-    names = {"before_after.mp4", "first_look.png", "index.html", "model.safetensors"}
+    names = {"before_after.mp4", "differences.png", "first_look.png", "index.html", "model.safetensors"}
     names |= {"models", "params.yaml", "predictions.npz", "report.json", "settings.yaml", "teacher_preview.jpg"}
     assert {path.name for path in place.glob("adapted/[!.]*")} == names
 

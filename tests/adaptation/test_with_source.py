@@ -7,21 +7,29 @@ import numpy as np
 import pytest
 import torch
 import yaml
+from helpers.quick_adaptation import answer
 from helpers.small_adaptation import make_small
 from helpers.toy_lines import CLASSES, draw_lines, write_pan, write_source
 
 import crossfade as cf
 from crossfade.adaptation import start
+from crossfade.adaptation.report import Findings, Report
+from crossfade.adaptation.result import open_review, take_review
 from crossfade.adaptation.teaching import has_learned, open_lesson
+from crossfade.adaptation.write import as_pretrained
 from crossfade.cli.main import main
+from crossfade.data.dataset import Domain, frame_to_tensor
 from crossfade.data.label_space import OWN
 from crossfade.data.manifest import Manifest
 from crossfade.data.video.reader import open_frames
 from crossfade.errors import DownloadError
 from crossfade.evaluation.config import EvaluationConfig
+from crossfade.inference.together import last_labels, segment_places
 from crossfade.io.files import write_png
 from crossfade.labels.classes.class_list import typed_classes
+from crossfade.models.frame.frozen_vit import FrozenViT
 from crossfade.models.starting_weights import with_classes
+from crossfade.models.weight_files import module_hash
 from crossfade.review.predictions import PREDICTIONS, Predictions
 from crossfade.teachers.answers.file import Answer, write_answers
 from crossfade.teachers.borders import Borders
@@ -68,6 +76,61 @@ def test_the_size_follows_the_source_and_nothing_is_done_twice(place, capsys):
     assert (model.config.frame.kind, model.size, model.network.frame.shrink) == ("detailed_vit", (120, 160), 2.5)
     assert (settings["recipe"], settings["pretraining"]["training"]["steps"]) == ("detail_stcl", 3)
     assert cf.load_model("adapted/models/teacher").size == (48, 64)
+
+
+@torch.no_grad()
+def bolder(model):
+    """Make a model draw wires, which it does not after three steps."""
+    frame = model.network.frame
+    ground, wire = frame(frame_to_tensor(draw_lines(50, SHAPE, 3, 0.8)[0], model.size)[1]).logits[0]
+    frame.detail.classifier.bias[1] += (ground - wire).quantile(0.3)
+    return model
+
+
+def weights(folder):
+    return module_hash(cf.load_model(folder).network)
+
+
+def test_the_pretrained_student_is_the_source_model_and_a_review_can_keep_it(place, monkeypatch):
+    out = Path("adapted")
+    assert weights("adapted/models/source") == weights("adapted/.work/pretrained") != weights("adapted")
+    assert "target" not in cf.load_model("adapted/models/source").description["trained_on"]
+    assert Report.read(out).findings.agreement is None
+    monkeypatch.setattr("crossfade.adaptation.adapt.as_pretrained", lambda *given: bolder(as_pretrained(*given)))
+    assert adapt(place, "--classes", *CLASSES, "--force") == 0
+    page = (out / "index.html").read_text()
+    assert "Where the two models differ most" in page
+    assert "Shrunk: wire (from " in page
+    answer(review := open_review(out), 40, siding_with=1)
+    assert take_review(out, review).kept == "source"
+    assert weights("adapted") == weights("adapted/models/source")
+    assert not open_lesson(out, "cpu").has_source_model  # so classes can be added
+    assert main(["pick", "adapted", "--frames", "1", "--out", "picked"]) == 0
+    assert main(["init", "project", "--from", "adapted"]) == 0
+
+
+def test_a_sign_of_harm_keeps_the_source_model_unless_frames_are_labeled(place, monkeypatch, capsys):
+    assert "is not known without labels. The folder holds the adapted model." in Report.read(Path("adapted")).summary
+    monkeypatch.setattr(Findings, "favored", "source")
+    assert main(["adapt", str(place / "pan.mp4"), "--out", "adapted", *OPTIONS]) == 0
+    assert "a sign of harm, but its gain is not known. The folder holds the source model." in capsys.readouterr().out
+    assert weights("adapted") == weights("adapted/models/source")
+    write_png(Path("few/pan_3.png"), draw_lines(0, SHAPE)[1])
+    assert adapt(place, "--classes", *CLASSES, "--labels", "few") == 0
+    assert weights("adapted") == weights("adapted/models/adapted")
+
+
+@pytest.mark.parametrize(("shift", "passes"), [(0.0, 1), (0.1, 2)])
+def test_both_models_share_a_pass_if_their_encoders_are_the_same(place, monkeypatch, shift, passes):
+    models = [cf.load_model(f"adapted/models/{which}").without_memory() for which in ("source", "adapted")]
+    [*bolder(models[1]).network.frame.coarse.encoder.parameters()][-1].data += shift
+    clips, space = Manifest.load(Path("adapted/.work/footage")), typed_classes(CLASSES).label_space(OWN)
+    domain, calls, encode = Domain(clips, None, space, models[0].size, ("val",)), [], FrozenViT.encode
+    alone = [last_labels(model, [domain.image(domain.videos[0], 1)], "cpu") for model in models]
+    monkeypatch.setattr(FrozenViT, "encode", lambda *given: calls.append(1) or encode(*given))
+    assert np.array_equal(segment_places(models, domain, [(domain.videos[0], 1)], "cpu")[:, 0], alone)
+    assert not np.array_equal(*alone)
+    assert len(calls) == passes
 
 
 def test_a_given_size_holds_for_the_stored_frames_too(place):

@@ -22,10 +22,10 @@ from crossfade.errors import UserError
 from crossfade.inference.export import export
 from crossfade.inference.remembering import RememberingStream
 from crossfade.inference.stream import Segmenter, live_predictions, segment
+from crossfade.inference.together import last_labels
 from crossfade.io.files import read_json, write_png
 from crossfade.models.checkpoint_io import save_model
 from crossfade.models.starting_weights import with_classes
-from crossfade.review.predictions import last_labels
 
 FRAMES, CLASSES = squares(10)
 

@@ -89,8 +89,8 @@ def test_only_frames_from_a_moment_of_one_video_are_called_one_scene(tmp_path):
 def test_the_answers_choose_the_model_and_the_user_can_choose_again(out, monkeypatch, capsys):
     page = (out / "index.html").read_text()
     assert "points of mIoU" not in page
-    assert "<code>crossfade review adapted</code> checks it" in page
-    assert all(name in page for name in ("agreement with the teacher", "dusk and glare", "on the source", "flicker"))
+    assert "<code>crossfade review adapted</code> checks the gain" in page
+    assert all(name in page for name in ("agreement with the teacher", "steadiness", "on the source", "flicker"))
 
     review(monkeypatch, ["adapted"], siding_with=1)
     said = capsys.readouterr().out

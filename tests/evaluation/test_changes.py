@@ -1,0 +1,72 @@
+"""What is said about each class without labels, and that a project says it too."""
+
+from pathlib import Path
+
+import numpy as np
+import pytest
+import yaml
+from helpers.quick_adaptation import pan, write_video
+from pipeline.test_few_labels import PARAMS
+
+from crossfade.config.schema import check_params
+from crossfade.evaluation.changes import ClassChange, describe, mean_steadiness, measure_classes
+from crossfade.io.files import read_json
+from crossfade.pipeline import evaluate
+from crossfade.pipeline.compare import compare_pair
+from crossfade.pipeline.train import train_recipe
+from crossfade.pipeline.workspace import Workspace
+from crossfade.tracking.base import NoTracker
+from crossfade.training.config import Runtime
+
+
+def test_areas_and_steadiness_of_an_eroded_class():
+    labels, views = np.zeros((2, 2, 1, 10, 100), np.uint8)
+    labels[0, ..., :10], views[0, ..., :8], labels[1, ..., :2], views[1, ..., 1:4] = 1, 1, 1, 1
+    _, crack, rust = classes = measure_classes(labels, views, ["background", "crack", "rust"], [85, 10, 5])
+    assert (crack.shares, crack.steadiness, crack.source, rust.steadiness) == ((0.1, 0.02), (0.8, 0.25), 0.1, None)
+    assert mean_steadiness(classes) == (0.8, 0.25)
+    assert describe(classes) == [
+        "Shrunk: crack (from 10.0% to 2.0%).",
+        "Unsteady between two scales: crack (IoU 25%).",
+        "Hardly found by either model: rust (0.0%; source 5.0%).",
+    ]
+
+
+@pytest.mark.parametrize(
+    ("shares", "source", "found"),
+    [
+        ((0.02, 0.05), 0.02, ["Grown"]),
+        ((0.02, 0.03), 0.4, []),
+        ((0.02, 0.004), 0.02, ["Shrunk", "Hardly found"]),
+        ((0.0004, 0.0004), 0.0005, []),
+        ((0.0006, 0.0002), 0.0005, ["Shrunk"]),
+        ((0.0006, 0.0002), None, ["Hardly found by either model"]),
+        ((None, 0.0), None, ["Hardly found"]),
+    ],
+)
+def test_an_area_is_judged_by_that_in_the_source(shares, source, found):
+    assert [*ClassChange(name="ball", shares=shares, source=source).findings()] == found
+
+
+def test_a_project_without_labels_reports_its_classes(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    write_video("drive.mp4", pan(0))
+    sections = PARAMS | {
+        "data_sets": PARAMS["data_sets"] | {"camera": {"kind": "footage", "clip_frames": 4}},
+        "recipes": {"adabn": {"network": "tiny", "method": {"name": "adabn", "batch_norm": {"batches": 1}}}},
+    }
+    params = check_params(yaml.safe_dump(sections), {"camera": {"videos": [str(tmp_path / "drive.mp4")]}})
+    place, tracker, tables, files = Workspace(tmp_path), NoTracker(), {}, []
+    tracker.table, tracker.file = tables.__setitem__, lambda path, folder="": files.append(Path(folder, path.name))
+    monkeypatch.setattr(evaluate, "open_tracker", lambda *_: tracker)
+    train_recipe(place, params, "town", "adabn", 0, Runtime(device="cpu"))
+    said = evaluate.score(place, params, "town", "adabn", 0, "cpu")
+    changes, report = read_json(place.metrics("town", "adabn", 0))["changes"], compare_pair(place, params, "town")
+    for column in ("source", "area_before", "area_after"):
+        assert sum(row[column] for row in tables["changes"]) == pytest.approx(1)
+    assert Path("differences.png") in files
+    page = (report / "index.html").read_text()
+    assert changes["findings"]
+    assert all(sentence in said and sentence in page for sentence in changes["findings"])
+    assert "Frames with the masks of adabn" in page
+    assert "train_labels" in (report / "comparison.txt").read_text()
