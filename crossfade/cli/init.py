@@ -30,6 +30,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         help="label images or a labeling tool's export, if not in --source",
     )
     own.add_argument("--target-labels", type=a_path, metavar="PATH", help="the same for the target, or none")
+    own.add_argument("--labels", type=a_path, metavar="PATH", help="labels of a few target frames to train on")
     own.add_argument(
         "--target-classes", metavar="FILE", help="the target's label mapping, if its ids differ from the source's"
     )
@@ -80,7 +81,8 @@ def _plan(options: argparse.Namespace) -> "Experiment":
     from crossfade.pipeline.named_models import load_named_model
 
     labels: Path | Literal[False] | None = False if str(options.target_labels) == "none" else options.target_labels
-    source, target = Side(options.source, options.source_labels), Side(options.target, labels, options.target_classes)
+    source = Side(options.source, options.source_labels)
+    target = Side(options.target, labels, options.target_classes, options.labels)
     own = plan_experiment(source, target, options.classes, options.budget == "gpu")
     said = [*own.sentences]
     if own.street_space is not None:
@@ -99,7 +101,7 @@ def _uses_own_data(options: argparse.Namespace) -> bool:
     """Tell whether the project is for data of the user's own; UserError for options that do not go together."""
     from crossfade.config.experiments import DEFAULT
 
-    keys = ("source", "target", "classes", "source_labels", "target_labels", "target_classes", "budget")
+    keys = ("source", "target", "classes", "source_labels", "target_labels", "target_classes", "labels", "budget")
     given = any(getattr(options, key) for key in keys)
     if options.result is not None and (given or options.experiment != DEFAULT):
         raise UserError(

@@ -128,11 +128,13 @@ class Side:
         labels: its label images or an export, if they are not found below `root`; False: it has none.
         table: their label mapping, like the key `table` of the data set, except that a file is relative to the current
             folder; None: the ids of the class list.
+        train_labels: the labels of a few frames of the target, which are trained on and never scored.
     """
 
     root: Path
     labels: Path | Literal[False] | None = None
     table: str | None = None
+    train_labels: Path | None = None
 
     @property
     def section(self) -> dict[str, Any]:
@@ -141,6 +143,8 @@ class Side:
         keys: dict[str, Any] = {}
         if self.labels is not None:
             keys["labels"] = self.labels and os.path.relpath(self.labels.resolve(), root)
+        if self.train_labels is not None:
+            keys["train_labels"] = os.path.relpath(self.train_labels.resolve(), root)
         if self.table is not None:
             is_file = Path(self.table).suffix.lower() in CLASS_LIST_SUFFIXES
             keys["table"] = os.path.relpath(Path(self.table).resolve(), root) if is_file else self.table
@@ -195,7 +199,7 @@ def own_experiment(source: Side, target: Side, classes: Path | None) -> tuple[st
 
 
 def plan_experiment(source: Side, target: Side, classes: Path | None, on_gpu: bool = False) -> Experiment:
-    """Plan the adaptation from labeled images to images or videos whose labels, if any, are only used for scores.
+    """Plan the adaptation from labeled images to images or videos whose `labels`, if any, only serve for scores.
 
     `classes` is the file that lists the classes; with None, they are read from the source's files. `on_gpu` gives
     the default recipe the budget that `crossfade adapt` has on a GPU.
@@ -223,6 +227,12 @@ def plan_experiment(source: Side, target: Side, classes: Path | None, on_gpu: bo
     said = _describe_domain("source", known, space)
     found = _inspect_domain("target", target)
     said += _describe_domain("target", found, space)
+    shown, trained = {"source": known, "target": found}, 0
+    if target.train_labels is not None:
+        few = shown["--labels"] = _inspect_domain("--labels", Side(target.root, target.train_labels, target.table))
+        trained = len(few.labels)
+        said += _describe_domain("--labels", few, space)
+        said.append("  the teacher and detail_stcl learn from these labels, which are never scored")
     labels = read_classes_at_full_size(known.labels, known.reader, space)
     plan = InputPlan.of(labels, space.classes, found.size, fitted_size(found.size, SIZE), None)
     said += plan.sentences
@@ -242,7 +252,8 @@ def plan_experiment(source: Side, target: Side, classes: Path | None, on_gpu: bo
             min(TARGET_IMAGES_RANGE[1], TARGET_IMAGES_RANGE[1] * LARGE_IMAGE_PIXELS // (found.size[0] * found.size[1])),
         ),
         "scored": "" if "val" in found.splits else ", evaluate_on: test",
-        "oracle": ORACLE if found.reader else "",
+        "oracle": ORACLE if found.reader and not trained else "",
+        "train_labels": f"\n    train_labels: {trained}   # labeled frames of the target" if trained else "",
         "classes": "\n".join(f"      - {_inline_yaml(entry)}" for entry in entries["classes"]),
         "ignored": _inline_yaml(entries["ignored"]),
     }
@@ -273,15 +284,18 @@ def plan_experiment(source: Side, target: Side, classes: Path | None, on_gpu: bo
     said.append(_describe_teacher(space, street, synonyms))
     assumed = None
     if found.reader is None:
+        which = "other labels" if trained else "labels"
         said.append(
-            "the target has no labels, so the table will have no mIoU: to get one, label some of its images like those "
-            "of the source, and put these PNGs into labels/ there, or name their folder by --target-labels"
+            f"the target has no {which}, so the table will have no mIoU: to get one, label some of its images like "
+            "those of the source, and put these PNGs into labels/ there, or name their folder by --target-labels"
         )
-    elif target.table is None and not found.reader.is_named:
-        assumed = found.examples, found.reader
+    labeled = shown.get("--labels", found)
+    if target.table is None and labeled.reader is not None and not labeled.reader.is_named:
+        assumed = labeled.examples, labeled.reader
         said.append("assumed: the target's labels use the source's ids; --target-classes corrects it")
-    both = ("source", known), ("target", found)
-    sheet = visualization.stacked([sheet_rows(name, each.examples, each.reader, space) for name, each in both], gap=12)
+    sheet = visualization.stacked(
+        [sheet_rows(name, each.examples, each.reader, space) for name, each in shown.items()], gap=12
+    )
     return Experiment(text, paths, said, sheet, space if street else None, (known.examples, known.reader), assumed)
 
 

@@ -29,7 +29,7 @@ teachers:              # teachers write pseudo-labels for the target before a re
     preset: dinov2_names   # a head on a frozen DINOv2, which learns from the source and the names of the classes
     source_frames: $source_frames  # for real: 400
     towns: $towns
-    frames: $teacher_frames   # number of target frames to pseudo-label, chosen for diversity; for real: 300$islands$teacher
+    frames: $teacher_frames   # number of target frames to pseudo-label, chosen for diversity; for real: 300$islands$teacher$train_labels
 
 pretraining:           # trains the source model on the augmented source; the report lists it as source_only
   method: {name: supervised, domain: source$method}
@@ -59,7 +59,7 @@ recipes:
       steps: 300       # for real: $student_steps
       optimizer: {lr: $student_lr}
   detail_stcl:         # the default recipe: the same teacher adapts the network with the detail branch
-    preset: $detail_recipe
+    preset: $detail_recipe$train_labels
     network: $network_name
     training: {steps: $detail_steps, crop: $detail_crop}   # for real: 5000 steps
   detail_source:       # its control: as many further steps on the source alone

@@ -6,12 +6,13 @@ import numpy as np
 import pytest
 import yaml
 from datasets.test_footage import drive
-from helpers.quick_adaptation import write_video
+from helpers.quick_adaptation import pan, write_video
 
 from crossfade.cli.main import main
 from crossfade.config.load import parse
 from crossfade.config.schema import read_params
 from crossfade.data.dataset import ClipDataset
+from crossfade.datasets import prepare_data_set
 from crossfade.io.files import write_png
 from crossfade.pipeline.domain_pair import DomainPair
 from crossfade.pipeline.prepare import prepare_pair
@@ -193,3 +194,25 @@ def test_what_does_not_fit_is_refused_before_anything_is_written(here, capsys):
     assert "none of 6 images has a label of its name" in refused()
     assert main(["init", "mine", "--source", "sim"]) == 2
     assert "need two domains" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize("is_video", [False, True])
+@pytest.mark.parametrize(("few", "is_scored"), [("few", False), ("few", True), ("drives/labels", False)])
+def test_a_few_labels_are_trained_on_and_never_scored(here, is_video, few, is_scored):
+    shutil.rmtree("drives")
+    write_video("drives/a.mp4" if is_video else "drives/images", pan(0, 72))
+    name = ("a_{}.png" if is_video else "{:03d}.png").format
+    for folder, frames, label in ((few, (2, 71), 7), ("scored", (20, 50), 2)):
+        for k in frames:
+            write_png(here / folder / name(k), np.full((72, 96), label, np.uint8))
+    assert init("--labels", few, *["--target-labels", "scored"] * is_scored) == 0
+    place, params = Workspace(here / "mine"), read_params(here / "mine/params.yaml")
+    assert {key: each.train_labels for key, each in params.recipes.items() if each.train_labels} == {"detail_stcl": 2}
+    assert params.teachers["dinov2"].train_labels == 2
+    assert "oracle" not in params.recipes
+    clips = prepare_data_set(params.data_sets["target"], place.data("target"))
+    trained, scored = (
+        [int(clips.label(frame.label).max()) for clip in clips.split(split) for frame in clip.frames if frame.label]
+        for split in ("train", "val")
+    )
+    assert (trained, {*scored}) == ([7, 7], {2} if is_scored else set())

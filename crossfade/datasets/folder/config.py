@@ -23,6 +23,8 @@ class OwnFolderConfig(FolderConfig):
         images: the folder of the images, or a glob pattern; by default they are detected by name and content.
         labels: the folder of the labels, or the export of a labeling tool. Without it, they are looked for below
             `root`; false: there are none.
+        train_labels: like `labels`, for a few frames that are trained on. These are in the split "train", which then
+            has no other labels, and are never scored.
         table: what the ids in the labels mean: "own" (those of the pair's `label_space`), a label mapping that
             `crossfade labels NAME` shows, or a file that lists classes.
         splits: {split: a list of images, a pattern of their paths, or a fraction of them}. By default, folders such as
@@ -40,6 +42,7 @@ class OwnFolderConfig(FolderConfig):
     kind: Literal["folder"] = "folder"
     images: str | None = None
     labels: Path | Literal[False] | None = None
+    train_labels: Path | None = Field(default=None, repr=False)
     table: str = OWN
     splits: dict[str, Share | str] = Field(default_factory=dict)
     sequences: bool | None = None
@@ -47,6 +50,11 @@ class OwnFolderConfig(FolderConfig):
     frames: PositiveInt | None = None
     height: int = Field(default=480, ge=32)
     validation_of_each: bool | None = Field(default=None, repr=False)
+
+    @property
+    def label_places(self) -> dict[str, Path]:
+        """{key: path} of the labels whose place is given."""
+        return {key: path for key, path in (("labels", self.labels), ("train_labels", self.train_labels)) if path}
 
     @property
     def is_all_for_training(self) -> bool:
@@ -68,7 +76,8 @@ class OwnFolderConfig(FolderConfig):
 def input_paths(config: OwnFolderConfig) -> Iterator[tuple[str, Path]]:
     """Yield (configuration key, path) for every file or folder that the data set reads."""
     yield from usual_paths(config)
-    if config.labels and (place := expanded(config.root) / expanded(config.labels)).is_file():
-        yield from (("labels", path) for path in inputs_beside(place))
+    for key, labels in config.label_places.items():
+        if (place := expanded(config.root) / expanded(labels)).is_file():
+            yield from ((key, path) for path in inputs_beside(place))
     if config.table_file is not None:
         yield "table", config.table_file

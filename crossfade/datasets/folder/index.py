@@ -44,7 +44,7 @@ def prepare(config: OwnFolderConfig, folder: Path, workers: int = 1) -> Manifest
             return keep_labeled_frames(videos, folder, config.frames)
         return footage.prepare(videos, folder, workers)
     root = files.root
-    found = find_videos(config, files)
+    files, found = _with_train_labels(config, files) if config.train_labels else (files, find_videos(config, files))
     used = [image for _, images in found for image in images]
     labels = read_labels(files.labels_of(used), config, folder)
     is_limited = config.frames is not None and config.frames < len(files.images)
@@ -61,9 +61,28 @@ def prepare(config: OwnFolderConfig, folder: Path, workers: int = 1) -> Manifest
             frames.append(Frame(str(root / image.path), ref, round(k / config.rate, 6)))
         name = images[0].path.rpartition(".")[0].replace("/", "-")
         clips.append(Video(name, split, size, tuple(frames)))
-    bases = {"root": root} | ({"labels": (root / expanded(config.labels)).resolve()} if config.labels else {})
+    bases = {"root": root} | {key: (root / expanded(path)).resolve() for key, path in config.label_places.items()}
     reading = Reading(labels="palette")
     return Manifest(folder.name, labels.table, folder, tuple(clips), reading=reading, bases=bases).save(folder)
+
+
+def _with_train_labels(config: OwnFolderConfig, files: Files) -> tuple[Files, list[tuple[str, Sequence[Picture]]]]:
+    """Split the images, and move those of `train_labels` into the split "train", as its only labeled ones."""
+    few = find_files(config.model_copy(update={"labels": config.train_labels}))
+    others = {image: label for image, label in files.labels.items() if image not in few.labels}
+    found: list[tuple[str, Sequence[Picture]]] = [
+        (split, [*run])
+        for split, images in find_videos(config, replace(files, labels=others))
+        for is_trained, run in groupby(images, lambda image: image.path in few.labels)
+        if not is_trained
+    ]
+    held_out = {image.path for split, images in found if split != "train" for image in images}
+    if not held_out:
+        raise UserError(f"train_labels covers all held-out images of {files.root}: add images, or change `splits`")
+    found += [("train", [image]) for image in few.images if image.path in few.labels]
+    labels = {image: label for image, label in others.items() if image in held_out} | dict(few.labels)
+    notes = [*files.notes, f"to train on: {label_count(few.matched.values())}"]
+    return Files(files.root, files.images, labels, {**files.matched, **few.matched}, notes), found
 
 
 def find_files(config: OwnFolderConfig) -> Files:
@@ -151,10 +170,12 @@ def as_footage(config: OwnFolderConfig) -> FootageConfig:
         raise UserError(f"{root} holds videos: remove `images`, and give `val` in `splits` as a fraction")
     others = {path.name for path in root.iterdir()} - {video.partition("/")[0] for video in videos}
     inside = [root / name for name in sorted(others) if describe(f"{name}/0").kind == "label"]
+    few = config.train_labels and (root / expanded(config.train_labels)).resolve()
+    inside = [place for place in inside if few is None or not few.is_relative_to(place.resolve())]
     folder = root / expanded(config.labels) if config.labels else next(iter(inside), None)
     table = str(config.table_file or config.table)
     has_labels = folder is not None and config.labels is not False
-    trained = 1.0 if config.is_all_for_training else 1 - share
+    trained = 1.0 if config.is_all_for_training else 0.0 if few else 1 - share
     return FootageConfig(
         videos=tuple(sorted({str((root / video).parent) for video in videos})),
         rate=config.rate,
@@ -163,6 +184,7 @@ def as_footage(config: OwnFolderConfig) -> FootageConfig:
         validation=min(share, 0.9),
         validation_of_each=not has_labels if config.validation_of_each is None else config.validation_of_each,
         labels=FootageLabels(folder=folder, table=table, for_oracle=trained) if folder and has_labels else None,
+        train_labels=FootageLabels(folder=few, table=table) if few else None,
     )
 
 

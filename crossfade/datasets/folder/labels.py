@@ -63,5 +63,6 @@ def table_of(config: OwnFolderConfig) -> str:
 
 def check_classes(config: OwnFolderConfig, space: LabelSpace) -> None:
     """Raise a UserError if the label mapping has a class that the label space lacks; a missing file is not checked."""
-    if config.labels is not False and (config.table_file is None or config.table_file.is_file()):
+    has_labels = config.labels is not False or config.train_labels is not None
+    if has_labels and (config.table_file is None or config.table_file.is_file()):
         space.table(table_of(config))
