@@ -20,7 +20,7 @@ from crossfade.config.schema import Params
 from crossfade.data.clip import IGNORE
 from crossfade.data.dataset import Domain, Place
 from crossfade.data.manifest import Video
-from crossfade.data.spacing import spread_evenly
+from crossfade.data.spacing import spread_evenly, spread_irregularly
 from crossfade.datasets.street.towns import TOWNS, rendered_towns
 from crossfade.evaluation.changes import COMPARED_FRAMES, MIN_CLASS_SHARE, Changes, Scores
 from crossfade.inference.together import segment_places
@@ -174,7 +174,7 @@ def judge(
 
 def _spread(clips: Sequence[Video], count: int, labeled: bool = False) -> list[Place]:
     places = [(clip, k) for clip in clips for k, frame in enumerate(clip.frames) if frame.label or not labeled]
-    return spread_evenly(places, count)
+    return (spread_irregularly if labeled else spread_evenly)(places, count)
 
 
 def _reference(

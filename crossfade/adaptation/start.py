@@ -80,7 +80,8 @@ class Start:
             space = _with_background(listed).label_space(OWN).with_classes(added)
             if space.added:
                 print(f"added in crossfade review --teach: {', '.join(space.added)}")
-            print(f"{len(space.classes)} classes, and no source model: {', '.join(space.classes)}", flush=True)
+            alone = "" if has_source and student in (None, DETAILED) else ", and no source model"
+            print(f"{len(space.classes)} classes{alone}: {', '.join(space.classes)}", flush=True)
             space = with_street_table(space.with_names(street_synonyms(space)))
             return cls(space, None, None, student or (DETAILED if has_source else FROZEN), size)
         if model is None and student is None and has_source and _has_dinov2():

@@ -13,7 +13,7 @@ import torch.nn.functional as F
 from torch import Tensor
 
 from crossfade.data.dataset import Domain, Place, resize_labels
-from crossfade.data.spacing import spread_evenly
+from crossfade.data.spacing import spread_irregularly
 from crossfade.models.frame.base import upsample
 from crossfade.teachers.encoded import EncodedNetwork
 from crossfade.teachers.regions.masks import Regions
@@ -27,7 +27,7 @@ MAX_FRAMES = 64
 
 def labeled_objects(network: EncodedNetwork, domain: Domain, places: Sequence[Place]) -> list[Tensor]:
     """Describe each class by its embeddings (N, C) in those of some labeled frames that show it."""
-    places = spread_evenly(places, MAX_FRAMES)
+    places = spread_irregularly(places, MAX_FRAMES)
     embeddings = DomainEmbeddings(network, domain, places)
     classes = torch.arange(len(domain.label_space.classes))
     found = []
