@@ -422,6 +422,7 @@ class _AdaptOptions(TypedDict, total=False):
     table: str | Path | None
     student: str | None
     budget: str | None
+    flip: bool | None
 
 
 @overload
@@ -460,6 +461,7 @@ def adapt(
     table: str | Path | None = None,
     student: str | None = None,
     budget: str | None = None,
+    flip: bool | None = None,
 ) -> AdaptedModel[Any]:
     """Adapt a model to unlabeled videos and estimate whether that made it better, or make one from class names.
 
@@ -490,6 +492,7 @@ def adapt(
             source and "dinov2-small" with classes alone.
         budget: "laptop", or "gpu" for more frames, more steps and a larger encoder; None: that of the last adaptation
             in `out`, or else that of the device.
+        flip: whether frames may be flipped horizontally; None: unless the name of a class has a side, as "left line".
 
     Returns:
         The model with new weights, and a report. A new student is a `Model`, also if a module was given.
@@ -529,7 +532,7 @@ def adapt(
         paths, expanded(out), minutes, seed, Runtime(device=device), force=force, model=start,
         steps=steps, teacher=teacher, source=source, labels=None if labels is None else expanded(labels),
         model_options=given if start is None else None, table=None if table is None else str(table), student=student,
-        budget=budget,
+        budget=budget, flip=flip,
     )  # fmt: skip
     frame = report.loaded.network.frame
     is_module = isinstance(model, nn.Module) and isinstance(frame, OwnModel)

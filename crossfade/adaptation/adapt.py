@@ -45,6 +45,7 @@ from crossfade.adaptation.write import as_adapted, as_pretrained, keep_previous,
 from crossfade.config.load import FILE as PARAMS
 from crossfade.config.students import BUDGETS
 from crossfade.data.dataset import fitted_size
+from crossfade.data.flips import describe_flips
 from crossfade.data.folders import is_hidden
 from crossfade.data.video.addresses import is_address
 from crossfade.data.video.sizes import usual_shape
@@ -67,7 +68,7 @@ from crossfade.training.config import Runtime
 
 _log = logging.getLogger(__name__)
 
-NOT_OF_THE_MODEL = ("minutes", "steps", "model", "teacher", "student")
+NOT_OF_THE_MODEL = ("minutes", "steps", "model", "teacher", "student", "flip")
 """The arguments that `crossfade.load_model` does not take, besides the labels."""
 RECIPES = (RECIPE,)
 """The key of `Adapted.verdicts`, unless the student is the one on DINOv2."""
@@ -128,6 +129,7 @@ def adapt_footage(
     table: str | None = None,
     student: str | None = None,
     budget: str | None = None,
+    flip: bool | None = None,
 ) -> Adapted:
     """Adapt a model to videos and write it, with a page and a before/after video, to a folder.
 
@@ -158,7 +160,7 @@ def adapt_footage(
         model_options: arguments of `crossfade.load_model`, such as `size` and `mean`, for a model given by its name.
         labels: label images or an export for some frames of the videos, from which teacher and student learn.
         table: what the ids of `labels`, or else of `source`, mean: a list of classes, or a built-in table.
-        student, budget: as in `crossfade.adapt`.
+        student, budget, flip: as in `crossfade.adapt`.
 
     Raises:
         UserError: a video cannot be read, `out` holds something else or another process works in it, there is too
@@ -168,7 +170,7 @@ def adapt_footage(
     typed = {
         "minutes": None if minutes == DEFAULT_MINUTES else minutes, "steps": steps, "model": model, "classes": classes,
         "model_options": model_options, "teacher": teacher, "source": source, "labels": labels, "table": table,
-        "student": student,
+        "student": student, "flip": flip,
     }  # fmt: skip
     earlier, values = _going_on(out, flat(typed))
     minutes, steps = values.get("minutes", DEFAULT_MINUTES), values.get("steps")
@@ -185,7 +187,7 @@ def adapt_footage(
     given = Given(
         patterns, start, shape, _budget(budget, earlier or out, runtime), minutes=minutes, steps=steps, batches=batches,
         copies=out / WORK / "converted", other_shapes={each.size for each in opened.values()},
-        **{name: values.get(name) for name in ("teacher", *DATA)},
+        **{name: values.get(name) for name in ("teacher", "flip", *DATA)},
     )  # fmt: skip
     config = resolve(given)
     config.check_teachable(has_model)
@@ -197,6 +199,8 @@ def adapt_footage(
             config = fitted_to_source(config, given, source_labels(config))
         for note in size_notes(config, shape):
             print(f"note: {note}", flush=True)
+        for line in describe_flips(start.space.classes, config.flip, "--flip"):
+            print(line, flush=True)
         (out / WORK).mkdir(exist_ok=True)
         if not (out / WORK / HISTORY).is_file():
             write_history(out, out)

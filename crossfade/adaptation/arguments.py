@@ -96,11 +96,16 @@ def with_recorded(given: Mapping[str, Any], result: Path, as_a_whole: bool = Fal
         if name not in left and (is_silent or as_a_whole or (name in DATA and value != "none"))
     }
     if taken:
-        words = ([f"--{name}", *map(str, each if isinstance(each, list) else [each])] for name, each in taken.items())
-        print(f"as in the last adaptation of {result}: {' '.join(map(join, words))}", flush=True)
+        print(f"as in the last adaptation of {result}: {' '.join(map(_as_option, taken, taken.values()))}", flush=True)
     if (is_silent or as_a_whole) and "teacher" in arguments.objects and "teacher" not in given:
         print(f"assumed: the default teacher, because that of {result} was given as an object in Python", flush=True)
     return taken | dict(given)
+
+
+def _as_option(name: str, value: Any) -> str:
+    if isinstance(value, bool):
+        return f"--{name}" if value else f"--no-{name}"
+    return join([f"--{name}", *map(str, value if isinstance(value, list) else [value])])
 
 
 def link_features(result: Path, cache: Path) -> None:

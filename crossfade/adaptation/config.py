@@ -49,6 +49,7 @@ class AdaptConfig:
         network: the student's entry of `networks` in params.yaml.
         pretraining: how a student with a detail branch first learns the source; None for the others.
         budget: the kind of machine that the sizes and numbers are meant for.
+        flip: as in `Pair`.
     """
 
     label_space: LabelSpace
@@ -66,6 +67,7 @@ class AdaptConfig:
     network: Mapping[str, Any] = field(default_factory=dict)
     pretraining: Pretraining | None = None
     budget: str = BUDGETS[0]
+    flip: bool | None = None
 
     @classmethod
     def of_recipe(cls, videos: Sequence[str]) -> Self:

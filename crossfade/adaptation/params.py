@@ -90,10 +90,12 @@ def _sections(config: AdaptConfig, seed: int) -> dict[str, Any]:
     data_sets = ({SOURCE: _given(config.source)} if config.source else {}) | {FOOTAGE: _given(config.footage)}
     untrained = {"method": {"name": "supervised"}, "training": {"steps": 0}}
     memory = preset("recipes", MEMORY_RECIPE) | {"name": MEMORY_RECIPE, "start": config.recipe, "network": NETWORK}
-    pair = {"source": SOURCE if config.source else NO_SOURCE, "target": FOOTAGE, "label_space": space.name}
+    pair: dict[str, Any] = {"source": SOURCE if config.source else NO_SOURCE, "target": FOOTAGE}
+    pair |= {"label_space": space.name, "size": [*config.size]}
+    pair |= {} if config.flip is None else {"flip": config.flip}
     return {
         "seeds": [seed],
-        "pairs": {PAIR: pair | {"size": [*config.size]}},
+        "pairs": {PAIR: pair},
         "data_sets": data_sets,
         "optical_flow": {name: {"estimator": "none"} for name in data_sets} | {FOOTAGE: _given(config.optical_flow)},
         "networks": {NETWORK: dict(config.network)},

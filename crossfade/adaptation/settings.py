@@ -91,6 +91,7 @@ class Given:
     batches: tuple[int, ...] = ()
     copies: Path = Path()
     other_shapes: Collection[tuple[int, int]] = ()
+    flip: bool | None = None
 
     @property
     def fine_tuned(self) -> Model | None:
@@ -163,6 +164,7 @@ def resolve(given: Given) -> AdaptConfig:
         recipe=STUDENTS[FROZEN].recipe if start.is_frozen else recipe.recipe,
         network=_network(given),
         budget=given.budget,
+        flip=given.flip,
     )
     config = config if given.detail is None else _with_detail(config, given.detail)
     factor = given.minutes / DEFAULT_MINUTES if given.steps is None else given.steps / config.steps

@@ -55,6 +55,9 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "--labels", type=a_path, metavar="PATH", help="labels of some frames: label images, or a labeling tool's export"
     )
     parser.add_argument("--table", help="the label mapping: a class list or a built-in name; default: the model's ids")
+    parser.add_argument(
+        "--flip", action=argparse.BooleanOptionalAction, help="mirror frames; default: unless classes are left or right"
+    )
     parser.add_argument("--seed", type=at_least(0), default=0, help="the random seed; default: 0")
     parser.add_argument("--force", action="store_true", help="keep the adapted model even if it seems worse")
     add_runtime(parser)
@@ -82,6 +85,7 @@ def main(options: argparse.Namespace) -> int:
         table=options.table,
         student=options.student,
         budget=options.budget,
+        flip=options.flip,
     )
     print_result(result)
     return 0

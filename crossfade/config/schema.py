@@ -29,6 +29,7 @@ from crossfade.config.paths import NO_SOURCE as NO_SOURCE
 from crossfade.config.paths import Paths, read_paths, with_path
 from crossfade.config.presets import merged, with_presets
 from crossfade.config.published import read_published
+from crossfade.data.flips import sided_classes
 from crossfade.data.label_space import LabelSpace, label_space_names, load_label_space
 from crossfade.datasets import DATASETS, check_places, data_set_spec
 from crossfade.errors import UserError, error_context, unknown_key, unknown_name
@@ -114,6 +115,8 @@ class Pair(_Section):
         evaluate_on: the split of the target that is scored.
         evaluation: the evaluation protocol, for publications that deviate from the default.
         published: one of `published_names()`; the comparison shows these results beside the measured ones.
+        flip: false turns off every horizontal flip of trainings and teachers, for classes that a mirror would exchange;
+            null: they are off if the name of a class has a side, such as "left line".
     """
 
     source: str
@@ -125,6 +128,7 @@ class Pair(_Section):
     evaluate_on: str = "val"
     evaluation: EvaluationConfig = EvaluationConfig()
     published: str | None = None
+    flip: bool | None = Field(default=None, repr=False)
     _space: LabelSpace | None = PrivateAttr(None)
 
     @field_validator("adapt_on")
@@ -154,6 +158,11 @@ class Pair(_Section):
         """Return the label space that `label_space` names."""
         known = self._space
         return known if known is not None and known.name == self.label_space else load_label_space(self.label_space)
+
+    @property
+    def allows_flips(self) -> bool:
+        """Return whether a flipped frame has the same classes."""
+        return not sided_classes(self.space.classes) if self.flip is None else self.flip
 
     @property
     def data_sets(self) -> tuple[str, ...]:

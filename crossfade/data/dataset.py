@@ -1,7 +1,7 @@
 """A source or target domain as a data set of short clips, or as whole videos."""
 
 from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from functools import cached_property
 from pathlib import Path
 from typing import Any, final
@@ -51,6 +51,7 @@ class Domain:
         shards: a folder of copies of frames and labels at `size`, which are read instead of the data set where they
             exist; see crossfade/data/shards.py.
         taught: whether its labels are pseudo-labels, which every method may use.
+        allows_flips: whether a horizontally flipped frame has the same classes.
     """
 
     manifest: Manifest
@@ -60,6 +61,7 @@ class Domain:
     splits: tuple[str, ...]
     shards: Path | None = None
     taught: bool = False
+    allows_flips: bool = field(default=True, kw_only=True, repr=False)
 
     @property
     def videos(self) -> tuple[Video, ...]:

@@ -153,7 +153,7 @@ class DomainPair:
         return self._unsharded(side, tuple(self._index(side)["splits"]))
 
     def _domain(self, side: str, splits: tuple[str, ...]) -> Domain:
-        return replace(self._unsharded(side, splits), shards=self._shards(side))
+        return replace(self._unsharded(side, splits), shards=self._shards(side), allows_flips=self.config.allows_flips)
 
     def _unsharded(self, side: str, splits: tuple[str, ...]) -> Domain:
         folder = self._index(side)["optical_flow"]

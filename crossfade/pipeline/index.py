@@ -6,6 +6,7 @@ from typing import Any
 from crossfade.config.schema import Pair
 from crossfade.data.checks import check_files, check_hashes, check_optical_flow, check_videos, count_classes
 from crossfade.data.dataset import Domain
+from crossfade.data.flips import describe_flips
 from crossfade.data.manifest import UNLABELED, Manifest
 from crossfade.data.manifest_io import read_about
 from crossfade.errors import UserError
@@ -35,6 +36,7 @@ def index_pair(workspace: Workspace, name: str, pair: Pair, check_frames: bool =
     if len(absent) == len(space.classes):
         raise UserError(NO_COMMON_CLASS.format(pair.source, space.name))
     lines = [f"{name}: the source labels lack {', '.join(absent)}, which therefore cannot be learned"] if absent else []
+    lines += [f"{name}: {line}" for line in describe_flips(space.classes, pair.flip, "`flip: true` in the pair")]
     if target.labels != UNLABELED:
         space.table(target.labels)  # raises an error if the label space does not map these ids
     source_record, target_record = _records(workspace, pair, domains)

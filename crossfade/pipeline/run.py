@@ -10,6 +10,7 @@ from typing import Any, Literal
 import torch
 
 from crossfade.config.schema import Continued, Params
+from crossfade.data.flips import without_flips
 from crossfade.data.label_space import OWN
 from crossfade.io.files import read_json, read_note
 from crossfade.legacy.projects import WITHOUT_TEACHERS, lacks_teachers
@@ -75,6 +76,7 @@ class Run:
     def pretraining(pair: DomainPair, params: Params, network: str, seed: int) -> "Run":
         """Describe the supervised training of a network on the source, from ImageNet weights or its `start` model."""
         section, (method, training) = params.networks[network], params.pretraining_of(network)
+        method = method if pair.config.allows_flips else without_flips(method)
         model, start, pretrained, initial = section.model, None, None, section.initial_weights()
         if section.start is not None:
             start = load_model(model_path(section.start, pair.workspace.root))
@@ -101,6 +103,7 @@ class Run:
         """
         workspace, training = pair.workspace, params.training_of(recipe_name)
         recipe = runnable_recipe(workspace.root, params, recipe_name, pair.config.size)
+        recipe = recipe if pair.config.allows_flips else without_flips(recipe)
         origin = workspace.pretrained(pair.name, recipe.network, seed)
         continues = isinstance(recipe, Continued) and recipe.continues
         if isinstance(recipe, Continued) and recipe.continues:

@@ -11,6 +11,7 @@ import torch
 from torch import Tensor
 
 from crossfade.data.dataset import Domain, Place, fitted_size, frame_to_tensor
+from crossfade.data.flips import without_flips
 from crossfade.data.label_space import LabelSpace
 from crossfade.inference.averaging import ONCE, AveragedStream, AveragingConfig
 from crossfade.inference.runner import frame_logits
@@ -76,7 +77,7 @@ def probabilities(
     network: VideoNetwork | KeptPredictions, domain: Domain, place: Place, averaging: AveragingConfig = ONCE
 ) -> Tensor:
     """Predict the class probabilities (K, H, W) of a frame, at the domain's size."""
-    stream = AveragedStream(network.stream, averaging)
+    stream = AveragedStream(network.stream, averaging if domain.allows_flips else without_flips(averaging))
     _, frame = frame_to_tensor(domain.image(*place), domain.size)
     return frame_logits(stream, frame, None, next(stream.network.parameters()).device)[0].exp()
 

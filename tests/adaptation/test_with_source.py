@@ -21,6 +21,7 @@ from crossfade.cli.main import main
 from crossfade.data.dataset import Domain, frame_to_tensor
 from crossfade.data.label_space import OWN
 from crossfade.data.manifest import Manifest
+from crossfade.data.transforms import geometric
 from crossfade.data.video.reader import open_frames
 from crossfade.errors import DownloadError
 from crossfade.evaluation.config import EvaluationConfig
@@ -208,3 +209,14 @@ def test_without_a_connection_the_street_model_takes_its_place(monkeypatch, capl
     monkeypatch.setattr(start, "load_named_model", offline)
     assert start.Start.of(None, {}, None, None, has_source=True).student is None
     assert "street-lite0 is trained in place of the student on DINOv2" in caplog.text
+
+
+@pytest.mark.parametrize(
+    ("words", "flips"), [(["left wire"], {0.0}), (["wire", "--no-flip"], {0.0}), (["left wire", "--flip"], {0.5})]
+)
+def test_no_training_flips_classes_that_have_a_side(place, monkeypatch, capsys, words, flips):
+    drawn, draw = set(), geometric.draw_placement
+    monkeypatch.setattr(geometric, "draw_placement", lambda clip, config: drawn.add(config.flip) or draw(clip, config))
+    assert adapt(place, "--classes", "background", *words, out="sided") == 0
+    assert drawn == flips
+    assert ("left wire, so no frame is flipped" in capsys.readouterr().out) == (len(words) == 1)
