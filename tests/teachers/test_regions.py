@@ -24,6 +24,7 @@ from crossfade.teachers.foundation_options import FoundationOptions
 from crossfade.teachers.label import read_pseudo_labels
 from crossfade.teachers.model import ModelTeacher
 from crossfade.teachers.regions import clutter, sam
+from crossfade.teachers.regions.catalog import Catalog
 from crossfade.teachers.regions.clutter import without_clutter
 from crossfade.teachers.regions.outlines import Outlines
 from crossfade.teachers.rules import Rules
@@ -34,6 +35,15 @@ def square(first, last):
     mask = torch.zeros(32, 32, dtype=torch.bool)
     mask[first:last, first:last] = True
     return mask
+
+
+def test_a_sky_that_includes_a_faint_object_is_read_without_it():
+    regions, image = regions_of(square(0, 32), square(15, 17)), np.full((256, 256, 3), 160, np.uint8)
+    image[122:134, 122:134] = 150
+    features = SimpleNamespace(once=lambda image: torch.rand(BLOCKS * 2, 4, 4))
+    network = SimpleNamespace(image=lambda *_: image, features=features, on_grid=lambda maps, _: maps)
+    catalog = Catalog(SimpleNamespace(network=network, regions=lambda *_: regions), None, [None])
+    assert [(catalog.cut_out(k) == 150).any() for k in (0, 1)] == [False, True]
 
 
 def test_a_vote_trims_a_halo_and_leaves_gaps_alone():

@@ -62,8 +62,7 @@ class Catalog:
         """Show a region alone. Of a backdrop, only a piece is shown, because its holes have the shapes of things."""
         place, k = self._owners[region]
         image = self._outlines.network.image(self._domain, place)
-        logits = self._outlines.regions(self._domain, place).logits
-        mask = cv2.resize(logits[k].numpy(), image.shape[1::-1]) > 0
+        mask = cv2.resize(self._outlines.regions(self._domain, place).bare(k).numpy(), image.shape[1::-1]) > 0
         if not self.backdrops[region]:
             return cut_out(image, mask)
         depth = cv2.distanceTransform(np.pad(mask, 1).astype(np.uint8), cv2.DIST_C, 3)[1:-1, 1:-1]

@@ -84,6 +84,14 @@ class Regions:
         is_cut = self.backdrops & (2 * cut.areas > self.areas)  # otherwise they are its own parts
         return Regions(torch.where(is_cut[:, None, None], cut.logits, self.logits), self.quality)
 
+    def bare(self, k: int) -> Tensor:
+        """Return the logits (H, W) of region `k`, less all things on it if what is left is most of the frame.
+
+        SAM's sky may include a faint object, and a picture of plain sky with an object is named after the object.
+        """
+        bare = torch.cat([self.logits[k, None], -self.logits[~self.backdrops]]).amin(0)
+        return bare if (bare > 0).float().mean() > 0.5 else self.logits[k]
+
     def paint(self, values: Tensor, own: Tensor) -> Tensor:
         """Mix the values (R, C) of the regions over each pixel with its `own` (C, H, W); small regions count most."""
         weighted = F.pad(values, (0, 1), value=1.0).T * self.quality / self.areas.clamp(min=MIN_AREA).sqrt()
