@@ -8,6 +8,7 @@ labels. The rows are:
 
     adapted   that model
     clicks    the same after 40 answers of a simulated person (see benchmarks/persons.py)
+    labels1   the same with `--labels` for one frame of the first half; labels4: for four, evenly spaced
     control   the same network, which trains on the source alone for as many steps
     unet      a U-Net that trains on the source for the CPU time of the whole command (see benchmarks/unet.py)
     scenes    that U-Net with its settings for whole scenes
@@ -63,7 +64,7 @@ from crossfade.training.config import Runtime, TrainingConfig
 from crossfade.training.domains import Domains
 from crossfade.training.trainer import Trainer
 
-ROWS = ("adapted", "control", "unet", "scenes", "clicks", "before")
+ROWS = ("adapted", "control", "unet", "scenes", "clicks", "labels1", "labels4", "before")
 ON_THE_SOURCE = ("control", "unet", "scenes")
 MAX_SCORED, SHOWN, DEFAULT_MINUTES, ANSWERS = 50, 3, 3.0, 40
 
@@ -143,12 +144,29 @@ class Trial:
         return self._by_commands("adapted", None, "--minutes", str(self.minutes))
 
     def clicks(self) -> dict[str, Any]:
-        self.result("adapted")
-        if not (out := self.folder("models", "clicks")).exists():
-            shutil.copytree(self.folder("models", "adapted"), out)
-        lesson = open_lesson(out)
+        lesson = open_lesson(self._copy_of_adapted("clicks"))
         answer_until(lesson, true_labels(lesson, self.target), ANSWERS, self.seed)
         return self._by_commands("clicks", None, "--minutes", str(self.minutes))
+
+    def labels1(self) -> dict[str, Any]:
+        return self._with_labels(1)
+
+    def labels4(self) -> dict[str, Any]:
+        return self._with_labels(4)
+
+    def _with_labels(self, count: int) -> dict[str, Any]:
+        row = f"labels{count}"
+        folder = self.folder("labels", row)
+        for image, label in spread_evenly(sorted(self.target.first_half.pairs), count):
+            write_png(folder / image.parent.name / label.name, self.ids("truth", image, label))
+        self._copy_of_adapted(row)
+        return self._by_commands(row, None, "--minutes", str(self.minutes), "--labels", str(folder))
+
+    def _copy_of_adapted(self, row: str) -> Path:
+        self.result("adapted")
+        if not (out := self.folder("models", row)).exists():
+            shutil.copytree(self.folder("models", "adapted"), out)
+        return out
 
     def before(self) -> dict[str, Any]:
         if self.options.before is None:
@@ -157,15 +175,7 @@ class Trial:
 
     def control(self) -> dict[str, Any]:
         self.result("adapted")
-        out, recipe = self.folder("models", "adapted"), preset("recipes", "detail_source")
-        model, space = load_model(out).without_memory(), typed_classes(self.target.classes).label_space(OWN)
-        model.network.load_state_dict(load_file(out / ".work/pretrained" / WEIGHTS))
-        source = Domain(Manifest.load(out / ".work/source"), None, space, model.size, ("train",))
-        domains = Domains(source, source, tuple(count_classes(source.manifest, source.splits, space).tolist()))
-        training = TrainingConfig(**yaml.safe_load((out / "settings.yaml").read_text())["training"])
-        method = build_method(method_config(recipe["method"]), model.network.train(), space.classes)
-        Trainer(training, Runtime(device="cpu", title="control")).fit(method, domains, 1000 + self.seed)
-        save_model(self.folder("models", "control"), method.deployed(), model.config, space, model.size)
+        train_control(self.folder("models", "adapted"), self.folder("models", "control"), self.seed)
         return self._predicted("control", None)
 
     def unet(self) -> dict[str, Any]:
@@ -222,6 +232,20 @@ class Trial:
             panels = [paint(image, self.ids(row, file, label)) for row in rows]
             sheet = self.options.work / "sheets" / f"{self.title(f'frame{k}')}.png"
             write_png(sheet, visualization.strip(panels, rows, len(image)))
+
+
+def train_control(result: Path, out: Path, seed: int) -> None:
+    """Train the pretrained student of a result on the source alone, for as many steps as it was adapted."""
+    model = load_model(result).without_memory()
+    model.network.load_state_dict(load_file(result / ".work/pretrained" / WEIGHTS))
+    space = typed_classes(model.classes).label_space(OWN)
+    source = Domain(Manifest.load(result / ".work/source"), None, space, model.size, ("train",))
+    domains = Domains(source, source, tuple(count_classes(source.manifest, source.splits, space).tolist()))
+    training = TrainingConfig(**yaml.safe_load((result / "settings.yaml").read_text())["training"])
+    config = method_config(preset("recipes", "detail_source")["method"])
+    method = build_method(config, model.network.train(), space.classes)
+    Trainer(training, Runtime(device="cpu", title="control")).fit(method, domains, 1000 + seed)
+    save_model(out, method.deployed(), model.config, space, model.size)
 
 
 def run_crossfade(checkout: Path | None, *words: object) -> dict[str, float]:

@@ -25,7 +25,7 @@ TRAINING = 1
 TEACHING = 1
 """The version of fitted teachers and of their pseudo-labels."""
 
-VOTING = 7
+VOTING = 8
 """The version of how names, regions and a student label the target; teachers with names or regions depend on it."""
 
 CORRECTION = 4
@@ -37,7 +37,7 @@ EXTRA_SOURCE = 2
 RENUMBERING = 2
 """The version of how pseudo-labels are read; only classes whose ids are not their positions depend on it."""
 
-PRESETS = 3
+PRESETS = 4
 """The version of the teachers and recipes in config/presets.yaml; only projects that name a preset depend on it."""
 
 _RELEASED = {

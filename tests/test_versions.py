@@ -10,16 +10,16 @@ from crossfade import versions
 from crossfade.config.presets import read_presets, with_presets
 
 PRESET_HASHES = {
-    3: {
-        "dinov2_detail": "06b4720e",
-        "dinov2_base_detail": "4968e81c",
+    4: {
+        "dinov2_detail": "57cbda3f",
+        "dinov2_base_detail": "8c288d92",
         "dinov2": "80278113",
         "dinov2_names": "2fd378bc",
         "dinov2_stcl": "00dd3e68",
         "dinov2_head": "ec10f187",
-        "detail_source": "a8a4ccab",
-        "detail_stcl": "22abe722",
-        "base_detail_stcl": "30d8ce4a",
+        "detail_source": "ba8c012e",
+        "detail_stcl": "a3cb31bf",
+        "base_detail_stcl": "71116e21",
         "dinov2_memory": "470722b6",
     }
 }

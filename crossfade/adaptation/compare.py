@@ -23,6 +23,7 @@ from crossfade.data.manifest import Video
 from crossfade.data.spacing import spread_evenly, spread_irregularly
 from crossfade.datasets.street.towns import TOWNS, rendered_towns
 from crossfade.evaluation.changes import COMPARED_FRAMES, MIN_CLASS_SHARE, Changes, Scores
+from crossfade.inference.enlarging import labels_at
 from crossfade.inference.together import segment_places
 from crossfade.metrics.confusion import ConfusionMatrix
 from crossfade.models.checkpoint_io import Model
@@ -31,7 +32,8 @@ from crossfade.pipeline.evaluate import record_changes
 from crossfade.pipeline.teach import pretrained_student
 from crossfade.review.predictions import Predictions, Reviewed, contents_of, fingerprint
 from crossfade.teachers.base import Teacher, TeacherContext
-from crossfade.teachers.borders import Borders, Student
+from crossfade.teachers.candidates import PRETRAINED, Candidates, Student
+from crossfade.teachers.referee import Referee
 from crossfade.teachers.teach import fitted_version, load_fitted
 from crossfade.threads import in_background
 from crossfade.tracking.mlflow import open_tracker
@@ -84,8 +86,8 @@ def compare(
     changes = Changes.of(models, domain, places, work.pair.class_pixels, device)
     labels, reference, agreement = changes.labels, None, None
     if fitted is not None and (teacher := load_fitted(fitted, work.context)) is not None:
-        borders = None if before is None else borders_on(work.pair, work.params, work.seed, teacher, work.context)
-        reference = _reference(teacher, borders, domain, places, labels[0])
+        referee = None if before is None else referee_on(work.pair, work.params, work.seed, teacher, work.context)
+        reference = _reference(teacher, referee, domain, places, labels[0])
         agreement = _mean_iou(labels, reference, len(classes))
     if before is None:
         assert fitted is not None
@@ -141,18 +143,18 @@ def log_findings(trained: Path, findings: Findings, changes: Changes, out: Path,
         tracker.close()
 
 
-def borders_on(
+def referee_on(
     pair: DomainPair, params: Params, seed: int, teacher: Teacher, context: TeacherContext
-) -> Borders | None:
-    """Let a student with a detail branch have its say on held-out frames, as it has in the pseudo-labels.
+) -> Referee | None:
+    """Let a pretrained student with a detail branch vote on held-out frames, as it does in the pseudo-labels.
 
     The teacher alone would prefer a model that draws thin things as badly as it does itself.
     """
     network = pretrained_student(pair, params, seed)
     if network is None or pair.source is None:
         return None
-    held_out = pair.evaluation
-    return Borders.of(Student.of(network, context), teacher, pair.source, held_out, _compared_frames(held_out))
+    candidates = Candidates({PRETRAINED: Student.of(network, context)}, pair.class_pixels)
+    return Referee.of(candidates, teacher, pair.evaluation, _compared_frames(pair.evaluation))
 
 
 def judge(
@@ -161,13 +163,13 @@ def judge(
     teacher: Teacher,
     held_out: Domain,
     device: str | None = None,
-    borders: Borders | None = None,
+    referee: Referee | None = None,
     source_pixels: Sequence[int] = (),
 ) -> Verdict:
     """Give the verdict that the findings of `compare` would give, for two models with the classes of any domain."""
     places = _compared_frames(held_out)
     changes = Changes.of([before, after], held_out, places, source_pixels, device)
-    reference = _reference(teacher, borders, held_out, places, changes.labels[0])
+    reference = _reference(teacher, referee, held_out, places, changes.labels[0])
     agreement = _mean_iou(changes.labels, reference, len(after.classes))
     return verdict_by_agreement(agreement, _left_out(reference, after.classes), changes.classes)
 
@@ -178,15 +180,16 @@ def _spread(clips: Sequence[Video], count: int, labeled: bool = False) -> list[P
 
 
 def _reference(
-    teacher: Teacher, borders: Borders | None, domain: Domain, places: Sequence[Place], source: np.ndarray
+    teacher: Teacher, referee: Referee | None, domain: Domain, places: Sequence[Place], source: np.ndarray
 ) -> np.ndarray:
     """Return the teacher's class ids (N, H, W), and 255 where it or the source model has a class that it lacks."""
 
     def label(place: Place) -> np.ndarray:
-        if borders is None:
+        if referee is None:
             return teacher.predict(domain, place).max(0).indices.cpu().numpy()
-        coarse = borders.student.coarse(domain)
-        return borders.labels(teacher.predict(coarse, place), place, teacher.changed_by_answers(coarse, place))
+        coarse = referee.candidates.coarse(domain)
+        votes = referee.votes(teacher.predict(coarse, place), place, teacher.changed_by_answers(coarse, place))
+        return labels_at(votes[None], domain.size, False)[0].numpy()
 
     labels = np.array([*map(label, places)], np.uint8)
     return np.where(np.isin(labels, teacher.unknown) | np.isin(source, teacher.unknown), np.uint8(IGNORE), labels)

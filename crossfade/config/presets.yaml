@@ -87,7 +87,7 @@ recipes:               # params.yaml adds the `network`
     training: &detail_adaptation
       <<: *detail_training
       optimizer: {name: muon, lr: 1.0e-3, encoder_multiplier: 0.01, head_multiplier: 1.0, frozen_stride: 0, warmup: 10, clip_norm: 0.0}
-  detail_stcl:         # STCL's mixing for `dinov2_detail`, on pseudo-labels in which that network draws the thin classes
+  detail_stcl:         # STCL's mixing for `dinov2_detail`, on pseudo-labels in which that network votes beside the teacher
     steady: true
     method:
       name: stcl
@@ -103,7 +103,7 @@ recipes:               # params.yaml adds the `network`
       mixing: {directions: [S->S, S->T], long_tail: 0}
       feature_blend: {level: "off"}
       alignment: {kind: "off"}
-      color_transfer_probability: 0.0
+      color_transfer_probability: 0.75
       augment: by_domain
       source_geometric: {scale: [0.9, 1.4]}
       source_photometric: *source_colors

@@ -13,7 +13,7 @@ from crossfade.errors import UserError
 from crossfade.inference.averaging import ONCE
 from crossfade.io.files import atomic_path, read_json, read_note
 from crossfade.io.results import checksums
-from crossfade.io.steps import NOTE, inputs_of, make_once
+from crossfade.io.steps import NOTE, inputs_of, is_made, make_once
 from crossfade.models.checkpoint_io import DESCRIPTION, Model, load_model, read_description
 from crossfade.models.frame.detailed_vit import find_detailed
 from crossfade.models.shipped import model_path
@@ -21,9 +21,12 @@ from crossfade.models.starting_weights import with_classes
 from crossfade.models.video_network import VideoNetwork
 from crossfade.pipeline.domain_pair import DomainPair, indexed_pair
 from crossfade.pipeline.logged import log_data, log_model
+from crossfade.pipeline.restyle import restyle
+from crossfade.pipeline.run import Run
 from crossfade.pipeline.versions import label_space_version, teacher_version
 from crossfade.pipeline.workspace import LEFT_OUT, Workspace
 from crossfade.teachers.base import LabeledPoint, TeacherContext, TeacherData
+from crossfade.teachers.candidates import PRETRAINED, RESTYLED, Candidates, Student
 from crossfade.teachers.config import TeacherOptions
 from crossfade.teachers.foundation import FoundationTeacher
 from crossfade.teachers.foundation_options import FoundationOptions
@@ -43,6 +46,7 @@ from crossfade.teachers.teach import (
 from crossfade.tracking.mlflow import open_tracker, tracked_run
 from crossfade.tracking.provenance import is_untrained, read_run, write_run
 from crossfade.training.config import Runtime
+from crossfade.training.distributed import make_accelerator
 from crossfade.versions import CORRECTION, options_of, up_to_date
 
 
@@ -131,7 +135,8 @@ def label(
 ) -> Path:
     """Pseudo-label the target with a fitted teacher and the source model `network`, and return the labels' folder.
 
-    If they are `shown`, it prints what each class was learned from.
+    A network with a detail branch is also restyled, and both forms of it vote beside the teacher. If the labels are
+    `shown`, it prints what each class was learned from.
 
     Raises:
         UserError: the pair is not indexed, the teacher is not fitted, or the network is not pretrained.
@@ -140,19 +145,31 @@ def label(
     if not (fitted / TEACHER).is_file():
         raise UserError(f"{fitted} holds no teacher: run dvc repro teach@{pair_name}-{teacher}-{seed} first")
     folder, context = workspace.pseudo_labels(pair_name, teacher, network, seed), teacher_context(pair, runtime)
-    pretrained = workspace.pretrained(pair_name, network, seed)
+    pretrained, processes = workspace.pretrained(pair_name, network, seed), make_accelerator(runtime.device)
     if (pretrained / LEFT_OUT).is_file():  # no recipe will read its labels
-        make_once(folder, read_json(pretrained / LEFT_OUT), lambda: None)
+        with processes.main_process_first():
+            make_once(folder, read_json(pretrained / LEFT_OUT), lambda: None)
         return folder
     weights = read_description(pretrained)["weights"]
     inputs = {"teacher": inputs_of(fitted), "fitted": fitted_version(fitted), "start": weights}
     inputs |= reading_version(pair.label_space)
-    config = params.teachers[teacher]
+    is_done = is_made(folder, inputs)
+    processes.wait_for_everyone()  # all have looked before the first one writes
+    if is_done:
+        return folder
+    runtime.announce("label")
+    config, candidates = params.teachers[teacher], None
+    checkpoints = workspace.checkpoints("label", pair_name, f"{teacher}.{network}", f"seed-{seed}")
+    model, student = _helping_networks(pair, config, pretrained)
+    if student is not None:
+        restyled = restyle(student, Run.pretraining(pair, params, network, seed), config, runtime, checkpoints)
+        students = {PRETRAINED: Student.of(student, context), RESTYLED: Student.of(restyled, context)}
+        candidates = Candidates(students, pair.class_pixels)
 
     def write() -> None:
-        runtime.announce("label")
-        model, student = _helping_networks(pair, config, pretrained)
-        summary = label_target(config, fitted, model, pair.target, context, folder, None, student, pair.source)
+        few = None if config.train_labels is None else pair.few_labels(config.train_labels)
+        summary = label_target(config, fitted, model, pair.target, context, folder, None, candidates, few)
+        shutil.rmtree(checkpoints, ignore_errors=True)
         if run := read_run(fitted).get("mlflow_run") if runtime.track else None:
             tracker = open_tracker(workspace.experiment(pair_name), f"teach {teacher} seed-{seed}", run)
             for name in (PREVIEW, LABELS):
@@ -161,7 +178,8 @@ def label(
         if shown:
             print(*class_lines(summary), f"check the teacher on {folder / PREVIEW}", sep="\n", flush=True)
 
-    make_once(folder, inputs, write)
+    with processes.main_process_first():  # the other processes reuse its result
+        make_once(folder, inputs, write)
     return folder
 
 
@@ -193,7 +211,7 @@ def pretrained_student(pair: DomainPair, params: Params, seed: int) -> VideoNetw
 def _helping_networks(
     pair: DomainPair, config: TeacherOptions, pretrained: Path
 ) -> tuple[VideoNetwork | None, VideoNetwork | None]:
-    """Load the source model, and the student that draws borders, which takes the place of a model like itself."""
+    """Load the source model, and the student with a detail branch, which takes the place of a model like itself."""
     own = None if is_untrained(pretrained) else load_model(pretrained, pair.label_space).network
     named = _source_model(pair, config)
     model = own if named is None else named.network

@@ -84,7 +84,7 @@ def _run_teacher_stages(
         return []
     with make_accelerator(runtime.device).main_process_first():  # the other processes reuse its results
         fitted = teach(workspace, params, pair, teacher.name, seed, runtime)
-        return [fitted, label(workspace, params, pair, teacher.name, recipe.network, seed, runtime)]
+    return [fitted, label(workspace, params, pair, teacher.name, recipe.network, seed, runtime)]
 
 
 def pretrain(

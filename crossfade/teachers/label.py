@@ -20,9 +20,9 @@ from crossfade.models.video_network import VideoNetwork
 from crossfade.optical_flow.warp import warp_labels
 from crossfade.progress import ProgressBar
 from crossfade.teachers.base import Teacher
-from crossfade.teachers.borders import Borders
 from crossfade.teachers.config import RefinementConfig
 from crossfade.teachers.images import with_label_images
+from crossfade.teachers.referee import Referee
 from crossfade.teachers.refine import Refiner
 from crossfade.teachers.regions.outlines import Outlines
 from crossfade.versions import RENUMBERING
@@ -40,7 +40,7 @@ def write_pseudo_labels(
     folder: Path,
     title: str = "",
     outlines: Outlines | None = None,
-    borders: Borders | None = None,
+    referee: Referee | None = None,
     device: torch.device | str = "cpu",
 ) -> Domain:
     """Label some frames of a domain, and return the domain with these labels in place of its own.
@@ -51,14 +51,14 @@ def write_pseudo_labels(
         folder: gets a label image for each of them; images that it has already are kept.
         title: of the progress bar; empty: none is drawn.
         outlines: the regions in which the teacher's probabilities vote.
-        borders: the student that shares the decision with the teacher.
-        device: the one that teacher and student are on.
+        referee: lets students vote beside the teacher.
+        device: the one that teacher and students are on.
     """
     files = _files(domain, folder)
     wanted = {video.frames[k].image: (video, k) for video, k in places}
     missing = {image: place for image, place in wanted.items() if not files[image].is_file()}
     if missing:
-        refiner = Refiner(teacher, start, domain, places, config, outlines, borders, device)
+        refiner = Refiner(teacher, start, domain, places, config, outlines, referee, device)
         refined = refiner.label_all(missing.values())
         with ProgressBar(title, len(wanted), completed=len(wanted) - len(missing), shown=bool(title)) as bar:
             for (image, (video, _)), labels in zip(missing.items(), refined, strict=True):
@@ -101,11 +101,13 @@ def _warped(domain: Domain, video: Video, reach: int) -> Iterator[tuple[int, NDA
     with archive:
         for key, step in ((key, step) for key in keys for step in (-1, 1)):
             labels = torch.from_numpy(domain.label_of(video, key).astype(np.int64))[None]
+            tracked = torch.zeros_like(labels)  # apart from the labels, whose disputed pixels are ignored too
             for k in range(key + step, key + step * (reach + 1), step):
                 if (k, k - step) not in archive.pairs or keys[int(np.abs(np.subtract(keys, k)).argmin())] != key:
                     break
-                labels = warp_labels(labels, archive.read_tensors(k, k - step, domain.size), IGNORE)
-                if (labels != IGNORE).float().mean() < MIN_TRACKED_SHARE:
+                optical_flow = archive.read_tensors(k, k - step, domain.size)
+                labels, tracked = (warp_labels(each, optical_flow, IGNORE) for each in (labels, tracked))
+                if (tracked != IGNORE).float().mean() < MIN_TRACKED_SHARE:
                     break
                 yield k, labels[0].to(torch.uint8).numpy()
 

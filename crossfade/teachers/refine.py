@@ -23,10 +23,10 @@ from crossfade.models.frame.base import best_classes
 from crossfade.models.frame.third_party import can_run_in_threads
 from crossfade.models.video_network import VideoNetwork
 from crossfade.teachers.base import Teacher
-from crossfade.teachers.borders import Borders
 from crossfade.teachers.config import RefinementConfig
 from crossfade.teachers.edges import snapped_to_edges
 from crossfade.teachers.model import probabilities
+from crossfade.teachers.referee import Referee
 from crossfade.teachers.regions.outlines import Outlines
 from crossfade.threads import parallel_map, per_thread
 
@@ -56,21 +56,25 @@ class Refiner:
         places: Sequence[Place],
         config: RefinementConfig,
         outlines: Outlines | None = None,
-        borders: Borders | None = None,
+        referee: Referee | None = None,
         device: torch.device | str = "cpu",
     ) -> None:
         """Estimate the spatial prior on the frames `places`, with the source model `start`, which is in eval mode.
 
-        Without a source model, there is no prior and no ensemble, and `device` is that of the teacher. With `borders`,
-        only its student works at the domain's size, and all else at that of the student's encoder.
+        Without a source model, there is no prior and no ensemble, and `device` is that of the teacher. With a
+        `referee`, only its students work at the domain's size, and all else at that of their encoder.
         """
-        domain = domain if borders is None else borders.student.coarse(domain)
+        domain = domain if referee is None else referee.candidates.coarse(domain)
         self.teacher, self.start, self.domain, self.config = teacher, start, domain, config
-        self.outlines, self.borders = outlines, borders
+        self.outlines, self.referee = outlines, referee
         self.surfaces = [k for k, name in enumerate(domain.label_space.classes) if name.lower() in SURFACES]
         self.prior = torch.ones((), device=device if start is None else next(start.parameters()).device)
         if start is not None and config.spatial_prior > 0:
             self.prior = spatial_prior(start, domain, spread_evenly(places, PRIOR_FRAMES)) ** config.spatial_prior
+
+    def scores(self, place: Place) -> Tensor:
+        """Compute the teacher's refined scores (K, H, W) for a frame."""
+        return self._scores(place, self.teacher.predict(self.domain, place), self.start)
 
     def labels(self, place: Place) -> NDArray[np.uint8]:
         """Compute the refined pseudo-labels (H, W) of a frame."""
@@ -86,8 +90,15 @@ class Refiner:
         return parallel_map(lambda both: self._refine(*both, start()), predicted, True)
 
     def _refine(self, place: Place, scores: Tensor, start: VideoNetwork | None) -> NDArray[np.uint8]:
+        scores = self._scores(place, scores, start)
+        if self.referee is None:
+            labels = best_classes(scores[None])[0].to("cpu", torch.uint8).numpy()
+        else:
+            labels = self.referee.labels(scores, place, self.teacher.changed_by_answers(self.domain, place))
+        return without_islands(labels, self.surfaces, self.config.islands)
+
+    def _scores(self, place: Place, scores: Tensor, start: VideoNetwork | None) -> Tensor:
         config, unknown, scores = self.config, self.teacher.unknown, scores.to(self.prior.device)
-        answered = None if self.borders is None else self.teacher.changed_by_answers(self.domain, place)
         if config.edges:
             _, frame = frame_to_tensor(self.domain.image(*place), self.domain.size)
             scores = snapped_to_edges(scores, frame[0].contiguous().to(scores.device), config.edges)
@@ -104,13 +115,7 @@ class Refiner:
             scores, weight = weighed_among(scores, factors, [k for k in self.surfaces if k not in unknown]), 0.0
         else:
             scores = scores * self.prior
-        if own is not None:
-            scores = joint_scores(scores, own, weight, unknown)
-        if self.borders is None:
-            labels = best_classes(scores[None])[0].to("cpu", torch.uint8).numpy()
-        else:
-            labels = self.borders.labels(scores, place, answered)
-        return without_islands(labels, self.surfaces, config.islands)
+        return scores if own is None else joint_scores(scores, own, weight, unknown)
 
 
 def spatial_prior(network: VideoNetwork, domain: Domain, places: Sequence[Place]) -> Tensor:

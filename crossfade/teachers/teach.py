@@ -6,6 +6,8 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
+import torch
+
 from crossfade.data.dataset import Domain, Place
 from crossfade.errors import DownloadError, UserError
 from crossfade.inference.averaging import AveragingConfig
@@ -13,14 +15,16 @@ from crossfade.io.files import read_json, write_json
 from crossfade.models.video_network import VideoNetwork
 from crossfade.teachers import TEACHERS
 from crossfade.teachers.base import LabeledPoint, Log, Teacher, TeacherContext, TeacherData
-from crossfade.teachers.borders import Borders, Student
+from crossfade.teachers.candidates import Candidates
 from crossfade.teachers.config import OfflineConfig, TeacherOptions
 from crossfade.teachers.foundation import FoundationTeacher
 from crossfade.teachers.foundation_options import FoundationOptions
 from crossfade.teachers.label import propagate_labels, write_pseudo_labels
 from crossfade.teachers.model import ModelTeacher
-from crossfade.teachers.overview import PREVIEW, UNCLAIMED, Understood, class_rows
+from crossfade.teachers.overview import PREVIEW, UNCLAIMED, Understood, class_rows, labeled_places
 from crossfade.teachers.preview import write_preview
+from crossfade.teachers.referee import Referee
+from crossfade.teachers.refine import Refiner
 from crossfade.teachers.select import varied_frames
 from crossfade.versions import TEACHING, name_of
 
@@ -113,8 +117,8 @@ def label_target(
     context: TeacherContext,
     folder: Path,
     frames: Sequence[Place] | None = None,
-    student: VideoNetwork | None = None,
-    source: Domain | None = None,
+    candidates: Candidates | None = None,
+    labeled_target: Domain | None = None,
 ) -> dict[str, Any]:
     """Write the pseudo-labels of a fitted teacher into a folder, which `read_pseudo_labels` reads.
 
@@ -122,7 +126,8 @@ def label_target(
         fitted: the folder that `fit_teacher` has written.
         start: the source model with the target's classes; it is moved to the context's device. None: there is none.
         frames: the frames to label; None: `varied_frames` chooses them.
-        student, source: a network with a detail branch, and the source that it is pretrained on; see `Borders`.
+        candidates: students that vote beside the teacher; see `Referee`.
+        labeled_target: the target with a few true labels, which judge the candidates and join the pseudo-labels.
 
     Returns:
         The content of labels.json: the title of the "teacher", or None if the source model has labeled alone; the
@@ -147,21 +152,23 @@ def label_target(
     outlines = None
     if isinstance(teacher, FoundationTeacher) and isinstance(options, FoundationOptions):
         outlines = teacher.outlines(options, context, fitted)
-    borders = None
-    if student is not None and source is not None:
-        borders = Borders.of(Student.of(student, context), teacher, source, target, places)
+    referee = None
+    if candidates is not None:
+        alone = Refiner(teacher, start, candidates.coarse(target), places, refine, outlines, device=context.device)
+        referee = Referee.of(candidates, teacher, target, places, torch.no_grad()(alone.scores), labeled_target)
+        places = places if labeled_target is None else [*places, *labeled_places(labeled_target)]
     labeled = write_pseudo_labels(
-        teacher, start, target, places, refine, folder, "pseudo-labels", outlines, borders, context.device
+        teacher, start, target, places, refine, folder, "pseudo-labels", outlines, referee, context.device
     )
     summary = {
         "teacher": None if options is None else options.title,
         "unknown": [context.label_space.classes[k] for k in teacher.unknown],
         "train_labels": None if options is None else options.train_labels,
-        "frames": len(places),
+        "frames": len(labeled_places(labeled)),
         "propagated": propagate_labels(labeled, config.propagate, folder),
         "classes": class_rows(teacher, labeled, start is not None),
         "words": {name: [*words] for name, words in understood.words.items()},
-        "notes": [*understood.sentences(context.label_space.classes), *(borders.notes if borders else ())],
+        "notes": [*understood.sentences(context.label_space.classes), *([referee.note] if referee else ())],
     }
     write_preview(folder / PREVIEW, labeled, understood.words, fitted / UNCLAIMED)
     write_json(folder / LABELS, summary)

@@ -13,6 +13,7 @@ import torch
 from helpers import toy_lines, weights
 
 import crossfade as cf
+from benchmarks.accuracy import train_control
 from crossfade.adaptation import compare, page
 from crossfade.config.presets import preset
 from crossfade.data.label_space import load_label_space
@@ -106,7 +107,7 @@ def test_a_name_with_a_halo_does_not_ruin_a_good_source(tmp_path):
     assert (found & truth).sum() / (found | truth).sum() > 0.75
 
 
-def test_thin_lines_are_learned_down_to_the_pixel(tmp_path):
+def test_thin_lines_are_learned_down_to_the_pixel_and_no_worse_than_by_the_control(tmp_path):
     """The teacher, which decides for cells of 8 pixels, stands for a model without a detail branch."""
     size, look = (128, 160), {"width": 3, "light": 0.7, "noise": 6}
     toy_lines.write_source(tmp_path / "sim", size, count=8, width=3)
@@ -114,11 +115,10 @@ def test_thin_lines_are_learned_down_to_the_pixel(tmp_path):
         write_png(tmp_path / f"real/{k}.png", toy_lines.draw_lines(10 + k, size, **look)[0])
     teacher = FoundationOptions(encoder="dinov2-small", size=size, head={"source_steps": 60, "target_steps": 10})
     options = {"source": tmp_path / "sim", "size": size, "teacher": teacher, "steps": 30, "device": "cpu"}
-    student = cf.adapt(tmp_path / "real", classes=toy_lines.CLASSES, out=tmp_path / "out", **options).model
-    image, truth = toy_lines.draw_lines(99, size, **look)
-    found = [
-        cf.predict(each, image, device="cpu").labels
-        for each in (student, cf.load_model(tmp_path / "out/models/teacher"))
-    ]
-    fine, coarse = ((labels & truth).sum() / (labels | truth).sum() for labels in found)
-    assert fine > max(0.6, 2 * coarse)
+    cf.adapt(tmp_path / "real", classes=toy_lines.CLASSES, out=tmp_path / "out", **options)
+    train_control(tmp_path / "out", tmp_path / "out/models/control", seed=0)
+    images, truth = map(np.stack, zip(*(toy_lines.draw_lines(90 + k, size, **look) for k in range(4)), strict=True))
+    models = (cf.load_model(tmp_path / "out/models" / name) for name in ("adapted", "control", "teacher"))
+    found = [np.stack([cf.predict(model, image, device="cpu").labels for image in images]) for model in models]
+    adapted, control, coarse = ((labels & truth).sum() / (labels | truth).sum() for labels in found)
+    assert adapted > max(0.6, 2 * coarse, control - 0.02)  # two points of the line's IoU are one of mIoU

@@ -7,7 +7,6 @@ called up to date.
 import sys
 from collections.abc import Callable
 from dataclasses import replace
-from itertools import product
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from types import SimpleNamespace
@@ -40,12 +39,13 @@ from crossfade.renderer.render import render_video
 from crossfade.teachers.answers.correction import Corrected, Corrector, erased_classes
 from crossfade.teachers.answers.marks import mask_to_text
 from crossfade.teachers.base import LabeledPoint, TeacherContext, TeacherData
-from crossfade.teachers.borders import Borders
+from crossfade.teachers.candidates import PRETRAINED, Candidates
 from crossfade.teachers.foundation import FoundationTeacher
 from crossfade.teachers.foundation_options import FoundationOptions
 from crossfade.teachers.names.propagation import propagated
 from crossfade.teachers.names.siglip import PhraseScorer
 from crossfade.teachers.names.weighing import Check, NameWeights
+from crossfade.teachers.referee import Referee
 from crossfade.teachers.regions.clutter import without_clutter
 from crossfade.teachers.regions.masks import Regions
 from crossfade.teachers.regions.outlines import Outlines
@@ -240,15 +240,14 @@ def correction(folder: Path) -> np.ndarray:
     return np.concatenate([np.asarray(each).ravel() for each in found])
 
 
-def borders(folder: Path) -> np.ndarray:
-    """Who decides the labels, as a student draws the source better and better, in a strange and a familiar target."""
-    domain, found = video_on_disk(folder), []
+def referee(folder: Path) -> np.ndarray:
+    """Who decides the labels, as a student's score passes the teacher's."""
+    domain = video_on_disk(folder)
     own, taught = ((3 * _smooth(4, seed=seed)).softmax(0) for seed in (0, 1))
-    student, place = SimpleNamespace(predict=lambda domain, place, correct: correct(own)), (domain.videos[0], 0)
-    for overlap, iou in product((0.0, 1.0), torch.linspace(0.3, 0.8, 6)):
-        scores = torch.linspace(0.3, 0.6, 4), iou * torch.linspace(0.8, 1, 4), torch.linspace(0.7, 1, 4)
-        found.append(Borders(student, domain, *scores, overlap).labels(taught, place).ravel())
-    return np.concatenate(found)
+    student = SimpleNamespace(predict=lambda domain, place, told, shares: (own.lerp(told, each) for each in shares))
+    candidates = Candidates({PRETRAINED: student}, (900, 300, 90, 30))
+    scores = ({each: 0.7 + lead * each.share for each in candidates.all} for lead in (-0.1, -0.02, 0.02, 0.1))
+    return np.ravel([Referee(candidates, domain, each).labels(taught, (domain.videos[0], 0)) for each in scores])
 
 
 MEASURES: dict[str, tuple[Callable[[Path], np.ndarray], float]] = {
@@ -263,7 +262,7 @@ MEASURES: dict[str, tuple[Callable[[Path], np.ndarray], float]] = {
     "VOTING by its rules": (lambda _: np.array([*Rules().model_dump().values()]), 0.0),
     "VOTING of clutter": (clutter, 0.01),
     "VOTING of outlines": (outlines, 0.01),
-    "VOTING with a student": (borders, 0.0),
+    "VOTING with a student": (referee, 0.0),
     "CORRECTION": (correction, 0.01),
 }
 """Name of a number, and of a part that it covers → what gives a result, and by how much a value may differ."""

@@ -2,6 +2,7 @@
 
 from dataclasses import replace
 
+import numpy as np
 import pytest
 import torch
 import yaml
@@ -14,6 +15,7 @@ from crossfade.data.dataset import ClipDataset
 from crossfade.errors import UserError
 from crossfade.frozen.precision import FrozenInInt8, Precision
 from crossfade.methods import build_method, method_config
+from crossfade.methods.components.mic_parts import RareClassConfig, rare_class_weights
 from crossfade.methods.components.whole_frames import WholeFrames
 from crossfade.models.checkpoint_io import load_model
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
@@ -126,3 +128,12 @@ def test_a_project_pretrains_and_adapts_it(tmp_path, monkeypatch, text, last):
 def test_a_mistake_in_a_networks_own_pretraining_is_located():
     with pytest.raises(UserError, match=r"networks\.fine\.pretraining\.training.*step"):
         check_params(experiment("dinov2_detail", {"preset": "detail_stcl"}, pretraining={"training": {"step": 2}}))
+
+
+@pytest.mark.parametrize("recipe", ["detail_source", "detail_stcl"])
+@pytest.mark.parametrize("pixels", [0, 300])
+def test_frames_without_an_object_or_with_a_small_one_have_a_fair_chance(recipe, pixels):
+    objects, area = np.array([5000] * 60 + [pixels] * 140), 480 * 640
+    config = RareClassConfig(**preset("recipes", recipe)["method"]["rare_classes"])
+    weights = rare_class_weights(np.stack([area - objects, objects], 1), area, config)
+    assert (weights[60:].sum(), weights.sum()) == pytest.approx((0.35, 1.0), abs=0.001)

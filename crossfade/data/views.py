@@ -1,0 +1,96 @@
+"""Domains that show the frames of another domain changed: zoomed in, or in a target's colors at a random scale."""
+
+from collections.abc import Sequence
+from dataclasses import dataclass, fields
+from random import Random
+from typing import Any, Self, final
+
+import numpy as np
+import torch
+from torch import Tensor
+
+from crossfade.data.dataset import Domain, Place, frame_to_tensor, resize_frame, resize_labels
+from crossfade.data.manifest import Video
+from crossfade.data.transforms.target_style import match_histograms
+
+MARGIN = 1 / 8
+"""What a zoomed frame loses on each side."""
+SCALES = 0.4, 1.2
+"""The range of a restyled frame's scale. It mostly shrinks, because a training's own zoom mostly enlarges."""
+RECOLORED = 0.75
+"""The share of the restyled frames that get a target frame's histograms."""
+
+
+@final
+class Zoomed(Domain):
+    """A domain of whose frames only the middle is read, at the same size. Labels need `zoomed_labels`."""
+
+    @classmethod
+    def of(cls, domain: Domain) -> Self:
+        """Zoom into a domain."""
+        return cls(**_without_optical_flow(domain))
+
+    def image(self, video: Video, k: int) -> np.ndarray:
+        """See Domain."""
+        return resize_frame(_middle(super().image(video, k)), self.size)
+
+
+def zoomed_labels(ids: np.ndarray) -> np.ndarray:
+    """Change class ids (H, W) as `Zoomed` changes their frame."""
+    return resize_labels(_middle(ids), (ids.shape[0], ids.shape[1]))
+
+
+@final
+@dataclass(frozen=True)
+class Restyled(Domain):
+    """A labeled source in which each frame has a random scale, and most have the colors of a random target frame.
+
+    A shrunk frame is tiled. A crop then shows more of the scene, which a zoom after the crop cannot do.
+
+    Attributes:
+        templates: samples (1, 3, h, w) in [0, 1] of the pixels of target frames.
+    """
+
+    templates: Sequence[Tensor] = ()
+    seed: int = 0
+
+    @classmethod
+    def of(cls, source: Domain, target: Domain, places: Sequence[Place], seed: int) -> Self:
+        """Restyle a source after some frames of a target."""
+        stride = max(1, min(target.size) // 128)  # averaging pixels would narrow the histograms
+        frames = (frame_to_tensor(target.image(*place), target.size)[1] for place in places)
+        templates = [frame[..., ::stride, ::stride].clone() for frame in frames]
+        return cls(**_without_optical_flow(source), templates=templates, seed=seed)
+
+    def image(self, video: Video, k: int) -> np.ndarray:
+        """See Domain."""
+        size, template = self._draw(video, k)
+        image, frame = frame_to_tensor(super().image(video, k), size)
+        if template is not None:
+            image = (255 * match_histograms(frame[None], template)[0, 0]).round().to(torch.uint8).movedim(0, 2).numpy()
+        return self._tiled(image)
+
+    def label_of(self, video: Video, k: int) -> np.ndarray:
+        """See Domain."""
+        return self._tiled(resize_labels(super().label_of(video, k), self._draw(video, k)[0]))
+
+    def _draw(self, video: Video, k: int) -> tuple[tuple[int, int], Tensor | None]:
+        """Draw a frame's size and template, which are the same in every process."""
+        random = Random(f"{self.seed} {video.name} {k}")
+        scale = SCALES[0] * (SCALES[1] / SCALES[0]) ** random.random()
+        template = random.choice(self.templates) if random.random() < RECOLORED else None
+        return (round(scale * self.size[0]), round(scale * self.size[1])), template
+
+    def _tiled(self, pixels: np.ndarray) -> np.ndarray:
+        for axis, side in enumerate(self.size):
+            pixels = pixels.take(np.arange(side) + (pixels.shape[axis] - side) // 2, axis, mode="wrap")
+        return pixels
+
+
+def _middle(pixels: np.ndarray) -> np.ndarray:
+    top, left = (int(MARGIN * side) for side in pixels.shape[:2])
+    return pixels[top : pixels.shape[0] - top, left : pixels.shape[1] - left]
+
+
+def _without_optical_flow(domain: Domain) -> dict[str, Any]:
+    return {each.name: getattr(domain, each.name) for each in fields(Domain)} | {"optical_flow": None}

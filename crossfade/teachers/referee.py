@@ -1,0 +1,139 @@
+"""Decide on the target itself whose pseudo-labels to trust: the teacher's, a student's, or those of both together.
+
+Each candidate segments some frames twice, as they are and zoomed in. One that guesses, or that cannot resolve a class,
+contradicts itself, so the mIoU between its two masks ranks the candidates much as true labels would (see also Talks
+and Kreshuk, arXiv 2503.00450). Where there are true labels, they take the place of that score. The candidates then
+vote, and the best ones have nearly all of the weight.
+"""
+
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass
+from typing import Self
+
+import numpy as np
+import torch
+import torch.nn.functional as F
+from numpy.typing import NDArray
+from torch import Tensor
+
+from crossfade.data.clip import IGNORE
+from crossfade.data.dataset import Domain, Place
+from crossfade.data.spacing import spread_evenly
+from crossfade.data.views import Zoomed, zoomed_labels
+from crossfade.inference.enlarging import labels_at
+from crossfade.metrics.confusion import ConfusionMatrix
+from crossfade.models.frame.base import upsample
+from crossfade.teachers.base import Teacher
+from crossfade.teachers.candidates import Candidate, Candidates
+from crossfade.teachers.overview import labeled_places
+
+JUDGED_FRAMES = 8
+"""The largest number of frames that the candidates are scored on."""
+SHARPNESS = 12
+"""A candidate's weight is 1 − its score to the minus this power, so 6 % more errors halve it."""
+MIN_WEIGHT = 0.03
+"""A candidate with less of the vote is not worth its time."""
+DISPUTE = 1 / 3
+"""A pixel stays unlabeled if a rarer class than the winner has this fraction of the winner's votes. In a new domain, a
+model overlooks a rare class more often than it invents one, and training on such labels would erode the class."""
+
+
+@dataclass(frozen=True)
+class Referee:
+    """Candidates with their scores on a target. Several threads may use it.
+
+    Attributes:
+        scores: the mIoU of each, in [0, 1], with itself at another scale, or with the true labels.
+        labeled: the target with the true labels of a few frames, if there are any.
+    """
+
+    candidates: Candidates
+    target: Domain
+    scores: Mapping[Candidate, float]
+    labeled: Domain | None = None
+
+    @classmethod
+    def of(
+        cls,
+        candidates: Candidates,
+        teacher: Teacher,
+        target: Domain,
+        places: Sequence[Place],
+        refined: Callable[[Place], Tensor] | None = None,
+        labeled: Domain | None = None,
+    ) -> Self:
+        """Score the candidates on some of the `places`, or on the `labeled` frames.
+
+        `refined` gives the teacher's scores as `labels` will get them, if these are not its plain probabilities.
+        """
+
+        def masks(domain: Domain, place: Place, scores: Tensor | None = None) -> dict[Candidate, Tensor]:
+            scores = teacher.predict(candidates.coarse(domain), place) if scores is None else scores
+            predicted = candidates.predict(domain, place, scores, candidates.all)
+            return {each: labels_at(own[None], target.size, False)[0] for each, own in predicted}
+
+        matrices = {each: ConfusionMatrix(len(target.label_space.classes)) for each in candidates.all}
+        for place in spread_evenly(places if labeled is None else labeled_places(labeled), JUDGED_FRAMES):
+            whole, zoomed = masks(target, place, refined(place) if refined else None), masks(Zoomed.of(target), place)
+            truth = None if labeled is None else torch.tensor(labeled.label_of(*place))
+            for each, matrix in matrices.items():
+                reference = whole[each] if truth is None else truth
+                matrix.update(zoomed[each], torch.from_numpy(zoomed_labels(reference.numpy())))
+                if truth is not None:
+                    matrix.update(whole[each], truth)
+        ious = torch.stack([matrix.iou() for matrix in matrices.values()])
+        # A class that any candidate finds counts for all, so that finding nothing is not steady.
+        counted = ~ious.isnan().all(0) & (torch.tensor(candidates.class_pixels) > 0)
+        means = ious[:, counted].nan_to_num().mean(1).nan_to_num()
+        return cls(candidates, target, dict(zip(matrices, means.tolist(), strict=True)), labeled)
+
+    @property
+    def weights(self) -> dict[Candidate, float]:
+        """The candidates that vote, with their shares of the vote."""
+        shares = vote_shares(torch.tensor([*self.scores.values()])).tolist()
+        return {each: share for each, share in zip(self.scores, shares, strict=True) if share}
+
+    def votes(self, scores: Tensor, place: Place, answered: Tensor | None = None) -> Tensor:
+        """Return the votes (K, H / 2, W / 2) for a frame of the target, given the teacher's `scores` (K, h, w).
+
+        The teacher alone decides about the classes that the source lacks, and as far as a person's answers have changed
+        its scores, which `answered` (h, w) says.
+        """
+        grid, weights = (self.target.size[0] // 2, self.target.size[1] // 2), self.weights
+        taught = upsample(F.normalize(scores.cpu(), 1, 0)[None], grid)[0]
+        votes = torch.zeros_like(taught)
+        for each, probabilities in self.candidates.predict(self.target, place, scores, weights):
+            votes += weights[each] * upsample(probabilities[None], grid)[0]
+        decided = (torch.tensor(self.candidates.class_pixels) == 0)[taught.max(0).indices].float()
+        if answered is not None:
+            decided = decided.maximum(upsample(answered.cpu()[None, None], grid)[0, 0])
+        return votes.lerp(taught, decided)
+
+    def labels(self, scores: Tensor, place: Place, answered: Tensor | None = None) -> NDArray[np.uint8]:
+        """Return the class ids (H, W) that win the `votes`, 255 where they are disputed, and any true labels."""
+        votes = self.votes(scores, place, answered)
+        pixels = torch.tensor(self.candidates.class_pixels)
+        most, winners = votes.max(0)
+        rivals = (votes * (pixels[:, None, None] < pixels[winners])).amax(0)
+        disputed = F.interpolate((rivals > DISPUTE * most)[None, None].byte(), self.target.size, mode="nearest-exact")
+        ids = labels_at(votes[None], self.target.size, False)[0].to(torch.uint8).numpy()
+        ids = np.where(disputed[0, 0].numpy(), np.uint8(IGNORE), ids)
+        if self.labeled is None or place[0].frames[place[1]].label is None:
+            return ids
+        truth = self.labeled.label_of(*place)
+        return np.where(truth == IGNORE, ids, truth)
+
+    @property
+    def note(self) -> str:
+        """A sentence on who writes the pseudo-labels, and why."""
+        weights = self.weights
+        how = "with themselves at another scale" if self.labeled is None else "on your labeled frames"
+        ranked = sorted(self.scores, key=lambda each: -self.scores[each])
+        listed = ", ".join(f"{each} {100 * self.scores[each]:.0f} ({weights.get(each, 0):.0%})" for each in ranked)
+        return f"The pseudo-labels are a vote. The candidates' mIoU {how} gives them their weights: {listed}."
+
+
+def vote_shares(scores: Tensor) -> Tensor:
+    """Turn the scores (C, ...) in [0, 1] of C candidates into their shares of the vote."""
+    shares = (-SHARPNESS * (1 - scores).clamp(min=1e-3).log()).softmax(0)
+    return F.normalize(shares * (shares >= MIN_WEIGHT), 1, 0)
