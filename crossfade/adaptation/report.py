@@ -82,7 +82,7 @@ class Findings(Section):
         """Formats 1 and 2 list only the classes that have `shrunk`, and have an agreement in `other_light`."""
         match values:
             case {"shrunk": [*shrunk], "other_light": _, **others} if all(isinstance(c, dict) for c in shrunk):
-                return others | {"classes": [{key: c.get(key) for key in ("name", "shares")} for c in shrunk]}
+                return {"classes": [{key: c.get(key) for key in ("name", "shares")} for c in shrunk]} | others
         return values
 
     @property
@@ -179,8 +179,12 @@ class Report(Section):
             raise UserError(f"{out / REPORT} is damaged, edited or missing: repeat crossfade adapt") from error
 
     def write(self, out: Path) -> None:
-        """Write the report into the result's folder."""
-        write_json(out / REPORT, self.model_dump(mode="json") | {"format": 3}, checked=True)
+        """Write the report into the result's folder, with the keys of format 2 too, which programs may read."""
+        content = self.model_dump(mode="json") | {"format": 3}
+        shrunk = [each for each in self.findings.classes if "Shrunk" in each.findings()]
+        rows = [{"name": each.name, "shares": [*each.shares], "teacher": None} for each in shrunk]
+        content["findings"] |= {"shrunk": rows, "other_light": None}
+        write_json(out / REPORT, content, checked=True)
 
     @property
     def verdict(self) -> Verdict:

@@ -4,9 +4,10 @@ from pathlib import Path
 
 import pytest
 
-from crossfade.adaptation.report import Findings
+from crossfade.adaptation.report import Findings, Report
 from crossfade.adaptation.verdict import Verdict
 from crossfade.evaluation.changes import ClassChange, Scores
+from crossfade.io.files import read_json
 from crossfade.review.estimate import Estimate
 
 
@@ -64,3 +65,11 @@ def test_findings_of_format_2_keep_their_shrunk_classes():
     shrunk = [{"name": "car", "shares": [0.1, 0.02], "teacher": 0.03}]
     found = Findings(frames=8, changed=0.1, agreement=[0.5, 0.6], other_light=[0.4, 0.5], source=None, shrunk=shrunk)
     assert found.verdict.reasons[1] == "shrunk: car (from 10.0% to 2.0%)"
+
+
+def test_the_report_still_has_the_keys_of_format_2(tmp_path):
+    found = findings((0.1, 0.02), None)
+    Report(findings=found, taught="", predictions="a", review=None, kept="adapted").write(tmp_path)
+    written = read_json(tmp_path / "report.json")["findings"]
+    assert ([each["name"] for each in written["shrunk"]], written["other_light"]) == (["crack"], None)
+    assert Report.read(tmp_path).findings.classes == found.classes
