@@ -23,7 +23,6 @@ from crossfade.data.manifest import Video
 from crossfade.data.spacing import spread_evenly, spread_irregularly
 from crossfade.datasets.street.towns import TOWNS, rendered_towns
 from crossfade.evaluation.changes import COMPARED_FRAMES, MIN_CLASS_SHARE, Changes, Scores
-from crossfade.inference.enlarging import labels_at
 from crossfade.inference.together import segment_places
 from crossfade.metrics.confusion import ConfusionMatrix
 from crossfade.models.checkpoint_io import Model
@@ -33,7 +32,7 @@ from crossfade.pipeline.teach import pretrained_student
 from crossfade.review.predictions import Predictions, Reviewed, contents_of, fingerprint
 from crossfade.teachers.base import Teacher, TeacherContext
 from crossfade.teachers.candidates import PRETRAINED, Candidates, Student
-from crossfade.teachers.referee import Referee
+from crossfade.teachers.referee import Referee, class_ids
 from crossfade.teachers.teach import fitted_version, load_fitted
 from crossfade.threads import in_background
 from crossfade.tracking.mlflow import open_tracker
@@ -189,7 +188,7 @@ def _reference(
             return teacher.predict(domain, place).max(0).indices.cpu().numpy()
         coarse = referee.candidates.coarse(domain)
         votes = referee.votes(teacher.predict(coarse, place), place, teacher.changed_by_answers(coarse, place))
-        return labels_at(votes[None], domain.size, False)[0].numpy()
+        return class_ids(votes, domain.size).numpy()
 
     labels = np.array([*map(label, places)], np.uint8)
     return np.where(np.isin(labels, teacher.unknown) | np.isin(source, teacher.unknown), np.uint8(IGNORE), labels)

@@ -17,7 +17,7 @@ from numpy.typing import NDArray
 from torch import Tensor
 
 from crossfade.data.clip import IGNORE
-from crossfade.data.dataset import Domain, Place
+from crossfade.data.dataset import Domain, Place, resize_labels
 from crossfade.data.spacing import spread_evenly
 from crossfade.data.views import Zoomed, zoomed_labels
 from crossfade.inference.enlarging import labels_at
@@ -70,7 +70,7 @@ class Referee:
         def masks(domain: Domain, place: Place, scores: Tensor | None = None) -> dict[Candidate, Tensor]:
             scores = teacher.predict(candidates.coarse(domain), place) if scores is None else scores
             predicted = candidates.predict(domain, place, scores, candidates.all)
-            return {each: labels_at(own[None], target.size, False)[0] for each, own in predicted}
+            return {each: class_ids(own, target.size) for each, own in predicted}
 
         matrices = {each: ConfusionMatrix(len(target.label_space.classes)) for each in candidates.all}
         for place in spread_evenly(places if labeled is None else labeled_places(labeled), JUDGED_FRAMES):
@@ -103,7 +103,7 @@ class Referee:
         taught = upsample(F.normalize(scores.cpu(), 1, 0)[None], grid)[0]
         votes = torch.zeros_like(taught)
         for each, probabilities in self.candidates.predict(self.target, place, scores, weights):
-            votes += weights[each] * upsample(probabilities[None], grid)[0]
+            votes += weights[each] * upsample(_logits(probabilities), grid)[0].softmax(0)
         decided = (torch.tensor(self.candidates.class_pixels) == 0)[taught.max(0).indices].float()
         if answered is not None:
             decided = decided.maximum(upsample(answered.cpu()[None, None], grid)[0, 0])
@@ -115,9 +115,9 @@ class Referee:
         pixels = torch.tensor(self.candidates.class_pixels)
         most, winners = votes.max(0)
         rivals = (votes * (pixels[:, None, None] < pixels[winners])).amax(0)
-        disputed = F.interpolate((rivals > DISPUTE * most)[None, None].byte(), self.target.size, mode="nearest-exact")
-        ids = labels_at(votes[None], self.target.size, False)[0].to(torch.uint8).numpy()
-        ids = np.where(disputed[0, 0].numpy(), np.uint8(IGNORE), ids)
+        disputed = winners.masked_fill(rivals <= DISPUTE * most, IGNORE).numpy()
+        ids = class_ids(votes, self.target.size).to(torch.uint8).numpy()
+        ids = np.where(ids == resize_labels(disputed, self.target.size), np.uint8(IGNORE), ids)
         if self.labeled is None or place[0].frames[place[1]].label is None:
             return ids
         truth = self.labeled.label_of(*place)
@@ -137,3 +137,13 @@ def vote_shares(scores: Tensor) -> Tensor:
     """Turn the scores (C, ...) in [0, 1] of C candidates into their shares of the vote."""
     shares = (-SHARPNESS * (1 - scores).clamp(min=1e-3).log()).softmax(0)
     return F.normalize(shares * (shares >= MIN_WEIGHT), 1, 0)
+
+
+def class_ids(probabilities: Tensor, size: tuple[int, int]) -> Tensor:
+    """Enlarge probabilities (K, h, w) to class ids (H, W)."""
+    return labels_at(_logits(probabilities), size, False)[0]
+
+
+def _logits(probabilities: Tensor) -> Tensor:
+    """Only logits are resized, as in training. They say where a border lies within a cell; probabilities saturate."""
+    return probabilities.clamp(min=1e-12).log()[None]
