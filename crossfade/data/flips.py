@@ -29,7 +29,7 @@ def without_flips(config: Config) -> Config:
         if isinstance(value, BaseModel) and (inner := without_flips(value)) != value:
             changed[name] = inner
         elif name in FLIP_OPTIONS and isinstance(value, bool | float) and value:
-            changed[name] = type(value)(0)
+            changed[name] = False if value is True else 0.0
     return config.model_copy(update=changed)
 
 

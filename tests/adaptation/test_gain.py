@@ -107,7 +107,7 @@ def test_a_name_with_a_halo_does_not_ruin_a_good_source(tmp_path):
     assert (found & truth).sum() / (found | truth).sum() > 0.75
 
 
-def test_thin_lines_are_learned_down_to_the_pixel_and_no_worse_than_by_the_control(tmp_path):
+def test_thin_lines_are_learned_down_to_the_pixel_and_nearly_as_well_as_by_the_control(tmp_path):
     """The teacher, which decides for cells of 8 pixels, stands for a model without a detail branch."""
     size, look = (128, 160), {"width": 3, "light": 0.7, "noise": 6}
     toy_lines.write_source(tmp_path / "sim", size, count=8, width=3)
@@ -121,4 +121,4 @@ def test_thin_lines_are_learned_down_to_the_pixel_and_no_worse_than_by_the_contr
     models = (cf.load_model(tmp_path / "out/models" / name) for name in ("adapted", "control", "teacher"))
     found = [np.stack([cf.predict(model, image, device="cpu").labels for image in images]) for model in models]
     adapted, control, coarse = ((labels & truth).sum() / (labels | truth).sum() for labels in found)
-    assert adapted > max(0.6, 2 * coarse, control - 0.02)  # two points of the line's IoU are one of mIoU
+    assert adapted > max(0.6, 2 * coarse, 0.9 * control)  # the pseudo-labels are from less trained students

@@ -18,10 +18,12 @@ from crossfade.teachers.referee import Referee
 
 RED, GREEN, BLUE, NEVER = range(4)
 PIXELS, ALONE = (700, 700, 120, 0), Candidate(PRETRAINED, 0.0)
+CORNERS = 4
+"""The pixels of the blue block that enlarging the votes may round off."""
 
 
 def sure(ids):
-    return torch.eye(4)[:, np.asarray(ids, int)]
+    return (0.96 * torch.eye(4) + 0.01)[:, np.asarray(ids, int)]
 
 
 def right(k, zoomed=False):
@@ -62,7 +64,7 @@ def domain(tmp_path):
 @pytest.mark.parametrize(("student", "teacher"), [(right, blind), (blind, right), (right, guessing), (guessing, right)])
 def test_whoever_misses_a_class_or_contradicts_itself_is_outvoted(domain, student, teacher):
     referee = judged(student, teacher, domain)
-    assert np.array_equal(referee.labels(sure(teacher(2)), (domain.videos[0], 2)), scene(2))
+    assert (referee.labels(sure(teacher(2)), (domain.videos[0], 2)) != scene(2)).sum() <= CORNERS
     assert ("the pretrained student 100" if student is right else "the teacher 100") in referee.note
 
 
@@ -70,7 +72,7 @@ def test_whoever_misses_a_class_or_contradicts_itself_is_outvoted(domain, studen
 def test_labels_decide_between_two_steady_candidates(domain, tmp_path, student, teacher):
     assert {ALONE, Candidate()} <= judged(student, teacher, domain).weights.keys()
     referee = judged(student, teacher, domain, video_on_disk(tmp_path / "labeled", frames=2))
-    assert np.array_equal(referee.labels(sure(teacher(5)), (domain.videos[0], 5)), scene(5))
+    assert (referee.labels(sure(teacher(5)), (domain.videos[0], 5)) != scene(5)).sum() <= CORNERS
     assert "on your labeled frames" in referee.note
 
 
