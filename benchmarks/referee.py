@@ -36,10 +36,9 @@ from crossfade.errors import UserError
 from crossfade.io.files import atomic_path
 from crossfade.metrics.confusion import ConfusionMatrix
 from crossfade.models.checkpoint_io import load_model
-from crossfade.models.frame.base import best_classes, upsample
+from crossfade.models.frame.base import upsample
 from crossfade.pipeline.domain_pair import indexed_pair
 from crossfade.pipeline.restyle import restyle
-from crossfade.pipeline.run import Run
 from crossfade.pipeline.teach import teacher_context
 from crossfade.teachers.candidates import PRETRAINED, RESTYLED, Candidates, Student
 from crossfade.teachers.referee import Referee, vote_shares
@@ -65,9 +64,10 @@ def predictions(result: Path, frames: LabeledSet) -> dict[str, Tensor]:
     work, params, runtime = ResultWorkspace(result / WORK), read_params(result / WORK / FILE), Runtime()
     pair, config, fitted = indexed_pair(work, params, PAIR), params.teachers[TEACHER], work.teacher(PAIR, TEACHER, 0)
     context, target = teacher_context(pair, runtime), pair.target
-    first = load_model(work.pretrained(PAIR, NETWORK, 0)).network
+    pretrained = work.pretrained(PAIR, NETWORK, 0)
+    first = load_model(pretrained).network
     with TemporaryDirectory() as checkpoints:
-        second = restyle(first, Run.pretraining(pair, params, NETWORK, 0), config, runtime, Path(checkpoints))
+        second = restyle(pretrained, pair, config, runtime, Path(checkpoints))
     students = {PRETRAINED: Student.of(first, context), RESTYLED: Student.of(second, context)}
     candidates, teacher = Candidates(students, pair.class_pixels), load_fitted(fitted, context)
     places, outlines = varied_frames(target, config.frames), teacher.outlines(config, context, fitted)
@@ -96,7 +96,7 @@ def miou(stored: dict[str, Tensor], weights: Tensor) -> float:
     """The mIoU in percent of a vote, in which no pixel stays unlabeled."""
     matrix = ConfusionMatrix(stored["probabilities"].shape[2])
     for probabilities, truth in zip(stored["probabilities"], stored["truth"], strict=True):
-        matrix.update(best_classes(torch.tensordot(weights, probabilities.float(), 1)[None])[0], truth)
+        matrix.update(torch.tensordot(weights, probabilities.float(), 1).max(0).indices, truth)
     return 100 * matrix.miou()
 
 

@@ -3,20 +3,21 @@
 The look helps on some pairs and harms on others, so it is no part of the pretraining, and the referee weighs both.
 """
 
-import copy
 from dataclasses import replace
 from pathlib import Path
 
+from crossfade.config.presets import merged
 from crossfade.data.views import Restyled
 from crossfade.methods import build_method
-from crossfade.methods.components.batch_norm_policy import BatchNormConfig
+from crossfade.methods.supervised import SupervisedConfig
+from crossfade.models.checkpoint_io import load_model
 from crossfade.models.temporal.base import NoMemory
 from crossfade.models.video_network import VideoNetwork
-from crossfade.models.weight_files import module_hash
-from crossfade.pipeline.run import Run
+from crossfade.pipeline.domain_pair import DomainPair
 from crossfade.teachers.config import TeacherOptions
 from crossfade.teachers.select import varied_frames
-from crossfade.training.config import Runtime
+from crossfade.tracking.provenance import read_run
+from crossfade.training.config import Runtime, TrainingConfig
 from crossfade.training.domains import Domains, WithFewLabels
 from crossfade.training.trainer import Trainer
 
@@ -25,24 +26,29 @@ SHARE = 0.5
 
 
 def restyle(
-    pretrained: VideoNetwork, run: Run, teacher: TeacherOptions, runtime: Runtime, checkpoints: Path
+    pretrained: Path, pair: DomainPair, teacher: TeacherOptions, runtime: Runtime, checkpoints: Path
 ) -> VideoNetwork:
-    """Go on with a pretraining `run` on single frames, with the target's frames and labels that a teacher reads."""
-    pair, training = run.pair, run.training
+    """Go on with the pretraining of a model folder on single frames, with the target's frames and labels of a teacher.
+
+    The settings are those that the folder records, because the stage `label` does not depend on them in params.yaml.
+    """
     assert pair.source is not None
-    source = Restyled.of(pair.source, pair.target, varied_frames(pair.target, teacher.frames), run.seed)
+    run, model = read_run(pretrained), load_model(pretrained, pair.label_space)
+    settings, seed = run["parameters"]["pretraining"], run["seed"]
+    source = Restyled.of(pair.source, pair.target, varied_frames(pair.target, teacher.frames), seed)
     labeled = WithFewLabels(source, pair.few_labels(teacher.train_labels)) if teacher.train_labels else source
-    config = run.method.model_copy(update={"batch_norm": BatchNormConfig(statistics="source", student="fixed")})
-    method = build_method(config, VideoNetwork(copy.deepcopy(pretrained.frame), NoMemory()).train(), pair.classes)
-    optimizer = training.optimizer.model_copy(update={"lr": SHARE * training.optimizer.lr})
-    training = training.model_copy(update={"steps": round(SHARE * training.steps), "optimizer": optimizer})
+    config = SupervisedConfig(**settings["method"] | {"batch_norm": {"statistics": "source", "student": "fixed"}})
+    method = build_method(config, VideoNetwork(model.network.frame, NoMemory()).train(), pair.classes)
+    whole = settings["training"]
+    shorter = {"steps": round(SHARE * whole["steps"]), "optimizer": {"lr": SHARE * whole["optimizer"]["lr"]}}
     inputs = {
-        "pretrained": module_hash(pretrained),
+        "pretrained": model.description["weights"]["sha256"],
         "data": pair.facts(*pair.sides),
         "frames": teacher.frames,
         "train_labels": teacher.train_labels,
     }
-    trainer = Trainer(training, replace(runtime, title=f"restyle {pair.name} {run.name} seed {run.seed}"))
+    runtime = replace(runtime, title=f"restyle {pair.name} {run['network']} seed {seed}")
+    trainer = Trainer(TrainingConfig(**merged(whole, shorter)), runtime)
     # With the pretraining's own seed, it would draw the same frames again.
-    trainer.fit(method, Domains(labeled, pair.target, pair.class_pixels), run.seed + 1, checkpoints, inputs)
+    trainer.fit(method, Domains(labeled, pair.target, pair.class_pixels), seed + 1, checkpoints, inputs)
     return method.deployed()

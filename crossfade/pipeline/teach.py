@@ -22,7 +22,6 @@ from crossfade.models.video_network import VideoNetwork
 from crossfade.pipeline.domain_pair import DomainPair, indexed_pair
 from crossfade.pipeline.logged import log_data, log_model
 from crossfade.pipeline.restyle import restyle
-from crossfade.pipeline.run import Run
 from crossfade.pipeline.versions import label_space_version, teacher_version
 from crossfade.pipeline.workspace import LEFT_OUT, Workspace
 from crossfade.teachers.base import LabeledPoint, TeacherContext, TeacherData
@@ -162,7 +161,7 @@ def label(
     checkpoints = workspace.checkpoints("label", pair_name, f"{teacher}.{network}", f"seed-{seed}")
     model, student = _helping_networks(pair, config, pretrained)
     if student is not None:
-        restyled = restyle(student, Run.pretraining(pair, params, network, seed), config, runtime, checkpoints)
+        restyled = restyle(pretrained, pair, config, runtime, checkpoints)
         students = {PRETRAINED: Student.of(student, context), RESTYLED: Student.of(restyled, context)}
         candidates = Candidates(students, pair.class_pixels)
 
