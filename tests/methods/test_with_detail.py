@@ -1,5 +1,6 @@
 """Training the network with a detail branch: in the trainer, and as the recipes of a project."""
 
+import shutil
 from dataclasses import replace
 
 import numpy as np
@@ -14,6 +15,7 @@ from crossfade.config.schema import check_params, read_params
 from crossfade.data.dataset import ClipDataset
 from crossfade.errors import UserError
 from crossfade.frozen.precision import FrozenInInt8, Precision
+from crossfade.io.results import checksums
 from crossfade.methods import build_method, method_config
 from crossfade.methods.components.mic_parts import RareClassConfig, rare_class_weights
 from crossfade.methods.components.whole_frames import WholeFrames
@@ -22,6 +24,7 @@ from crossfade.models.factory import VideoNetworkConfig, build_video_network
 from crossfade.models.frame.frozen_vit import FrozenViT
 from crossfade.models.weight_files import module_hash
 from crossfade.pipeline.evaluate import score
+from crossfade.pipeline.teach import label
 from crossfade.pipeline.train import train_recipe
 from crossfade.pipeline.workspace import Workspace
 from crossfade.training.config import Runtime, TrainingConfig
@@ -123,6 +126,16 @@ def test_a_project_pretrains_and_adapts_it(tmp_path, monkeypatch, text, last):
     assert module_hash(pretrained.network.frame.detail) != module_hash(model.network.frame.detail)
     assert (model.network.memory is not None) == (last == "fast")
     assert "mIoU" in score(workspace, params, "town", last, 0)
+
+
+def test_the_stage_label_needs_only_the_parameters_that_it_declares(tmp_path):
+    (file := tmp_path / "params.yaml").write_text(experiment("dinov2_detail", {"preset": "detail_stcl"}))
+    workspace, runtime = Workspace(tmp_path), Runtime(device="cpu")
+    train_recipe(workspace, read_params(file), "town", "own", 0, runtime)
+    first = checksums(folder := workspace.pseudo_labels("town", "dinov2", "fine", 0))
+    shutil.rmtree(folder)
+    label(workspace, read_params(file, only=["pairs.town", "teachers.dinov2"]), "town", "dinov2", "fine", 0, runtime)
+    assert checksums(folder) == first
 
 
 def test_a_mistake_in_a_networks_own_pretraining_is_located():

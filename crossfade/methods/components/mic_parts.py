@@ -137,7 +137,7 @@ class RareClassConfig(Section):
 
     temperature: PositiveFloat = 0.01
     min_share: float = Field(default=0.0015, ge=0.0, le=1.0)
-    uniform: float = Field(default=0.0, ge=0.0, le=1.0)
+    uniform: float = Field(default=0.0, ge=0.0, le=1.0, repr=False)
 
 
 class MICPartsConfig(Section):
