@@ -166,8 +166,9 @@ def _adapted(
     with student_alone():
         frames = target.first_half.as_videos(work / "frames" / case.target)
         model = cf.adapt(
-            frames, classes=classes, source=source, out=out, student=student, seed=seed, steps=STEPS.get(student)
-        ).model
+            frames, classes=classes, source=source, out=out, student=student, seed=seed, steps=STEPS.get(student),
+            force=True,
+        ).model  # fmt: skip
     space = typed_classes(classes).label_space(OWN)
     context = TeacherContext(space, Path(), work, torch.device("cpu"))
     # The features of a frozen student are the same in every run, so they are cached, in float32 as it runs.

@@ -12,12 +12,13 @@ import numpy as np
 from crossfade import visualization
 from crossfade.data.checks import check_colors
 from crossfade.data.fonts import drawn_name
-from crossfade.data.images import image_size, read_image
+from crossfade.data.images import read_image
 from crossfade.data.label_space import IGNORE, NO_CLASS, OWN, LabelSpace, plain
 from crossfade.data.spacing import spread_evenly, spread_irregularly
 from crossfade.errors import UserError
 from crossfade.labels.masks.reader import LabelReader
 from crossfade.labels.matches import Label, counted
+from crossfade.labels.subset import frame_size, shown_classes
 
 CHECKED_LABELS = 24
 """Number of labels that are read and checked up front."""
@@ -90,16 +91,6 @@ def read_classes_at_full_size(labels: Sequence[Label], reader: LabelReader, spac
             found.append(ids)
             lacking -= shown
     return found
-
-
-def frame_size(label: Label) -> tuple[int, int]:
-    """Return the (H, W) of the frame or photo that a label belongs to."""
-    return label.frame[0].size_of(label.frame[1]) if label.frame else image_size(label.photo or label.path)
-
-
-def shown_classes(ids: np.ndarray) -> set[int]:
-    """Return the ids that occur in a label image (H, W)."""
-    return set(np.flatnonzero(np.bincount(ids.ravel())).tolist())
 
 
 def _with_frames(labels: Sequence[Label]) -> Iterator[tuple[Label, np.ndarray]]:

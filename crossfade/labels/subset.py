@@ -3,11 +3,13 @@
 import json
 from collections.abc import Sequence
 
+import numpy as np
+
+from crossfade.data.images import image_size
 from crossfade.data.label_space import IGNORE
 from crossfade.labels.classes.id_table import IdTable
 from crossfade.labels.masks.reader import LabelReader
 from crossfade.labels.matches import Label
-from crossfade.labels.overview import frame_size, shown_classes
 from crossfade.progress import ProgressBar
 
 
@@ -39,3 +41,13 @@ def describe_subset(used: int, total: int) -> list[str]:
     """Say how many frames are used and how to use more, unless all are."""
     advice = "for more, raise the data set's `frames` in a project, or --minutes or --steps of `crossfade adapt`"
     return [f"{used} of the {total} frames are used; {advice}"] if used < total else []
+
+
+def frame_size(label: Label) -> tuple[int, int]:
+    """Return the (H, W) of the frame or photo that a label belongs to."""
+    return label.frame[0].size_of(label.frame[1]) if label.frame else image_size(label.photo or label.path)
+
+
+def shown_classes(ids: np.ndarray) -> set[int]:
+    """Return the ids that occur in a label image (H, W)."""
+    return set(np.flatnonzero(np.bincount(ids.ravel())).tolist())
