@@ -119,7 +119,7 @@ def main(words: Sequence[str] | None = None) -> int:
         rows[name]["best candidate"] = max(miou(stored, alone) for alone in torch.eye(len(stored["scores"])))
     for name, row in rows.items():
         sums = {way: sum(rows[other][way] for other in rows if other != name) for way in WAYS}
-        row["left out"] = row[max(sums, key=sums.__getitem__)]
+        row["left out"] = row[max(sums, key=sums.__getitem__)] if len(rows) > 1 else np.nan
     columns = [*WAYS, "left out", "best candidate"]
     rows["mean"] = {column: fmean(row[column] for row in rows.values()) for column in columns}
     print_table(["pair", *columns], [[name, *(f"{row[each]:.1f}" for each in columns)] for name, row in rows.items()])
