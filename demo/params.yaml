@@ -51,7 +51,7 @@ recipes:               # all are scored with temporal smoothing (`steady`), whic
       feature_blend: {level: "off"}
       alignment: {spans: [1]}
     training: {batch: 2}
-  detail_stcl: {preset: detail_stcl, network: dinov2_small, training: *short}       # the default recipe
+  detail_stcl: {preset: detail_stcl, network: dinov2_small, training: *short, control: detail_source}   # the default recipe
   detail_source: {preset: detail_source, network: dinov2_small, training: *short}   # its control, without adaptation
   oracle:              # the only one that reads the footage's labels, with the loss of the default recipe
     network: lite0

@@ -241,6 +241,8 @@ class Recipe(_Section):
             oracle, which reads all of them.
         training: the training hyperparameters that override those in `adaptation`.
         steady: whether the model uses temporal smoothing by default, also in evaluation; training is unaffected.
+        control: the recipe of the same network over which its gain is taken; training is unaffected. None: that of
+            the recipe that it continues, `source_only`, or the first one that learns from the source alone.
     """
 
     network: str
@@ -249,6 +251,7 @@ class Recipe(_Section):
     train_labels: PositiveInt | None = None
     training: dict[str, Any] = Field(default_factory=dict)
     steady: bool = False
+    control: str | None = Field(default=None, repr=False, exclude=True)  # a recipe's dump identifies its training
 
 
 class Continued(Recipe):
@@ -551,6 +554,9 @@ def _check_temporal(where: str, temporal: TemporalModuleConfig) -> None:
 
 def _check_recipe(params: Params, where: str, recipe: Recipe) -> None:
     _check_known(f"network ({where}.network)", recipe.network, params.networks)
+    peers = [n for n in params.recipe_names if (r := params.recipe(n)) is not recipe and r.network == recipe.network]
+    if recipe.control not in (None, *peers):
+        raise UserError(f"{where}.control: name another recipe of the network '{recipe.network}', or remove the key")
     teacher = recipe.method.other_teacher
     if teacher is not None and teacher.name is not None:
         _check_known(f"teacher ({where}.method.teacher.name)", teacher.name, params.teachers)

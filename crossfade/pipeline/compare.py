@@ -1,13 +1,19 @@
 """Compare all recipes of params.yaml on a domain pair."""
 
+import csv
 from dataclasses import replace
+from itertools import groupby
 from pathlib import Path
+from statistics import fmean
 
 from crossfade.config.published import read_published
-from crossfade.config.schema import Params
+from crossfade.config.schema import Params, Recipe
 from crossfade.io.files import atomic_path
+from crossfade.methods.supervised import SupervisedConfig
 from crossfade.pipeline.workspace import Workspace
 from crossfade.report import Comparison, print_table, read_results, write_report
+from crossfade.report.comparison import BASELINE
+from crossfade.tracking.base import Tracker
 from crossfade.tracking.mlflow import tracked_run
 
 
@@ -23,7 +29,28 @@ def read_comparison(workspace: Workspace, params: Params, name: str) -> Comparis
         seeds=params.seeds,
         published=read_published(pair.published),
     )
-    return replace(comparison, size=pair.size)
+    recipes = {key: params.recipe(key) for key in params.recipe_names}
+    return replace(
+        comparison,
+        size=pair.size,
+        controls={key: control for key, recipe in recipes.items() if (control := _control(params, recipe))},
+        networks={key: recipe.network for key, recipe in recipes.items()},
+    )
+
+
+def _control(params: Params, recipe: Recipe) -> str | None:
+    """Name a recipe's control, as `Recipe.control` describes it; the default control of a network is its own."""
+    if named := recipe.control or (params.start_of(recipe) or recipe).control:
+        return named
+    peers = [name for name, other in params.recipes.items() if other.network == recipe.network]
+    return BASELINE if BASELINE in peers else next((n for n in peers if _is_unadapted(params.recipes[n])), None)
+
+
+def _is_unadapted(recipe: Recipe) -> bool:
+    """Return whether a recipe learns from the source alone."""
+    method = recipe.method
+    is_on_source = isinstance(method, SupervisedConfig) and method.domain == "source" and method.target_style is None
+    return is_on_source and recipe.train_labels is None
 
 
 def compare_pair(workspace: Workspace, params: Params, name: str) -> Path:
@@ -44,9 +71,20 @@ def _write_plot(comparison: Comparison, file: Path) -> None:
 
 
 def record_report(name: str, folder: Path) -> None:
-    """Upload the page and the figures of a pair's report to MLflow, as the run "comparison"."""
+    """Upload the gains, the page and the figures of a pair's report to MLflow, as the run "comparison"."""
     with tracked_run(name, "comparison", True, {"stage": "compare", "pair": name}, {}) as run:
+        _record_gains(run.tracker, folder / "comparison.csv")
         run.tracker.file(folder / "index.html")
         for path in sorted(folder.glob("figures/*.png")):
             if not path.name.startswith("confusion-"):  # the run of each recipe has its own
                 run.tracker.file(path, "figures")
+
+
+def _record_gains(tracker: Tracker, table: Path) -> None:
+    """Log each recipe's control, and the means over the seeds of its gain and of the gap that it closes."""
+    rows = csv.DictReader(table.read_text(encoding="utf-8").splitlines())
+    for recipe, group in groupby((row for row in rows if row.get("gain")), lambda row: row["recipe"]):
+        seeds = [*group]
+        known = {key: [float(row[key]) for row in seeds if row[key]] for key in ("gain", "gap_closed")}
+        tracker.metrics({f"{key}/{recipe}": fmean(values) for key, values in known.items() if values})
+        tracker.tags({f"control/{recipe}": seeds[0]["control"]})

@@ -3,7 +3,7 @@
 import math
 import statistics
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
@@ -14,9 +14,9 @@ from crossfade.metrics.base import Number
 from crossfade.metrics.numbers import NUMBERS
 
 BASELINE, ORACLE = "source_only", "oracle"
-"""The names of the baseline recipe and of the upper bound, which is trained on the target's labels."""
+"""The names of the usual control and of the upper bound, which is trained on the target's labels."""
 MIN_GAP = 0.01
-"""The smallest mIoU gap between baseline and oracle of which a share is reported; dividing by less amplifies noise."""
+"""The smallest mIoU gap between control and oracle of which a share is reported; dividing by less amplifies noise."""
 
 REQUIRED = ("miou", "iou", "pixel_accuracy", "temporal_consistency", "frames_per_second", "checkpoint")
 """The keys that every metrics file must have; files of earlier versions may lack any other."""
@@ -90,6 +90,8 @@ class Comparison:
         title: the pair in words, for example "street_plain → street_camera".
         published: published results for this setting, if there are any.
         size: the networks' input size (H, W), if it is known.
+        controls: {recipe: the recipe over which its gain is taken}; `source_only` for those that are not listed.
+        networks: {recipe: its network}, for metrics files that do not name it.
     """
 
     pair: str
@@ -99,6 +101,8 @@ class Comparison:
     title: str = ""
     published: Published | None = None
     size: tuple[int, int] | None = None
+    controls: Mapping[str, str] = field(default_factory=dict)
+    networks: Mapping[str, str] = field(default_factory=dict)
 
     def recipe(self, name: str) -> Recipe | None:
         """Return the recipe with this name, or None if it has no results."""
@@ -150,20 +154,38 @@ class Comparison:
         known = {} if self.published is None else self.published.class_iou(recipe.name)
         return {name: Value.of([iou / 100]) for name, iou in known.items()}
 
+    def control(self, recipe: Recipe) -> Recipe | None:
+        """Return the recipe over which this one's gain is taken, if that has results of the same network."""
+        return self._peer(recipe, self.controls.get(recipe.name, BASELINE))
+
+    def oracle(self, recipe: Recipe) -> Recipe | None:
+        """Return the upper bound of another recipe, if it has results of the same network."""
+        return self._peer(recipe, ORACLE)
+
+    def _peer(self, recipe: Recipe, name: str) -> Recipe | None:
+        other = self.recipe(name)
+        if other is None or name == recipe.name or not recipe.runs:
+            return None
+        own, its = (each.first.get("network", self.networks.get(each.name)) for each in (recipe, other))
+        return other if own == its else None
+
+    @property
+    def used_controls(self) -> list[Recipe]:
+        """Return the recipes over which a gain is taken."""
+        return [*{base.name: base for base in map(self.control, self.recipes) if base}.values()]
+
     def gain(self, recipe: Recipe) -> Value:
-        """Return the mIoU gain over the baseline, paired by seed, in [-1, 1]; the baseline itself has none."""
-        base = self.recipe(BASELINE)
-        if base is None or recipe.name == BASELINE:
-            return Value.of([])
-        return Value.of(_differences(recipe, base, NUMBERS["miou"]))
+        """Return the mIoU gain over the recipe's control, paired by seed, in [-1, 1]; it is unknown without one."""
+        base = self.control(recipe)
+        return Value.of([] if base is None else _differences(recipe, base, NUMBERS["miou"]))
 
     def gap_closed(self, recipe: Recipe) -> Value:
-        """Return the share of the domain gap that a recipe closes: (recipe - baseline) / (oracle - baseline).
+        """Return the share of the domain gap that a recipe closes: (recipe - control) / (oracle - control).
 
-        It is computed for each seed. It is unknown for the baseline and the oracle themselves, and without `has_gap`.
+        It is computed for each seed. It is unknown unless all three have one network, and without `has_gap_above`.
         """
-        base, bound = self.recipe(BASELINE), self.recipe(ORACLE)
-        if base is None or bound is None or recipe.name in (BASELINE, ORACLE) or not self.has_gap:
+        base, bound = self.control(recipe), self.oracle(recipe)
+        if base is None or bound is None or not self.has_gap_above(base):
             return Value.of([])
         fractions = []
         for seed in sorted(set(recipe.runs) & set(base.runs) & set(bound.runs)):
@@ -175,9 +197,13 @@ class Comparison:
 
     @property
     def has_gap(self) -> bool:
-        """Return whether the oracle beats the baseline by at least `MIN_GAP` in every seed that both have."""
-        base, bound = self.recipe(BASELINE), self.recipe(ORACLE)
-        if base is None or bound is None:
+        """Return whether `has_gap_above` holds for any control."""
+        return any(map(self.has_gap_above, self.used_controls))
+
+    def has_gap_above(self, base: Recipe) -> bool:
+        """Return whether a recipe's oracle beats it by at least `MIN_GAP` in every seed that both have."""
+        bound = self.oracle(base)
+        if bound is None:
             return False
         gaps = [gap for gap in _differences(bound, base, NUMBERS["miou"]) if gap is not None]
         return bool(gaps) and min(gaps) >= MIN_GAP

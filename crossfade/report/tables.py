@@ -6,6 +6,7 @@ Notes mark `code` with backticks.
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
 
+from crossfade.labels.matches import counted
 from crossfade.metrics.base import Number, TableName
 from crossfade.metrics.numbers import NUMBERS
 from crossfade.report.comparison import BASELINE, MIN_GAP, ORACLE, Comparison, Recipe, Value
@@ -216,26 +217,46 @@ def checkpoint_text(recipe: Recipe) -> str:
 
 def result_sentence(comparison: Comparison) -> str:
     """Summarize the best recipe's gain in one sentence; the result is empty if there is nothing to compare."""
-    contenders = [r for r in comparison.recipes if r.name not in (BASELINE, ORACLE) and r.miou.seeds]
-    base = comparison.recipe(BASELINE)
     if comparison.recipes and not comparison.scored:
         return (
             "The target has no labels, so accuracy is unknown; compare the label-free metrics and watch the videos. "
             "To measure it, label some frames, and set `labels` of the data set to their folder."
         )
-    if not contenders or base is None:
+    contenders = [r for r in comparison.recipes if r.name != ORACLE and comparison.gain(r).seeds]
+    top = max(contenders, key=lambda r: r.miou.mean, default=None)
+    if top is None or (base := comparison.control(top)) is None:
         return ""
-    top = max(contenders, key=lambda r: r.miou.mean)
     gain = comparison.gain(top)
-    if not gain.seeds:
-        return ""
     if gain.mean <= 0:
-        return f"No recipe is above {BASELINE} ({base.miou.format(100)} mIoU)."
-    sentence = f"{top.name} reaches {top.miou.format(100)} mIoU, {gain.format(100)} points above {BASELINE}"
+        others = (r.miou.mean for r in comparison.recipes if r.name != ORACLE)
+        subject = f"{top.name} is not" if any(miou > base.miou.mean for miou in others) else "No recipe is"
+        return f"{subject} above {base.name} ({base.miou.format(100)} mIoU)."
+    sentence = f"{top.name} reaches {top.miou.format(100)} mIoU, {gain.format(100)} points above {base.name}"
     gap = comparison.gap_closed(top)
     if gap.seeds:
         sentence += f", closing {gap.format(100, 0)} % of the gap to the {ORACLE}"
     return sentence + "."
+
+
+def score_notes(comparison: Comparison) -> list[str]:
+    """Say what the mIoU rests on, and over which control each gain is taken; the list is empty without labels."""
+    if not comparison.scored:
+        return []
+    notes, recipes, controls = [], comparison.recipes, comparison.used_controls
+    if frames := recipes[0].first.get("frames"):
+        absent = [name for name in comparison.classes if not any(recipe.iou(name).seeds for recipe in recipes)]
+        lacking = f", and leaves out what their labels lack: {', '.join(absent)}" if absent else ""
+        notes.append(f"The mIoU is that of {counted(frames, 'labeled frame')}{lacking}.")
+    alone = [r.name for r in recipes if r.name != BASELINE and r not in controls and not comparison.control(r)]
+    above = [
+        f"`{base.name}` for {', '.join(r.name for r in recipes if comparison.control(r) is base)}" for base in controls
+    ]
+    if controls:
+        named = "; ".join(above) if len(controls) > 1 else f"`{controls[0].name}`"
+        notes.append(f"Gain: mIoU points above the control of the same network and seed: {named}.")
+    if alone:
+        notes.append(f"No gain without a `control` of the same network: {', '.join(alone)}.")
+    return notes
 
 
 def results_notes(comparison: Comparison) -> list[str]:
@@ -255,19 +276,18 @@ def results_notes(comparison: Comparison) -> list[str]:
             "from 0 (certain) to 100. Density: soft neighborhood density of the predictions; higher means tighter "
             "clusters. Watch the videos before choosing a model."
         )
-    elif comparison.recipe(BASELINE) is None:
-        notes.append(f"No recipe is called `{BASELINE}`, so gains over it are unknown.")
     else:
-        notes.append(f"Gain: mIoU points above `{BASELINE}` of the same seed. Pixels: pixel accuracy.")
+        notes += [*score_notes(comparison), "Pixels: pixel accuracy."]
     if comparison.published:
         notes.append("Published: the mIoU stated by a paper or its code. All other numbers are measured here.")
     if comparison.recipe(ORACLE):
-        notes.append(f"`{ORACLE}` is trained on the target's labels: an upper bound, not a competitor.")
-        if comparison.scored and comparison.recipe(BASELINE) and not comparison.has_gap:
-            notes.append(
-                f"`{ORACLE}` is not at least {MIN_GAP * 100:g} mIoU point above `{BASELINE}` in every seed, so the "
-                "share of the gap that a recipe closes is not shown."
-            )
+        notes.append(f"`{ORACLE}` is trained on the target's labels: an upper bound of its network, not a competitor.")
+        notes += [
+            f"`{ORACLE}` is not at least {MIN_GAP * 100:g} mIoU point above `{base.name}` in every seed, so the "
+            "share of that gap that a recipe closes is not shown."
+            for base in comparison.used_controls
+            if comparison.scored and comparison.oracle(base) and not comparison.has_gap_above(base)
+        ]
     if comparison.optical_flow:
         notes.append(
             "TC, temporal consistency: mIoU between each prediction and the previous one warped onto it by optical "

@@ -14,6 +14,7 @@ from crossfade.report.tables import (
     published_table,
     result_sentence,
     results_table,
+    score_notes,
     seeds_text,
 )
 
@@ -66,6 +67,7 @@ def _footer_lines(comparison: Comparison) -> list[str]:
     seeds = sorted({seed for recipe in comparison.recipes for seed in recipe.runs})
     lines = [f"every recipe was trained with {seeds_text(seeds)}"] if len(seeds) == 1 else []
     lines += [f"seeds: {seeds_text(seeds)}; ± is the standard deviation over them"] if len(seeds) > 1 else []
+    lines += [note.replace("`", "") for note in score_notes(comparison)]
     if comparison.optical_flow:
         lines.append(f"TC is measured with optical flow: {comparison.optical_flow.replace('`', '')}")
     lines += [f"left out: {recipe.name}: {recipe.left_out}" for recipe in comparison.left_out]

@@ -65,7 +65,7 @@ def csv_text(comparison: Comparison) -> str:
     Recipes without a result have one row with the reason in the column left_out.
     """
     header = ["pair", "recipe", "seed", *NUMBERS, "published_miou", "gap_closed", "optical_flow", "checkpoint"]
-    header += [*(f"iou_{name}" for name in comparison.classes), "left_out"]
+    header += [*(f"iou_{name}" for name in comparison.classes), "left_out", "control", "gain"]
     file = io.StringIO()
     writer = csv.DictWriter(file, header, restval="", lineterminator="\n")
     writer.writeheader()
@@ -85,6 +85,8 @@ def _csv_row(comparison: Comparison, recipe: Recipe, seed: int) -> dict[str, obj
         "seed": seed,
         **{name: _format_number(number.read(metrics)) for name, number in NUMBERS.items()},
         "published_miou": _format_mean(comparison.published_miou(recipe)),
+        "control": base.name if (base := comparison.control(recipe)) else "",
+        "gain": _format_mean(comparison.gain(alone)),
         "gap_closed": _format_mean(comparison.gap_closed(alone)),
         "optical_flow": metrics["temporal_consistency"].get("optical_flow") or "",
         "checkpoint": checkpoint_text(alone),

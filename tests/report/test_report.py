@@ -137,8 +137,8 @@ def test_a_missing_baseline_is_noted(tmp_path):
     for first in ("source_only", "baseline"):
         found, _ = write(tmp_path / first, {first: {0: 0.3}, "stcl": {0: 0.4}}, pictures=False)
         texts[first] = markdown(read_results("toy", found))
-    assert "No recipe is called `source_only`" in texts["baseline"]
-    assert "No recipe" not in texts["source_only"]
+    assert "No gain without a `control` of the same network: baseline, stcl." in texts["baseline"]
+    assert "No gain" not in texts["source_only"]
 
 
 def test_different_versions_of_the_code_are_noted(tmp_path):
