@@ -27,9 +27,9 @@ from crossfade.data.spacing import spread_evenly, spread_irregularly
 from crossfade.data.survival import InputPlan
 from crossfade.data.video.sizes import usual_shape
 from crossfade.datasets.folder.config import OwnFolderConfig
-from crossfade.datasets.folder.index import as_footage, find_files
+from crossfade.datasets.folder.index import as_footage, describe_use, find_files
 from crossfade.datasets.folder.labels import id_table
-from crossfade.datasets.folder.splits import describe_scored, find_videos, own_splits
+from crossfade.datasets.folder.splits import find_videos, own_splits
 from crossfade.datasets.frames_with_labels import open_footage
 from crossfade.datasets.street.towns import TOWNS, street_classes, street_synonyms
 from crossfade.errors import UserError, error_context
@@ -104,7 +104,7 @@ LAPTOP = {
 }
 """Settings of the default budget."""
 ORACLE = """\
-  oracle:              # learns from the labels of the target's split "train": the upper bound
+  oracle:              # the upper bound of lite0; it is left out unless the target's split "train" has labels
     network: lite0
     method: {name: supervised, domain: target}
 """
@@ -260,8 +260,12 @@ def plan_experiment(source: Side, target: Side, classes: Path | None, on_gpu: bo
     values |= _for_gpu(plan, len(street) == len(space.classes)) if on_gpu else LAPTOP
     memory = Template(MEMORY).substitute(values)
     values["continued"] = f"\n  - {memory}" if found.has_videos else f"[]   # for frames of video: [{memory}]"
-    if not known.has_own_splits and source.root.resolve() != target.root.resolve():  # nothing of it is scored
-        sections["source"] |= {"splits": {"train": 1.0}}
+    if source.root.resolve() != target.root.resolve():  # nothing of the source is scored
+        sections["source"] |= {} if known.has_own_splits else {"splits": {"train": 1.0}}
+        sections["target"] |= {"score_all": True}
+    used = OwnFolderConfig(root=target.root, frames=values["frames"], **sections["target"])
+    said.append(f"source: up to {values['source_images']} frames are used, and one for each class that they lack")
+    said += [f"target: {sentence}" for sentence in describe_use(used)]
     teacher = tuple(read_presets()["adapt"]["gpu"]["teacher"]["size"]) if on_gpu else SIZE
     for name, each in (("source", known), ("target", found)):
         section = sections[name]
@@ -374,8 +378,7 @@ def _inspect_domain(name: str, side: Side) -> _DomainSummary:
         if files.images:
             videos = find_videos(config.model_copy(update={"frames": None}), files)
             splits = tuple({split for split, _ in videos})
-            labels = [*files.matched.values()]
-            notes = [*files.notes, *(describe_scored(files, videos) if name == "target" else ())]
+            labels, notes = [*files.matched.values()], [*files.notes]
             photos = [files.root / image.path for image in spread_evenly(files.images, PREVIEW_FRAMES)]
             frames = [Example.of(photo.name, read_image(photo.parent, photo.name)) for photo in photos]
             sizes = [image_size(files.root / image.path) for image in spread_evenly(files.images, SAMPLED_SIZES)]

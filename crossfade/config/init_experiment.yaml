@@ -10,7 +10,7 @@ pairs:
 
 data_sets:             # paths.yaml says where they are
   source: {kind: folder, frames: $source_images, sequences: false$source}   # for real: without `frames`; a temporal module needs `sequences: true`
-  target: {kind: folder, frames: $frames$target}   # for real: without `frames`
+  target: {kind: folder, frames: $frames$target}   # for real: without `frames`; without `score_all`, an oracle gets 80 % of the labels
 
 optical_flow:
   source: {estimator: none}            # these recipes read single frames of the source

@@ -9,7 +9,7 @@ from crossfade.data.images import image_size
 from crossfade.data.label_space import IGNORE
 from crossfade.labels.classes.id_table import IdTable
 from crossfade.labels.masks.reader import LabelReader
-from crossfade.labels.matches import Label
+from crossfade.labels.matches import Label, counted
 from crossfade.progress import ProgressBar
 
 
@@ -41,6 +41,12 @@ def describe_subset(used: int, total: int) -> list[str]:
     """Say how many frames are used and how to use more, unless all are."""
     advice = "for more, raise the data set's `frames` in a project, or --minutes or --steps of `crossfade adapt`"
     return [f"{used} of the {total} frames are used; {advice}"] if used < total else []
+
+
+def describe_scored_labels(scored: int, total: int, lacking: Sequence[str] = (), split: str = "val") -> str:
+    """Say how many labels are held out for scores; `lacking` names the videos with labels of which none is."""
+    names = f", none of {', '.join(lacking[:5])}{', …' * (len(lacking) > 5)}" if lacking else ""
+    return f"held out for scores, in the split {split}: {scored} of {counted(total, 'label')}{names}"
 
 
 def frame_size(label: Label) -> tuple[int, int]:

@@ -207,7 +207,9 @@ def _labeled_domains(pair: DomainPair, method: Method, train_labels: int | None)
     target = few or pair.labeled_target
     if not any(frame.label for video in target.videos for frame in video.frames):
         splits = "+".join(pair.labeled_target.splits) or "a split apart from evaluation"
-        raise LeftOutError(f"{pair.config.target} has no labels in {splits}")
+        is_scored = any(frame.label for video in pair.evaluation.videos for frame in video.frames)
+        advice = "; all are scored, unless its `splits` (of footage: `for_oracle`) set some aside" if is_scored else ""
+        raise LeftOutError(f"{pair.config.target} has no labels in {splits}{advice}")
     return Domains(pair.source, target, _class_pixels(target))
 
 

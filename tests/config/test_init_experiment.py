@@ -99,7 +99,7 @@ def test_a_target_without_labels(here, capsys):
     raw = parse((here / "mine/params.yaml").read_text())
     assert raw["label_spaces"]["own"]["ignored"] == [0]
     assert "oracle" not in raw["recipes"]
-    assert raw["data_sets"]["target"] == {"kind": "folder", "frames": 200}
+    assert raw["data_sets"]["target"] == {"kind": "folder", "frames": 200, "score_all": True}
 
 
 def test_other_ids_make_another_training(here):
@@ -215,4 +215,4 @@ def test_a_few_labels_are_trained_on_and_never_scored(here, is_video, few, is_sc
         [int(clips.label(frame.label).max()) for clip in clips.split(split) for frame in clip.frames if frame.label]
         for split in ("train", "val")
     )
-    assert (trained, {*scored}) == ([7, 7], {2} if is_scored else set())
+    assert (trained, scored) == ([7, 7], [2, 2] * is_scored)

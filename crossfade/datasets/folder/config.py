@@ -37,6 +37,8 @@ class OwnFolderConfig(FolderConfig):
         height: larger frames of videos are reduced to this height, pixels; images are read as they are.
         validation_of_each: whether a fraction in `splits` is taken from the end of each video or sequence, and not from
             the last ones, which are then never trained on. By default it is if there are no labels to score.
+        score_all: whether all labeled frames are in "val", however many `frames` allows, and the others in "train".
+            Splits that you define stay, and so does the last fifth if less than a fifth would be left to adapt to.
     """
 
     kind: Literal["folder"] = "folder"
@@ -50,6 +52,7 @@ class OwnFolderConfig(FolderConfig):
     frames: PositiveInt | None = None
     height: int = Field(default=480, ge=32)
     validation_of_each: bool | None = Field(default=None, repr=False)
+    score_all: bool = Field(default=False, repr=False)
 
     @property
     def label_places(self) -> dict[str, Path]:

@@ -2,7 +2,7 @@
 
 from collections.abc import Sequence
 from dataclasses import replace
-from itertools import groupby
+from itertools import groupby, pairwise
 from pathlib import Path
 
 from crossfade.data.folders import existing_folder, real_path
@@ -14,15 +14,21 @@ from crossfade.datasets.folder.config import OwnFolderConfig, input_paths
 from crossfade.datasets.folder.labels import check_classes, id_table, read_labels
 from crossfade.datasets.folder.splits import (
     CLIP_FRAMES,
+    MIN_UNSCORED,
     SHARES,
     Files,
+    count_scored,
     describe_scored,
     find_videos,
     held_out_sequences,
+    is_split_by_labels,
+    wants_all_scored,
 )
 from crossfade.datasets.footage import index as footage
 from crossfade.datasets.footage.config import FootageConfig, FootageLabels
+from crossfade.datasets.footage.files import open_videos
 from crossfade.datasets.footage.labeled_frames import keep_labeled_frames
+from crossfade.datasets.footage.labels import MIN_CLIP_FRAMES, find_labels
 from crossfade.datasets.spec import DatasetSpec
 from crossfade.errors import UserError
 from crossfade.io.files import expanded
@@ -32,7 +38,9 @@ from crossfade.labels.files.kinds import Sorted, label_pictures, sort_pictures
 from crossfade.labels.files.paths import Picture, describe, list_pictures, match
 from crossfade.labels.matches import Label, Matches, counted, label_count, left_out, places, range_notes
 from crossfade.labels.pictures.array_formats import ARRAY_SUFFIXES, HDF5_SUFFIXES
-from crossfade.labels.subset import describe_subset
+from crossfade.labels.subset import describe_scored_labels, describe_subset
+
+TOO_DENSE = "scoring all labels would leave too few frames to adapt to; to score all, add footage without labels"
 
 
 def prepare(config: OwnFolderConfig, folder: Path, workers: int = 1) -> Manifest:
@@ -42,16 +50,11 @@ def prepare(config: OwnFolderConfig, folder: Path, workers: int = 1) -> Manifest
         videos = as_footage(config)
         if config.sequences is False and config.is_all_for_training and videos.labels is not None:
             return keep_labeled_frames(videos, folder, config.frames)
-        return footage.prepare(videos, folder, workers)
+        return footage.prepare(videos, folder, workers, score_all=_count_if_all_scored(config, videos) > 0)
     root = files.root
-    files, found = _with_train_labels(config, files) if config.train_labels else (files, find_videos(config, files))
-    used = [image for _, images in found for image in images]
-    labels = read_labels(files.labels_of(used), config, folder)
-    is_limited = config.frames is not None and config.frames < len(files.images)
-    unlimited = find_videos(config.model_copy(update={"frames": None}), files) if is_limited else found
-    subset = describe_subset(len(used), sum(len(images) for _, images in unlimited))
-    held_out = footage.describe_held_out(held_out_sequences(config, found))
-    for sentence in (*files.notes, *subset, *labels.notes, *held_out, *describe_scored(files, found)):
+    files, found, usage = _select_images(config, files)
+    labels = read_labels(files.labels_of([image for _, images in found for image in images]), config, folder)
+    for sentence in (*files.notes, *labels.notes, *usage):
         print(f"{folder.name}: {sentence}")
     clips = []
     for split, images in found:
@@ -66,13 +69,65 @@ def prepare(config: OwnFolderConfig, folder: Path, workers: int = 1) -> Manifest
     return Manifest(folder.name, labels.table, folder, tuple(clips), reading=reading, bases=bases).save(folder)
 
 
-def _with_train_labels(config: OwnFolderConfig, files: Files) -> tuple[Files, list[tuple[str, Sequence[Picture]]]]:
-    """Split the images, and move those of `train_labels` into the split "train", as its only labeled ones."""
-    few = find_files(config.model_copy(update={"labels": config.train_labels}))
-    others = {image: label for image, label in files.labels.items() if image not in few.labels}
+def describe_use(config: OwnFolderConfig) -> list[str]:
+    """Say how many of a target's frames `prepare` will use, and how many of its labels are scored."""
+    files = find_files(config)
+    if files.images:
+        return _select_images(config, files)[2]
+    videos = as_footage(config)
+    used = f"up to {videos.clips} clips without labels are used"
+    if count := _count_if_all_scored(config, videos):
+        return [used, describe_scored_labels(count, count)]
+    if videos.labels is None or not videos.labels.for_oracle:
+        return [used]
+    part = f"only about the last {1 - videos.labels.for_oracle:.0%} of the labeled clips are scored"
+    return [used, part, TOO_DENSE] if config.score_all and not config.splits else [used, part]
+
+
+def _count_if_all_scored(config: OwnFolderConfig, videos: FootageConfig) -> int:
+    """Count the labels of videos if `score_all` applies, for which enough clips must fit between them; otherwise 0."""
+    if not config.score_all or config.splits or videos.labels is None:
+        return 0
+    opened, _ = open_videos(videos.patterns)
+    labels = find_labels(videos.labels, [*opened], [*opened.values()])
+    free = total = 0
+    for source, own in zip(opened.values(), labels, strict=True):
+        end = source.count or max(own, default=0) + 1
+        shortest = MIN_CLIP_FRAMES * max(1, round((source.rate or config.rate) / config.rate))
+        free += sum(b - a - 1 for a, b in pairwise([-1, *sorted(own), end]) if b - a > shortest)
+        total += end
+    return sum(map(len, labels)) if free >= MIN_UNSCORED * total else 0
+
+
+def _select_images(
+    config: OwnFolderConfig, files: Files
+) -> tuple[Files, list[tuple[str, Sequence[Picture]]], list[str]]:
+    """Return the files with the labels that are read, (split, images) of every clip, and sentences on what is used."""
+    if config.train_labels:
+        few = find_files(config.model_copy(update={"labels": config.train_labels}))
+        files = replace(
+            files, labels={image: label for image, label in files.labels.items() if image not in few.labels}
+        )
+        kept, found = _with_train_labels(config, files, few)
+    else:
+        kept, found = files, find_videos(config, files)
+    is_limited = config.frames is not None and config.frames < len(files.images)
+    unlimited = find_videos(config.model_copy(update={"frames": None}), files) if is_limited else found
+    used, total = (len({image for _, images in clips for image in images}) for clips in (found, unlimited))
+    said = [*describe_subset(used, total), *count_scored(files, found)]
+    if not is_split_by_labels(config, files):
+        said += [TOO_DENSE] if wants_all_scored(config, files) else []
+        said += footage.describe_held_out(held_out_sequences(config, found))
+    return kept, found, [*said, *describe_scored(kept, found)]
+
+
+def _with_train_labels(
+    config: OwnFolderConfig, files: Files, few: Files
+) -> tuple[Files, list[tuple[str, Sequence[Picture]]]]:
+    """Split the images, and move those that `few` labels into the split "train", as its only labeled ones."""
     found: list[tuple[str, Sequence[Picture]]] = [
         (split, [*run])
-        for split, images in find_videos(config, replace(files, labels=others))
+        for split, images in find_videos(config, files)
         for is_trained, run in groupby(images, lambda image: image.path in few.labels)
         if not is_trained
     ]
@@ -80,7 +135,7 @@ def _with_train_labels(config: OwnFolderConfig, files: Files) -> tuple[Files, li
     if not held_out:
         raise UserError(f"train_labels covers all held-out images of {files.root}: add images, or change `splits`")
     found += [("train", [image]) for image in few.images if image.path in few.labels]
-    labels = {image: label for image, label in others.items() if image in held_out} | dict(few.labels)
+    labels = {image: label for image, label in files.labels.items() if image in held_out} | dict(few.labels)
     notes = [*files.notes, f"to train on: {label_count(few.matched.values())}"]
     return Files(files.root, files.images, labels, {**files.matched, **few.matched}, notes), found
 

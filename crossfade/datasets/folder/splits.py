@@ -20,10 +20,12 @@ from crossfade.datasets.footage.survey import THUMBNAIL
 from crossfade.errors import UserError
 from crossfade.labels.files.paths import Picture, describe, sort_out
 from crossfade.labels.matches import Label
-from crossfade.labels.subset import with_every_class
+from crossfade.labels.subset import describe_scored_labels, with_every_class
 
 SHARES: Mapping[str, float] = {"train": 0.8, "val": 0.2}
 """The default split fractions, for a folder that defines no splits."""
+MIN_UNSCORED = 0.2
+"""The fraction of the frames that must be left to adapt to if all labels are scored."""
 SPLIT_LIST_FOLDERS = ("", "ImageSets/Segmentation/")
 """Folders in which train.txt and val.txt are looked for."""
 CLIP_FRAMES = 12
@@ -67,6 +69,8 @@ def find_videos(config: OwnFolderConfig, files: Files) -> list[tuple[str, Sequen
     Raises a UserError if a list names a missing image, or a split has no image.
     """
     sequences = _is_video(files) if config.sequences is None else config.sequences
+    if is_split_by_labels(config, files):
+        return _split_by_labels(files, CLIP_FRAMES if sequences else 1, config.frames)
     found: list[tuple[str, Sequence[Picture]]] = []
     for split, images in _assign_splits(config, files, sequences).items():
         length = 1 if not sequences else CLIP_FRAMES if config.frames else len(images)
@@ -76,12 +80,44 @@ def find_videos(config: OwnFolderConfig, files: Files) -> list[tuple[str, Sequen
             count = max(1, round(config.frames * len(clips) / len(images)))
             labeled = [k for k, clip in enumerate(clips) if any(p.path in files.labels for p in clip)]
             others = sorted({*range(len(clips))} - {*labeled})
+            if config.score_all and split != "train":
+                count = max(count, len(labeled))
             chosen = (spread_irregularly if split == "train" else spread_evenly)(labeled, count)
             if split == "train" and config.is_like_a_source:  # a target's labels must not choose what is trained on
                 chosen = with_every_class(chosen, [*map(files.labels_of, clips)], id_table(config))
             clips = [clips[k] for k in sorted(chosen + spread_evenly(others, count - len(chosen)))]
         found += [(split, clip) for clip in clips]
     return found
+
+
+def wants_all_scored(config: OwnFolderConfig, files: Files) -> bool:
+    """Return whether there are labels for `score_all`, and no splits of the user's that ask to train on some."""
+    return config.score_all and bool(files.labels) and not config.splits and own_splits(files) is None
+
+
+def is_split_by_labels(config: OwnFolderConfig, files: Files) -> bool:
+    """Return whether all labels are scored, which must leave enough images to adapt to."""
+    return wants_all_scored(config, files) and len(files.labels) <= (1 - MIN_UNSCORED) * len(files.images)
+
+
+def _split_by_labels(files: Files, length: int, most: int | None) -> list[tuple[str, Sequence[Picture]]]:
+    """Put the clips of `length` images that have a label into "val", and about `most` other images into "train".
+
+    If most clips have a label, the images between their labeled ones are trained on too.
+    """
+
+    def is_labeled(image: Picture) -> bool:
+        return image.path in files.labels
+
+    runs = [[*group] for _, group in groupby(files.images, _sequence_of)]
+    clips = [run[k : k + length] for run in runs for k in range(0, len(run), length)]
+    scored = [clip for clip in clips if any(map(is_labeled, clip))]
+    others = [clip for clip in clips if not any(map(is_labeled, clip))]
+    if len(others) < len(scored):
+        others = [[*part] for clip in clips for has_labels, part in groupby(clip, is_labeled) if not has_labels]
+    if most is not None:
+        others = spread_evenly(others, max(1, round(most * len(others) / sum(map(len, others)))))
+    return [(split, clip) for split, own in (("train", others), ("val", scored)) for clip in own]
 
 
 def held_out_sequences(config: OwnFolderConfig, found: Sequence[tuple[str, Sequence[Picture]]]) -> list[str]:
@@ -91,6 +127,18 @@ def held_out_sequences(config: OwnFolderConfig, found: Sequence[tuple[str, Seque
         return []
     trained = {_sequence_of(clip[0]) for split, clip in found if split == "train"}
     return sorted(name.strip("/") for name in {_sequence_of(clip[0]) for _, clip in found} - trained)
+
+
+def count_scored(files: Files, found: Sequence[tuple[str, Sequence[Picture]]]) -> list[str]:
+    """Say how many of the labels are in the scored split of `find_videos`, and name the folders that these lack."""
+    held_out = {split for split, _ in found} & {"val", "test"}
+    if not files.labels or not held_out:
+        return []
+    name = "val" if "val" in held_out else "test"
+    labeled = {image for image in files.images if image.path in files.labels}
+    scored = labeled & {image for split, clip in found if split == name for image in clip}
+    lacking = sorted({image.folder for image in labeled if image.folder} - {image.folder for image in scored})
+    return [describe_scored_labels(len(scored), len(labeled), lacking, name)]
 
 
 def describe_scored(files: Files, found: Sequence[tuple[str, Sequence[Picture]]]) -> list[str]:

@@ -41,6 +41,7 @@ from crossfade.errors import UserError
 from crossfade.io.files import jpeg_bytes, png_bytes, write_json, write_zip
 from crossfade.labels.masks.reader import LabelReader
 from crossfade.labels.matches import Matches, counted
+from crossfade.labels.subset import describe_scored_labels
 from crossfade.progress import ProgressBar
 
 SELECTION = "selection.json"
@@ -62,9 +63,10 @@ class Labeled:
         return bool(times[0] <= self.video.frames[-1].time + 1e-6 and times[-1] >= self.video.frames[0].time - 1e-6)
 
 
-def prepare(config: FootageConfig, folder: Path, workers: int = 1) -> Manifest:
+def prepare(config: FootageConfig, folder: Path, workers: int = 1, *, score_all: bool = False) -> Manifest:
     """Select the clips and write them below `folder`; `folder`/manifest.parquet is written last.
 
+    With `score_all`, the split "val" is the clips around all of `labels`, and nothing else.
     Raises a UserError if there is no footage, a file cannot be read, or the footage is too short.
     """
     footage, sentences = open_videos(config.patterns)
@@ -81,18 +83,19 @@ def prepare(config: FootageConfig, folder: Path, workers: int = 1) -> Manifest:
     ids = UNLABELED
     some = config.labels or config.train_labels
     if some is not None:
-        labeled, ids = _write_labeled_clips(folder, config, read_table(some.table), footage, surveys)
+        labeled, ids = _write_labeled_clips(folder, config, read_table(some.table), footage, surveys, score_all)
     least = 1 if any(clip.video.split == "val" for clip in labeled) else 2
-    found = _find_unlabeled_clips(config, surveys, labeled)
+    found = _find_unlabeled_clips(config, surveys, labeled, score_all)
     # A few seconds of video make a few short clips.
     while sum(stretch.count > 1 for stretch in found) < least and config.clip_frames > MIN_CLIP_FRAMES:
         config = config.model_copy(update={"clip_frames": max(MIN_CLIP_FRAMES, config.clip_frames // 2)})
-        found = _find_unlabeled_clips(config, surveys, labeled)
+        found = _find_unlabeled_clips(config, surveys, labeled, score_all)
     # Labeled clips that are trained on may cover all of the footage, as they do a simulator's.
     is_covered = config.labels is not None and any(clip.video.split == "train" for clip in labeled)
     if len(found) < least and not is_covered:
         raise _too_short_error(config, surveys, least)
     selected, splits = _select_batches(found, config, least - 1) if found else ([], [])
+    splits = ["train"] * len(splits) if score_all else splits
     kept = [replace(clip.video, batch=config.batch_of(clip.source)) for clip in labeled]
     with ProgressBar(f"writing clips of {folder.name}", len(selected)) as bar:
         for v, source in enumerate(sources):
@@ -110,7 +113,7 @@ def prepare(config: FootageConfig, folder: Path, workers: int = 1) -> Manifest:
     unused = _describe_unused([*footage], used, {stretch.video for stretch in found}, config)
     trained = {stretch.video for stretch, split in zip(selected, splits, strict=True) if split == "train"}
     trained |= {clip.source for clip in labeled if clip.video.split == "train"}
-    if not config.validation_of_each:
+    if not config.validation_of_each and not score_all:
         unused += describe_held_out([path.name for v, path in enumerate(footage) if v in used - trained])
     for sentence in (summary, *unused):
         print(f"{folder.name}: {sentence}")
@@ -197,11 +200,28 @@ def _assign_splits(groups: Sequence[int], held_out: int) -> list[str]:
 
 
 def _find_unlabeled_clips(
-    config: FootageConfig, surveys: Sequence[Survey], labeled: Sequence[Labeled]
+    config: FootageConfig, surveys: Sequence[Survey], labeled: Sequence[Labeled], score_all: bool
 ) -> list[Stretch]:
-    """List the clips that may be kept as unlabeled footage: those that overlap none of the `labeled` clips."""
+    """List the clips that may be kept as unlabeled footage: those that overlap none of the `labeled` clips.
+
+    If that loses most of them to `score_all`, they only avoid the labeled frames themselves.
+    """
     found = [stretch for v, survey in enumerate(surveys) for stretch in find_stretches(v, survey, config)]
-    return [stretch for stretch in found if not any(clip.overlaps(stretch, surveys) for clip in labeled)]
+    apart = [stretch for stretch in found if not any(clip.overlaps(stretch, surveys) for clip in labeled)]
+    if not score_all or 2 * len(apart) >= len(found):
+        return apart
+    taken = {
+        (clip.source, int(np.abs(surveys[clip.source].times - frame.time).argmin()))
+        for clip in labeled
+        for frame in clip.video.frames
+        if frame.label is not None
+    }
+    parts = []
+    for stretch in found:
+        places = [(stretch.video, stretch.first + k) for k in range(stretch.count)]
+        runs = [[*run] for is_taken, run in groupby(places, lambda place: place in taken) if not is_taken]
+        parts += [Stretch(*run[0], len(run)) for run in runs if len(run) >= MIN_CLIP_FRAMES]
+    return parts
 
 
 def _too_short_error(config: FootageConfig, surveys: Sequence[Survey], least: int) -> UserError:
@@ -242,7 +262,12 @@ def _write_stretches(
 
 
 def _write_labeled_clips(
-    folder: Path, config: FootageConfig, table: IdTable, footage: Mapping[Path, FrameSource], surveys: Sequence[Survey]
+    folder: Path,
+    config: FootageConfig,
+    table: IdTable,
+    footage: Mapping[Path, FrameSource],
+    surveys: Sequence[Survey],
+    score_all: bool,
 ) -> tuple[list[Labeled], str]:
     """Write the clips around labeled frames, and return them with their label mapping.
 
@@ -256,10 +281,15 @@ def _write_labeled_clips(
     scored: list[LabeledClip] = []
     splits: dict[int, str] = {}
     if config.labels is not None:
-        scored = _plan_labeled(config, matches[config.labels], footage, surveys)
-        share = config.labels.for_oracle
+        scored = _plan_labeled(config, matches[config.labels], footage, surveys, keep_all=score_all)
+        share = 0.0 if score_all else config.labels.for_oracle
         for_oracle = len(scored) if share == 1 else round(share * (len(scored) - 1))
         splits = {id(plan): "train" if k < for_oracle else "val" for k, plan in enumerate(scored)}
+        if held_out := scored[for_oracle:]:
+            lacking = {plan.video for plan in scored} - {plan.video for plan in held_out}
+            names = [path.name for v, path in enumerate(footage) if v in lacking]
+            count = sum(len(plan.labels) for plan in held_out)
+            print(f"{folder.name}: {describe_scored_labels(count, len(matches[config.labels].labels), names)}")
     plans = list(scored)
     if config.train_labels is not None:
         plans += _plan_labeled(config, matches[config.train_labels], footage, surveys, scored)
@@ -284,8 +314,12 @@ def _plan_labeled(
     footage: Mapping[Path, FrameSource],
     surveys: Sequence[Survey],
     scored: Sequence[LabeledClip] = (),
+    keep_all: bool = False,
 ) -> list[LabeledClip]:
-    """Plan the clips around the frames of one label folder, without overlapping the evaluation clips `scored`."""
+    """Plan the clips around the frames of one label folder, without overlapping the evaluation clips `scored`.
+
+    With `keep_all`, a frame that is too close to a cut for a clip is kept alone.
+    """
     plans: list[LabeledClip] = []
     alone: list[Path] = []
     sources = [*footage.values()]
@@ -299,7 +333,7 @@ def _plan_labeled(
         cuts += [(plan.indices[0] - 1, plan.indices[-1] + 1) for plan in taken]
         own = plan_clips(v, known, step, config.clip_frames, cuts)
         single = sorted(known.keys() - {k for plan in own for k in plan.labels})
-        if sources[v].rate is None:
+        if keep_all or sources[v].rate is None:
             own, single = [*own, *(LabeledClip(v, (k,), {k: known[k]}) for k in single)], []
         plans += own
         alone += [known[k] for k in single]

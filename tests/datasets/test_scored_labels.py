@@ -1,0 +1,96 @@
+"""The labels that are given for scores are all scored, and the output counts those that are."""
+
+from pathlib import Path
+
+import numpy as np
+import pytest
+from helpers.quick_adaptation import pan, write_video
+
+from crossfade.cli.main import main
+from crossfade.config.schema import read_params
+from crossfade.datasets import prepare_data_set
+from crossfade.io.files import write_png
+
+CAMERAS = ("door", "hall", "yard")
+IDS = np.repeat(np.array([[0, 1]], np.uint8), 72, 0).repeat(48, 1)
+both_kinds = pytest.mark.parametrize("suffix", [".mp4", ""], ids=["videos", "folders of frames"])
+
+
+@pytest.fixture(autouse=True)
+def here(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+
+
+def film(suffix, labeled, length=36):
+    for seed, name in enumerate(CAMERAS):
+        write_video(f"footage/{name}{suffix}", pan(seed, length))
+        for k in labeled:
+            write_png(Path(f"marked/{name}{'_' if suffix else '/'}{k:03d}.png"), IDS)
+
+
+def prepared(**options):
+    section = {"kind": "folder", "root": "footage", "labels": "../marked", "score_all": True}
+    return prepare_data_set(section | options, Path("target").absolute())
+
+
+def frames(manifest, split):
+    return [frame for video in manifest.split(split) for frame in video.frames]
+
+
+def labels(manifest):
+    return [sum(frame.label is not None for frame in frames(manifest, split)) for split in ("train", "val")]
+
+
+@both_kinds
+def test_a_new_project_scores_every_label_and_adapts_to_other_frames(suffix, capsys):
+    film(suffix, (5, 15, 27, 35))
+    write_video("sim/images", pan(9, 3))
+    for k in range(3):
+        write_png(Path(f"sim/labels/{k:03d}.png"), IDS)
+    Path("sim/classes.txt").write_text("belt\ncrate\n")
+    assert main(["init", "mine", "--source", "sim", "--target", "footage", "--target-labels", "marked"]) == 0
+    assert "split val: 12 of 12 labels\n" in capsys.readouterr().out
+    params = read_params(Path("mine/params.yaml"))
+    assert "oracle" in params.recipes
+    found = prepare_data_set(params.data_sets["target"], Path("target").absolute())
+    assert "split val: 12 of 12 labels\n" in capsys.readouterr().out
+    assert labels(found) == [0, 12]
+    trained = {found.image(frame.image).tobytes() for frame in frames(found, "train")}
+    assert len(trained) == (87 if suffix else 3 * 32)  # `frames` allows 16 of the 18 clips of the videos
+    assert trained.isdisjoint(found.image(frame.image).tobytes() for frame in frames(found, "val") if frame.label)
+
+
+@both_kinds
+def test_scored_clips_stay_apart_from_enough_other_footage(suffix):
+    film(suffix, (11,))
+    found = prepared(sequences=True)
+    assert (labels(found), len(frames(found, "train")), len(frames(found, "val"))) == ([0, 3], 72, 36)
+
+
+def test_a_label_between_two_cuts_is_scored():
+    write_video("footage/a.mp4", pan(0, 24) + pan(1, 1) + pan(2, 24))
+    write_png(Path("marked/a_24.png"), IDS)
+    assert labels(prepared()) == [0, 1]
+
+
+def test_frames_limits_the_training_and_not_the_score(capsys):
+    film("", range(4), 10)
+    assert labels(prepared(frames=2, sequences=False)) == [0, 12]
+    assert "14 of the 30 frames are used" in capsys.readouterr().out
+    assert labels(prepared(frames=2, sequences=False, splits={"val": "yard/*", "train": 1.0})) == [2, 4]
+
+
+@both_kinds
+@pytest.mark.parametrize("options", [{"score_all": False}, {"splits": {"train": 0.8, "val": 0.2}}])
+def test_labels_that_are_trained_on_do_not_count_as_scored(suffix, options, capsys):
+    film(suffix, (11,))
+    assert labels(prepared(**options)) == [2, 1]
+    assert f"1 of 3 labels, none of door{suffix}, hall{suffix}\n" in capsys.readouterr().out
+
+
+@both_kinds
+def test_a_target_with_every_frame_labeled_keeps_some_to_adapt_to(suffix, capsys):
+    film(suffix, range(10), 10)
+    trained, scored = labels(prepared())
+    assert (trained, scored) == ((20, 10) if suffix else (24, 6))
+    assert f"{scored} of 30 labels" in capsys.readouterr().out
