@@ -44,9 +44,9 @@ def describe_subset(used: int, total: int) -> list[str]:
 
 
 def describe_scored_labels(scored: int, total: int, lacking: Sequence[str] = (), split: str = "val") -> str:
-    """Say how many labels are held out for scores; `lacking` names the videos with labels of which none is."""
+    """Say how many labels are held out; `lacking` names the videos with labels of which none is."""
     names = f", none of {', '.join(lacking[:5])}{', …' * (len(lacking) > 5)}" if lacking else ""
-    return f"held out for scores, in the split {split}: {scored} of {counted(total, 'label')}{names}"
+    return f"held out in the split {split}: {scored} of {counted(total, 'label')}{names}"
 
 
 def frame_size(label: Label) -> tuple[int, int]:
