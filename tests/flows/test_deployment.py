@@ -110,3 +110,12 @@ def test_the_compose_worker_has_a_gpu_the_default_cuda_build_of_torch_and_shared
     assert worker["image"] != services["mlflow"]["image"]  # or the two builds would overwrite each other
     assert worker["gpus"] == "all"
     assert int(worker["shm_size"].removesuffix("gb")) >= 4
+
+
+def test_the_manual_names_a_deployment_with_its_flow():
+    """Prefect ignores `--pool` if a name matches several deployments."""
+    deployments = yaml.safe_load((ROOT / "prefect.yaml").read_text())["deployments"]
+    known = [f"{each['entrypoint'].rpartition(':')[2]}/{each['name']}" for each in deployments]
+    manual = "".join(page.read_text() for page in (ROOT / "deploy/README.md", *ROOT.glob("docs/**/*.md")))
+    named = re.findall(r"prefect (?:deploy .*--name|deployment run) ([\w/]+)", manual)
+    assert {known.count(name) for name in named} == {1}
