@@ -42,9 +42,9 @@ def download_model(address: str) -> Path:
         folder = Path(mlflow.artifacts.download_artifacts(address, dst_path=copy.name))
     except Exception as error:  # those of MLflow, requests and the stores have no common base
         raise UserError(
-            f"{address} cannot be loaded from MLflow at {uri} ({first_line(error)}): write models:/NAME@candidate for "
-            "the newest version, models:/NAME@champion for the one with that alias, models:/NAME/NUMBER, or "
-            "runs:/ID/model"
+            f"{address} cannot be loaded from MLflow at {uri} ({first_line(error)}): check that the server and its "
+            "store of files answer, and that the address is models:/NAME@candidate for the newest version, "
+            "models:/NAME@champion for the one with that alias, models:/NAME/NUMBER, or runs:/ID/model"
         ) from error
     described = sorted((folder / "data").glob("*/model.json"))
     if not described:
