@@ -129,3 +129,5 @@ SEND: dict[str, Callable[..., None]] = {
     "figure": _figure, "table": _table, "file": _file, "model": _model, "end": _end,
 }  # fmt: skip
 """The function that sends each kind of entry."""
+WITH_FILES = ("figure", "table", "file", "model")
+"""The kinds of entries that are uploaded as files."""

@@ -13,7 +13,7 @@ from crossfade.tracking.entries import PROVISIONAL_NAME_TAG
 from crossfade.tracking.mlflow import DEFAULT_URI
 from crossfade.tracking.model import WEIGHTS_TAG, upload_model
 from crossfade.tracking.relocation import follow_project
-from crossfade.tracking.send import quiet_environment
+from crossfade.tracking.send import quiet_environment, time_for_files
 
 MODEL_URI_PREFIX = "models:/"
 MODEL_URI_PREFIXES = (MODEL_URI_PREFIX, "runs:/")
@@ -39,7 +39,8 @@ def download_model(address: str) -> Path:
     follow_project(uri)
     mlflow.set_tracking_uri(uri)
     try:
-        folder = Path(mlflow.artifacts.download_artifacts(address, dst_path=copy.name))
+        with time_for_files():
+            folder = Path(mlflow.artifacts.download_artifacts(address, dst_path=copy.name))
     except Exception as error:  # those of MLflow, requests and the stores have no common base
         raise UserError(
             f"{address} cannot be loaded from MLflow at {uri} ({first_line(error)}): check that the server and its "
@@ -85,7 +86,8 @@ def register_model(name: str, run: str, folder: Path, frozen: Sequence[str], pla
         conditions = f"attributes.run_id = '{run}'", f"tags.`{PROVISIONAL_NAME_TAG}` = '{run}'"
         found = next((each.info for known in conditions for each in client.search_runs(experiments, known)), None)
         if found is not None:
-            upload_model(client, found.run_id, folder, tags[WEIGHTS_TAG], frozen, place)
+            with time_for_files():
+                upload_model(client, found.run_id, folder, tags[WEIGHTS_TAG], frozen, place)
             if not client.search_registered_models(f"name = '{name}'"):
                 client.create_registered_model(name, description="adapted by crossfade")
             version = client.create_model_version(name, f"{found.artifact_uri}/{place}", found.run_id, tags=tags)

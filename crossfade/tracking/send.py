@@ -10,7 +10,8 @@ import logging
 import os
 import sys
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, nullcontext
 from importlib import import_module
 from importlib.util import find_spec
 from itertools import chain
@@ -22,7 +23,7 @@ from crossfade.errors import OutputFormatter, first_line
 from crossfade.io.environment import connect_directly_to_this_machine
 from crossfade.io.lease import has_ended
 from crossfade.tracking.database import create_database
-from crossfade.tracking.entries import SEND, is_there
+from crossfade.tracking.entries import SEND, WITH_FILES, is_there
 from crossfade.tracking.relocation import follow_project
 from crossfade.tracking.spool import SPOOLS, Spool, left_behind
 
@@ -39,6 +40,9 @@ MAX_REJECTIONS = 3
 
 POLL = 0.1
 """Seconds between two checks for new entries."""
+
+TIMEOUT_VARIABLE, SHORT_TIMEOUT = "MLFLOW_HTTP_REQUEST_TIMEOUT", "5"
+"""The seconds after which a server counts as away, unless the request carries a file."""
 
 
 @final
@@ -77,7 +81,8 @@ class Sender:
             if kind == "end" and monitor is not None:
                 monitor.finish()
             try:
-                SEND[kind](self._client, spool, **entry)
+                with time_for_files() if kind in WITH_FILES else nullcontext():
+                    SEND[kind](self._client, spool, **entry)
             except Exception as error:
                 failures += 1
                 cause = self._cause(None if kind == "run" else spool.run)
@@ -152,7 +157,7 @@ def quiet_environment() -> None:
     for name, value in {
         "MLFLOW_DISABLE_TELEMETRY": "true",
         "DO_NOT_TRACK": "true",
-        "MLFLOW_HTTP_REQUEST_TIMEOUT": "5",
+        TIMEOUT_VARIABLE: SHORT_TIMEOUT,
         "MLFLOW_HTTP_REQUEST_MAX_RETRIES": "1",
         # Files pass through the server, which may be the only machine that reaches its store.
         "MLFLOW_ENABLE_PROXY_MULTIPART_DOWNLOAD": "false",
@@ -163,6 +168,19 @@ def quiet_environment() -> None:
     }.items():
         os.environ.setdefault(name, value)
     connect_directly_to_this_machine()
+
+
+@contextmanager
+def time_for_files() -> Iterator[None]:
+    """Lift the short timeout inside the block: a server answers only after copying a file to or from its store."""
+    if os.environ.get(TIMEOUT_VARIABLE) != SHORT_TIMEOUT:  # the user has chosen another
+        yield
+        return
+    del os.environ[TIMEOUT_VARIABLE]
+    try:
+        yield
+    finally:
+        os.environ[TIMEOUT_VARIABLE] = SHORT_TIMEOUT
 
 
 def main() -> None:

@@ -5,11 +5,13 @@ import os
 import threading
 import time
 from http.server import BaseHTTPRequestHandler, HTTPServer
+from types import SimpleNamespace
 
 import pytest
 from mlflow.store.artifact.mlflow_artifacts_repo import MlflowArtifactsRepository
 
 from crossfade.tracking import send
+from crossfade.tracking.spool import Spool, new_path
 
 FILE = "/api/2.0/mlflow-artifacts/artifacts/run/weights"
 
@@ -49,3 +51,23 @@ def test_files_pass_through_the_server(store, tmp_path):
     (tmp_path / "weights").unlink()
     store.download_artifacts("weights", str(tmp_path))
     assert (tmp_path / "weights").read_text() == "learned"
+
+
+def test_only_an_upload_waits_for_a_slow_store(store, tmp_path, monkeypatch, caplog):
+    timeouts = []
+    client = SimpleNamespace(
+        log_artifact=lambda run, file, folder: store.log_artifact(file),
+        set_terminated=lambda *_: timeouts.append(os.environ[send.TIMEOUT_VARIABLE]),
+    )
+    monkeypatch.setattr(send, "SHORT_TIMEOUT", "1")
+    monkeypatch.setattr(send, "_connect", lambda uri: send.quiet_environment() or client)
+    spool = Spool(new_path(tmp_path / "queue"))
+    spool.add("file", path="weights", folder=None)
+    send.Sender("", spool, lambda _: True).run()
+    assert (timeouts, caplog.text) == (["1"], "")
+
+
+def test_a_users_timeout_holds_for_files_too(monkeypatch):
+    monkeypatch.setenv(send.TIMEOUT_VARIABLE, "900")
+    with send.time_for_files():
+        assert os.environ[send.TIMEOUT_VARIABLE] == "900"
