@@ -1,4 +1,4 @@
-"""Upload a model folder to a run as an `mlflow.pyfunc` model, with crossfade's code and without published weights."""
+"""Upload a model folder as a run's logged `pyfunc` model, with crossfade's code and without published weights."""
 
 import importlib.metadata
 import re
@@ -17,9 +17,11 @@ from crossfade.io.files import read_json, sha256, write_json
 from crossfade.tracking import loader
 
 PLACE, LOADER = "model", "crossfade_loader"
-"""The model's folder among the artifacts of its run, and the name of its copy of loader.py."""
+"""The name of a run's model, as in runs:/ID/model, and the name of its copy of loader.py."""
 WEIGHTS_TAG = "weights_sha256"
 """The tag of a run and of a registered version that holds the checksum of the weights in the model's own folder."""
+RUN_TAG = "crossfade.run_id"
+"""The tag by which the models of a run are found; not every server can search for their `source_run_id`."""
 LIBRARY = Path(__file__).parents[1]
 NOT_CODE = ("project/*", "models/shipped/*/*", "*__pycache__*")
 """The files of the library that no prediction needs."""
@@ -30,26 +32,46 @@ def whole_weights(description: Mapping[str, Any]) -> str:
     return str(description["weights"].get("with_encoder", description["weights"]["sha256"]))
 
 
-def upload_model(client: Any, run: str, folder: Path, weights: str, frozen: Sequence[str], place: str = PLACE) -> None:
-    """Upload a model to the artifacts of a run.
+def upload_model(
+    client: Any, run: str, folder: Path, weights: str, frozen: Sequence[str], place: str = PLACE, signed: bool = False
+) -> str:
+    """Log a model of a run under the name `place`, and return its id.
 
     Args:
         weights: the checksum that its weights must have, since the folder may have been trained again meanwhile.
         frozen: the prefixes of the tensors that are left out, because loading the model downloads them.
+        signed: give it the signature of pictures in Base64. MLflow then refuses the frames of a video.
     """
     from mlflow import pyfunc
+    from mlflow.entities import LoggedModelOutput
+    from mlflow.models import Model, infer_signature
 
     description = read_json(folder / "model.json")
     if whole_weights(description) != weights:
         raise UserError(f"{folder} holds another model now")
+    known = client.get_run(run)
+    model_id = _logged_model(client, known.info.experiment_id, run, place, weights)
+    about = Model(run_id=run, model_id=model_id, signature=infer_signature(["picture"], ["mask"]) if signed else None)
     with TemporaryDirectory() as name:
         data, code, model = Path(name, "data", folder.name), Path(name, "code"), Path(name, "model")
         _copy_without(folder, data, description, tuple(frozen))
         pyfunc.save_model(
             model, loader_module=LOADER, data_path=str(data), code_paths=_write_code(code),
-            pip_requirements=_requirements(description),
+            pip_requirements=_requirements(description), mlflow_model=about,
         )  # fmt: skip
-        client.log_artifacts(run, str(model), place)
+        client.log_model_artifacts(model_id, str(model))
+    client.finalize_logged_model(model_id, "READY")
+    if not (known.outputs and any(each.model_id == model_id for each in known.outputs.model_outputs)):
+        client.log_outputs(run, [LoggedModelOutput(model_id, step=0)])
+    return model_id
+
+
+def _logged_model(client: Any, experiment: str, run: str, name: str, weights: str) -> str:
+    """Return the id of a new logged model, or of that of an upload which is being repeated."""
+    newest = client.search_logged_models([experiment], f"name = '{name}' AND tags.`{RUN_TAG}` = '{run}'", max_results=1)
+    if newest and newest[0].tags.get(WEIGHTS_TAG) == weights:
+        return str(newest[0].model_id)
+    return str(client.create_logged_model(experiment, name, run, {RUN_TAG: run, WEIGHTS_TAG: weights}).model_id)
 
 
 def _copy_without(folder: Path, copy: Path, description: dict[str, Any], frozen: tuple[str, ...]) -> None:

@@ -69,14 +69,14 @@ def versions(name: str) -> dict[str, dict[str, str]]:
     """Return the tags of each version of a model, the newest last; empty if there is no such model."""
     uri = os.environ.get("MLFLOW_TRACKING_URI", DEFAULT_URI)
     try:
-        found = _client(uri).search_model_versions(f"name = '{name}'", order_by=["version_number ASC"])
+        found = _client(uri).search_model_versions(f"name = '{name}'")
     except Exception as error:  # those of MLflow and its stores have no common base
         raise UserError(f"MLflow at {uri} does not answer ({first_line(error)}): check the server") from error
-    return {str(each.version): dict(each.tags) for each in found}
+    return {str(each.version): dict(each.tags) for each in sorted(found, key=lambda each: int(each.version))}
 
 
 def register_model(name: str, run: str, folder: Path, frozen: Sequence[str], place: str, tags: dict[str, str]) -> str:
-    """Upload a model folder to `place` in a run, and make it the candidate of the model `name`; returns its version.
+    """Log a model folder as `place` in a run, and make it the candidate of the model `name`; returns its version.
 
     `run` is an id or a provisional name, and `frozen` is as in `upload_model`. Raises a UserError if MLflow refuses.
     """
@@ -87,10 +87,9 @@ def register_model(name: str, run: str, folder: Path, frozen: Sequence[str], pla
         found = next((each.info for known in conditions for each in client.search_runs(experiments, known)), None)
         if found is not None:
             with time_for_files():
-                upload_model(client, found.run_id, folder, tags[WEIGHTS_TAG], frozen, place)
-            if not client.search_registered_models(f"name = '{name}'"):
-                client.create_registered_model(name, description="adapted by crossfade")
-            version = client.create_model_version(name, f"{found.artifact_uri}/{place}", found.run_id, tags=tags)
+                model = upload_model(client, found.run_id, folder, tags[WEIGHTS_TAG], frozen, place, _needs_signature())
+            _create_if_missing(client, name)
+            version = client.create_model_version(name, MODEL_URI_PREFIX + model, found.run_id, tags, model_id=model)
             client.set_registered_model_alias(name, CANDIDATE, version.version)
             return str(version.version)
     except Exception as error:  # those of MLflow and its stores have no common base
@@ -104,6 +103,24 @@ def register_model(name: str, run: str, folder: Path, frozen: Sequence[str], pla
 def set_alias(name: str, alias: str, version: str) -> None:
     """Point an alias of a registered model at one of its versions."""
     _client(os.environ.get("MLFLOW_TRACKING_URI", DEFAULT_URI)).set_registered_model_alias(name, alias, version)
+
+
+def _needs_signature() -> bool:
+    """Return whether the registry is a Unity Catalog, which takes no model without a signature."""
+    import mlflow
+
+    return str(mlflow.get_registry_uri()).startswith("databricks-uc")
+
+
+def _create_if_missing(client: Any, name: str) -> None:
+    """Create a registered model without searching for its name first, which a Unity Catalog cannot do."""
+    from mlflow.exceptions import MlflowException
+
+    try:
+        client.create_registered_model(name, description="adapted by crossfade")
+    except MlflowException as error:
+        if error.error_code not in ("RESOURCE_ALREADY_EXISTS", "ALREADY_EXISTS"):
+            raise
 
 
 def _client(uri: str) -> Any:

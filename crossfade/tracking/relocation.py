@@ -62,13 +62,16 @@ def _follow(database: sqlite3.Connection, file: Path, address: str) -> None:
     if old == beside or old.name != ARTIFACTS:
         return
     query = "SELECT run_uuid FROM runs WHERE instr(artifact_uri, ?) = 1"
-    runs = [run for (run,) in database.execute(query, (f"{address}/",))]
-    if (new := _present_place(old, runs, file)) is None:
+    folders = [run for (run,) in database.execute(query, (f"{address}/",))]
+    if _has_column(database, *ADDRESSES[-1]):
+        query = "SELECT model_id FROM logged_models WHERE instr(artifact_location, ?) = 1"
+        folders += [f"models/{model}" for (model,) in database.execute(query, (f"{address}/",))]
+    if (new := _present_place(old, folders, file)) is None:
         return
-    for run in runs:
-        if (old / run).is_dir() and not (new / run).exists():  # the database was copied alone, or ran on in between
-            with atomic_folder(new / run) as temporary:
-                shutil.copytree(old / run, temporary, dirs_exist_ok=True)
+    for own in folders:
+        if (old / own).is_dir() and not (new / own).exists():  # the database was copied alone, or ran on in between
+            with atomic_folder(new / own) as temporary:
+                shutil.copytree(old / own, temporary, dirs_exist_ok=True)
     adopt_spools(f"sqlite:///{old.with_name(DATABASE)}")
     renamed = {address: new.as_uri()}
     if new == beside:
@@ -81,12 +84,12 @@ def _follow(database: sqlite3.Connection, file: Path, address: str) -> None:
     _log.info("the project was moved or copied: MLflow now keeps its files in %s, and no longer in %s", new, old)
 
 
-def _present_place(old: Path, runs: Collection[str], file: Path) -> Path | None:
+def _present_place(old: Path, folders: Collection[str], file: Path) -> Path | None:
     """Return the folder that takes the place of `old`; None if it was chosen, as on a larger disk or by a colleague."""
     beside, own = file.with_name(ARTIFACTS), project() / ARTIFACTS
 
     def has_runs(folder: Path) -> bool:
-        return any((folder / run).is_dir() for run in runs)
+        return any((folder / each).is_dir() for each in folders)
 
     if has_runs(beside) or (beside == own and (not old.exists() or old.with_name(file.name).is_file())):
         return beside

@@ -145,7 +145,8 @@ def test_from_init_to_a_served_model(tmp_path, monkeypatch, empty_database):
         assert first.data.tags["target_sha256"] != last.data.tags["target_sha256"]
         assert first.data.tags["source_sha256"] == last.data.tags["source_sha256"]
         for run in (first, last):
-            assert {"model", "overlays.png"} <= {each.path for each in client.list_artifacts(run.info.run_id)}
+            assert "overlays.png" in {each.path for each in client.list_artifacts(run.info.run_id)}
+            assert client.get_run(run.info.run_id).outputs.model_outputs
         said = call(clone, "crossfade", "promote", "own", "--model", f"runs:/{last.info.run_id}/model")
         assert "as own version 2" in said
         assert client.get_model_version_by_alias("own", "candidate").run_id == last.info.run_id

@@ -17,7 +17,8 @@ from crossfade.errors import UserError
 from crossfade.inference.serving import ServedModel
 from crossfade.models.checkpoint_io import published_tensors, read_description, save_model
 from crossfade.models.weight_files import module_hash
-from crossfade.tracking.model import upload_model
+from crossfade.tracking import registry
+from crossfade.tracking.model import WEIGHTS_TAG, upload_model
 
 PICTURE = np.kron(np.eye(2, 3, dtype=np.uint8), np.full((16, 16), 255, np.uint8))
 JPEG = cv2.imencode(".jpg", PICTURE)[1].tobytes()
@@ -36,10 +37,13 @@ def logged(tmp_path, empty_database, monkeypatch):
     def log(name):
         model, folder = cf.load_model(name), tmp_path / "seed-0"
         save_model(folder, model.network, model.config, load_label_space(model.label_space), (48, 64))
-        upload_model(client, run, folder, read_description(folder)["weights"]["sha256"], published_tensors(folder))
-        return f"runs:/{run}/model", tmp_path / "store" / run / "artifacts/model"
+        weights = read_description(folder)["weights"]["sha256"]
+        model_id = upload_model(client, run, folder, weights, published_tensors(folder))
+        return f"runs:/{run}/model", tmp_path / "store/models" / model_id / "artifacts"
 
-    return log
+    mlflow.set_tracking_uri(uri)
+    yield log
+    mlflow.set_tracking_uri(None)
 
 
 def test_a_model_runs_the_code_that_it_brings_and_requires_no_package_of_its_name(logged, tmp_path):
@@ -53,6 +57,28 @@ def test_a_model_runs_the_code_that_it_brings_and_requires_no_package_of_its_nam
     said = subprocess.run([sys.executable, "-c", program], cwd=tmp_path, capture_output=True, text=True, check=True)
     assert said.stdout.startswith("(2, 24, 32) ")
     assert cf.__path__[0] not in said.stdout
+
+
+def test_a_run_lists_each_of_its_models_once_and_its_address_means_the_newest(logged):
+    for name in ("tiny-random", "street-lite0", "street-lite0"):
+        address, _ = logged(name)
+    run = mlflow.get_run(address.split("/")[1])
+    models = mlflow.MlflowClient().search_logged_models([run.info.experiment_id])
+    assert [(each.name, each.status, each.source_run_id) for each in models] == [
+        ("model", "READY", run.info.run_id)
+    ] * 2
+    assert {each.model_id for each in run.outputs.model_outputs} == {each.model_id for each in models}
+    assert module_hash(cf.load_model(address).network) == module_hash(cf.load_model("street-lite0").network)
+
+
+def test_a_version_for_a_unity_catalog_has_the_signature_of_pictures(logged, tmp_path, monkeypatch):
+    address, folder = logged("tiny-random")[0], tmp_path / "seed-0"
+    tags = {WEIGHTS_TAG: read_description(folder)["weights"]["sha256"]}
+    monkeypatch.setattr(registry, "_needs_signature", lambda: True)
+    registry.register_model("own", address.split("/")[1], folder, (), "model-1", tags)
+    signed = mlflow.pyfunc.load_model("models:/own@candidate")
+    assert None not in (signed.metadata.signature.inputs, signed.metadata.signature.outputs)
+    assert signed.predict([TEXT, TEXT]) == mlflow.pyfunc.load_model(address).predict([TEXT, TEXT])
 
 
 @pytest.mark.skipif("facebook/dinov2-small" in missing(), reason="needs the weights of make weights")

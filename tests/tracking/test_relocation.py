@@ -87,6 +87,18 @@ def test_a_registered_model_is_loaded_from_the_new_place(before, monkeypatch):
     assert (download_model("models:/own/1") / "model.json").read_text() == "{}"
 
 
+def test_a_logged_model_follows_a_database_that_was_copied_alone(before, monkeypatch):
+    run, store = record("first"), mlflow.MlflowClient(tracking_uri())
+    model = store.create_logged_model(store.get_run(run).info.experiment_id, "model", run)
+    Path("saved/data/seed-0").mkdir(parents=True)
+    Path("saved/data/seed-0/model.json").write_text("{}")
+    store.log_model_artifacts(model.model_id, "saved")
+    relocate(before, monkeypatch, shutil.copytree)
+    shutil.rmtree("mlartifacts")
+    monkeypatch.setenv("MLFLOW_TRACKING_URI", tracking_uri())
+    assert (download_model(f"runs:/{run}/model") / "model.json").read_text() == "{}"
+
+
 @pytest.mark.parametrize("is_filed_by_path", [False, True])
 def test_queued_entries_are_sent_from_the_new_place(before, monkeypatch, is_filed_by_path):
     record("first")
