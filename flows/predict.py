@@ -8,10 +8,12 @@ done them. All machines need the project's folder, the videos and the outputs at
 import argparse
 import hashlib
 import json
+import os
 import re
 import signal
 import subprocess
 import sys
+from itertools import pairwise
 from pathlib import Path
 from typing import Any
 
@@ -23,6 +25,7 @@ from flows import INTERRUPTED, alone, at_least, check_writable, complete
 from tasks.engines import EngineError, choose
 from tasks.graph import Resources, Stage
 from tasks.stage import cause_of, run_stages
+from tasks.threads import Threads
 
 PLANS = Path(".prefect/predict")
 STEP = (sys.executable, "-m", "stages.predict")
@@ -43,15 +46,15 @@ def predict(
     Args:
         arguments: the words after `crossfade predict`.
         on: where the tasks run, see `tasks.engines.choose`: "threads", "slurm:partition=gpu" or "ray:ADDRESS".
-        workers: tasks that run at once; None = one per core here, any number on a cluster.
-        gpu: whether each task gets a GPU.
+        workers: tasks that run at once; None = one per GPU or core here, any number on a cluster.
+        gpu: whether each task gets a GPU; on this machine, it does anyway unless another device is named.
     """
     folder = PLANS / hashlib.sha256(json.dumps([*arguments]).encode()).hexdigest()[:8]
     try:
         engine = choose(on, workers)
         _step("plan", str(folder), *arguments)
         planned = json.loads((folder / "plan.json").read_text(encoding="utf-8"))
-        needs = Resources(gpu=int(gpu), memory=MEMORY)
+        needs = Resources(gpu=int(gpu or (isinstance(engine, Threads) and _takes_any_gpu(arguments))), memory=MEMORY)
         stages = {entry["path"]: _stage(folder, key, entry["file"], needs) for key, entry in planned["inputs"].items()}
         engine.check([*stages.values()])
         with engine.prepared():
@@ -64,6 +67,12 @@ def predict(
     causes = [f"{path}: {cause_of(run)}" for path, run in failed.items()]
     finished = f"{planned['count'] - len(failed)} of {planned['count']} inputs are finished"
     return Failed(message="\n".join([*causes, finished])) if failed else Completed(message=finished)
+
+
+def _takes_any_gpu(arguments: tuple[str, ...]) -> bool:
+    """Return whether `crossfade predict` takes the first GPU that it sees, so that each task must see another."""
+    words = [part for word in arguments for part in word.split("=", 1)]
+    return dict(pairwise(words)).get("--device", os.environ.get("CROSSFADE_DEVICE")) in (None, "", "cuda")
 
 
 def _stage(folder: Path, key: str, file: str, needs: Resources) -> Stage:
@@ -91,8 +100,8 @@ def main() -> None:
     parser.add_argument(
         "--on", default="threads", metavar="WHERE", help="threads (default), slurm:partition=NAME or ray:ADDRESS"
     )
-    parser.add_argument("--workers", type=at_least(1), help="videos that are segmented at once (default: one per core)")
-    parser.add_argument("--gpu", action="store_true", help="give each video a GPU")
+    parser.add_argument("--workers", type=at_least(1), help="videos segmented at once (default: one per GPU or core)")
+    parser.add_argument("--gpu", action="store_true", help="ask the cluster for a GPU for each video")
     options, arguments = parser.parse_known_args()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))  # so that the server below is stopped in any case
     check_writable()

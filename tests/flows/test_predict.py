@@ -14,7 +14,7 @@ import crossfade as cf
 from crossfade.cli.main import main
 from crossfade.data.label_space import load_label_space
 from crossfade.data.video.writer import VideoWriter
-from crossfade.io.files import sha256
+from crossfade.io.files import sha256, write_json
 from crossfade.models.checkpoint_io import save_model
 from crossfade.tracking.registry import WEIGHTS_TAG, register_model, set_alias
 
@@ -54,3 +54,27 @@ def test_a_bad_video_fails_alone_and_the_command_finds_the_others_done(project, 
     assert main(["predict", *words]) == 0
     assert "2 of the inputs had been finished" in capsys.readouterr().out
     assert Path("a.csv").read_text() == table
+
+
+@pytest.mark.parametrize(
+    ("gpus", "words", "seen"),
+    [
+        ("0,1", (), ["0", "1"]),
+        ("0,1", ("--device", "cuda"), ["0", "1"]),
+        ("0,1", ("--device", "cpu"), ["0,1"] * 2),
+        ("0,1", ("--device=cuda:1",), ["0,1"] * 2),
+        ("", (), [""] * 2),
+    ],
+)
+def test_tasks_that_would_take_the_first_gpu_get_one_each(gpus, words, seen, tmp_path, monkeypatch):
+    from flows import predict as flow
+
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("CUDA_VISIBLE_DEVICES", gpus)
+    monkeypatch.delenv("CROSSFADE_DEVICE", raising=False)
+    plan, found = {"inputs": {name: {"path": name, "file": name} for name in "ab"}}, []
+    monkeypatch.setattr(flow, "_step", lambda _, folder, *__: write_json(Path(folder, "plan.json"), plan))
+    monkeypatch.setattr(flow.Threads, "call", lambda _, __, variables: [variables["CUDA_VISIBLE_DEVICES"]])
+    monkeypatch.setattr(flow, "run_stages", lambda stages, engine: found.extend(map(next, [*map(engine.run, stages)])))
+    flow.predict.fn(("day", *words), workers=2)
+    assert found == seen
