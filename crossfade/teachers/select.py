@@ -22,11 +22,20 @@ def varied_frames(domain: Domain, count: int, labeled: bool = False) -> list[Pla
 
     A new batch of footage thus leaves the frames of the earlier ones as they are.
     """
+    return [place for places in _batches(domain, labeled) for place in _typical(domain, places, count, labeled)]
+
+
+def labeled_frames(domain: Domain) -> list[Place]:
+    """List all labeled frames in the order of `varied_frames`, without reading any."""
+    return [place for places in _batches(domain, labeled=True) for place in places]
+
+
+def _batches(domain: Domain, labeled: bool) -> list[list[Place]]:
     batches: dict[int, list[Place]] = {}
     for video in domain.videos:
         own = [(video, k) for k, frame in enumerate(video.frames) if frame.label or not labeled]
         batches.setdefault(video.batch, []).extend(own)
-    return [place for places in batches.values() for place in _typical(domain, places, count, labeled)]
+    return [*batches.values()]
 
 
 def _typical(domain: Domain, places: list[Place], count: int, labeled: bool) -> list[Place]:

@@ -14,10 +14,9 @@ from crossfade.data.dataset import Domain, Place
 from crossfade.data.extra_source import ExtraSource, Parts
 from crossfade.data.spacing import spread_evenly
 from crossfade.errors import unknown_name
-from crossfade.frozen.patches import MAX_PATCHES
 from crossfade.models.frame.frozen_vit import BLOCKS
 from crossfade.teachers.base import TeacherData
-from crossfade.teachers.select import varied_frames
+from crossfade.teachers.select import labeled_frames, varied_frames
 
 COMPARED_FRAMES = 4
 """The number of frames of an extra source, and half that of the target, whose looks are compared."""
@@ -50,8 +49,8 @@ class Sources:
         """Choose about `count` frames of the source, and all labeled ones of the target."""
         space = data.target.label_space
         parts = [()] * len(space.classes) if extra is None else extra.parts(space)
-        source = _labeled_frames(data.source, count, parts)
-        given = _labeled_frames(data.labeled_target, MAX_PATCHES, parts)
+        source = _source_frames(data.source, count, parts)
+        given = [] if data.labeled_target is None else labeled_frames(data.labeled_target)
         in_source = _classes_in(data.source, source)
         in_given = _classes_in(data.labeled_target, given)
         is_rendered = any(video.truth is not None for video, _ in source)  # only these have exact optical flow
@@ -79,13 +78,13 @@ def resembles(extra: Domain, data: TeacherData, embed: Callable[[Domain, Place],
     return bool(F.cosine_similarity(ours, theirs).median() >= MIN_RESEMBLANCE)
 
 
-def _labeled_frames(domain: Domain | None, count: int, parts: Parts) -> list[Place]:
+def _source_frames(domain: Domain | None, count: int, parts: Parts) -> list[Place]:
     """Choose `count` varied labeled frames, and one more for each class that is in neither these nor `parts`."""
     if domain is None:
         return []
     chosen = varied_frames(domain, count, labeled=True)
     missing = {k for k, ids in enumerate(parts) if not ids} - _classes_in(domain, chosen)
-    for place in varied_frames(domain, MAX_PATCHES, labeled=True) if missing else ():
+    for place in labeled_frames(domain) if missing else ():
         if missing and (found := missing & _classes_in(domain, [place])):
             chosen.append(place)
             missing -= found
