@@ -2,7 +2,6 @@
 
 import argparse
 import errno
-import fcntl
 import logging
 import os
 import platform
@@ -56,6 +55,8 @@ def check_writable() -> None:
 @contextmanager
 def alone() -> Iterator[None]:
     """Lock the project for one flow; if another flow holds the lock, name its process and wait."""
+    import fcntl  # here, so that Windows, which lacks it, gets the message of `tasks`
+
     with (HOME / "flow.lock").open("a+", encoding="utf-8") as holder:  # released by Linux if this process is killed
         try:
             fcntl.flock(holder, fcntl.LOCK_EX | fcntl.LOCK_NB)

@@ -16,7 +16,7 @@ from pathlib import Path
 from types import FrameType
 
 from crossfade.errors import OutputFormatter, UserError, exit_status, message_for, without_credentials
-from crossfade.io.environment import connect_directly_to_this_machine
+from crossfade.io.environment import check_system, connect_directly_to_this_machine
 
 _STDOUT = 1  # the standard output
 _GC_THRESHOLD = 50_000  # between two runs of the cyclic garbage collector
@@ -35,6 +35,7 @@ def run(work: Callable[[], int | None], name: str) -> int:
     collect_garbage_rarely()
     keep_freed_memory()
     try:
+        check_system()
         with _graceful_shutdown():
             _check_current_folder()
             status = work() or 0

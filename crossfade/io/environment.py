@@ -1,11 +1,18 @@
-"""Read on/off environment variables, and exempt localhost from proxies."""
+"""Read on/off environment variables, check the operating system, and exempt localhost from proxies."""
 
 import os
+import sys
 
 from crossfade.errors import UserError
 
 LOOPBACK = "localhost,127.0.0.1,::1"
 """The host names and addresses of the loopback interface."""
+
+
+def check_system() -> None:
+    """Raise a UserError on Windows, which lacks the signals, locks and flushes that keep results whole."""
+    if sys.platform == "win32":
+        raise UserError("Windows is not supported: install and run crossfade in WSL 2, which wsl --install sets up")
 
 
 def is_on(name: str, default: bool) -> bool:

@@ -18,6 +18,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from crossfade.errors import DISK_BROKEN, DISK_FULL, NO_ACCESS, UserError, as_os_error
+from crossfade.io.environment import check_system
 from crossfade.io.lease import has_ended, this_process
 from crossfade.io.text import read_text
 
@@ -129,6 +130,7 @@ def part_of(path: Path, suffix: str = "") -> Path:
 
     The name identifies this process, and is short however long that of `path` is. .dvcignore excludes such files.
     """
+    check_system()  # for programs, which write without a command
     with writing(path):
         path.parent.mkdir(parents=True, exist_ok=True)
         _sweep(path.parent.absolute())
