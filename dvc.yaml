@@ -79,7 +79,7 @@ stages:
       - artifacts/pairs/${item.pair}/source.json
     outs:
       - artifacts/pretrained/${item.pair}/seed-${item.seed}/${item.network}
-    meta: {gpu: 1, resumes: true}
+    meta: {gpu: 1, memory: 8, resumes: true}
 
   # The next two write beside the pretrained networks, so that the recipes, which read that whole folder, follow them.
   teach:
@@ -105,7 +105,7 @@ stages:
       - artifacts/pretrained/${item.pair}/seed-${item.seed}/${item.network}
     outs:
       - artifacts/pretrained/${item.pair}/seed-${item.seed}/${item.teacher}.${item.network}.labels
-    meta: {gpu: 1}
+    meta: {gpu: 1, memory: 8}
 
   adapt:
     matrix: {pair: "${pairs}", recipe: "${recipes}", seed: "${seeds}"}
@@ -116,7 +116,7 @@ stages:
       - artifacts/pretrained/${item.pair}/seed-${item.seed}
     outs:
       - artifacts/models/${item.pair}/${item.recipe}/seed-${item.seed}
-    meta: {gpu: 1, resumes: true}
+    meta: {gpu: 1, memory: 8, resumes: true}
 
   evaluate:
     matrix: {pair: "${pairs}", recipe: "${recipes}", seed: "${seeds}"}
@@ -133,7 +133,7 @@ stages:
     metrics:   # for dvc metrics show
       - artifacts/scores/${item.pair}/${item.recipe}/seed-${item.seed}.json:
           cache: false
-    meta: {gpu: 1}
+    meta: {gpu: 1, memory: 8}
 
   continue:
     matrix: {pair: "${pairs}", recipe: "${continued}", seed: "${seeds}"}
@@ -145,7 +145,7 @@ stages:
       - artifacts/models/${item.pair}/${item.recipe.start}/seed-${item.seed}
     outs:
       - artifacts/models/${item.pair}/${item.recipe.name}/seed-${item.seed}
-    meta: {gpu: 1, resumes: true, pair: "${item.pair}", recipe: "${item.recipe.name}", seed: "${item.seed}"}
+    meta: {gpu: 1, memory: 8, resumes: true, pair: "${item.pair}", recipe: "${item.recipe.name}", seed: "${item.seed}"}
 
   evaluate_continued:
     matrix: {pair: "${pairs}", recipe: "${continued}", seed: "${seeds}"}
@@ -162,7 +162,7 @@ stages:
     metrics:   # for dvc metrics show
       - artifacts/scores/${item.pair}/${item.recipe.name}/seed-${item.seed}.json:
           cache: false
-    meta: {gpu: 1, pair: "${item.pair}", recipe: "${item.recipe.name}", seed: "${item.seed}"}
+    meta: {gpu: 1, memory: 8, pair: "${item.pair}", recipe: "${item.recipe.name}", seed: "${item.seed}"}
 
   compare:
     matrix: {pair: "${pairs}"}

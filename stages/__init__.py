@@ -90,7 +90,12 @@ def arguments(description: str, *names: str) -> argparse.Namespace:
     add_runtime(parser)
     parser.add_argument("--compile", action="store_true", help="torch.compile the network")
     parser.add_argument("--figure-every", type=at_least(0), default=100, help="steps between logged images; 0: none")
-    parser.add_argument("--checkpoint-every", type=at_least(1), default=100, help="steps between checkpoints")
+    parser.add_argument(
+        "--checkpoint-every",
+        type=at_least(1),
+        default=100,
+        help="steps between checkpoints; from 100 on, costly ones are written less often",
+    )
     return parser.parse_args(sys.argv[1:] or _options_from_meta(names))
 
 

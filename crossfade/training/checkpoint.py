@@ -31,7 +31,9 @@ if TYPE_CHECKING:
 KEPT_CHECKPOINTS = 2
 """Number of checkpoints that are kept: the newest, and the one before in case the newest is damaged."""
 
-_MAGIC = b"crossfade checkpoint 1\n"
+_MAGIC = b"crossfade checkpoint 2\n"
+_READABLE = (b"crossfade checkpoint 1\n", _MAGIC)  # format 1 leaves out no weights
+_HEAD = len(_MAGIC) + hashlib.sha256().digest_size
 _FILE_NAME = re.compile(r"step-(?P<step>\d+)-(?P<fingerprint>\w+)-(?P<rank>\d+)-of-(?P<processes>\d+)\.ckpt")
 _log = logging.getLogger(__name__)
 
@@ -108,11 +110,13 @@ class Checkpoints:
         """
         check_finite(state["network"], f"no checkpoint of step {step} is written")
         buffer = io.BytesIO()
+        buffer.seek(_HEAD)  # filled in below, so that the content is in memory only once
         torch.save({**state, "step": step, "inputs": json.dumps(self.inputs), "code": TRAINED_BY}, buffer)
         data = buffer.getbuffer()
+        data[:_HEAD] = _MAGIC + hashlib.sha256(data[_HEAD:]).digest()
         path = self.folder / f"step-{step:08d}-{self.fingerprint}-{self.rank}-of-{self.processes}.ckpt"
         with atomic_path(path) as temporary:
-            temporary.write_bytes(b"".join((_MAGIC, hashlib.sha256(data).digest(), data)))
+            temporary.write_bytes(data)
         oldest = self.files()[-KEPT_CHECKPOINTS:][0].name
         for name, file in _list_checkpoints(self.folder):
             if name["fingerprint"] == self.fingerprint and name["step"] < oldest.split("-")[1]:
@@ -205,10 +209,9 @@ def open_checkpoints(
 
 def load_checkpoint(path: Path) -> dict[str, Any]:
     """Read a checkpoint, with `weights_only=True`, if its content matches its hash."""
-    data = path.read_bytes()
-    head = len(_MAGIC) + 32
-    content = data[head:]
-    if not data.startswith(_MAGIC) or hashlib.sha256(content).digest() != data[len(_MAGIC) : head]:
+    with path.open("rb") as file:
+        head, content = file.read(_HEAD), file.read()
+    if not head.startswith(_READABLE) or hashlib.sha256(content).digest() != head[len(_MAGIC) :]:
         raise DamagedCheckpointError(f"{path} is damaged")
     try:
         return torch.load(io.BytesIO(content), map_location="cpu", weights_only=True)

@@ -8,6 +8,7 @@ from pydantic import NonNegativeInt, PositiveInt, model_validator
 
 from crossfade.training.diagnosis import DeployedModelProbe, PseudoLabelMonitor
 from crossfade.training.optim import OptimizerConfig
+from crossfade.training.save_points import INTERVAL_STEPS
 from crossfade.validation import Section
 
 
@@ -60,7 +61,8 @@ class Runtime:
         compile: whether the per-frame network is compiled with torch.compile.
         monitor: receives the pseudo-labels of every step; its metrics are logged with the losses.
         probe: periodically receives a copy of the deployable network.
-        checkpoint_every: the most steps between checkpoints; cheap ones are written more often (see `save_points`).
+        checkpoint_every: steps between checkpoints. Cheap ones are written more often; costly ones less often, unless
+            this is below its default (see `save_points`).
         log_every: steps between entries of the log.
         figure_every: steps between figures; 0: no figures.
         track: whether the run is recorded in MLflow.
@@ -73,7 +75,7 @@ class Runtime:
     compile: bool = False
     monitor: PseudoLabelMonitor = field(default_factory=PseudoLabelMonitor)
     probe: DeployedModelProbe = field(default_factory=DeployedModelProbe)
-    checkpoint_every: int = 100
+    checkpoint_every: int = INTERVAL_STEPS
     log_every: int = 10
     figure_every: int = 100
     track: bool = True

@@ -18,6 +18,9 @@ INTERVAL_SECONDS = 3.0
 MAX_TIME_SHARE = 0.02
 """The largest share of the training time that these timed checkpoints may take."""
 
+INTERVAL_STEPS = 100
+"""The default steps between checkpoints. Only who asks for fewer gets them regardless of `MAX_TIME_SHARE`."""
+
 STOP_SIGNALS = (signal.SIGTERM, signal.SIGINT)
 """Signals that ask a training to stop."""
 
@@ -32,9 +35,9 @@ class SavePoints:
     """
 
     def __init__(self, every: int, accelerator: "Accelerator") -> None:
-        """Start the timer; `every` is the largest number of steps between checkpoints."""
+        """Start the timer; `every` is the number of steps between checkpoints, see `INTERVAL_STEPS`."""
         self.every, self.accelerator = every, accelerator
-        self.saved, self.interval, self.request, self.stopping = time.monotonic(), INTERVAL_SECONDS, 0, False
+        self.saved, self.cost, self.request, self.stopping = time.monotonic(), 0.0, 0, False
         self._former: dict[signal.Signals, Any] = {}
 
     def __enter__(self) -> Self:
@@ -51,15 +54,17 @@ class SavePoints:
     def save_if_due(self, done: int, last: bool, save: Callable[[int], None]) -> None:
         """Call `save(done)` in all processes if a checkpoint is due in any; called after every step."""
         start = time.monotonic()
-        request, late = self.request, int(start - self.saved > self.interval)
+        elapsed, counted = start - self.saved, done % self.every == 0
+        affordable = elapsed >= self.cost / MAX_TIME_SHARE
+        request, late = self.request, int(affordable and (counted or elapsed > INTERVAL_SECONDS))
         if self.accelerator.num_processes > 1:
             own = torch.tensor([[request, late]], device=self.accelerator.device)
             request, late = self.accelerator.gather(own).amax(0).tolist()
         self.request, self.stopping = self.request or request, request > 0
-        if last or late or self.stopping or done % self.every == 0:
+        if last or late or self.stopping or (counted and self.every < INTERVAL_STEPS):
             save(done)
             self.saved = time.monotonic()
-            self.interval = max(INTERVAL_SECONDS, (self.saved - start) / MAX_TIME_SHARE)
+            self.cost = self.saved - start
 
     def _handle_signal(self, request: int, _: object) -> None:
         again = request == self.request == signal.SIGINT

@@ -31,6 +31,7 @@ from crossfade.training.determinism import check_deterministic
 from crossfade.training.distributed import average_over_processes, make_accelerator
 from crossfade.training.domain_batches import DomainBatches
 from crossfade.training.domains import TrainingPair, dataset_for, set_class_pixels
+from crossfade.training.frozen_weights import FrozenWeights
 from crossfade.training.optim import OptimizerConfig, build_optimizer, set_learning_rate
 from crossfade.training.save_points import SavePoints
 
@@ -147,6 +148,7 @@ class _Training:
             warn_of_emulated_bf16(self.accelerator.device)
         unfrozen = self.config.optimizer.model_copy(update={"frozen_stride": 0})  # not every network has stages
         self.optimizer = build_optimizer(method.network, self.config.optimizer if method.trains else unfrozen)
+        self.frozen = FrozenWeights(method.network)  # after the optimizer, which freezes stages
 
     def run(self) -> int:
         """Train until the last step, the method's end or a stop request; return the step resumed from (0 if new)."""
@@ -188,7 +190,7 @@ class _Training:
         if found is None:
             return 0
         done, state = found
-        self.method.network.load_state_dict(state["network"])
+        self.frozen.load(state, self.checkpoints.folder)
         self.optimizer.load_state_dict(state["optimizer"])
         self.method.load_state_dict(state["method"])
         _log.warning("%s: resumed at step %d of %d", self.runtime.title, done, self.total)
@@ -269,7 +271,7 @@ class _Training:
         """Write a checkpoint."""
         if self.checkpoints is None:
             return
-        state = {"network": self.method.network.state_dict(), "optimizer": self.optimizer.state_dict()}
+        state = self.frozen.save() | {"optimizer": self.optimizer.state_dict()}
         self.checkpoints.save(done, state | {"method": self.method.state_dict()})
         self.accelerator.wait_for_everyone()  # so that processes are never more than one checkpoint apart
 

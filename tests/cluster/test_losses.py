@@ -77,7 +77,9 @@ def copy(clone, folder):
     """The smallest graph in a folder of its own, which has folders for clusters beside it."""
     for name in ("slurm", "ray"):
         (folder / name).mkdir()
-    return shutil.copytree(clone, folder / "project")
+    graph = shutil.copytree(clone, folder / "project") / "dvc.yaml"
+    graph.write_text(graph.read_text().replace("memory: 8", "memory: 1"))  # the nodes are small
+    return graph.parent
 
 
 def results(project):

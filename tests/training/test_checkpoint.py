@@ -6,12 +6,18 @@ from types import SimpleNamespace
 
 import pytest
 import torch
+from helpers import toy_training
+from helpers.toy_video import CLASSES, reader
 from pydantic import BaseModel
 
 from crossfade.errors import UserError
 from crossfade.io.files import atomic_folder, atomic_path
+from crossfade.methods import build_method, method_config
 from crossfade.training import checkpoint as module
 from crossfade.training.checkpoint import Checkpoints, remove_checkpoints
+from crossfade.training.config import Runtime, TrainingConfig
+from crossfade.training.frozen_weights import MIN_VALUES, FrozenWeights
+from crossfade.training.trainer import Trainer
 from crossfade.versions import options_of
 
 ALONE = SimpleNamespace(device="cpu", gather=lambda steps: steps)
@@ -146,3 +152,37 @@ def test_a_place_that_cannot_be_written_to_is_a_sentence(write, tmp_path):
     assert (tmp_path / "file").read_text() == "kept"
     with pytest.raises(FileNotFoundError), write(tmp_path / "out"):  # of something else: not ours to explain
         (tmp_path / "elsewhere" / "missing").read_text()
+
+
+def test_frozen_weights_are_left_out_unless_they_have_changed(tmp_path):
+    def train(initial=1.0):
+        method = toy_training.toy_method()
+        for name in ("fixed", "prepared"):
+            method.network.register_parameter(name, torch.nn.Parameter(torch.full((MIN_VALUES,), initial), False))
+        method.prepare, method.after_step = lambda *_: method.network.prepared.add_(1), lambda step: None
+        trainer = Trainer(TrainingConfig(steps=3, batch=2), Runtime(device="cpu", checkpoint_every=2))
+        return trainer.fit(method, toy_training.ToyPair(), checkpoints=tmp_path), method.network.state_dict()
+
+    _, whole = train()
+    newest = max(tmp_path.glob("*.ckpt"))
+    assert whole.keys() - module.load_checkpoint(newest)["network"].keys() == {"fixed"}
+    newest.unlink()
+    torch.testing.assert_close(train(), (2, whole), rtol=0, atol=0)
+    with pytest.raises(UserError, match=r"other frozen weights \(the first: fixed\)"):
+        train(initial=2.0)
+
+
+def test_format_1_brings_its_frozen_weights(tmp_path):
+    saved, built = (torch.nn.Linear(MIN_VALUES, 1).requires_grad_(False) for _ in range(2))
+    path = of(tmp_path).save(1, {"network": saved.state_dict()})
+    path.write_bytes(b"crossfade checkpoint 1\n" + path.read_bytes().partition(b"\n")[2])
+    FrozenWeights(built).load(of(tmp_path).newest()[1], tmp_path)
+    assert torch.equal(built.weight, saved.weight)
+
+
+@pytest.mark.parametrize(("deploy", "saved"), [("student", False), ("teacher", True)])
+def test_an_ema_is_saved_only_if_it_is_used(deploy, saved):
+    teacher = {"kind": "pseudo_labels", "name": "any", "deploy": deploy}
+    method = build_method(method_config({"name": "self_training", "teacher": teacher}), reader(), CLASSES)
+    assert ("frame.colors" in method.state_dict()["teacher"]) == saved
+    method.load_state_dict(method.state_dict())

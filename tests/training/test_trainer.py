@@ -124,9 +124,9 @@ def test_checkpoints_are_frequent_where_they_are_cheap(monkeypatch):
             points.save_if_due(step, False, save)
         points.save_if_due(102, True, save)
         assert saved == [100, 102]
-        for step in range(201, 300):
+        for step in range(201, 301):
             now[0] += 1.0
-            cost = 0.01 if step < 210 else 1.0  # then one in 50 seconds
+            cost = 0.01 if step < 210 else 1.01  # then one in 50 seconds, also at step 300
             points.save_if_due(step, False, save)
         assert saved == [100, 102, 204, 208, 212, 263]
 

@@ -112,6 +112,15 @@ class EMATeacher(nn.Module):
             raise missing_teacher(self.config)
         return self.other or self.network
 
+    @property
+    def is_idle(self) -> bool:
+        """Whether the EMA neither labels nor is deployed, so that it keeps the student's initial parameters."""
+        return self.config.labels_before and self.config.deploy == "student"
+
+    def changing_weights(self) -> dict[str, Tensor]:
+        """Return what a checkpoint needs of the EMA: all of it, or only its statistics if it is idle."""
+        return dict(self.network.named_buffers()) if self.is_idle else self.network.state_dict()
+
     def start(self, student: VideoNetwork) -> None:
         """Copy the student's BatchNorm statistics if they were estimated; called before the first step."""
         if self.statistics.config.estimated:
@@ -132,8 +141,8 @@ class EMATeacher(nn.Module):
         return self.labeler.enlarged(output.logits.float(), (frames.shape[-2], frames.shape[-1])).softmax(1)
 
     def update(self, student: VideoNetwork, step: int) -> None:
-        """Update the EMA with the student's weights after step `step`, unless it neither labels nor is deployed."""
-        if self.config.labels_before and self.config.deploy == "student":
+        """Update the EMA with the student's weights after step `step`, unless it is idle."""
+        if self.is_idle:
             return
         moving = self.statistics.config.statistics == "moving"
         update_ema(self.network, student, self.config.decay_at(step), buffers=moving)

@@ -305,14 +305,14 @@ class SelfTrainingMethod(Method, ABC):
     def state_dict(self) -> dict[str, Any]:
         """Return the state of the teacher, the per-class thresholds and the collapse monitor."""
         return {
-            "teacher": self.teacher.network.state_dict(),
+            "teacher": self.teacher.changing_weights(),
             "weighting": self.weighting.state_dict(),
             "monitor": None if self.monitor is None else self.monitor.state_dict(),
         }
 
     def load_state_dict(self, state: dict[str, Any]) -> None:
         """Restore a `state_dict`."""
-        self.teacher.network.load_state_dict(state["teacher"])
+        self.teacher.network.load_state_dict(state["teacher"], strict=not self.teacher.is_idle)
         self.weighting.load_state_dict(state["weighting"])
         if self.monitor is not None:
             self.monitor.load_state_dict(state["monitor"])
