@@ -146,12 +146,21 @@ def load(options: argparse.Namespace) -> "Params":
     return params
 
 
-def restore_outputs() -> bool:
+def restore_outputs(device: str | None = None) -> bool:
     """Bring back the outputs that DVC has removed before this stage, so that it can keep them; returns whether it has.
 
     dvc.yaml cannot say which network or teacher a recipe reads, so DVC starts it after a change to any of them. If
     nothing has changed, the user has forced the stage, and nothing is brought back.
+
+    Args:
+        device: that of the stage's processes. Only the first of them writes, since DVC holds no lock between them.
     """
+    from crossfade.training.distributed import ask_main_process
+
+    return ask_main_process(_restore_outputs, device)
+
+
+def _restore_outputs() -> bool:
     stage = _running()
     outputs = [] if stage is None else [output for output in stage.outs if output.use_cache]
     if not outputs or any(output.changed_cache() for output in outputs):

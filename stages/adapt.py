@@ -10,7 +10,8 @@ def main() -> None:
     options = arguments(__doc__ or "", "pair", "recipe", "seed")
     params = load(options)
     place = Workspace()
-    keep = restore_outputs() and is_newer_than_its_start(place, place.model(options.pair, options.recipe, options.seed))
+    model = place.model(options.pair, options.recipe, options.seed)
+    keep = restore_outputs(options.device) and is_newer_than_its_start(place, model)
     folder = adapt(place, params, options.pair, options.recipe, options.seed, runtime(options), keep)
     print(f"model: {folder}")
 

@@ -9,7 +9,8 @@ def main() -> None:
     """Run the stage: `python -m stages.evaluate --pair NAME --recipe NAME --seed N`."""
     options = arguments(__doc__ or "", "pair", "recipe", "seed")
     params = load(options)
-    print(score(Workspace(), params, options.pair, options.recipe, options.seed, options.device, restore_outputs()))
+    keep = restore_outputs(options.device)
+    print(score(Workspace(), params, options.pair, options.recipe, options.seed, options.device, keep))
 
 
 if __name__ == "__main__":

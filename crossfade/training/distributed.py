@@ -4,6 +4,7 @@ A training is one process unless it is started with `accelerate launch`.
 """
 
 import os
+from collections.abc import Callable
 from typing import TYPE_CHECKING
 
 import torch
@@ -41,6 +42,15 @@ def make_accelerator(device_name: str | None = None) -> "Accelerator":
             f"{device}: start it in a new process"
         )
     return Accelerator(cpu=device.type == "cpu", mixed_precision="no")
+
+
+def ask_main_process(question: Callable[[], bool], device_name: str | None = None) -> bool:
+    """Call a function in the first process alone; the others wait for it, and get its answer."""
+    if os.environ.get("WORLD_SIZE", "1") == "1":  # which spares the import of accelerate
+        return question()
+    accelerator = make_accelerator(device_name)
+    answer = int(accelerator.is_main_process and question())
+    return bool(accelerator.gather(torch.tensor([answer], device=accelerator.device))[0])
 
 
 @torch.no_grad()
