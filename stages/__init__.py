@@ -146,7 +146,7 @@ def load(options: argparse.Namespace) -> "Params":
     return params
 
 
-def restore_outputs(device: str | None = None) -> bool:
+def restore_outputs(device: str | None = None, only_after: Path | None = None) -> bool:
     """Bring back the outputs that DVC has removed before this stage, so that it can keep them; returns whether it has.
 
     dvc.yaml cannot say which network or teacher a recipe reads, so DVC starts it after a change to any of them. If
@@ -154,18 +154,20 @@ def restore_outputs(device: str | None = None) -> bool:
 
     Args:
         device: that of the stage's processes. Only the first of them writes, since DVC holds no lock between them.
+        only_after: bring nothing back if another input than this file has changed.
     """
     from crossfade.training.distributed import ask_main_process
 
-    return ask_main_process(_restore_outputs, device)
+    return ask_main_process(lambda: _restore_outputs(only_after), device)
 
 
-def _restore_outputs() -> bool:
+def _restore_outputs(only_after: Path | None) -> bool:
     stage = _running()
     outputs = [] if stage is None else [output for output in stage.outs if output.use_cache]
     if not outputs or any(output.changed_cache() for output in outputs):
         return False
-    if not any(dependency.status() for dependency in stage.deps):
+    changed = {Path(dependency.fs_path).resolve() for dependency in stage.deps if dependency.status()}
+    if not changed or (only_after is not None and changed != {only_after.resolve()}):
         return False
     for output in outputs:
         output.checkout(force=True)

@@ -2,14 +2,15 @@
 
 from crossfade.pipeline.train import pretrain
 from crossfade.pipeline.workspace import Workspace
-from stages import arguments, load, run, runtime
+from stages import arguments, load, restore_outputs, run, runtime
 
 
 def main() -> None:
     """Run the stage: `python -m stages.pretrain --pair NAME --network NAME --seed N`."""
     options = arguments(__doc__ or "", "pair", "network", "seed")
     params = load(options)
-    folder = pretrain(Workspace(), params, options.pair, options.network, options.seed, runtime(options))
+    keep = restore_outputs(options.device, only_after=Workspace().versions)  # another seed may lack a download
+    folder = pretrain(Workspace(), params, options.pair, options.network, options.seed, runtime(options), keep)
     print(f"wrote {folder}")
 
 

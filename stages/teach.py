@@ -2,13 +2,14 @@
 
 from crossfade.pipeline.teach import teach
 from crossfade.pipeline.workspace import Workspace
-from stages import arguments, load, run, runtime
+from stages import arguments, load, restore_outputs, run, runtime
 
 
 def main() -> None:
     """Run the stage: `python -m stages.teach --pair NAME --teacher NAME --seed N`."""
     options = arguments(__doc__ or "", "pair", "teacher", "seed")
     params = load(options)
+    restore_outputs(options.device, only_after=Workspace().versions)  # another seed may lack a download
     folder = teach(Workspace(), params, options.pair, options.teacher, options.seed, runtime(options))
     print(f"wrote {folder}")
 

@@ -11,7 +11,7 @@ from crossfade.config.schema import Params
 from crossfade.device import choose_device
 from crossfade.errors import UserError
 from crossfade.inference.averaging import ONCE
-from crossfade.io.files import atomic_path, read_json, read_note
+from crossfade.io.files import atomic_path, read_json, read_note, write_json
 from crossfade.io.results import checksums
 from crossfade.io.steps import NOTE, inputs_of, is_made, make_once
 from crossfade.models.checkpoint_io import DESCRIPTION, Model, load_model, read_description
@@ -23,7 +23,7 @@ from crossfade.pipeline.domain_pair import DomainPair, indexed_pair
 from crossfade.pipeline.logged import log_data, log_model
 from crossfade.pipeline.restyle import restyle
 from crossfade.pipeline.versions import label_space_version, teacher_version
-from crossfade.pipeline.workspace import LEFT_OUT, Workspace
+from crossfade.pipeline.workspace import LEFT_OUT, STAND_IN, Workspace
 from crossfade.teachers.base import LabeledPoint, TeacherContext, TeacherData
 from crossfade.teachers.candidates import PRETRAINED, RESTYLED, Candidates, Student
 from crossfade.teachers.config import TeacherOptions
@@ -94,6 +94,8 @@ def teach(
             )  # fmt: skip
             if (place / DESCRIPTION).is_file():
                 log_model(run.tracker, place)
+        if fitted_version(place) != config.variant:
+            write_json(place / STAND_IN, {"wanted": config.variant})
         write_run(place, context.device, **facts, mlflow_run=run.name)
 
     def correct() -> None:

@@ -15,6 +15,7 @@ other projects out of date.
 import hashlib
 import json
 from collections.abc import Mapping
+from pathlib import Path
 from typing import Any
 
 from pydantic import BaseModel
@@ -48,6 +49,9 @@ Versions = dict[str, dict[str, Any]]
 A name with dots becomes nested mappings, because DVC reads a dot as a separator of keys.
 """
 
+ATTEMPT = " attempt "
+"""Joins the version of a network or a teacher with the number of `count_attempt`."""
+
 
 def update_versions(workspace: Workspace) -> bool:
     """Update paths.yaml and artifacts/versions.json from params.yaml, the library and the user's files.
@@ -80,6 +84,12 @@ def update_versions(workspace: Workspace) -> bool:
         if not is_estimated(workspace.optical_flow(name), config):  # a missing file makes DVC rerun
             (workspace.optical_flow(name) / "index.json").unlink(missing_ok=True)
     before = _recorded(workspace)
+    for section in ("networks", "teachers"):
+        for name in now.get(section, {}):
+            known = before.get(section, {}).get(name)
+            earlier = [known] if known else [*_locked_versions(workspace, section, name).values()]
+            if (attempt := max(map(_attempt, earlier), default=1)) > 1:
+                now[section][name] += f"{ATTEMPT}{attempt}"
     if now != before:
         write_json(workspace.versions, now)
     return any(
@@ -88,6 +98,15 @@ def update_versions(workspace: Workspace) -> bool:
         for section, known in before.items()
         for name, old in known.items()
     )
+
+
+def count_attempt(workspace: Workspace, section: str, name: str, output: Path) -> None:
+    """Raise the version of a network or a teacher, so that DVC makes an output again, unless it will do so anyway."""
+    versions = _recorded(workspace)
+    version = versions[section][name]
+    if _locked_versions(workspace, section, name).get(output) == version:
+        versions[section][name] = f"{version.partition(ATTEMPT)[0]}{ATTEMPT}{_attempt(version) + 1}"
+        write_json(workspace.versions, versions)
 
 
 def data_set_version(workspace: Workspace, name: str, config: BaseModel) -> str:
@@ -167,6 +186,23 @@ def _nest_dotted_names(versions: Mapping[str, str]) -> dict[str, Any]:
 
 def _recorded(workspace: Workspace) -> Versions:
     return read_json(workspace.versions) if workspace.versions.is_file() else {}
+
+
+def _attempt(version: str) -> int:
+    return int(version.partition(ATTEMPT)[2] or 1)
+
+
+def _locked_versions(workspace: Workspace, section: str, name: str) -> dict[Path, str]:
+    """Return the outputs of a network or a teacher in dvc.lock, each with the version that it was made with."""
+    try:
+        return {
+            workspace.root / output["path"]: str(version)
+            for stage in recorded_stages(workspace).values()
+            if (version := stage.get("params", {}).get("artifacts/versions.json", {}).get(f"{section}.{name}"))
+            for output in stage.get("outs", ())
+        }
+    except (KeyError, AttributeError, TypeError):  # a kill has cut the last entry short, which the flow repairs later
+        return {}
 
 
 def _recorded_data_set(workspace: Workspace, name: str) -> str:

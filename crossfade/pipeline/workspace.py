@@ -9,6 +9,8 @@ from crossfade.io.files import expanded
 SOURCE, TARGET = "source", "target"
 LEFT_OUT = "left_out.json"
 """The file that holds the reason in the folder of a model that could not be trained."""
+STAND_IN = "stand_in.json"
+"""The file that marks the folder of a teacher in place of one that could not be downloaded."""
 
 
 @dataclass(frozen=True)

@@ -18,7 +18,7 @@ from crossfade.pipeline.domain_pair import indexed_pair
 from crossfade.pipeline.offline import runnable_recipe
 from crossfade.pipeline.teach import teach
 from crossfade.pipeline.train import adapt, train_recipe
-from crossfade.pipeline.workspace import LEFT_OUT, Workspace
+from crossfade.pipeline.workspace import LEFT_OUT, STAND_IN, Workspace
 from crossfade.teachers.answers.file import Answer, write_answers
 from crossfade.teachers.config import OfflineConfig
 from crossfade.teachers.model import ModelTeacher
@@ -133,6 +133,7 @@ def test_a_smaller_model_takes_the_place_of_one_that_cannot_be_downloaded(missin
     teacher = {"kind": "model", "folder": "street-dinov2-base", "optional": True}
     params = check_params(yaml.safe_dump(RAW | {"teachers": {"vit": teacher}}))
     assert fitted_version(teach(workspace, params, "town", "vit", 0, CPU)) == fitted
+    assert (workspace.teacher("town", "vit", 0) / STAND_IN).is_file()
 
 
 def test_a_model_teaches_without_a_source(tmp_path):
