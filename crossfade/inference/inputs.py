@@ -19,8 +19,9 @@ from crossfade.data.video.identity import content_id
 from crossfade.data.video.reader import FolderFrames, open_frames
 from crossfade.data.video.selection import ALL_FRAMES, Selection
 from crossfade.data.video.source import KEPT_TIMES, FrameSource
-from crossfade.data.video.tracks import is_bag_folder, name_of
+from crossfade.data.video.tracks import name_of
 from crossfade.errors import UserError
+from crossfade.io.files import expanded
 
 _log = logging.getLogger(__name__)
 
@@ -35,7 +36,7 @@ class Input:
 
     Attributes:
         path: the file or folder.
-        file: its path below the folder that holds all inputs.
+        file: its path below the folder that the user has named, or that holds all that was named.
         name: what its results are named after, as "day/drive"; "." if it is the only one.
         is_strict: whether damage is an error, as in a video that the user has named; others are read as far as they go.
     """
@@ -75,15 +76,23 @@ def find_inputs(patterns: Sequence[str], outputs: Sequence[Path] = ()) -> list[I
     if not found:
         raise UserError(f"{patterns[0]} holds only what this command writes: give videos or photos")
     paths = [Path(os.path.abspath(path)) for path in found]  # noqa: PTH100 (a link keeps its name)
-    root, stems = os.path.commonpath([p if p.is_dir() else p.parent for p in paths]), Counter(map(name_of, paths))
+    folders = [*map(_named_folder, patterns), *(path if path.is_dir() else path.parent for path in paths)]
+    inside = [each for each in dict.fromkeys(folders) if not any(map(real_path(each).is_relative_to, written))]
+    root, stems = Path(os.path.commonpath(inside)), Counter(map(name_of, paths))
     names = [(name_of(path) if stems[name_of(path)] == 1 else path).relative_to(root).as_posix() for path in paths]
-    are_pictures = is_photo(paths[0]) or (paths[0].is_dir() and not is_bag_folder(paths[0]))
+    are_pictures = paths[0].parent == root if is_photo(paths[0]) else paths[0] == root
     if len(paths) == 1 and (are_pictures or any(map(is_recording, patterns))):
         names = ["."]
     return [
         Input(given, path.relative_to(root).as_posix(), name, is_named and not path.is_dir())
         for (given, is_named), path, name in zip(found.items(), paths, names, strict=True)
     ]
+
+
+def _named_folder(pattern: str) -> Path:
+    """Return the folder that a pattern names, or else the last one before its file or its wildcards."""
+    path = Path(os.path.abspath(expanded(pattern)))  # noqa: PTH100 (a link keeps its name)
+    return next(filter(Path.is_dir, (path, *path.parents)))
 
 
 def open_inputs(

@@ -17,7 +17,7 @@ from crossfade.errors import UserError
 from crossfade.inference.inputs import DamagedInputError, Input, InputFrames, find_inputs, open_inputs
 from crossfade.inference.notes import Tally, video_notes
 from crossfade.inference.outputs.base import Segmented, Write
-from crossfade.inference.outputs.ledger import Ledger, records_of
+from crossfade.inference.outputs.ledger import Ledger, records_of, with_recorded_names
 from crossfade.inference.outputs.overlay import FOLDER_RATE as FOLDER_RATE
 from crossfade.inference.outputs.overlay import overlay_writer
 from crossfade.inference.predict_live import predict_live
@@ -90,6 +90,8 @@ class Jobs:
         with ExitStack() as stack:
             for ledger in self._ledgers:
                 stack.enter_context(ledger.locked())
+            inputs = with_recorded_names(inputs, self._ledgers)
+            for ledger in self._ledgers:
                 ledger.check(inputs, request.renew)
             yield inputs
 

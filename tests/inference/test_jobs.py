@@ -9,6 +9,7 @@ from pathlib import Path
 
 import numpy as np
 import pytest
+from helpers.quick_adaptation import pan, write_video
 from helpers.toy_memory import SIZE, remembering_model, squares
 from helpers.toy_video import SPACE
 from PIL import Image
@@ -18,7 +19,7 @@ from crossfade.cli.main import main
 from crossfade.data.video.reader import open_frames
 from crossfade.data.video.writer import VideoWriter
 from crossfade.inference.notes import Tally
-from crossfade.io.files import read_json, write_png
+from crossfade.io.files import read_json, write_json, write_png
 from crossfade.models.checkpoint_io import save_model
 
 FRAMES = squares(24)[0]
@@ -143,6 +144,31 @@ def test_new_inputs_are_added_changed_ones_renewed_and_moved_ones_known(predict)
     assert "\n4 frames in" in predict("moved --masks masks --coco coco")
 
 
+@pytest.mark.parametrize("named, suffix", [("archive", ".mp4"), ("archive/*/*.mp4", ".mp4"), ("archive", "")])
+def test_names_hold_when_an_archive_grows(predict, named, suffix):
+    for seed, day in enumerate(("monday", "tuesday")):
+        write_video(f"archive/{day}/gate{suffix}", pan(seed, 2))
+        assert "2 frames in" in predict(f"{named} --masks masks --coco coco")
+        assert len(contents(f"masks/{day}/gate")) == 2
+    assert len(read_json(Path("coco/annotations.json"))["images"]) == 4
+
+
+@pytest.mark.parametrize("has_path", [True, False])
+def test_a_namesake_is_another_file_and_a_finished_video_keeps_its_name(predict, has_path):
+    video("archive/monday/gate.mp4", FRAMES[:2])
+    video("archive/tuesday/gate.mp4", FRAMES[2:5])
+    predict("archive/monday --masks m")
+    for file in () if has_path else Path(".predicted/m").glob("*.json"):
+        write_json(file, {key: value for key, value in read_json(file).items() if key != "path"})
+    said = predict("archive/tuesday --masks m", 2)
+    assert ("another file" in said, "--renew" in said) == (True, not has_path)
+    assert "\n3 frames in" in predict("archive --masks m")
+    video("archive/tuesday/gate.other.mp4", FRAMES[:4])
+    Path("archive/tuesday/gate.other.mp4").rename("archive/tuesday/gate.mov")
+    assert "\n4 frames in" in predict("archive --masks m")
+    assert len([*Path("m").rglob("*.png")]) == 9
+
+
 def test_other_results_are_renewed_only_when_asked_and_edits_never(predict):
     predict("clips --masks masks")
     Path("masks/a/000001.png").write_bytes(b"edited by hand")
@@ -161,7 +187,7 @@ def test_other_results_are_renewed_only_when_asked_and_edits_never(predict):
 
 def test_a_folder_of_another_video_or_program_is_refused_and_a_table_is_replaced(predict):
     predict("clips/a.mp4 --masks masks --areas a.csv")
-    assert "another input, a.mp4" in predict("clips/b.mp4 --masks masks", 2)
+    assert "another file, clips/a.mp4" in predict("clips/b.mp4 --masks masks", 2)
     predict("clips/b.mp4 --areas a.csv")
     assert len(rows()) == 6
     shutil.rmtree("masks")

@@ -10,15 +10,19 @@ import json
 import os
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
+from dataclasses import replace
 from pathlib import Path
-from typing import Any, final
+from typing import Any, NamedTuple, final
 
+from crossfade.data.folders import real_path
+from crossfade.data.video.tracks import file_of
 from crossfade.errors import UserError
 from crossfade.inference.inputs import Input, InputFrames
 from crossfade.inference.outputs.base import Output, Write, open_lines
 from crossfade.io.files import read_note, sha256, sync, temporary_folder, write_json, writing
 from crossfade.io.lease import lease
 from crossfade.io.outputs import check_file, check_folder, publish
+from crossfade.labels.matches import short
 
 RECORDS = ".predicted"
 LINES = ".lines"
@@ -27,7 +31,16 @@ SUMMARY = "summary.json"
 """The record of the files about all inputs."""
 
 Record = dict[str, Any]
-"""The "name", "file" and "content" of an input, the "settings", and its "files" with their checksums."""
+"""The "name", "file", "path" and "content" of an input, the "settings", and its "files" with their checksums."""
+
+
+class Finished(NamedTuple):
+    """An input that an output holds, by its record; not every record has its `path`."""
+
+    name: str
+    file: str
+    content: str
+    path: Path | None
 
 
 def records_of(output: Path) -> Path:
@@ -76,6 +89,8 @@ class Ledger:
                 continue
             is_own = True
             if "name" in record and (difference := self._difference(record, named.get(record["name"]))):
+                if not renew and record["name"] in named:
+                    self._check_same_file(record, named[record["name"]])
                 self._outdated.append(file)
                 reason = difference
         if not is_own and path.is_dir() and any(not each.is_dir() for each in path.rglob("*")):
@@ -93,6 +108,12 @@ class Ledger:
         record = read_note(file := self._file(source.name))
         return record is not None and record.get("content") == source.content and self._is_whole(file, record)
 
+    def finished(self) -> Iterator[Finished]:
+        """List the inputs whose results would stay beside new ones, which the rows of a table do not."""
+        for file, record in self._records() if self.output.is_folder else ():
+            if "name" in record and self._is_whole(file, record):
+                yield Finished(record["name"], record["file"], record["content"], self._path(record))
+
     def clear(self) -> None:
         """Remove the results that `check` has found to be outdated."""
         while self._outdated:
@@ -103,6 +124,7 @@ class Ledger:
         """Write the frames of an input, which is added to the output at the end of the block."""
         source = video.origin
         about = {"name": source.name, "file": source.path.name, "content": source.content}
+        about["path"] = os.path.relpath(real_path(source.path), real_path(self._home))  # both may move together
         with temporary_folder(self.output.path) as aside:
             (aside / "files").mkdir()
             with open_lines(aside / LINES, "w") as lines, self.output.writer(aside / "files", lines, video) as write:
@@ -135,11 +157,29 @@ class Ledger:
         """Say why a record's files must not stay beside new ones; an empty string if they may."""
         if changed := [name for name, value in self._settings.items() if record["settings"].get(name) != value]:
             return f"another {changed[0]}"
-        if source is not None and record["content"] != source.content:
-            return (
-                f"{'an earlier state of' if record['file'] == source.path.name else 'another input,'} {record['file']}"
+        if source is None or record["content"] == source.content:
+            return ""
+        if record["file"] != source.path.name:
+            return f"another input, {record['file']}"
+        is_certain = self._path(record) == real_path(source.path)
+        return f"{'' if is_certain else 'another file of the same name, or '}an earlier state of {record['file']}"
+
+    def _check_same_file(self, record: Record, source: Input) -> None:
+        """Raise a UserError if the results of an input would replace those of a file that still lies elsewhere."""
+        other = self._path(record)
+        if (
+            other
+            and other != real_path(source.path)
+            and file_of(other).exists()
+            and record["content"] != source.content
+        ):
+            raise UserError(
+                f"{self.output.path} has the results of another file, {short(other)}, where those of {source.path} "
+                "would go: choose a new folder, or give a folder that holds both as the input"
             )
-        return ""
+
+    def _path(self, record: Record) -> Path | None:
+        return real_path(self._home / record["path"]) if "path" in record else None
 
     def _is_whole(self, file: Path, record: Record) -> bool:
         has_files = all((self.output.path / name).exists() for name in record["files"])
@@ -184,6 +224,25 @@ class Ledger:
 
     def _file(self, name: str) -> Path:
         return self._home / f"{hashlib.sha256(os.fsencode(name)).hexdigest()[:16]}.json"
+
+
+def with_recorded_names(inputs: Sequence[Input], ledgers: Sequence[Ledger]) -> list[Input]:
+    """Let inputs keep the names under which outputs hold them, as after a call on one of their subfolders."""
+    finished = [each for ledger in ledgers for each in ledger.finished()]
+    held, taken = {each.name for each in finished}, {each.name for each in inputs}
+    by_file: dict[str, list[Finished]] = {}
+    for each in finished:
+        if each.name not in taken:
+            by_file.setdefault(each.file, []).append(each)
+
+    def named(source: Input) -> Input:
+        for known in () if source.name in held else by_file.get(source.path.name, ()):
+            if known.name not in taken and (known.content == source.content or known.path == real_path(source.path)):
+                taken.add(known.name)
+                return replace(source, name=known.name)
+        return source
+
+    return [*map(named, inputs)]
 
 
 def _has(file: Path, checksum: str) -> bool:
