@@ -417,8 +417,8 @@ class _AdaptOptions(TypedDict, total=False):
     force: bool
     steps: int | None
     teacher: str | TeacherOptions | None
-    source: str | Path | None
-    labels: str | Path | None
+    source: str | Path | Sequence[str | Path] | None
+    labels: str | Path | Sequence[str | Path] | None
     table: str | Path | None
     student: str | None
     budget: str | None
@@ -456,8 +456,8 @@ def adapt(
     force: bool = False,
     steps: int | None = None,
     teacher: str | TeacherOptions | None = None,
-    source: str | Path | None = None,
-    labels: str | Path | None = None,
+    source: str | Path | Sequence[str | Path] | None = None,
+    labels: str | Path | Sequence[str | Path] | None = None,
     table: str | Path | None = None,
     student: str | None = None,
     budget: str | None = None,
@@ -483,8 +483,10 @@ def adapt(
         teacher: "dinov2-small", "dinov2-base" or "dinov2-large", the name or folder of a model, or the options of any
             teacher; None: DINOv2-base for streets, and otherwise DINOv2-small.
         source: a folder of labeled images in the same classes, which the teacher learns from and which are mixed
-            into the training, or "none"; None: synthetic street scenes, if they show all of these classes.
-        labels: a folder of label images, or the export of a labeling tool, for some frames of the videos.
+            into the training, or "none"; None: synthetic street scenes, if they show all of these classes. Several
+            folders are joined by their class names.
+        labels: a folder of label images, or the export of a labeling tool, for some frames of the videos; or
+            several. They join the earlier labels of `out`, which "none" drops.
         table: the label mapping of `labels`, or else of `source`: a class list or the name of a built-in mapping;
             None: the class list in their folder, or else the model's ids.
         student: "dinov2-small" (a head on that frozen encoder), "dinov2-detail" (also a branch on the pixels, which
@@ -530,7 +532,7 @@ def adapt(
         raise UserError(f"steps is {steps}: give a number above 0, or leave it out")
     report = adapt_footage(
         paths, expanded(out), minutes, seed, Runtime(device=device), force=force, model=start,
-        steps=steps, teacher=teacher, source=source, labels=None if labels is None else expanded(labels),
+        steps=steps, teacher=teacher, source=source, labels=labels,
         model_options=given if start is None else None, table=None if table is None else str(table), student=student,
         budget=budget, flip=flip,
     )  # fmt: skip

@@ -23,6 +23,7 @@ from crossfade.adaptation.arguments import (
     link_features,
     record_arguments,
     recorded_budget,
+    recorded_labels,
     with_recorded,
 )
 from crossfade.adaptation.compare import compare, encoding_ahead, log_findings
@@ -36,7 +37,7 @@ from crossfade.adaptation.page import describe_teacher, show_teacher, write_befo
 from crossfade.adaptation.params import SETTINGS, write_settings
 from crossfade.adaptation.result import is_result, replacing_result, write_result
 from crossfade.adaptation.settings import DEFAULT_MINUTES as DEFAULT_MINUTES
-from crossfade.adaptation.settings import NO_SOURCE, Given, fitted_to_source, resolve, size_notes, with_final_steps
+from crossfade.adaptation.settings import Given, fitted_to_source, resolve, size_notes, with_final_steps
 from crossfade.adaptation.start import DEFAULT_MODEL as DEFAULT_MODEL
 from crossfade.adaptation.start import Start
 from crossfade.adaptation.steps import Work
@@ -51,6 +52,7 @@ from crossfade.data.video.addresses import is_address
 from crossfade.data.video.sizes import usual_shape
 from crossfade.datasets.footage.files import open_videos
 from crossfade.datasets.footage.index import SELECTION
+from crossfade.datasets.given_labels import GivenLabels, Places, paths_of
 from crossfade.device import choose_device
 from crossfade.errors import UserError, unknown_name
 from crossfade.io.files import expanded, read_json
@@ -123,8 +125,8 @@ def adapt_footage(
     *,
     steps: int | None = None,
     teacher: str | TeacherOptions | None = None,
-    source: str | Path | None = None,
-    labels: Path | None = None,
+    source: Places = None,
+    labels: Places = None,
     model_options: Mapping[str, Any] | None = None,
     table: str | None = None,
     student: str | None = None,
@@ -155,12 +157,8 @@ def adapt_footage(
         steps: the number of training steps, in place of `minutes`; the result then does not depend on the clock.
         teacher: "dinov2-small", "dinov2-base" or "dinov2-large", the name or folder of a model, or the options of any
             teacher; None: DINOv2-base for streets, and otherwise DINOv2-small.
-        source: a folder of labeled images in the classes, or "none"; None: rendered towns, if they show all classes
-            of the source model.
         model_options: arguments of `crossfade.load_model`, such as `size` and `mean`, for a model given by its name.
-        labels: label images or an export for some frames of the videos, from which teacher and student learn.
-        table: what the ids of `labels`, or else of `source`, mean: a list of classes, or a built-in table.
-        student, budget, flip: as in `crossfade.adapt`.
+        source, labels, table, student, budget, flip: as in `crossfade.adapt`.
 
     Raises:
         UserError: a video cannot be read, `out` holds something else or another process works in it, there is too
@@ -172,9 +170,10 @@ def adapt_footage(
         "model_options": model_options, "teacher": teacher, "source": source, "labels": labels, "table": table,
         "student": student, "flip": flip,
     }  # fmt: skip
-    earlier, values = _going_on(out, flat(typed))
+    earlier, values, data = _going_on(out, flat(typed))
+    data = data.with_options(source, labels, table)
     minutes, steps = values.get("minutes", DEFAULT_MINUTES), values.get("steps")
-    start = _start(values, earlier or out)
+    start = _start(values, earlier or out, is_mapped=any(each.table for each in data.source))
     _check_classes(out, start, values)
     patterns = [video if is_address(str(video)) else str(expanded(video).absolute()) for video in videos]
     patterns, batches = with_earlier_videos(patterns, earlier or out)
@@ -184,10 +183,11 @@ def adapt_footage(
     shape = usual_shape(
         each.size for k, each in enumerate(opened.values()) if not batches or batches[k] == min(batches)
     )
+    data, source_table, train_labels = data.resolved(start.space, opened, batches)
     given = Given(
         patterns, start, shape, _budget(budget, earlier or out, runtime), minutes=minutes, steps=steps, batches=batches,
         copies=out / WORK / "converted", other_shapes={each.size for each in opened.values()},
-        **{name: values.get(name) for name in ("teacher", "flip", *DATA)},
+        labels=train_labels, table=source_table, **{name: values.get(name) for name in ("teacher", "flip", "source")},
     )  # fmt: skip
     config = resolve(given)
     config.check_teachable(has_model)
@@ -206,7 +206,7 @@ def adapt_footage(
             write_history(out, out)
         options = {name: value for name, value in values.items() if name not in typed}
         own = {name: values.get(name) for name in typed} | {"minutes": minutes, "model_options": options}
-        record_arguments(out, config.budget, own | {"seed": seed, "force": force})
+        record_arguments(out, config.budget, own | {"seed": seed, "force": force}, data)
         work = Work(out / WORK, config, start.model, seed, runtime, workers)
         if earlier is not None:
             link_features(earlier, work.place.predictions)
@@ -266,7 +266,7 @@ def adapt_footage(
     )  # fmt: skip
 
 
-def _going_on(out: Path, given: dict[str, Any]) -> tuple[Path | None, dict[str, Any]]:
+def _going_on(out: Path, given: dict[str, Any]) -> tuple[Path | None, dict[str, Any], GivenLabels]:
     """Find the other result that the model is from, unless `out` has a history of its own; complete the arguments."""
     model = given.get("model")
     other = model.folder if isinstance(model, Model) else model and expanded(model)
@@ -274,18 +274,20 @@ def _going_on(out: Path, given: dict[str, Any]) -> tuple[Path | None, dict[str, 
         other = None
     is_new = not is_result(out)
     if other is not None and "classes" in given:
-        given = with_recorded({name: value for name, value in given.items() if name != "model"}, other, True)
+        last, given = other, with_recorded({name: each for name, each in given.items() if name != "model"}, other, True)
     else:
-        given = with_recorded(given, other if other is not None and is_new else out)
-    return other if is_new else None, given | ({"labels": Path(given["labels"])} if "labels" in given else {})
+        given = with_recorded(given, last := other if other is not None and is_new else out)
+    return other if is_new else None, given, recorded_labels(last)
 
 
-def _start(values: Mapping[str, Any], result: Path) -> Start:
-    """Load the source model or read the classes, to which those come that the answers of a result have added."""
+def _start(values: Mapping[str, Any], result: Path, is_mapped: bool) -> Start:
+    """Load the source model or read the classes, to which those come that the answers of a result have added.
+
+    The list of classes of a source that `is_mapped` by a table is not read.
+    """
     source = values.get("source")
-    is_mapped = "table" in values and "labels" not in values  # then the source's own list of classes is not read
     options = {name: value for name, value in values.items() if name not in (*DATA, *NOT_OF_THE_MODEL)}
-    added, has_source = added_classes(read_answers(result / ANSWERS)), source not in (None, NO_SOURCE)
+    added, has_source = added_classes(read_answers(result / ANSWERS)), bool(paths_of(source))
     return Start.of(
         values.get("model"), options, values.get("student"), None if is_mapped else source, added, has_source
     )

@@ -9,8 +9,10 @@ from typing import Any, NamedTuple
 
 from crossfade.adaptation.layout import WORK, ResultWorkspace
 from crossfade.config.load import parse, read_text
+from crossfade.datasets.given_labels import GivenLabels, ids_of, paths_of
 from crossfade.frozen.features import FEATURES
 from crossfade.io.files import read_note, write_json
+from crossfade.labels.classes.class_list import ClassList, find_label_space
 
 FILE = "arguments.json"
 """The file in `WORK`."""
@@ -31,7 +33,13 @@ class Arguments(NamedTuple):
     def from_here(self) -> dict[str, Any]:
         """Return the values that were given, with the model's options among them, and with paths that hold here."""
         values = flat(self.values)
-        for name in values.keys() & {"model", "teacher", "classes", *DATA} if self.directory != Path.cwd() else ():
+        if self.directory == Path.cwd():
+            return values
+        if folders := paths_of(values.get("source")):
+            values["source"] = [
+                str(self.directory / each if (self.directory / each).exists() else each) for each in folders
+            ]
+        for name in values.keys() & {"model", "teacher", "classes"}:
             path, *others = values[name] if isinstance(values[name], list) else [values[name]]
             if not others and (name != "classes" or Path(path).suffix) and os.path.lexists(self.directory / path):
                 values[name] = [str(self.directory / path)] if name == "classes" else str(self.directory / path)
@@ -44,11 +52,12 @@ def flat(values: Mapping[str, Any]) -> dict[str, Any]:
     return {name: each for part in parts for name, each in part.items() if each is not None and name != "model_options"}
 
 
-def record_arguments(out: Path, budget: str, values: Mapping[str, Any]) -> None:
-    """Note the budget and the arguments of an adaptation."""
+def record_arguments(out: Path, budget: str, values: Mapping[str, Any], labels: GivenLabels) -> None:
+    """Note the budget, the arguments and the labels of an adaptation."""
     file, directory = out / WORK / FILE, Path.cwd()
     directories = [str(directory), os.path.relpath(directory, out.resolve())]
     known: dict[str, Any] = {"budget": budget, "values": {}, "objects": [], "directories": directories}
+    known["labels"] = labels.record()
     for name, value in values.items():
         try:
             known["values"][name] = _plain(value)
@@ -67,6 +76,24 @@ def recorded_arguments(out: Path, partly: bool = False) -> Arguments | None:
     return Arguments(known["values"], next(filter(Path.is_dir, places)).resolve(), known.get("objects", ()))
 
 
+def recorded_labels(out: Path) -> GivenLabels:
+    """Read which labels a result has been given; without their record, by its last arguments and its classes."""
+    if (arguments := recorded_arguments(out, partly=True)) is None:
+        return GivenLabels()
+    if (record := (read_note(out / WORK / FILE) or {}).get("labels")) is None:
+        source, labels, table = map(arguments.values.get, DATA)
+        ids = None
+        if (file := out / WORK / "params.yaml").is_file():
+            params = parse(read_text(file))
+            own = {name: ClassList.model_validate(each) for name, each in params["label_spaces"].items()}
+            ids = ids_of(find_label_space(params["pairs"]["own"]["label_space"], own))
+        record = {
+            "source": [{"place": each, "table": None if labels else table, "ids": ids} for each in paths_of(source)],
+            "labels": [{"place": each, "table": table, "ids": ids} for each in paths_of(labels)],
+        }
+    return GivenLabels.from_record(record, arguments.directory)
+
+
 def recorded_budget(out: Path) -> str | None:
     """Return the budget of a result's last adaptation; None if there was none."""
     if budget := (read_note(out / WORK / FILE) or {}).get("budget"):
@@ -80,20 +107,19 @@ def with_recorded(given: Mapping[str, Any], result: Path, as_a_whole: bool = Fal
     """Complete the `given` arguments by those of a result's last adaptation, and say which were taken.
 
     A call that names neither classes nor a model, or that goes on from the result `as_a_whole`, takes all that it
-    lacks. Any other says itself how to train, and takes only the labels.
+    lacks. Any other says itself how to train, and takes only the source. For its labels, see `recorded_labels`.
     """
     if (arguments := recorded_arguments(result, partly=True)) is None:
         return dict(given)
     known = arguments.from_here()
     is_silent = not given.keys() & {"classes", "model"} and bool(known.keys() & {"classes", "model", "source"})
-    left = {"seed", "force", *given} | ({"minutes"} if "steps" in known else set())
+    left = {"seed", "force", "labels", "table", *given} | ({"minutes"} if "steps" in known else set())
     left |= {"minutes", "steps"} if given.keys() & {"minutes", "steps"} else set()
-    left |= {"table"} if given.keys() & {"source", "labels"} else set()
     left |= {"model", "mean", "std", "bgr"} if "classes" in given else set()
     taken = {
         name: value
         for name, value in known.items()
-        if name not in left and (is_silent or as_a_whole or (name in DATA and value != "none"))
+        if name not in left and (is_silent or as_a_whole or (name == "source" and paths_of(value)))
     }
     if taken:
         print(f"as in the last adaptation of {result}: {' '.join(map(_as_option, taken, taken.values()))}", flush=True)
@@ -105,6 +131,8 @@ def with_recorded(given: Mapping[str, Any], result: Path, as_a_whole: bool = Fal
 def _as_option(name: str, value: Any) -> str:
     if isinstance(value, bool):
         return f"--{name}" if value else f"--no-{name}"
+    if name == "source" and isinstance(value, list):
+        return " ".join(_as_option(name, each) for each in value)
     return join([f"--{name}", *map(str, value if isinstance(value, list) else [value])])
 
 

@@ -1,6 +1,6 @@
 """Checks the user's labels before an adaptation starts, and says how they were understood."""
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from pathlib import Path
 
@@ -8,16 +8,17 @@ import numpy as np
 
 from crossfade import visualization
 from crossfade.adaptation.config import AdaptConfig, updated
-from crossfade.adaptation.source_folder import find_labels
 from crossfade.data.label_space import OWN
 from crossfade.datasets.folder.config import OwnFolderConfig
 from crossfade.datasets.frames_with_labels import open_footage
+from crossfade.datasets.source_folder import find_labels
 from crossfade.errors import UserError, error_context
 from crossfade.evaluation.agreement import agreement, describe_contradictions, predictions_by_id
 from crossfade.io.files import write_png
+from crossfade.labels.batches import by_batch
 from crossfade.labels.classes.id_table import read_table
 from crossfade.labels.masks.reader import LabelReader
-from crossfade.labels.matches import Label
+from crossfade.labels.matches import Label, short
 from crossfade.labels.overview import (
     is_black_and_white,
     mapping_lines,
@@ -41,7 +42,7 @@ def check_labels(config: AdaptConfig, model: Model | None, sheet: Path) -> None:
         UserError: labels cannot be read, or the model's predictions contradict that assumption.
     """
     rows, space = [], config.label_space
-    for option, (labels, notes, table) in _given(config).items():
+    for option, (labels, notes, table) in _batches(config):
         with error_context(option):
             reader = LabelReader(labels, read_table(table))
             examples = read_examples(labels, reader, CHECKED_LABELS)
@@ -73,6 +74,18 @@ def source_labels(config: AdaptConfig) -> list[np.ndarray]:
     labels, _, table = _given(replace(config, footage=updated(config.footage, train_labels=None)))["--source"]
     with error_context("--source"):
         return read_classes_at_full_size(labels, LabelReader(labels, read_table(table)), config.label_space)
+
+
+def _batches(config: AdaptConfig) -> Iterator[tuple[str, tuple[Sequence[Label], Sequence[str], str]]]:
+    """Yield the items of `_given`, with each batch of labels by itself."""
+    for option, (labels, notes, table) in _given(config).items():
+        if not (batches := by_batch(labels)):
+            yield option, (labels, notes, table)
+        for k, (batch, own) in enumerate(batches.items()):
+            assumed = (
+                [] if batch.table or table == OWN else [f"assumed: the ids are those of {read_table(table).where}"]
+            )
+            yield f"{option} {short(batch.place)}", (own, [*(() if k else notes), *assumed], batch.table or table)
 
 
 def _given(config: AdaptConfig) -> dict[str, tuple[Sequence[Label], Sequence[str], str]]:

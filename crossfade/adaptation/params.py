@@ -18,6 +18,7 @@ from crossfade.config.project import create_project
 from crossfade.config.schema import NO_SOURCE, Params, read_params
 from crossfade.config.students import MEMORY_RECIPE
 from crossfade.data.label_space import OWN
+from crossfade.datasets.places import make_portable
 from crossfade.errors import UserError
 from crossfade.io.files import atomic_path
 from crossfade.labels.classes.class_list import listed
@@ -65,10 +66,14 @@ def project_from(result: Path, folder: Path) -> list[Path]:
         raise UserError(f"{result} has no {FILE} or no folder {WORK}: repeat crossfade adapt, which writes both")
     sections, places = parse(read_text(result / FILE)), paths.read_paths(work / paths.FILE)
     places[FOOTAGE]["videos"] = [*map(str, present_videos(result))]
+    for name, section in sections["data_sets"].items():
+        make_portable(section, places.get(name, {}))
     teacher, directory = sections["teachers"][TEACHER], arguments.directory if arguments else Path.cwd()
     for key in {"names", "regions", "folder", "answers"} & teacher.keys():  # they may name files
         if teacher[key] is not None and (directory / teacher[key]).exists():
             teacher[key] = str((directory / teacher[key]).absolute())
+    if has_model := (model := Path(teacher.get("folder") or "")).is_absolute() and model.is_dir():
+        teacher["folder"] = f"teacher_model/{model.name}"
     has_answers = teacher["kind"] == "foundation" and any(each.taught for each in read_answers(result / ANSWERS))
     teacher |= {"answers": ANSWERS} if has_answers else {}
     files = create_project(folder, text=_text(f"The recipe of {result.absolute().name!a} as a project", sections))
@@ -77,6 +82,8 @@ def project_from(result: Path, folder: Path) -> list[Path]:
         shutil.copyfile(result / ANSWERS, folder / ANSWERS)
     if "source_model" in teacher:
         shutil.copytree(work / START, folder / START)
+    if has_model:
+        shutil.copytree(model, folder / teacher["folder"], ignore=shutil.ignore_patterns(".*"))
     link_features(result, Workspace(folder).predictions)
     return files
 

@@ -20,21 +20,20 @@ from torch import nn
 from crossfade.adaptation.config import AdaptConfig, updated
 from crossfade.adaptation.params import START
 from crossfade.adaptation.start import Start, is_default_model
+from crossfade.config.paths import NO_SOURCE as NO_SOURCE
 from crossfade.config.presets import KEY, merged, preset, read_presets, resolved_network
 from crossfade.config.schema import Pretraining
 from crossfade.config.students import BUDGETS, DETAILED, DETAILED_ON_GPU, FROZEN, MEMORY_RECIPE, STUDENTS, Student
 from crossfade.data.dataset import fitted_size, rows_to_store, shrinking_note
-from crossfade.data.folders import existing_folder
-from crossfade.data.label_space import OWN
 from crossfade.data.survival import InputPlan
 from crossfade.datasets.folder.config import OwnFolderConfig
 from crossfade.datasets.footage.config import FootageConfig, FootageLabels
+from crossfade.datasets.given_labels import Places, paths_of
+from crossfade.datasets.source_folder import source_config
 from crossfade.datasets.street.dataset import StreetConfig
 from crossfade.datasets.street.towns import street_classes
 from crossfade.errors import UserError, error_context
 from crossfade.frozen.encoder import ENCODERS
-from crossfade.io.files import expanded
-from crossfade.labels.classes.class_list import find_classes
 from crossfade.methods.frozen_head import USEFUL_STEPS, FrozenHeadConfig
 from crossfade.methods.memory import TrainMemoryConfig
 from crossfade.methods.stcl import STCLConfig
@@ -50,8 +49,6 @@ from crossfade.teachers.foundation_options import FoundationOptions
 from crossfade.teachers.model import ModelOptions
 from crossfade.training.config import TrainingConfig
 
-NO_SOURCE = "none"
-"""What `--source` takes for a training without any source."""
 DEFAULT_MINUTES = 3.0
 """Minutes for which the recipe's number of steps is meant; in more of them, a training has more steps."""
 LONG_STEPS = 1200
@@ -74,7 +71,8 @@ class Given:
     Attributes:
         shape: (H, W) of the frames.
         other_shapes: those of any further frames, such as upright photos among wide ones.
-        batches: as in `FootageConfig`.
+        labels, batches: `train_labels` and `batches` of `FootageConfig`.
+        table: the label mapping of the source.
         copies: the folder into which a teacher of another library is converted.
     """
 
@@ -82,8 +80,8 @@ class Given:
     start: Start
     shape: tuple[int, int]
     budget: str = BUDGETS[0]
-    source: str | Path | None = None
-    labels: Path | None = None
+    source: Places = None
+    labels: FootageLabels | None = None
     table: str | None = None
     teacher: str | TeacherOptions | None = None
     minutes: float = DEFAULT_MINUTES
@@ -101,7 +99,7 @@ class Given:
     @property
     def detail(self) -> Student | None:
         """The student with a detail branch, if it has a source to learn from; otherwise only its head is trained."""
-        if not self.start.has_detail or self.source in (None, NO_SOURCE):
+        if not self.start.has_detail or not paths_of(self.source):
             return None
         if self.start.student is None and self.start.model is not None:  # one whose encoder learns needs that recipe
             return (
@@ -120,7 +118,7 @@ def applying_presets(given: Given) -> list[str]:
     start, model = given.start, given.fine_tuned
     frame = None if model is None or is_default_model(model) else model.network.frame
     is_street = start.is_street
-    has_labels = given.mixes_towns or given.source not in (None, NO_SOURCE) or given.labels is not None
+    has_labels = given.mixes_towns or bool(paths_of(given.source)) or given.labels is not None
     applies = {
         "any_classes": not given.mixes_towns and not is_street,
         "street_with_names": not given.mixes_towns and is_street,
@@ -326,28 +324,13 @@ def _check_trainable(model: Model) -> None:
 
 
 def _train_labels(given: Given) -> Values:
-    if given.labels is None:
-        return {}
-    place = expanded(given.labels).absolute()  # a folder, or the file of an export
-    return {"train_labels": FootageLabels(folder=place, table=_table(given.table, place))}
+    return {} if given.labels is None else {"train_labels": given.labels}
 
 
 def _source(given: Given, values: Mapping[str, Any]) -> StreetConfig | OwnFolderConfig | None:
-    table = given.table if given.labels is None else None
-    if given.source is None or given.source == NO_SOURCE:
-        if table is not None:
-            raise UserError("--table says what the ids of your labels mean: name them by --labels or --source")
+    if not (folders := paths_of(given.source)):
         return StreetConfig(**values["towns"]) if given.mixes_towns else None
-    root = existing_folder(Path(given.source), "--source").absolute()
-    frames = SOURCE_FRAMES_PER_TARGET * values["teacher"]["frames"]
-    return OwnFolderConfig(root=root, table=_table(table, root), splits={"train": 1.0}, frames=frames)
-
-
-def _table(table: str | None, labels: Path) -> str:
-    """Choose the label mapping: the given one, a class list beside the labels, or else the ids of the classes."""
-    if not table:
-        return str(find_classes(labels) or OWN)
-    return str(expanded(table).absolute()) if Path(table).suffix else table
+    return updated(source_config(folders, given.table), frames=SOURCE_FRAMES_PER_TARGET * values["teacher"]["frames"])
 
 
 def _teacher(given: Given, default: FoundationOptions) -> TeacherOptions:

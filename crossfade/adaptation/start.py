@@ -7,15 +7,15 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any, Self
 
-from crossfade.adaptation.source_folder import stated_classes
 from crossfade.config.students import DETAILED, FROZEN, LITE, STUDENTS
 from crossfade.data.label_space import OWN, VOID, LabelSpace, label_space_names, load_label_space, plain
 from crossfade.data.rest import rest_class
+from crossfade.datasets.given_labels import Places, paths_of
+from crossfade.datasets.source_folder import stated_classes
 from crossfade.datasets.street.dataset import LABELS
 from crossfade.datasets.street.towns import ROAD, TOWNS, street_classes, street_synonyms, with_street_table
 from crossfade.errors import DownloadError, UserError, error_context, unknown_name
 from crossfade.frozen.encoder import find_frozen_vit
-from crossfade.io.files import expanded
 from crossfade.labels.classes.class_list import ClassList, OwnClass, typed_classes
 from crossfade.labels.classes.synonyms import with_synonyms
 from crossfade.models.checkpoint_io import Model, read_description
@@ -55,7 +55,7 @@ class Start:
         model: str | Model | None,
         options: Mapping[str, Any],
         student: str | None,
-        source: str | Path | None,
+        source: Places,
         added: Sequence[str] = (),
         has_source: bool = False,
     ) -> Self:
@@ -146,14 +146,14 @@ def _has_dinov2() -> bool:
     return True
 
 
-def _listed_classes(classes: Sequence[str] | None, source: str | Path | None) -> ClassList | None:
+def _listed_classes(classes: Sequence[str] | None, source: Places) -> ClassList | None:
     """Read the classes that were typed, or else those of a source, unless they are exactly the default model's."""
     if classes is not None:
         return typed_classes([str(classes)] if isinstance(classes, str | Path) else classes)
-    if source is None or not expanded(source).is_dir():
+    if not (folders := paths_of(source)) or not all(map(Path.is_dir, folders)):
         return None
     with error_context("--source"):
-        stated = stated_classes(expanded(source))
+        stated = stated_classes(folders)
     if stated is None:
         return None
     listed, file, notes = stated

@@ -18,6 +18,7 @@ from crossfade.adaptation.without_checksums import data_set_seems_whole, teacher
 from crossfade.data.dataset import Domain
 from crossfade.data.label_space import LabelSpace
 from crossfade.data.manifest import Manifest
+from crossfade.datasets.given_labels import paths_of
 from crossfade.device import choose_device
 from crossfade.errors import DownloadError, UserError
 from crossfade.io.files import read_note
@@ -81,7 +82,8 @@ def has_learned(out: Path, lesson: Lesson) -> bool:
 def adapt_again(out: Path, videos: Sequence[Path], arguments: Arguments, runtime: Runtime, workers: int = 1) -> Adapted:
     """Repeat the adaptation of a result. Only the steps that depend on its answers have work to do."""
     values, out = arguments.values, out if arguments.directory == Path.cwd() else out.absolute()
-    values = values | {"labels": values["labels"] and Path(values["labels"])}
+    # Labels that are not named keep their meaning.
+    values = values | {"labels": None, "table": None} | ({"source": None} if paths_of(values.get("source")) else {})
     with chdir(arguments.directory):
         return adapt_footage([*map(str, videos)], out, runtime=runtime, workers=workers, **values)
 

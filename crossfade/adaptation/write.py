@@ -82,8 +82,8 @@ def as_adapted(trained: Model, start: Start, videos: Sequence[Path], labels: Pse
         first = load_model(model_path(config.network["start"]))
     names = ", ".join(video.name for video in videos[:10]) + (", …" if len(videos) > 10 else "")
     with_labels = "without labels" if config.footage.train_labels is None else "with the labels of a few frames"
-    own = isinstance(config.source, OwnFolderConfig)
-    source = f"{config.source.root.name}" if isinstance(config.source, OwnFolderConfig) else "rendered towns"
+    own = [config.source.root, *config.source.more_roots] if isinstance(config.source, OwnFolderConfig) else []
+    source = ", ".join(root.name for root in own) if own else "rendered towns"
     student = work.place.model(PAIR, config.recipe, work.seed)
     trained_on = {
         **({} if config.source is None else {"source": f"{source}, with labels"}),

@@ -49,10 +49,17 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "--teacher", help="writes the pseudo-labels: dinov2-small, dinov2-base, dinov2-large, or a model"
     )
     parser.add_argument(
-        "--source", metavar="DIR", help="your labeled source images, or none; default: rendered streets, if they fit"
+        "--source",
+        action="append",
+        metavar="DIR",
+        help="your labeled source images (repeat it for more), or none; default: rendered streets, if they fit",
     )
     parser.add_argument(
-        "--labels", type=a_path, metavar="PATH", help="labels of some frames: label images, or a labeling tool's export"
+        "--labels",
+        type=a_path,
+        action="append",
+        metavar="PATH",
+        help="label images or an export for some frames; they join the earlier ones, which none drops",
     )
     parser.add_argument("--table", help="the label mapping: a class list or a built-in name; default: the model's ids")
     parser.add_argument(

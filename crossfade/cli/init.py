@@ -5,7 +5,7 @@ from pathlib import Path
 from shlex import quote
 from typing import TYPE_CHECKING, Any, Literal
 
-from crossfade.cli.options import a_path, add_budget
+from crossfade.cli.options import Single, a_path, add_budget
 from crossfade.errors import UserError
 
 if TYPE_CHECKING:
@@ -20,17 +20,24 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "--from", type=a_path, dest="result", metavar="RESULT", help="take the recipe and data of a result of adapt"
     )
     own = parser.add_argument_group("data of your own, in place of --experiment")
-    own.add_argument("--source", type=a_path, metavar="DIR", help="labeled images")
-    own.add_argument("--target", type=a_path, metavar="DIR", help="images or videos to adapt to, which need no labels")
+    own.add_argument("--source", type=a_path, action="append", metavar="DIR", help="labeled images; repeat it for more")
+    own.add_argument(
+        "--target", type=a_path, action=Single, metavar="DIR", help="images or videos to adapt to, which need no labels"
+    )
     own.add_argument("--classes", type=a_path, metavar="FILE", help="the list of your classes (default: in --source)")
     own.add_argument(
         "--source-labels",
+        action=Single,
         type=a_path,
         metavar="PATH",
         help="label images or a labeling tool's export, if not in --source",
     )
-    own.add_argument("--target-labels", type=a_path, metavar="PATH", help="the same for the target, or none")
-    own.add_argument("--labels", type=a_path, metavar="PATH", help="labels of a few target frames to train on")
+    own.add_argument(
+        "--target-labels", type=a_path, action=Single, metavar="PATH", help="the same for the target, or none"
+    )
+    own.add_argument(
+        "--labels", type=a_path, action=Single, metavar="PATH", help="labels of a few target frames to train on"
+    )
     own.add_argument(
         "--target-classes", metavar="FILE", help="the target's label mapping, if its ids differ from the source's"
     )
@@ -81,7 +88,8 @@ def _plan(options: argparse.Namespace) -> "Experiment":
     from crossfade.pipeline.named_models import load_named_model
 
     labels: Path | Literal[False] | None = False if str(options.target_labels) == "none" else options.target_labels
-    source = Side(options.source, options.source_labels)
+    first, *more = dict.fromkeys(options.source)
+    source = Side(first, options.source_labels, more_roots=more)
     target = Side(options.target, labels, options.target_classes, options.labels)
     own = plan_experiment(source, target, options.classes, options.budget == "gpu")
     said = [*own.sentences]
@@ -92,9 +100,12 @@ def _plan(options: argparse.Namespace) -> "Experiment":
 
 
 def _portable(entry: dict[str, Any], project: Path) -> dict[str, Any]:
-    """Make the root of a data set relative if it lies inside of the project, so that both can move together."""
-    root, project = Path(entry["root"]), project.resolve()
-    return entry | {"root": str(root.relative_to(project))} if root.is_relative_to(project) else entry
+    """Make the roots of a data set relative if they lie inside of the project, so that all can move together."""
+
+    def relative(root: str) -> str:
+        return str(Path(root).relative_to(project.resolve())) if Path(root).is_relative_to(project.resolve()) else root
+
+    return {key: relative(value) if key == "root" else [*map(relative, value)] for key, value in entry.items()}
 
 
 def _uses_own_data(options: argparse.Namespace) -> bool:

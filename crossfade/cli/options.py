@@ -3,6 +3,7 @@
 import argparse
 import os
 import re
+import sys
 from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, overload
@@ -28,6 +29,26 @@ def at_least(least: int) -> Callable[[str], int]:
         return int(text)
 
     return number
+
+
+class Single(argparse.Action):
+    """Store the value of an option that names data, and warn if that drops an earlier one."""
+
+    def __call__(
+        self,
+        parser: argparse.ArgumentParser,
+        namespace: argparse.Namespace,
+        values: object,
+        option_string: str | None = None,
+    ) -> None:
+        """See `argparse.Action`."""
+        if (earlier := getattr(namespace, self.dest)) not in (None, values):
+            print(
+                f"warning: {option_string} takes one path, so {earlier} is left out: to use both, "
+                "give a folder that holds them",
+                file=sys.stderr,
+            )
+        setattr(namespace, self.dest, values)
 
 
 def a_path(text: str) -> Path:

@@ -44,7 +44,7 @@ def use(name: str | None, given: Sequence[str], force: bool = False) -> None:
 
     Args:
         name: the experiment; None keeps params.yaml.
-        given: arguments of the form `data_set=PATH`. Several paths for one data set are its archives or its videos.
+        given: arguments of the form `data_set=PATH`. Several for one data set are its archives, videos or folders.
         force: replace params.yaml even if it has been edited; the old file is kept as params.yaml.bak.
 
     Raises:
@@ -119,6 +119,8 @@ def _entry(data_set: str, section: Mapping[str, Any], values: Sequence[str]) -> 
     paths = [expanded(value) for value in values]
     if len(paths) == 1 and values[0] and paths[0].is_dir():
         return {"root": _normalize_path(values[0])}
+    if "more_roots" in keys and all(values) and all(map(Path.is_dir, paths)):
+        return {"root": _normalize_path(values[0]), "more_roots": [*map(_normalize_path, values[1:])]}
     for value, path in zip(values, paths, strict=True):
         if not path.is_file():
             raise UserError(

@@ -29,6 +29,7 @@ from crossfade.data.video.sizes import usual_shape
 from crossfade.datasets.folder.config import OwnFolderConfig
 from crossfade.datasets.folder.index import as_footage, describe_use, find_files
 from crossfade.datasets.folder.labels import id_table
+from crossfade.datasets.folder.several import keys_for
 from crossfade.datasets.folder.splits import find_videos, own_splits
 from crossfade.datasets.frames_with_labels import open_footage
 from crossfade.datasets.street.towns import TOWNS, street_classes, street_synonyms
@@ -129,18 +130,26 @@ class Side:
         table: their label mapping, like the key `table` of the data set, except that a file is relative to the current
             folder; None: the ids of the class list.
         train_labels: the labels of a few frames of the target, which are trained on and never scored.
+        more_roots: further folders of the source.
     """
 
     root: Path
     labels: Path | Literal[False] | None = None
     table: str | None = None
     train_labels: Path | None = None
+    more_roots: Sequence[Path] = ()
+
+    @property
+    def places(self) -> dict[str, Any]:
+        """Return the data set's entry in paths.yaml."""
+        more = [str(existing_folder(each, "--source")) for each in self.more_roots]
+        return {"root": str(self.root.resolve())} | ({"more_roots": more} if more else {})
 
     @property
     def section(self) -> dict[str, Any]:
         """Return the data set's keys in params.yaml, with paths relative to `root`."""
         root = existing_folder(self.root, "--source and --target")
-        keys: dict[str, Any] = {}
+        keys = keys_for(self.more_roots)
         if self.labels is not None:
             keys["labels"] = self.labels and os.path.relpath(self.labels.resolve(), root)
         if self.train_labels is not None:
@@ -274,7 +283,7 @@ def plan_experiment(source: Side, target: Side, classes: Path | None, on_gpu: bo
             section = section | {"height": rows}
         values[name] = "".join(f", {_inline_yaml({key: value})[1:-1]}" for key, value in section.items())
     text = Template(TEMPLATE.read_text(encoding="utf-8")).substitute(values).replace(": \n", ":\n")
-    paths: Paths = {name: {"root": str(side.root.resolve())} for name, side in (("source", source), ("target", target))}
+    paths: Paths = {"source": source.places, "target": target.places}
     check_params(text, paths)
     said.append(f"classes, from {short(file)}: {', '.join(space.classes)}")
     said += assumptions
@@ -371,7 +380,7 @@ def _target_synonyms(target: Side, space: LabelSpace, file: Path) -> dict[str, s
 
 def _inspect_domain(name: str, side: Side) -> _DomainSummary:
     """Find the frames and labels of one domain, and read some of them."""
-    config = OwnFolderConfig.model_validate({"root": str(side.root), "frames": SAMPLED_LABELS, **side.section})
+    config = OwnFolderConfig.model_validate({**side.places, "frames": SAMPLED_LABELS, **side.section})
     with error_context(name):
         files = find_files(config)
         splits: tuple[str, ...] = ("train", "val")

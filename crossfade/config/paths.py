@@ -17,8 +17,8 @@ from crossfade.io.files import atomic_path
 from crossfade.legacy.renamed import warn_once
 
 FILE = Path("paths.yaml")
-FOLDER_KEYS = ("root", "archives", "fetch")
-FOOTAGE_KEYS = ("videos", "found")
+FOLDER_KEYS = ("root", "archives", "fetch", "more_roots")
+FOOTAGE_KEYS = ("videos", "found", "labels_root")
 KEYS = (*FOLDER_KEYS, *FOOTAGE_KEYS)
 """Keys of a data set that say where its files are. They belong in paths.yaml and nowhere else."""
 

@@ -17,6 +17,7 @@ import unicodedata
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cache, cached_property
+from itertools import product
 from pathlib import Path
 
 import numpy as np
@@ -49,6 +50,9 @@ OWN = "own"
 
 POSITIONS = "positions"
 """The name of the mapping for labels that a model has written, whose ids are the positions of the classes."""
+
+NAMELESS = re.compile(r"id (\d+) of <(.+)>")
+"""What a user's mapping has in place of a class name that only the label space knows: an id of another mapping."""
 
 FOLDER = Path(__file__).parent / "label_spaces"
 
@@ -139,6 +143,9 @@ class LabelSpace:
         """
         known, lacking = {}, []
         for key, name in table.items():
+            if nameless := NAMELESS.fullmatch(name or ""):
+                k = self.map(np.array([int(nameless[1])], np.uint8), nameless[2], "without a list of classes")[0]
+                name = None if k == IGNORE else self.classes[k]
             if both := re.fullmatch(r"(.+) (#[0-9a-f]{6})", name or ""):  # the color counts if the name is unknown
                 name = both[2] if plain(both[1]) not in self.names and plain(both[2]) in self.names else both[1]
             if name is not None and plain(name) not in self.names:
@@ -329,8 +336,9 @@ def usual_colors(names: Sequence[str], taken: Iterable[Sequence[int]] = ()) -> n
     for space in sorted(map(load_label_space, label_space_names()), key=nearness):
         colors |= {plain(name): space.colors[k] for k, name in enumerate(space.classes)}
     free, used, chosen = class_colors(IGNORE), {tuple(color) for color in taken}, []
+    spare = np.array([*product(range(31, 256, 28), repeat=3)], np.uint8)  # `taken` may hold all of `free`
     for k, name in enumerate(wanted):
-        choices = np.stack([colors.get(name, free[k]), free[k], *free])
+        choices = np.concatenate([np.stack([colors.get(name, free[k]), free[k]]), free, spare])
         chosen.append(next(color for color in choices if tuple(color.tolist()) not in used))
         used.add(tuple(chosen[-1].tolist()))
     return np.stack(chosen)

@@ -156,8 +156,8 @@ class Manifest:
         about: dict[str, Any] = {
             "data_set": self.data_set,
             "labels": self.labels,
-            "root": "." if inside else saved_place(self.root.resolve(), root),
-            "bases": {name: saved_place(base, root) for name, base in self.bases.items()},
+            "root": "." if inside else saved_place(self.root.resolve(), folder),
+            "bases": {name: saved_place(base, folder, name) for name, base in self.bases.items()},
             "ego_mask": self.saved_ref(self.ego_mask),
             "reading": asdict(self.reading),
             "videos": [[v.name, v.split, *v.size, self.saved_ref(v.truth), len(v.frames)] for v in self.videos],

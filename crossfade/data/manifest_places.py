@@ -17,34 +17,41 @@ from crossfade.io.files import read_note, write_json
 DATA_SETS = ("artifacts", "data")
 """The folders between a project and its manifests' folders."""
 ROOT = "@root"
-"""What stands for the data set's `root` in a saved path."""
+"""What stands for the data set's `root` in a saved path; with a number, for one of its `more_roots`."""
 
 
-def note_place(folder: Path, root: Path) -> None:
-    """Note where the `root` of the data set in a project's `folder` is."""
-    known = {"root": str(real_path(root)), "project": str(project_of(folder))}
+def root_name(position: int) -> str:
+    """Name one of a data set's folders: "root", "root2", …."""
+    return f"root{position + 1}" if position else "root"
+
+
+def note_place(folder: Path, *roots: Path) -> None:
+    """Note where the `root` and any `more_roots` of the data set in a project's `folder` are."""
+    known = {root_name(k): str(real_path(root)) for k, root in enumerate(roots)} | {"project": str(project_of(folder))}
     if project_of(folder) is not None and read_note(_note(folder)) != known:
         with suppress(UserError):  # A read-only project must still open.
             write_json(_note(folder), known)
 
 
-def noted_root(folder: Path) -> Path | None:
-    """Return the `root` of the data set in a folder; None if it is not noted."""
-    known = read_note(_note(folder))
-    return None if known is None else present_place(Path(known["root"]), folder, known["project"])
+def noted_root(folder: Path, name: str = "root") -> Path | None:
+    """Return the `root` of the data set in a folder, or that of another `root_name`; None if it is not noted."""
+    known = read_note(_note(folder)) or {}
+    return present_place(Path(known[name]), folder, known["project"]) if name in known else None
 
 
-def saved_place(path: Path, root: Path | None) -> str:
-    """Write a path relative to the data set's `root`, if that is known."""
-    return str(path) if root is None else f"{ROOT}/{os.path.relpath(path, root)}"
+def saved_place(path: Path, folder: Path, name: str = "root") -> str:
+    """Write a path relative to the root of that name, or else to the `root` of the data set in `folder`, if known."""
+    roots = ((each, noted_root(folder, each)) for each in (name, "root"))
+    return next((f"@{each}/{os.path.relpath(path, root)}" for each, root in roots if root), str(path))
 
 
 def loaded_place(saved: str, folder: Path, saved_in: str | None) -> Path:
     """Return where a path is that the manifest in `folder` has saved, by `saved_place` or in the project `saved_in`."""
-    if not saved.startswith(f"{ROOT}/"):
+    if not saved.startswith(ROOT):
         return present_place(Path(saved), folder, saved_in)
-    root = noted_root(folder) or (project_of(folder) or Path.cwd()) / "data" / folder.name
-    return Path(os.path.normpath(root / saved.removeprefix(f"{ROOT}/")))
+    name, _, below = saved[1:].partition("/")
+    default = (project_of(folder) or Path.cwd()) / "data" / f"{folder.name}{name.removeprefix('root')}"
+    return Path(os.path.normpath((noted_root(folder, name) or default) / below))
 
 
 def _note(folder: Path) -> Path:

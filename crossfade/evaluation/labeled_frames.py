@@ -153,7 +153,9 @@ def find_labeled_frames(
     tried = spread_evenly(examples, MAPPING_CHECK_FRAMES)
     counts = [predictions_by_id(model, tried) for model in models]
     origin = f"the label mapping is {_mapping_name(reader)}"
-    if listed is not None:
+    if reader.batches:
+        origin = "each folder of labels is read by its own list of classes"
+    elif listed is not None:
         origin = f"assumed: the label mapping is {listed}; --table corrects it"
     elif table is None and len(models[0].classes) == 2 and is_black_and_white(examples, reader):
         reader.table = binary_table(*models[0].classes)

@@ -22,6 +22,7 @@ Where to mend what is misread:
     A class list is read wrongly
         in its syntax                           classes.formats
         in its names, ids or colors             classes.class_list, classes.synonyms
+        or is that of another batch             batches
         or `init` takes the wrong one           classes.source_classes
     A label is given to the wrong frame
         by its name                             assignment.by_name for footage, files.paths for a folder of images

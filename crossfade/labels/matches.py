@@ -3,7 +3,7 @@
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Generic, TypeVar
+from typing import Generic, NamedTuple, TypeVar
 
 from crossfade.data.images import image_range
 from crossfade.data.video.reader import FrameSource
@@ -12,6 +12,13 @@ from crossfade.labels.exports import AnnotatedImage, Annotations
 
 Key = TypeVar("Key")
 """The type that identifies a frame, such as a path or (video, frame index)."""
+
+
+class Batch(NamedTuple):
+    """Labels that are read apart from the others: their folder or export, and their label mapping if they have one."""
+
+    place: Path = Path()
+    table: str | None = None
 
 
 @dataclass(frozen=True)
@@ -24,6 +31,7 @@ class Label:
         frame: that video, and the index of the frame in it.
         annotation: the export and its entry, from which the label is drawn.
         copy: the picture that the label was drawn on, if that is known to be a copy of the frame.
+        batch: the batch that it belongs to, if the data set has several.
     """
 
     path: Path
@@ -31,6 +39,7 @@ class Label:
     frame: tuple[FrameSource, int] | None = None
     annotation: tuple[Annotations, AnnotatedImage] | None = field(default=None, compare=False)
     copy: Copy | None = field(default=None, compare=False)
+    batch: Batch | None = field(default=None, compare=False, repr=False)
 
     @property
     def title(self) -> str:
@@ -72,9 +81,14 @@ def label_count(labels: Collection[Label]) -> str:
     """Describe how many labels there are and where, such as "12 labels in masks"."""
     if not labels:
         return "no labels"
-    annotation = next(iter(labels)).annotation
-    where = places([label.path for label in labels]) if annotation is None else short(annotation[0].path)
-    return f"{counted(len(labels), 'label')} in {where}"
+    batches: dict[Batch | None, list[Label]] = {}
+    for label in labels:
+        batches.setdefault(label.batch, []).append(label)
+    where = (
+        str(short(own[0].annotation[0].path)) if own[0].annotation else places([label.path for label in own])
+        for own in batches.values()
+    )
+    return f"{counted(len(labels), 'label')} in {', '.join(where)}"
 
 
 def range_notes(photo: Path) -> list[str]:

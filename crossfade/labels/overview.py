@@ -15,9 +15,9 @@ from crossfade.data.fonts import drawn_name
 from crossfade.data.images import read_image
 from crossfade.data.label_space import IGNORE, NO_CLASS, OWN, LabelSpace, plain
 from crossfade.data.spacing import spread_evenly, spread_irregularly
-from crossfade.errors import UserError
+from crossfade.errors import UserError, error_context
 from crossfade.labels.masks.reader import LabelReader
-from crossfade.labels.matches import Label, counted
+from crossfade.labels.matches import Label, counted, short
 from crossfade.labels.subset import frame_size, shown_classes
 
 CHECKED_LABELS = 24
@@ -140,6 +140,8 @@ def mapping_lines(examples: Sequence[Example], reader: LabelReader, space: Label
     Raises:
         UserError: an id means no class, or the palette of the labels contradicts the colors of the classes.
     """
+    if reader.batches:
+        return [*_lines_of_batches(reader, space)]
     for example in examples:
         classes_of(example, reader, space)
     _check_palette(reader, space)
@@ -178,6 +180,15 @@ def mapping_lines(examples: Sequence[Example], reader: LabelReader, space: Label
     if is_black_and_white(examples, reader, space):
         said.append(f"warning: {white_is_ignored(space)}")
     return said
+
+
+def _lines_of_batches(reader: LabelReader, space: LabelSpace) -> Iterator[str]:
+    for batch, own in reader.batches.items():
+        with error_context(where := str(short(batch.place))):
+            lines = mapping_lines(read_examples(own.given, own), own, space)
+        if batch.table is None and not own.is_named:
+            yield f"assumed: labels in {where} without a list of classes use the ids of {own.table.where}"
+        yield from (f"{where}: {line}" for line in lines)
 
 
 def _ignored_background(counts: np.ndarray, reader: LabelReader, space: LabelSpace) -> float:

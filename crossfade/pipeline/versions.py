@@ -29,7 +29,7 @@ from crossfade.config.schema import FILE as PARAMS
 from crossfade.config.schema import NO_SOURCE, Network, read_params
 from crossfade.data.estimate_optical_flow import is_estimated
 from crossfade.data.files import files_version
-from crossfade.data.label_space import LabelSpace, label_space_names, load_label_space
+from crossfade.data.label_space import NAMELESS, OWN, LabelSpace, label_space_names, load_label_space
 from crossfade.data.manifest_places import note_place
 from crossfade.datasets import data_set_spec, input_states
 from crossfade.io.files import expanded, read_json, write_json
@@ -120,7 +120,7 @@ def data_set_version(workspace: Workspace, name: str, config: BaseModel) -> str:
     folder, known = workspace.data(name), _recorded_data_set(workspace, name)
     entry, root = read_paths(workspace.root / PATHS.name).get(name, {}), vars(config).get("root")
     if root is not None:
-        note_place(folder, expanded(root))
+        note_place(folder, expanded(root), *map(expanded, vars(config).get("more_roots", ())))
     files = input_states(config) if root is None or expanded(root).exists() or entry.get("archives") else []
     place = hashlib.sha256(json.dumps(entry, sort_keys=True).encode()).hexdigest()
     with_place = place if number == 1 else f"{name_of(kind, number)} {place}"
@@ -163,6 +163,7 @@ def label_space_version(space: LabelSpace) -> str:
 def table_version(space: LabelSpace, ids: str | None) -> str:
     """Hash a label space's classes and the label mapping named `ids` (None for a data set without labels)."""
     table = sorted(space.tables.get(ids, {}).items()) if ids else []
+    table += sorted(space.tables.get(OWN, {}).items()) if NAMELESS.search(ids or "") else []
     content = [space.classes, space.colors.tolist(), space.unscored, ids, table, *sorted(space.also.items())]
     described = {name: phrases or ("",) for name, phrases in space.phrases.items()}
     content += [[name, first] for name, (first, *_) in described.items() if first != name]

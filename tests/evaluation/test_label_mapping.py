@@ -13,10 +13,12 @@ from crossfade.adaptation.settings import Given, resolve
 from crossfade.adaptation.start import Start
 from crossfade.cli.main import main
 from crossfade.data.label_space import load_label_space
+from crossfade.datasets.footage.config import FootageLabels
 from crossfade.errors import UserError
 from crossfade.evaluation.labeled_frames import find_labeled_frames
 from crossfade.io.files import write_png
 from crossfade.labels.classes.class_list import read_classes
+from crossfade.labels.classes.id_table import table_for
 from crossfade.pipeline.evaluate import score_labeled
 
 CITY = load_label_space("cityscapes19")
@@ -26,7 +28,8 @@ STRIPES = np.repeat(np.arange(5), (24, 8, 20, 6, 6))[:, None].repeat(64, 1)
 
 def settings(model, source, labels, table=None):
     start = Start.of(model, {}, None, None)
-    return resolve(Given([str(Path("frames").absolute())], start, model.size, False, source, labels, table))
+    labels = FootageLabels(folder=labels.absolute(), table=table_for(labels.absolute(), table))
+    return resolve(Given([str(Path("frames").absolute())], start, model.size, False, source, labels))
 
 
 def perfect(names=CITY.classes, colors=CITY.colors):

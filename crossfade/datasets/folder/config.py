@@ -39,6 +39,9 @@ class OwnFolderConfig(FolderConfig):
             the last ones, which are then never trained on. By default it is if there are no labels to score.
         score_all: whether all labeled frames are in "val", however many `frames` allows, and the others in "train".
             Splits that you define stay, and so does the last fifth if less than a fifth would be left to adapt to.
+        more_roots: in paths.yaml, further folders of a source. Each folder is then read by its own list of classes, or
+            without one by `table`, and the classes are joined by name.
+        folders: how many folders paths.yaml has to name, so that none is forgotten on another machine.
     """
 
     kind: Literal["folder"] = "folder"
@@ -53,6 +56,8 @@ class OwnFolderConfig(FolderConfig):
     height: int = Field(default=480, ge=32)
     validation_of_each: bool | None = Field(default=None, repr=False)
     score_all: bool = Field(default=False, repr=False)
+    more_roots: tuple[Path, ...] = Field(default=(), repr=False)
+    folders: PositiveInt = Field(default=1, repr=False)
 
     @property
     def label_places(self) -> dict[str, Path]:
@@ -79,6 +84,7 @@ class OwnFolderConfig(FolderConfig):
 def input_paths(config: OwnFolderConfig) -> Iterator[tuple[str, Path]]:
     """Yield (configuration key, path) for every file or folder that the data set reads."""
     yield from usual_paths(config)
+    yield from (("more_roots", expanded(root)) for root in config.more_roots)
     for key, labels in config.label_places.items():
         if (place := expanded(config.root) / expanded(labels)).is_file():
             yield from ((key, path) for path in inputs_beside(place))

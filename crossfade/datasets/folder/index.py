@@ -1,6 +1,6 @@
 """Indexes a folder of images in place, with or without labels; a folder of videos is read as footage."""
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from itertools import groupby, pairwise
 from pathlib import Path
@@ -8,10 +8,12 @@ from pathlib import Path
 from crossfade.data.folders import existing_folder, real_path
 from crossfade.data.images import image_size, read_image
 from crossfade.data.manifest import Frame, Manifest, Reading, Video
+from crossfade.data.manifest_places import root_name
 from crossfade.data.video.folder import in_order
 from crossfade.data.video.reader import VIDEO_SUFFIXES
 from crossfade.datasets.folder.config import OwnFolderConfig, input_paths
 from crossfade.datasets.folder.labels import check_classes, id_table, read_labels
+from crossfade.datasets.folder.several import joined_files, joined_footage, parts_of
 from crossfade.datasets.folder.splits import (
     CLIP_FRAMES,
     MIN_UNSCORED,
@@ -56,17 +58,22 @@ def prepare(config: OwnFolderConfig, folder: Path, workers: int = 1) -> Manifest
     labels = read_labels(files.labels_of([image for _, images in found for image in images]), config, folder)
     for sentence in (*files.notes, *labels.notes, *usage):
         print(f"{folder.name}: {sentence}")
-    clips = []
+    clips, roots = [], {root_name(k): each for k, each in enumerate([root, *map(existing_folder, config.more_roots)])}
     for split, images in found:
         size, frames = image_size(root / images[0].path), []
         for k, image in enumerate(images):
             ref = labels.refs[files.labels[image.path]] if image.path in files.labels else None
             frames.append(Frame(str(root / image.path), ref, round(k / config.rate, 6)))
-        name = images[0].path.rpartition(".")[0].replace("/", "-")
-        clips.append(Video(name, split, size, tuple(frames)))
-    bases = {"root": root} | {key: (root / expanded(path)).resolve() for key, path in config.label_places.items()}
+        clips.append(Video(_clip_name(Path(images[0].path), roots), split, size, tuple(frames)))
+    bases = roots | {key: (root / expanded(path)).resolve() for key, path in config.label_places.items()}
     reading = Reading(labels="palette")
     return Manifest(folder.name, labels.table, folder, tuple(clips), reading=reading, bases=bases).save(folder)
+
+
+def _clip_name(first: Path, roots: Mapping[str, Path]) -> str:
+    """Name a clip after its first image, without the place of its folder on this machine."""
+    named = (name / first.relative_to(root) for name, root in roots.items() if first.is_relative_to(root))
+    return "-".join(next(named, first).with_suffix("").parts)
 
 
 def describe_use(config: OwnFolderConfig) -> list[str]:
@@ -142,6 +149,8 @@ def _with_train_labels(
 
 def find_files(config: OwnFolderConfig) -> Files:
     """Find the images, in order, and their labels; raises UserError if labels exist but none matches an image."""
+    if parts := parts_of(config):
+        return joined_files([*map(find_files, parts)])
     root = existing_folder(config.root)
     place = real_path(root / expanded(config.labels)) if config.labels else root
     if not place.exists():
@@ -217,6 +226,8 @@ def _match_images(
 def as_footage(config: OwnFolderConfig) -> FootageConfig:
     """Build the footage configuration for a folder of videos; the "val" fraction also splits its labeled frames."""
     root = existing_folder(config.root)
+    if parts := parts_of(config):
+        return joined_footage([*map(as_footage, parts)])
     videos = list_pictures(root, VIDEO_SUFFIXES)
     if not videos:
         raise _no_frames_error(root)

@@ -43,6 +43,8 @@ def read_labels(labels: Sequence[Label | Path], config: OwnFolderConfig, folder:
     converted = [path for path, size in sizes.items() if not reader.is_plain(path, size)]
     place = commonpath([path.parent for path in sizes])
     names = {path: str(path.relative_to(place).with_suffix(".png")) for path in converted}
+    if reader.batches:  # whose folders lie differently to each other on another machine
+        names = {path: f"{k:06d}-{path.stem}.png" for k, path in enumerate(converted)}
     if names:
         write_zip(
             folder / CONVERTED, ((name, png_bytes(reader.read(path, sizes[path]))) for path, name in names.items())
@@ -58,7 +60,7 @@ def id_table(config: OwnFolderConfig) -> IdTable:
 
 def table_of(config: OwnFolderConfig) -> str:
     """Return the configured label mapping for `LabelSpace.table`: a built-in mapping's name, or a file's as JSON."""
-    return config.table if config.table_file is None else id_table(config).labels
+    return config.table if config.table_file is None and not config.table.startswith("{") else id_table(config).labels
 
 
 def check_classes(config: OwnFolderConfig, space: LabelSpace) -> None:

@@ -1,6 +1,6 @@
 """Configuration of the user's own footage."""
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 from typing import Literal, Self
 
@@ -10,6 +10,17 @@ from crossfade.data.video.moments import CLIP_RATE
 from crossfade.data.video.tracks import file_of
 from crossfade.io.files import expanded
 from crossfade.labels.assignment.annotated_pictures import inputs_beside
+from crossfade.labels.classes.id_table import is_file_table
+
+
+class EarlierLabels(BaseModel):
+    """Further labels of the footage, with `folder`, `table` and `videos` as in `FootageLabels`."""
+
+    model_config = ConfigDict(extra="forbid", frozen=True)
+
+    folder: Path
+    table: str
+    videos: tuple[NonNegativeInt, ...] = ()
 
 
 class FootageLabels(BaseModel):
@@ -22,6 +33,9 @@ class FootageLabels(BaseModel):
             classes, in any of the forms of crossfade/labels/classes/class_list.py.
         for_oracle: the fraction of the labeled clips, taken from the start, that go to the split "train" instead of
             "val", which keeps at least one unless it is 1. Of a target, only the oracle reads their labels.
+        videos: the positions of the videos that they belong to, from 0, if their names fit others too.
+        earlier: further labels, the oldest first, which are joined with these by the names of their classes. Of two
+            labels of one frame, the later counts.
     """
 
     model_config = ConfigDict(extra="forbid", frozen=True)
@@ -29,6 +43,29 @@ class FootageLabels(BaseModel):
     folder: Path
     table: str
     for_oracle: float = Field(default=0.0, ge=0.0, le=1.0)
+    videos: tuple[NonNegativeInt, ...] = Field(default=(), repr=False)
+    earlier: tuple[EarlierLabels, ...] = Field(default=(), repr=False)
+
+    @property
+    def parts(self) -> list[EarlierLabels]:
+        """The `earlier` labels, and then these."""
+        return [*self.earlier, EarlierLabels(folder=self.folder, table=self.table, videos=self.videos)]
+
+    @classmethod
+    def of(cls, parts: Sequence[EarlierLabels], for_oracle: float = 0.0) -> Self:
+        """Join some `parts`. Defaults stay unset, so that params.yaml does not show them."""
+        *earlier, last = (part.model_dump(exclude_defaults=True) for part in parts)
+        more = {"earlier": earlier, "for_oracle": for_oracle}
+        return cls.model_validate(last | {key: value for key, value in more.items() if value})
+
+    def with_paths(self, change: Callable[[Path], Path]) -> Self:
+        """Return a copy with other paths of all labels and class lists."""
+
+        def changed(part: EarlierLabels) -> EarlierLabels:
+            table = str(change(expanded(part.table))) if is_file_table(part.table) else part.table
+            return EarlierLabels(folder=change(expanded(part.folder)), table=table, videos=part.videos)
+
+        return self.of([*map(changed, self.parts)], self.for_oracle)
 
 
 class FootageConfig(BaseModel):
@@ -59,6 +96,8 @@ class FootageConfig(BaseModel):
         batches: for each video in order, the number of the batch that it came with, such as its week; videos beyond
             the list are a new batch. Each batch gets its own `clips`, and a teacher's `frames`. So new footage takes
             nothing from the old, and only its own frames are encoded.
+        labels_root: in paths.yaml, the folder from which the paths in `labels` and `train_labels` start; by default
+            the project's.
     """
 
     model_config = ConfigDict(extra="forbid", frozen=True)
@@ -77,12 +116,21 @@ class FootageConfig(BaseModel):
     labels: FootageLabels | None = None
     train_labels: FootageLabels | None = None
     batches: tuple[NonNegativeInt, ...] = Field(default=(), repr=False)
+    labels_root: Path | None = Field(default=None, repr=False)
 
     @model_validator(mode="after")
     def _check_same_mapping(self) -> Self:
         if self.labels and self.train_labels and self.labels.table != self.train_labels.table:
             raise ValueError("labels and train_labels have different tables: use the same ids in both folders")
         return self
+
+    def located(self) -> Self:
+        """Return a copy whose labels have paths that hold without `labels_root`."""
+        if self.labels_root is None:
+            return self
+        root, given = expanded(self.labels_root), {"labels": self.labels, "train_labels": self.train_labels}
+        found = {key: labels.with_paths(root.joinpath) for key, labels in given.items() if labels}
+        return self.model_copy(update={**found, "labels_root": None})
 
     def batch_of(self, video: int) -> int:
         """Return the batch of the video at a position."""
@@ -97,8 +145,10 @@ class FootageConfig(BaseModel):
 def input_paths(config: FootageConfig) -> Iterator[tuple[str, Path]]:
     """Yield (configuration key, path) for every input of the footage; glob patterns are not expanded."""
     yield from (("videos", file_of(expanded(pattern))) for pattern in config.patterns)
-    for key, labels in (("labels", config.labels), ("train_labels", config.train_labels)):
-        if labels is not None:
+    config = config.located()
+    for key, given in (("labels", config.labels), ("train_labels", config.train_labels)):
+        for labels in given.parts if given else ():
             yield f"{key}.folder", expanded(labels.folder)
             yield from ((f"{key}.folder", path) for path in inputs_beside(expanded(labels.folder)))
-            yield f"{key}.table", expanded(labels.table)
+            if is_file_table(labels.table):
+                yield f"{key}.table", expanded(labels.table)

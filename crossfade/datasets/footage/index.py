@@ -69,6 +69,7 @@ def prepare(config: FootageConfig, folder: Path, workers: int = 1, *, score_all:
     With `score_all`, the split "val" is the clips around all of `labels`, and nothing else.
     Raises a UserError if there is no footage, a file cannot be read, or the footage is too short.
     """
+    config = config.located()
     footage, sentences = open_videos(config.patterns)
     sources = [*footage.values()]
     # The duration is known only for files that state their frame count.

@@ -13,17 +13,18 @@ import numpy as np
 
 from crossfade.data.label_space import LabelSpace
 from crossfade.data.video.reader import FolderFrames, FrameSource
-from crossfade.datasets.footage.config import FootageConfig, FootageLabels
+from crossfade.datasets.footage.config import EarlierLabels, FootageConfig, FootageLabels
 from crossfade.errors import UserError
 from crossfade.io.files import expanded
 from crossfade.labels.assignment.by_name import assign_by_name
 from crossfade.labels.assignment.frames import Frames, Place
 from crossfade.labels.assignment.match import match_at
+from crossfade.labels.batches import in_batch
 from crossfade.labels.classes.class_list import CLASS_LIST_SUFFIXES
 from crossfade.labels.classes.id_table import IdTable, read_table
 from crossfade.labels.files.kinds import label_pictures
 from crossfade.labels.masks.reader import LabelReader
-from crossfade.labels.matches import Label, Matches, label_count
+from crossfade.labels.matches import Batch, Label, Matches, label_count, left_out
 
 __all__ = [
     "MAX_CLIP_FACTOR",
@@ -64,9 +65,9 @@ class LabeledClip:
 
 def check_classes(config: FootageConfig, space: LabelSpace) -> None:
     """Raise a UserError if the user's class list has a class that the label space lacks; missing files are skipped."""
-    for labels in (config.labels, config.train_labels):
-        path = None if labels is None else expanded(labels.table)
-        if path is not None and path.suffix.lower() in CLASS_LIST_SUFFIXES and path.is_file():
+    config = config.located()
+    for path in (expanded(part.table) for each in (config.labels, config.train_labels) if each for part in each.parts):
+        if path.suffix.lower() in CLASS_LIST_SUFFIXES and path.is_file():
             table = json.loads(read_table(str(path)).labels)
             space.own_table(table, str(path))
 
@@ -77,6 +78,23 @@ def match_footage(labels: FootageLabels, paths: Sequence[Path], sources: Sequenc
     Raises:
         UserError: there are no labels, or one fits several frames, or no frame of any video.
     """
+    matched: dict[Place, Label] = {}
+    notes: list[str] = []
+    for part in labels.parts:
+        own, batch = part.videos or range(len(paths)), Batch(expanded(part.folder), part.table)
+        if max(own) >= len(paths):
+            raise UserError(
+                f"{part.folder} labels video {max(own)}, and the last is {len(paths) - 1}: correct `videos`"
+            )
+        found = _match_part(part, [paths[v] for v in own], [sources[v] for v in own])
+        new = {(own[v], k): in_batch(each, batch) if labels.earlier else each for (v, k), each in found.labels.items()}
+        replaced = [each.path for frame, each in matched.items() if frame in new and new[frame].path != each.path]
+        notes += [*found.notes, *left_out(replaced, "earlier label", f"{part.folder.name} labels the same frame")]
+        matched |= new
+    return Matches(dict(sorted(matched.items())), [label_count(matched.values()), *notes])
+
+
+def _match_part(labels: EarlierLabels, paths: Sequence[Path], sources: Sequence[FrameSource]) -> Matches[Place]:
     place = expanded(labels.folder)
     folders = {v: source for v, source in enumerate(sources) if isinstance(source, FolderFrames)}
     photos = {(v, k): file for v, source in folders.items() for k, file in enumerate(source.files)}
@@ -95,7 +113,7 @@ def match_footage(labels: FootageLabels, paths: Sequence[Path], sources: Sequenc
         (v, k): replace(label, photo=photos.get((v, k)), frame=None if v in folders else (sources[v], k))
         for (v, k), label in sorted(found.labels.items())
     }
-    return Matches(matched, [label_count(matched.values()), *found.notes])
+    return Matches(matched, found.notes)
 
 
 def by_video(matches: Matches[Place], count: int) -> list[dict[int, Path]]:

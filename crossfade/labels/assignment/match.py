@@ -13,6 +13,7 @@ from crossfade.labels.assignment.by_picture import Placed, place_by_pictures
 from crossfade.labels.assignment.frames import Frames, Place
 from crossfade.labels.assignment.notes import describe_placed, describe_unchecked, describe_unused
 from crossfade.labels.assignment.stated_videos import find_renamed, length_warnings
+from crossfade.labels.batches import with_own_lists
 from crossfade.labels.classes.id_table import IdTable
 from crossfade.labels.exports import Annotations, read_annotations
 from crossfade.labels.exports.annotations import ROBOFLOW_ENDING
@@ -50,7 +51,8 @@ def match_at(
         is_own_folder = [*frames.paths] == [place] and not frames.videos  # all photos in it are frames
         drawn_on = {} if is_own_folder else pictures_of_images(place, pictures, look_beside=not frames.photos)
         labels = {picture: Label(place / picture.path) for picture in pictures}
-        return _match(place, labels, named, problem, drawn_on, frames)
+        found = _match(place, labels, named, problem, drawn_on, frames)
+        return Matches(with_own_lists(found.labels, place), found.notes)
     except UserError as error:
         if required:
             raise

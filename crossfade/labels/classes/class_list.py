@@ -4,6 +4,7 @@ A project holds such a list in params.yaml (`label_spaces`) or in a file. `read_
 files for all commands; docs/own-data.md lists the forms that it reads.
 """
 
+import os
 import re
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
@@ -14,6 +15,7 @@ import numpy as np
 import yaml
 from pydantic import BaseModel, ConfigDict, Field, field_validator, model_validator
 
+from crossfade.data.folders import is_hidden
 from crossfade.data.label_space import (
     IGNORE,
     OWN,
@@ -32,6 +34,7 @@ from crossfade.labels.classes.formats.structured import KEYS, from_structure
 from crossfade.labels.classes.formats.table import Entry
 from crossfade.labels.classes.formats.text import from_text
 from crossfade.labels.classes.formats.typed import from_typed, several
+from crossfade.labels.files.paths import describe
 from crossfade.validation import validated
 
 CLASS_LIST_SUFFIXES = (".json", ".csv", ".txt", ".yaml", ".yml", ".names")
@@ -41,6 +44,7 @@ CLASS_LIST_NAMES = (
     "class_dict.csv", "label_colors.txt", "config.json",
 )  # fmt: skip
 """File names under which a class list is looked for in a data set's folder."""
+_CERTAIN_NAMES = [name for name in CLASS_LIST_NAMES if name not in ("data.yaml", "config.json")]
 
 HEX_COLOR = re.compile("#?[0-9a-f]{6}")
 
@@ -121,10 +125,11 @@ class ClassList(BaseModel):
         yield from ((k, None) for k in self.ignored if isinstance(k, int))
 
     def label_space(self, name: str) -> LabelSpace:
-        """Build the label space of these classes, without void ones; raises UserError if fewer than two remain."""
+        """Build the label space of these classes, without void ones; raises UserError unless 2 to 255 remain."""
         kept = [entry for entry in self.classes if not VOID.fullmatch(plain(entry.name))]
         if len(kept) < 2:
             raise UserError(f"the label space '{name}' needs two classes or more, and has {len(kept)}: add classes")
+        check_count(len(kept))
         position = {entry.name: k for k, entry in enumerate(kept)}
         usual = usual_colors([*position], [entry.color for entry in self.classes if entry.color])
         colors = [usual[k] if entry.color is None else entry.color for k, entry in enumerate(kept)]
@@ -138,6 +143,15 @@ class ClassList(BaseModel):
         phrases = {entry.name: entry.phrases for entry in kept if entry.phrases != (entry.name,)}
         uncolored = frozenset(k for k, entry in enumerate(kept) if entry.color is None)
         return LabelSpace(name, tuple(position), np.array(colors, np.uint8), {OWN: table}, (), also, phrases, uncolored)
+
+
+def check_count(classes: int) -> None:
+    """Raise a UserError for more classes than a label image has ids for."""
+    if classes > IGNORE:
+        raise UserError(
+            f"there are {classes} classes, and a model can have {IGNORE}, since labels have 8 bits and the id {IGNORE} "
+            "means ignored: merge some, or leave some out"
+        )
 
 
 def listed(space: LabelSpace) -> dict[str, Any]:
@@ -203,8 +217,7 @@ def typed_classes(words: Sequence[str]) -> ClassList:
                 f"the classes have the name {entry['name']} twice: give it once, with other words for it after `=`, as "
                 "in `fish = shark, ray`"
             )
-    if len(entries) >= IGNORE:
-        raise UserError(f"there are {len(entries)} classes, and a model can have {IGNORE - 1}: leave some out")
+    check_count(len(entries))
     return validated(ClassList, {"classes": [*entries.values()]}, "the classes")
 
 
@@ -225,7 +238,8 @@ def find_label_space(name: str, own: Mapping[str, ClassList], root: Path = Path(
 def find_classes(folder: Path) -> Path | None:
     """Find the file in a data set's folder, or in its labels/, that lists the classes, by its usual names.
 
-    Roboflow has a list in each split, Virtual KITTI in each variant of a scene, and Isaac Sim beside each label.
+    Roboflow has a list in each split, Virtual KITTI in each variant of a scene, and Isaac Sim beside each label. Of
+    several batches in subfolders, it is the list of the first.
     """
     files = (
         file for place in (folder, folder / "labels") for name in CLASS_LIST_NAMES if (file := place / name).is_file()
@@ -237,7 +251,20 @@ def find_classes(folder: Path) -> Path | None:
         or min(folder.glob("*/_classes.csv"), default=None)
         or first_frame_table(folder)
         or next((file for file in colors if file.read_bytes().startswith(b"Category")), None)
+        or _first_of_batches(folder)
     )
+
+
+def list_in(folder: Path) -> Path | None:
+    """Return the file directly in a folder that by its name can only be a list of classes."""
+    return next((file for name in _CERTAIN_NAMES if (file := folder / name).is_file()), None)
+
+
+def _first_of_batches(folder: Path) -> Path | None:
+    below = sorted(each.relative_to(folder) for depth in ("*/", "*/*/") for each in folder.glob(depth))
+    batches = (each for each in below if describe(f"{each}/0").folder and not any(map(is_hidden, each.parts)))
+    lists = [file for each in batches if os.access(folder / each, os.X_OK) and (file := list_in(folder / each))]
+    return lists[0] if len(lists) > 1 else None
 
 
 def _lists_classes(config: Path) -> bool:

@@ -11,7 +11,7 @@ from crossfade.data.images import Palette
 from crossfade.data.label_space import IGNORE, OWN, label_space_names, load_label_space, plain, published_table
 from crossfade.errors import UserError
 from crossfade.io.files import expanded
-from crossfade.labels.classes.class_list import CLASS_LIST_SUFFIXES, ClassList, read_classes
+from crossfade.labels.classes.class_list import CLASS_LIST_SUFFIXES, ClassList, find_classes, read_classes
 from crossfade.labels.pictures.array_formats import is_array
 
 
@@ -67,13 +67,30 @@ class IdTable:
 
 
 def read_table(table: str) -> IdTable:
-    """Load a label mapping: a class list file, a built-in name or "own"; raises UserError if that fails."""
+    """Load a label mapping: a class list as a file or as JSON, a built-in name or "own"; UserError if that fails."""
+    if table.startswith('{"'):
+        try:
+            return _from_class_list(ClassList.model_validate_json(table), "the classes that the labels were given with")
+        except ValueError as error:
+            raise UserError(f"the table {table:.60} is no list of classes: correct it, or name a file") from error
     path = expanded(table)
     if path.suffix.lower() in CLASS_LIST_SUFFIXES:
         return _from_class_list(read_classes(path), str(path))
     if table == OWN:  # only the label space knows these ids, and it checks them when it maps a label
         return IdTable(table, {k: k for k in range(256)}, "the label space")
     return IdTable(table, {int(k): int(k) for k in published_table(table)}, f"the label mapping '{table}'")
+
+
+def is_file_table(table: str) -> bool:
+    """Tell whether a label mapping is the path of a class list."""
+    return Path(table).suffix.lower() in CLASS_LIST_SUFFIXES
+
+
+def table_for(labels: Path, table: str | None) -> str:
+    """Choose the label mapping: the given one, a class list beside the labels, or else the ids of the classes."""
+    if not table:
+        return str(find_classes(labels) or OWN)
+    return str(expanded(table).absolute()) if is_file_table(table) else table
 
 
 def binary_table(black: str, white: str) -> IdTable:

@@ -1,6 +1,7 @@
 """Finds the classes of a new project in its labeled source."""
 
 from collections.abc import Sequence
+from itertools import count
 from pathlib import Path
 from typing import NamedTuple
 
@@ -8,12 +9,13 @@ import numpy as np
 
 from crossfade.data.label_space import NO_CLASS, plain
 from crossfade.errors import UserError
-from crossfade.labels.classes.class_list import ClassList, OwnClass, find_classes, read_classes
+from crossfade.labels.classes.class_list import ClassList, OwnClass, check_count, find_classes, list_in, read_classes
 from crossfade.labels.exports import EXPORTS, Annotations, read_annotations
 from crossfade.labels.exports.annotations import BACKGROUND
 from crossfade.labels.masks.reader import LabelReader
 from crossfade.labels.matches import short
-from crossfade.labels.overview import MAX_UNANNOTATED_SHARE, Example, share_without_class
+from crossfade.labels.overview import MAX_UNANNOTATED_SHARE, Example, read_examples, share_without_class
+from crossfade.validation import validated
 
 
 class SourceClasses(NamedTuple):
@@ -32,6 +34,8 @@ def source_classes(
     Raises:
         UserError: no file lists the classes.
     """
+    if given is None and any(map(names_classes, reader.batches.values())):
+        return _from_batches(places, reader)
     share = share_without_class(examples, reader)
     file = given or next(filter(None, map(find_classes, places)), None)
     tables = reader.frame_tables.files
@@ -47,6 +51,48 @@ def source_classes(
             f"no file in {places[-1]} lists the classes: give a file with one class per line with --classes"
         )
     return SourceClasses(read_classes(file), file)
+
+
+def names_classes(reader: LabelReader) -> bool:
+    """Tell whether some labels come with the names of their classes."""
+    return bool(reader.table.listed or reader.exports or reader.frame_tables.files) or any(
+        map(names_classes, reader.batches.values())
+    )
+
+
+def _from_batches(places: Sequence[Path], reader: LabelReader) -> SourceClasses:
+    """Join the classes of all batches by name, behind those of a list above them."""
+    inner = {batch.place.resolve() for batch in reader.batches}
+    above = (list_in(place) for place in places if place.resolve() not in inner)
+    found = [SourceClasses(read_classes(file), file) for file in above if file]
+    for batch, own in reader.batches.items():
+        if own.exports or own.frame_tables.files:
+            found.append(source_classes([batch.place], own, read_examples(own.given, own), None))
+        elif own.table.listed is not None:
+            found.append(SourceClasses(own.table.listed, Path(own.table.where)))
+    listed, notes = found[0].listed, [note for each in found for note in each.notes]
+    for each in found[1:]:
+        known, listed = len(listed.classes), _joined(listed, each.listed)
+        added = ", ".join(entry.name for entry in listed.classes[known:]) or "no class"
+        notes += [f"joined by name with {short(each.where)}, which adds {added}"] * (each.where != found[0].where)
+    return SourceClasses(listed, found[0].where, notes)
+
+
+def _joined(first: ClassList, second: ClassList) -> ClassList:
+    """Add the classes and synonyms of the second list that the first lacks, with ids and colors that are free."""
+    entries, known, ids = [*first.classes], _names(first), dict(first.ids())
+    free = (k for k in count() if k not in ids)
+    position = {plain(name): k for k, entry in enumerate(entries) for name in (entry.name, *entry.also)}
+    for entry in second.classes:
+        names = entry.name, *entry.also
+        new = tuple(name for name in names if plain(name) not in known)
+        if same := [position[plain(name)] for name in names if plain(name) in position]:
+            entries[same[0]] = entries[same[0]].model_copy(update={"also": entries[same[0]].also + new})
+        elif entry.name in new:
+            color = None if entry.color in [each.color for each in entries] else entry.color
+            entries.append(entry.model_copy(update={"id": next(free), "color": color, "also": new[1:]}))
+    check_count(len(entries))
+    return validated(ClassList, {"classes": entries, "ignored": first.ignored}, "the joined classes")
 
 
 def _from_export(export: Annotations, file: Path | None, share: float) -> SourceClasses:

@@ -13,13 +13,14 @@ from crossfade.data.label_space import IGNORE, NEAR_COLOR, NO_CLASS, plain
 from crossfade.data.orientation import UPRIGHT, is_sideways, upright
 from crossfade.data.spacing import spread_evenly, spread_irregularly
 from crossfade.errors import UserError
+from crossfade.labels.batches import by_batch
 from crossfade.labels.classes.formats.frame_tables import FrameTables
-from crossfade.labels.classes.id_table import IdTable
+from crossfade.labels.classes.id_table import IdTable, read_table
 from crossfade.labels.masks.blended_colors import Survey, nearest, survey, unique_colors
 from crossfade.labels.masks.exif_rotation import follow_stored_pixels
 from crossfade.labels.masks.resized_copies import Fitter, annotated_size, is_of_copy
 from crossfade.labels.masks.stored_values import ONE_CHANNEL, read_header, read_ids, read_pixels, read_values
-from crossfade.labels.matches import Label, counted, short
+from crossfade.labels.matches import Batch, Label, counted, short
 
 SAMPLED_LABELS = 20
 """Number of label images that are sampled to detect how all labels are encoded."""
@@ -40,24 +41,30 @@ class LabelReader:
 
     A label image may hold ids as gray values, as palette indices, or in one channel of a color image, as simulators
     store them. It may also hold one color for each class. Such colors, and the class names of an export, get ids in
-    the order in which they are met, so `labels` is complete only after all labels have been read.
+    the order in which they are met, so `labels` is complete only after all labels have been read. So do the
+    classes of several batches, which are joined by their names.
 
     Attributes:
         table: what the ids or colors mean; it may be replaced by a table that was guessed from the first labels.
         exports: the exports that the labels are drawn from.
         frame_tables: the tables of classes beside the labels, which give names to their ids or colors.
+        batches: the reader of each batch, if the labels come in batches.
     """
 
     def __init__(self, labels: Sequence[Label], table: IdTable) -> None:
         self.table, self._labels = table, {label.path: label for label in labels}
-        annotations = [label.annotation for label in labels if label.annotation is not None]
+        self.batches: dict[Batch, LabelReader] = {
+            batch: LabelReader(own, read_table(batch.table) if batch.table else table)
+            for batch, own in by_batch(labels).items()
+        }
+        annotations = [] if self.batches else [label.annotation for label in labels if label.annotation is not None]
         if 0 < len(annotations) < len(labels):
             raise UserError("some labels are images and others are annotations: export all of them in one format")
         self.exports = [*{id(export): export for export, _ in annotations}.values()]
         used = [region.name for _, image in annotations for region in image.regions]
         # Pixels outside all regions are background, which is ignored unless the label space has such a class.
         used += ["background"] if used else []
-        self.frame_tables = FrameTables(() if annotations else self._labels)
+        self.frame_tables = FrameTables(() if annotations or self.batches else self._labels)
         used += self.frame_tables.names
         if len({*map(plain, self.frame_tables.names)}) >= IGNORE:
             place = min(self.frame_tables.files).parent
@@ -67,6 +74,13 @@ class LabelReader:
         self._ids = {name: k for k, name in enumerate({plain(name): name for name in dict.fromkeys(used)}.values())}
         self._fitter = Fitter()
         self._cleaned: dict[Path, tuple[bool, int, int]] = {}  # whether dithered, blended pixels, all pixels
+        for reader in self.batches.values():
+            self._joint_ids(reader, ())
+
+    @property
+    def given(self) -> list[Label]:
+        """The labels that it reads."""
+        return [*self._labels.values()]
 
     @property
     def assumptions(self) -> list[str]:
@@ -85,7 +99,7 @@ class LabelReader:
     @property
     def is_named(self) -> bool:
         """Whether the labels store colors or class names rather than ids, so that this reader assigns the ids."""
-        return bool(self.exports or self.frame_tables.files) or self._channel is None
+        return bool(self.batches or self.exports or self.frame_tables.files) or self._channel is None
 
     @property
     def labels(self) -> str:
@@ -96,6 +110,8 @@ class LabelReader:
         """Return the label mapping of the ids from `read`, as it would be with `table` in place of `self.table`."""
         if not self.is_named:
             return table.labels
+        if self.batches:
+            return json.dumps({str(k): name for name, k in self._ids.items()})
         colors = {f"#{color.hex()}": name for color, name in table.colors.items()}
         names = {name: colors.get(name) or table.renamed(name) for name in self._ids}
         for key, name in (self.frame_tables.common or {}).items():  # the user's list may name the colors otherwise
@@ -117,6 +133,10 @@ class LabelReader:
             UserError: the label is damaged, has another size than its frame, or has an id that the table lacks.
         """
         label = self._labels[path]
+        if self.batches:
+            reader = self.batches[label.batch or Batch()]
+            own = reader.read(path, size)
+            return np.asarray(self._joint_ids(reader, np.flatnonzero(np.bincount(own.ravel())).tolist())[own])
         ids = self._decode(label, size)
         if not self.is_named:
             _check_not_blended(ids, path)
@@ -143,6 +163,8 @@ class LabelReader:
 
     def sentences(self) -> list[str]:
         """Return notes for the user on how the labels are encoded, if not as plain ids, and on any rotation."""
+        if self.batches:
+            return [f"{short(batch.place)}: {each}" for batch, own in self.batches.items() for each in own.sentences()]
         said = []
         if tables := self.frame_tables.files:
             said.append(f"each label is read with its own table of classes, such as {short(min(tables))}")
@@ -190,6 +212,24 @@ class LabelReader:
         values = np.unique(seen[:, 0])
         is_one_value = len(used) <= 1 or bool((seen == seen[:, :1]).all())
         return 0 if is_one_value and (values[-1] < 255 or (len(values) > 2 and values[1] < GRAY_ID_LIMIT)) else None
+
+    def _joint_ids(self, batch: "LabelReader", shown: Sequence[int]) -> np.ndarray:
+        """Return a (256,) lookup table for those ids of a batch that it names or that are `shown`."""
+        table, lookup = batch.labels, np.full(256, IGNORE, np.uint8)
+        spelling = {plain(name): name for name in self._ids}
+        nameless = {str(k): f"id {k} of <{table}>" for k in shown}  # as `NAMELESS` reads it
+        for k, name in (json.loads(table) if table.startswith("{") else nameless).items():
+            if name is None:
+                continue
+            name = spelling.setdefault(plain(name), name)
+            if self._ids.setdefault(name, len(self._ids)) >= IGNORE:
+                where = ", ".join(str(short(each.place)) for each in self.batches)
+                raise UserError(
+                    f"the labels in {where} have more than {IGNORE} classes together: give each folder a list of "
+                    "classes, with the same name for the same class"
+                )
+            lookup[int(k)] = self._ids[name]
+        return lookup
 
     def _decode(self, label: Label, size: tuple[int, int]) -> np.ndarray:
         """Read a label's ids as they are stored, before any rotation."""

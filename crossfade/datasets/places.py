@@ -1,0 +1,21 @@
+"""Takes the places of labels out of params.yaml, so that paths.yaml alone says where the data are."""
+
+import os
+from pathlib import Path
+from typing import Any
+
+from crossfade.datasets.footage.config import FootageLabels
+from crossfade.labels.classes.id_table import is_file_table
+
+
+def make_portable(section: dict[str, Any], entry: dict[str, Any]) -> None:
+    """Make the absolute paths in a data set's `section` relative to a folder in its `entry` of paths.yaml."""
+    if section["kind"] == "folder" and is_file_table(section.get("table", "")):
+        section["table"] = os.path.relpath(section["table"], entry["root"])
+    if section["kind"] == "footage" and section.get("train_labels"):
+        labels = FootageLabels.model_validate(section["train_labels"])
+        root = entry["labels_root"] = os.path.commonpath(
+            [os.path.normpath(each.folder.parent) for each in labels.parts]
+        )
+        relative = labels.with_paths(lambda path: Path(os.path.relpath(path, root)))
+        section["train_labels"] = relative.model_dump(mode="json", exclude_unset=True)

@@ -1,0 +1,42 @@
+"""Tells batches of labels apart, in which one id may mean different classes. `LabelReader` joins them by name."""
+
+from collections.abc import Iterable, Mapping
+from dataclasses import replace
+from pathlib import Path
+
+from crossfade.data.label_space import plain
+from crossfade.labels.classes.class_list import list_in, read_classes
+from crossfade.labels.matches import Batch, Key, Label
+
+
+def with_own_lists(labels: Mapping[Key, Label], place: Path) -> Mapping[Key, Label]:
+    """Give each label image below `place` the nearest list of classes above it, unless all of these agree."""
+
+    def nearest(folder: Path) -> Path | None:
+        return next(
+            filter(None, (list_in(each) for each in (folder, *folder.parents) if each.is_relative_to(place))), None
+        )
+
+    lists = {folder: nearest(folder) for folder in {label.path.parent for label in labels.values()}}
+    files = {*lists.values()}
+    if len(files) < 2 or len({_meaning(file) if file else None for file in files}) < 2:
+        return labels
+    batches = {folder: Batch(file.parent, str(file)) if file else Batch(place) for folder, file in lists.items()}
+    return {key: replace(label, batch=batches[label.path.parent]) for key, label in labels.items()}
+
+
+def in_batch(label: Label, batch: Batch) -> Label:
+    """Put a label into a batch, unless it has a nearer list of classes."""
+    return label if label.batch and label.batch.table else replace(label, batch=batch)
+
+
+def by_batch(labels: Iterable[Label]) -> dict[Batch, list[Label]]:
+    """Group labels, so that each group can be read as if there were no other; empty if no label has a batch."""
+    groups: dict[Batch, list[Label]] = {}
+    for label in labels:
+        groups.setdefault(label.batch or Batch(), []).append(replace(label, batch=None) if label.batch else label)
+    return {} if [*groups] == [Batch()] else groups
+
+
+def _meaning(file: Path) -> frozenset[object]:
+    return frozenset((plain(entry.name), entry.id, entry.color) for entry in read_classes(file).classes)

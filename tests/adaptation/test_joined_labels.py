@@ -1,0 +1,159 @@
+"""Labels keep their classes: of several sources, of earlier weeks, of many classes, and after a move."""
+
+import shutil
+from contextlib import chdir
+from pathlib import Path
+from unittest.mock import Mock
+
+import numpy as np
+import pytest
+from helpers.quick_adaptation import make_quick, pan, write_video
+
+from crossfade.cli.main import main
+from crossfade.config.schema import read_params
+from crossfade.data.manifest import Manifest
+from crossfade.errors import UserError
+from crossfade.io.files import read_note, write_json, write_png
+from crossfade.pipeline.prepare import make_data_set
+from crossfade.pipeline.versions import update_versions
+from crossfade.pipeline.workspace import Workspace
+
+
+@pytest.fixture(autouse=True)
+def here(tmp_path, monkeypatch):
+    """Two weeks of video. An adaptation stops when its data are ready."""
+    monkeypatch.chdir(tmp_path)
+    make_quick(monkeypatch)
+    monkeypatch.setattr("crossfade.adaptation.steps.Work.teach", Mock(side_effect=KeyboardInterrupt))
+    for week in (1, 2):
+        write_video(f"data/footage/week{week}.mp4", pan(week, 24))
+
+
+def label(file, k=1):
+    write_png(Path(file), np.pad(np.full((36, 96), k, np.uint8), ((0, 36), (0, 0))))
+
+
+def source(folder, classes, k=1, suffix=""):
+    write_video(f"{folder}/images{suffix}", pan(len(folder), 3))
+    label(f"{folder}/labels/001.png", k)
+    if classes:
+        Path(folder, "classes.txt").write_text("\n".join(classes.split()))
+
+
+def adapt(week, words=""):
+    assert main(f"adapt data/footage/week{week}.mp4 {words} --steps 2 --out out --workers 1".split()) == 130
+    Path("out/.work/history.json").unlink()  # so that the footage stays, as that of a finished result does
+    shutil.copy("out/.work/params.yaml", "out")
+
+
+def shown(manifest, params):
+    """The class in the upper half of each label."""
+    space, refs = params.pairs["own"].space, [f.label for clip in manifest.videos for f in clip.frames if f.label]
+    names = dict(enumerate(space.classes))
+    return sorted(names.get(space.map(manifest.label(ref), manifest.labels, ref)[0, 0], "ignored") for ref in refs)
+
+
+def in_result(name):
+    return shown(Manifest.load(Path("out/.work", name)), read_params(Path("out/.work/params.yaml")))
+
+
+def in_project(name):
+    with chdir("mine"):
+        params = read_params()
+        return shown(make_data_set(Workspace(), name, params.data_sets[name]), params)
+
+
+def move(old, new):
+    Path(old).rename(new)
+    file = Path("mine/paths.yaml")
+    file.write_text(file.read_text().replace(str(Path(old).absolute()), str(Path(new).absolute())))
+
+
+@pytest.mark.parametrize(
+    "words, second, suffix, expected",
+    [
+        ("sim/a --source sim/b", "table mug duck", "", "mug"),
+        ("sim/a --source sim/b", "table mug duck", ".mp4", "mug"),
+        ("sim/a --source sim/b", "", "", "drill"),
+        ("sim", "table mug duck", "", "mug"),
+        ("sim", "table drill duck", "", "drill"),
+        ("sim --classes sim/a/classes.txt", "Table Duck Drill", "", "duck"),
+    ],
+)
+def test_each_source_is_read_by_its_own_list(words, second, suffix, expected):
+    source("sim/a", "table drill duck", suffix=suffix)
+    source("sim/b", second, suffix=suffix)
+    assert main(f"init mine --target data/footage --source {words}".split()) == 0
+    adapt(1, f"--source {words}")
+    assert in_project("source") == in_result("source") == ["drill", expected]
+
+
+def test_a_second_source_moves_by_itself_and_is_not_forgotten():
+    source("a", "table drill")
+    source("b", "table duck")
+    assert main(["init", "mine", "--target", "data/footage", "--source", "a", "--source", "b"]) == 0
+    in_project("source")
+    move("b", "data/far")
+    with chdir("mine"):
+        assert not update_versions(Workspace())
+        manifest = Manifest.load(Workspace().data("source"))
+    assert [Path(clip.frames[0].image).is_file() for clip in manifest.videos] == [True] * 6
+    Path("mine/paths.yaml").write_text("source: {root: ../a}")
+    with pytest.raises(UserError, match="it has 2 folders"):
+        in_project("source")
+
+
+@pytest.mark.parametrize("name", ["week{}_3.png", "000003.png"])
+def test_labels_join_keep_their_classes_and_move_with_a_project(name):
+    source("data/sim", "table drill duck")
+    for week in (1, 2):
+        label(f"data/labels{week}/{name.format(week)}", week)
+    adapt(1, "--source data/sim --labels data/labels1")
+    adapt(2, "--labels data/labels2")
+    assert in_result("footage") == ["drill", "duck"]
+    adapt(2, "--classes mug table drill duck")
+    assert in_result("footage") == ["drill", "duck"]
+    assert main(["init", "mine", "--from", "out"]) == 0
+    assert str(Path.cwd()) not in Path("mine/params.yaml").read_text()
+    shutil.rmtree("out")
+    move("data", "elsewhere")
+    assert (in_project("source"), in_project("footage")) == (["drill"], ["drill", "duck"])
+
+
+@pytest.mark.parametrize("has_record", [True, False])
+def test_a_source_without_a_list_keeps_its_classes_and_a_lost_class_is_named(has_record, caplog):
+    source("sim", "", 2)
+    label("few/week1_3.png")
+    adapt(1, "--source sim --labels few --classes table drill duck")
+    known = read_note(file := Path("out/.work/arguments.json"))
+    write_json(file, {key: value for key, value in known.items() if has_record or key != "labels"}, checked=True)
+    adapt(1, "--classes duck mug table")
+    assert (in_result("source"), in_result("footage")) == (["duck"], ["ignored"])
+    assert "the pixels of drill in few are ignored" in caplog.text
+
+
+def test_a_later_export_corrects_a_label_and_labels_can_go(caplog):
+    label("few/week1_3.png")
+    label("few/week1_5.png")
+    export = {
+        "images": [{"id": 1, "file_name": "week1_3.png", "height": 72, "width": 96}],
+        "categories": [{"id": 1, "name": "duck"}],
+        "annotations": [{"id": 1, "image_id": 1, "category_id": 1, "segmentation": [[0, 0, 30, 0, 0, 30]]}],
+    }
+    write_json(Path("export.json"), export)
+    adapt(1, "--labels few --labels export.json --classes table drill duck")
+    assert in_result("footage") == ["drill", "duck"]
+    shutil.rmtree("few")
+    adapt(1)
+    assert (in_result("footage"), "labels in few are left out" in caplog.text) == (["duck"], True)
+    adapt(1, "--labels none")
+    assert in_result("footage") == []
+
+
+def test_as_many_classes_work_as_a_label_has_ids_for(capsys):
+    for count, status in ((256, 2), (255, 0)):
+        source("sim", " ".join(f"part_{k}" for k in range(count)), 254)
+        assert main(["init", "mine", "--target", "data/footage", "--source", "sim"]) == status
+    assert "there are 256 classes, and a model can have 255" in capsys.readouterr().err
+    adapt(1, "--source sim")
+    assert in_project("source") == in_result("source") == ["part_254"]
