@@ -77,15 +77,15 @@ def source_labels(config: AdaptConfig) -> list[np.ndarray]:
 
 
 def _batches(config: AdaptConfig) -> Iterator[tuple[str, tuple[Sequence[Label], Sequence[str], str]]]:
-    """Yield the items of `_given`, with each batch of labels by itself."""
+    """Yield the items of `_given`, with each batch of labels by itself, after printing the notes on all."""
     for option, (labels, notes, table) in _given(config).items():
         if not (batches := by_batch(labels)):
             yield option, (labels, notes, table)
-        for k, (batch, own) in enumerate(batches.items()):
-            assumed = (
-                [] if batch.table or table == OWN else [f"assumed: the ids are those of {read_table(table).where}"]
-            )
-            yield f"{option} {short(batch.place)}", (own, [*(() if k else notes), *assumed], batch.table or table)
+            continue
+        print("".join(f"{option}: {note}\n" for note in notes), end="")
+        assumed = [] if table == OWN else [f"assumed: the ids are those of {read_table(table).where}"]
+        for batch, own in batches.items():
+            yield f"{option} {short(batch.place)}", (own, [] if batch.table else assumed, batch.table or table)
 
 
 def _given(config: AdaptConfig) -> dict[str, tuple[Sequence[Label], Sequence[str], str]]:

@@ -101,7 +101,8 @@ class Work:
         config, place = self.config, self.place
         for cached in (place.optical_flow(""), place.predictions, place.pair(PAIR)):  # these have no note of checksums
             discard_unreadable(cached)
-        options = {key: value for key, value in options_of(config.footage).items() if key != "videos"}
+        options = options_of(config.footage)
+        del options["videos"]  # a copy would not know which options have their defaults
         footage = self._data_set(FOOTAGE, {"options": options, "contents": [*map(content_id, videos)]})
         record_paths(place.data(FOOTAGE), videos)
         _check_frames(footage, config, "these are photos: give video, or choose a --student")

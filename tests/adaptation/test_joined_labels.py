@@ -150,6 +150,15 @@ def test_a_later_export_corrects_a_label_and_labels_can_go(caplog):
     assert in_result("footage") == []
 
 
+def test_clips_stay_if_their_note_lacks_an_option_that_has_its_default():
+    adapt(1, "--classes table drill")
+    known = read_note(file := Path("out/.work/footage/inputs.json"))
+    del known["inputs"]["options"]["labels_root"]
+    write_json(file, known, checked=True)
+    adapt(1)
+    assert read_note(file) == known
+
+
 def test_as_many_classes_work_as_a_label_has_ids_for(capsys):
     for count, status in ((256, 2), (255, 0)):
         source("sim", " ".join(f"part_{k}" for k in range(count)), 254)
