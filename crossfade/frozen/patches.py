@@ -35,13 +35,18 @@ class Patches:
     @staticmethod
     def of_frame(features: Tensor, labels: NDArray[np.uint8] | None, most: int) -> "Patches":
         """Sample at most `most` patches of a frame with features (C, h, w), preferring rare classes."""
+        every = Patches.all_of(features, labels)
+        return every.at(torch.multinomial(every.weights(0.5), min(most, len(every.labels))))
+
+    @staticmethod
+    def all_of(features: Tensor, labels: NDArray[np.uint8] | None) -> "Patches":
+        """List every patch of a frame with features (C, h, w) and class ids of any size."""
         rows, columns = features.shape[1:]
         quarters = torch.full((rows * columns, 2, 2), IGNORE)
         if labels is not None:
             grid = torch.from_numpy(resize_labels(labels, (2 * rows, 2 * columns)).astype(np.int64))
             quarters = grid.view(rows, 2, columns, 2).transpose(1, 2).reshape(-1, 2, 2)
-        every = Patches(features.flatten(1).T, quarters)
-        return every.at(torch.multinomial(every.weights(0.5), min(most, len(quarters))))
+        return Patches(features.flatten(1).T, quarters)
 
     @staticmethod
     def joined(parts: Sequence["Patches"]) -> "Patches":

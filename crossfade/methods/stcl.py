@@ -30,6 +30,7 @@ from crossfade.data.clip import IGNORE, Clip, ClipNeeds
 from crossfade.data.transforms.photometric import as_input, photometric_frames, wrapped
 from crossfade.data.transforms.target_style import transfer_color
 from crossfade.errors import UserError
+from crossfade.frozen.patches import batch_loss
 from crossfade.losses.cross_entropy import cross_entropy
 from crossfade.losses.dice import dice_loss
 from crossfade.losses.temporal_consistency import temporal_loss
@@ -85,7 +86,7 @@ class STCLConfig(PseudoLabelMethodConfig, MICPartsConfig):
         source_fused: Loss weight of the mixed source domain.
         target_fused: Loss weight of the mixed target domain.
         self_training: Loss weight of the augmented target without patches (published: 1).
-        whole_frames: Loss weight of crops of the target that are cut from the cached features of whole frames. It is
+        whole_frames: Loss weight of crops and patches from the cached features of the target's whole frames. It is
             for a `detailed_vit` with a frozen encoder, and needs offline pseudo-labels and the training's
             `keep_aspect`; 0: off.
         target_weight: λ_T, a further factor of `target_fused` and `self_training`.
@@ -286,18 +287,23 @@ class STCL(PseudoLabelMethod):
         return terms, self.figures(batch, "mixed", pictures)
 
     def uncropped_terms(self, target: Clip) -> Terms:
-        """Compute the loss on crops with the features of their whole frames; empty if `whole_frames` is off."""
+        """Compute the loss on crops and patches of the features of whole frames; empty if `whole_frames` is off."""
         if self.whole_frames is None:
             return {}
         if not target.uncropped or target.labels is None:
             raise UserError("whole_frames needs offline pseudo-labels and keep_aspect: true: set these, or set it to 0")
         p = self.config
-        features, labels = self.whole_frames.crops(target.uncropped, (target.now.shape[2], target.now.shape[3]))
-        output = self.network.frame.decode(features | {1: self.strong(features[1][:, None])[:, 0]})
+        crops, labels, patches = self.whole_frames.sample(target.uncropped, (target.now.shape[2], target.now.shape[3]))
+        output = self.network.frame.decode(crops | {1: self.strong(crops[1][:, None])[:, 0]})
+        _, on_patches, quarters = batch_loss(self.network.frame, patches)
         assert output.aux is not None
-        weight = None if self.label_weights is None else self.label_weights[labels.clamp(max=self.num_classes - 1)]
-        loss = cross_entropy(output.logits, labels, weight) + p.aux_weight * cross_entropy(output.aux, labels, weight)
-        return {"whole_frames": p.whole_frames * (loss + p.dice_weight * dice_loss(output.logits, labels))}
+
+        def loss(logits: Tensor, ids: Tensor, dice_weight: float = p.dice_weight) -> Tensor:
+            weight = None if self.label_weights is None else self.label_weights[ids.clamp(max=self.num_classes - 1)]
+            return cross_entropy(logits, ids, weight) + dice_weight * dice_loss(logits, ids)
+
+        on_crops = loss(output.logits, labels) + p.aux_weight * loss(output.aux, labels, 0.0)
+        return {"whole_frames": p.whole_frames * (on_crops + loss(on_patches, quarters))}
 
     def _unmixed_target_terms(
         self, target: Clip, batch: LabeledBatch, factor: float

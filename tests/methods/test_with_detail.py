@@ -52,10 +52,13 @@ def test_frames_keep_their_shape_and_are_never_smaller_than_the_crop(tmp_path):
 def test_a_crop_has_the_features_of_its_place_in_the_whole_frame(tmp_path, monkeypatch):
     monkeypatch.setattr(FrozenViT, "encode", lambda self, image: {16: torch.nn.functional.avg_pool2d(image, 16)})
     frame = ClipDataset(video_on_disk(tmp_path).at((128, 192)), labels=True)[3]
-    given, labels = WholeFrames(network(shrink=2.0)).crops([frame] * 8, (64, 64))
+    given, labels, patches = WholeFrames(network(shrink=2.0)).sample([frame] * 8, (64, 64))
     assert (given[16] - torch.nn.functional.avg_pool2d(given[1], 32)).abs().max() < 0.03
     assert len(given[1].unique(dim=0)) > 1
     assert (given[1].argmax(1) == labels)[labels < 3].float().mean() > 0.95  # the classes are red, green and blue
+    plain = (patches.labels == patches.labels[:, :1, :1]).flatten(1).all(1)
+    assert torch.equal(patches.features[plain].argmax(1), patches.labels[plain, 0, 0])
+    assert len(patches.features.unique(dim=0)) > given[16][0, 0].numel()  # from beyond the crop
 
 
 def test_stcl_encodes_a_whole_frame_once_and_resumes_exactly(tmp_path, monkeypatch):

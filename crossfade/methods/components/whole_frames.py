@@ -1,15 +1,16 @@
-"""A loss on crops of the target that are cut behind the encoder, from the cached features of whole frames.
+"""Crops and patches of the target that are cut behind the encoder, from the cached features of whole frames.
 
 A transformer describes a crop otherwise than the same pixels within their frame, which is what it gets at inference.
 A head that learns the target from crops alone therefore loses about two points of mIoU on streets. Behind the frozen
-encoder, a crop also costs a third of the time.
+encoder, a crop also costs a third of the time. Crops lie around the classes, so the head also gets patches from all over
+the frame, or it would hardly see the clutter that resembles them.
 """
 
 from collections.abc import Sequence
 from functools import cached_property
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import final
+from typing import NamedTuple, final
 
 import torch
 from torch import Tensor
@@ -18,10 +19,22 @@ from crossfade.data.clip import Clip
 from crossfade.data.transforms.crop import draw_windows
 from crossfade.errors import UserError
 from crossfade.frozen.features import FeatureCache
+from crossfade.frozen.patches import Patches
 from crossfade.frozen.precision import Precision
 from crossfade.models.frame.base import resized_labels, upsample
 from crossfade.models.frame.detailed_vit import find_detailed, reduced
 from crossfade.models.video_network import VideoNetwork
+
+PATCHES = 384
+"""The patches that a step draws from each frame: about a third of 480 by 640 pixels."""
+
+
+class Sample(NamedTuple):
+    """Crops as the frame model decodes them, with the images at stride 1; their labels (B, h, w); and patches."""
+
+    crops: dict[int, Tensor]
+    labels: Tensor
+    patches: Patches
 
 
 @final
@@ -49,19 +62,20 @@ class WholeFrames:
         coarse = self._model.coarse  # at the first step, it has its weights and its device
         return FeatureCache(coarse, self.folder or Path(self._temporary.name), Precision.fastest(coarse.mean.device))
 
-    def crops(self, frames: Sequence[Clip], size: tuple[int, int]) -> tuple[dict[int, Tensor], Tensor]:
-        """Cut a crop of (h, w) around a random class of each labeled frame, along the borders of the patches.
+    def sample(self, frames: Sequence[Clip], size: tuple[int, int]) -> Sample:
+        """Cut a crop of (h, w) around a random class of each labeled frame, and draw `PATCHES` of it uniformly."""
+        coarse, crops, patches = self._model.coarse, [], []
+        for frame in frames:
+            whole = self._cache.of_frame(reduced(frame.now, self._model.shrink))
+            crops.append(self._crop(frame, whole, size))
+            every = Patches.all_of(whole[0], frame.labels_now[0].to("cpu", torch.uint8).numpy())
+            patches.append(every.sample(every.weights(0.0), PATCHES))
+        images, features, labels = (torch.cat(part).to(coarse.mean.device) for part in zip(*crops, strict=True))
+        features = features.contiguous(memory_format=torch.channels_last)
+        return Sample({1: images, coarse.stride: features}, labels, Patches.joined(patches))
 
-        Returns:
-            What the frame model decodes, with the images at stride 1, and the labels (B, h, w).
-        """
-        coarse = self._model.coarse
-        parts = zip(*(self._crop(frame, size) for frame in frames), strict=True)
-        images, features, labels = (torch.cat(part).to(coarse.mean.device) for part in parts)
-        return {1: images, coarse.stride: features.contiguous(memory_format=torch.channels_last)}, labels
-
-    def _crop(self, frame: Clip, size: tuple[int, int]) -> tuple[Tensor, Tensor, Tensor]:
-        features = self._cache.of_frame(reduced(frame.now, self._model.shrink))
+    def _crop(self, frame: Clip, features: Tensor, size: tuple[int, int]) -> tuple[Tensor, Tensor, Tensor]:
+        """Cut the image, the features and the labels along the borders of the patches."""
         window, patches, pixels = draw_windows(frame, size, balanced=True), [], []
         for start, length, side, cells in zip(window[:2], size, frame.now.shape[2:], features.shape[2:], strict=True):
             count = min(cells, max(1, round(length / self._model.shrink / self._model.coarse.stride)))
