@@ -10,6 +10,13 @@ labels. The rows are:
     clicks    the same after 40 answers of a simulated person (see benchmarks/persons.py)
     labels1   the same with `--labels` for one frame of the first half; labels4: for four, evenly spaced
     control   the same network, which trains on the source alone for as many steps
+    tuned1    that network, which in place of adapting trains on the frame of labels1 alone; tuned4 likewise
+    oracle    the same on all labels of the first half
+    plain     the adapted model without its memory of key frames, as the next four are
+    warped    adapted with pseudo-labels that are also warped two frames back and forth
+    voted     adapted with pseudo-labels of all frames, which both neighbors together overrule
+    clips     adapted with STCL's mixing of clips in all four directions, and its fusion of two frames
+    aligned   adapted with STCL's alignment
     unet      a U-Net that trains on the source for the CPU time of the whole command (see benchmarks/unet.py)
     scenes    that U-Net with its settings for whole scenes
     before    the same commands in the checkout `--before`
@@ -35,37 +42,27 @@ from typing import Any
 
 import numpy as np
 import torch
-import yaml
-from safetensors.torch import load_file
 
 from benchmarks.adapt import by_class, kept, spread
 from benchmarks.domain_sets import LabeledSet, add_arguments, find_sets
 from benchmarks.drives import print_table
 from benchmarks.persons import answer_until, true_labels
+from benchmarks.retraining import OVER_TIME, train_over_time, train_supervised
 from benchmarks.unet import UNet
 from crossfade import visualization
 from crossfade.adaptation.teaching import open_lesson
 from crossfade.cli.command import run
-from crossfade.config.presets import preset
-from crossfade.data.checks import count_classes
 from crossfade.data.clip import IGNORE
-from crossfade.data.dataset import Domain
 from crossfade.data.images import read_image, read_label
 from crossfade.data.label_space import OWN
-from crossfade.data.manifest import Manifest
 from crossfade.data.spacing import spread_evenly
 from crossfade.errors import UserError
 from crossfade.io.files import read_json, write_png
 from crossfade.labels.classes.class_list import typed_classes
-from crossfade.methods import build_method, method_config
 from crossfade.metrics.confusion import ConfusionMatrix
-from crossfade.models.checkpoint_io import WEIGHTS, load_model, save_model
-from crossfade.training.config import Runtime, TrainingConfig
-from crossfade.training.domains import Domains
-from crossfade.training.trainer import Trainer
 
-ROWS = ("adapted", "control", "unet", "scenes", "clicks", "labels1", "labels4", "before")
-ON_THE_SOURCE = ("control", "unet", "scenes")
+ON_THE_SOURCE = ("control", "unet", "scenes", "tuned1", "tuned4", "oracle", "plain", *OVER_TIME)
+ROWS = ("adapted", *ON_THE_SOURCE, "clicks", "labels1", "labels4", "before")
 MAX_SCORED, SHOWN, DEFAULT_MINUTES, ANSWERS = 50, 3, 3.0, 40
 
 
@@ -101,6 +98,7 @@ PAIRS = {
     "octa": Pair("octa_sim", "octa_real", True),
     "eyes": Pair("eyes_sim", "eyes_real", True),
     "gates": Pair("gates_sim", "gates_real", True, is_video=True),
+    "camvid_clip": Pair("idda", "camvid_clip", is_video=True),
     "xiph": Pair(None, "xiph", True, is_video=True),
     "cctv": Pair(None, "cctv", is_video=True),
     "davis": Pair(None, "davis", is_video=True),
@@ -127,7 +125,8 @@ class Trial:
         return "-".join([self.name, row, *budget, *["tune"] * self.options.tune, str(self.seed)])
 
     def result(self, row: str) -> dict[str, Any]:
-        return kept(self.options.work / f"{self.title(row)}.json", getattr(self, row))
+        compute = partial(self._over_time, row) if row in OVER_TIME else getattr(self, row)
+        return kept(self.options.work / f"{self.title(row)}.json", compute)
 
     @property
     def half(self) -> LabeledSet:
@@ -175,8 +174,37 @@ class Trial:
 
     def control(self) -> dict[str, Any]:
         self.result("adapted")
-        train_control(self.folder("models", "adapted"), self.folder("models", "control"), self.seed)
+        train_supervised(self.folder("models", "adapted"), self.folder("models", "control"), self.seed)
         return self._predicted("control", None)
+
+    def tuned1(self) -> dict[str, Any]:
+        return self._on_labels("tuned1", 1)
+
+    def tuned4(self) -> dict[str, Any]:
+        return self._on_labels("tuned4", 4)
+
+    def oracle(self) -> dict[str, Any]:
+        return self._on_labels("oracle", len(self.target.pairs))
+
+    def _on_labels(self, row: str, count: int) -> dict[str, Any]:
+        self.result("adapted")
+        frames = self.folder("labels", row)
+        for k, (image, label) in enumerate(spread_evenly(sorted(self.target.first_half.pairs), count)):
+            write_png(frames / f"images/{k}.png", read_image(image.parent, image.name))
+            write_png(frames / f"labels/{k}.png", self.ids("truth", image, label))
+        train_supervised(self.folder("models", "adapted"), self.folder("models", row), self.seed, frames)
+        return self._predicted(row, None)
+
+    def plain(self) -> dict[str, Any]:
+        self.result("adapted")
+        student = self.folder("models", "adapted") / ".work/student"
+        shutil.copytree(student, self.folder("models", "plain"), dirs_exist_ok=True)
+        return self._predicted("plain", None)
+
+    def _over_time(self, row: str) -> dict[str, Any]:
+        self.result("adapted")
+        train_over_time(self.folder("models", "adapted"), self.folder("models", row), self.seed, row)
+        return self._predicted(row, None)
 
     def unet(self) -> dict[str, Any]:
         return self._by_unet("unet")
@@ -232,20 +260,6 @@ class Trial:
             panels = [paint(image, self.ids(row, file, label)) for row in rows]
             sheet = self.options.work / "sheets" / f"{self.title(f'frame{k}')}.png"
             write_png(sheet, visualization.strip(panels, rows, len(image)))
-
-
-def train_control(result: Path, out: Path, seed: int) -> None:
-    """Train the pretrained student of a result on the source alone, for as many steps as it was adapted."""
-    model = load_model(result).without_memory()
-    model.network.load_state_dict(load_file(result / ".work/pretrained" / WEIGHTS))
-    space = typed_classes(model.classes).label_space(OWN)
-    source = Domain(Manifest.load(result / ".work/source"), None, space, model.size, ("train",))
-    domains = Domains(source, source, tuple(count_classes(source.manifest, source.splits, space).tolist()))
-    training = TrainingConfig(**yaml.safe_load((result / "settings.yaml").read_text())["training"])
-    config = method_config(preset("recipes", "detail_source")["method"])
-    method = build_method(config, model.network.train(), space.classes)
-    Trainer(training, Runtime(device="cpu", title="control")).fit(method, domains, 1000 + seed)
-    save_model(out, method.deployed(), model.config, space, model.size)
 
 
 def run_crossfade(checkout: Path | None, *words: object) -> dict[str, float]:

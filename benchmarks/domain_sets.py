@@ -99,6 +99,7 @@ def find_sets(options: argparse.Namespace) -> dict[str, LabeledSet]:
             found[f"first_{name}"] = replace(whole, pairs=whole.pairs[:count])
             found[f"later_{name}"] = replace(whole, pairs=whole.pairs[count:], half=len(whole.first_half.pairs) - count)
     found["camvid"] = replace(found["0016E5"], classes=drives.CLASSES.classes)
+    found["camvid_clip"] = replace(found[drives.CLIP], classes=drives.CLASSES.classes)
     return found
 
 

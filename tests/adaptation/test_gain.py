@@ -13,7 +13,7 @@ import torch
 from helpers import toy_lines, weights
 
 import crossfade as cf
-from benchmarks.accuracy import train_control
+from benchmarks.retraining import train_supervised
 from crossfade.adaptation import compare, page
 from crossfade.config.presets import preset
 from crossfade.data.label_space import load_label_space
@@ -116,7 +116,7 @@ def test_thin_lines_are_learned_down_to_the_pixel_and_nearly_as_well_as_by_the_c
     teacher = FoundationOptions(encoder="dinov2-small", size=size, head={"source_steps": 60, "target_steps": 10})
     options = {"source": tmp_path / "sim", "size": size, "teacher": teacher, "steps": 30, "device": "cpu"}
     cf.adapt(tmp_path / "real", classes=toy_lines.CLASSES, out=tmp_path / "out", **options)
-    train_control(tmp_path / "out", tmp_path / "out/models/control", seed=0)
+    train_supervised(tmp_path / "out", tmp_path / "out/models/control", seed=0)
     images, truth = map(np.stack, zip(*(toy_lines.draw_lines(90 + k, size, **look) for k in range(4)), strict=True))
     models = (cf.load_model(tmp_path / "out/models" / name) for name in ("adapted", "control", "teacher"))
     found = [np.stack([cf.predict(model, image, device="cpu").labels for image in images]) for model in models]
