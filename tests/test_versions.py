@@ -10,7 +10,7 @@ from crossfade import versions
 from crossfade.config.presets import read_presets, with_presets
 
 PRESET_HASHES = {
-    4: {
+    5: {
         "dinov2_detail": "57cbda3f",
         "dinov2_base_detail": "8c288d92",
         "dinov2": "80278113",
@@ -18,8 +18,8 @@ PRESET_HASHES = {
         "dinov2_stcl": "00dd3e68",
         "dinov2_head": "ec10f187",
         "detail_source": "ba8c012e",
-        "detail_stcl": "a3cb31bf",
-        "base_detail_stcl": "71116e21",
+        "detail_stcl": "8eb4ca24",
+        "base_detail_stcl": "daf88170",
         "dinov2_memory": "470722b6",
     }
 }

@@ -103,7 +103,7 @@ recipes:               # params.yaml adds the `network`
       mixing: {directions: [S->S, S->T], long_tail: 0}
       feature_blend: {level: "off"}
       alignment: {kind: "off"}
-      color_transfer_probability: 0.75
+      color_transfer_probability: 0.0   # the look enters through the restyled student, where the referee judges it
       augment: by_domain
       source_geometric: {scale: [0.9, 1.4]}
       source_photometric: *source_colors

@@ -29,6 +29,9 @@ BLENDS = {0.0: "the {} student", 0.5: "the {} student with the teacher", 1.0: "t
 CLASS_BALANCE, RAREST = 0.25, 1e-3
 """A head learns with these class weights, so its branch expects rare classes to be overstated, and trims them. The
 teacher's probabilities are weighted likewise, or the branch would erase half of its poles and people."""
+DECISIVENESS = 4
+"""The power of the teacher's probabilities where they replace the head's. The class weights then move its borders, and
+do not turn its doubts into objects."""
 
 
 class Candidate(NamedTuple):
@@ -59,8 +62,8 @@ class Student:
         return domain.at(reduced_size(domain.size, shrink_of(self.network.frame)))
 
     @torch.no_grad()
-    def predict(self, domain: Domain, place: Place, taught: Tensor, shares: Sequence[float]) -> Iterator[Tensor]:
-        """Yield a frame's probabilities (K, h, w) for each share of the scores `taught` (K, H, W), all on the CPU."""
+    def predict(self, domain: Domain, place: Place, hints: Sequence[tuple[Tensor, float]]) -> Iterator[Tensor]:
+        """Yield a frame's probabilities (K, h, w) for each pair of scores (K, H, W) and their share, on the CPU."""
         model, coarse, own = self.network.frame, self.features.model, domain.undistorted(place[0])
         detailed, device = find_detailed(model), coarse.mean.device
         assert detailed is not None
@@ -68,8 +71,8 @@ class Student:
         features = self.features.of_frame(reduced(frame, detailed.shrink)).to(device).float()
         inner, frame = coarse.decode({coarse.stride: features}).logits, frame.to(device)
         head = (model.merge(inner) if isinstance(model, MergedClasses) else inner)[0].cpu().softmax(0)
-        taught = F.normalize(F.adaptive_avg_pool2d(taught, (head.shape[1], head.shape[2])), 1, 0)
-        for share in shares:
+        for scores, share in hints:
+            taught = F.normalize(F.adaptive_avg_pool2d(scores, (head.shape[1], head.shape[2])), 1, 0)
             blended = head.lerp(taught, share)[None].log().to(device)
             if isinstance(model, MergedClasses):  # the branch reads the classes that it was built for
                 logits = model.merge(detailed.detail(frame, model.split(blended, inner))[0])
@@ -101,7 +104,9 @@ class Candidates:
         taught = F.normalize(scores.cpu(), 1, 0)
         if Candidate() in asked:
             yield Candidate(), taught
-        weighted = taught * balanced_weights(self.class_pixels, CLASS_BALANCE, RAREST)[:, None, None]
+        weights = balanced_weights(self.class_pixels, CLASS_BALANCE, RAREST)[:, None, None]
+        soft, decided = weights * taught, weights * F.normalize(taught**DECISIVENESS, 1, 0)
         for name, student in self.students.items():
             if own := [each for each in asked if each.student == name]:
-                yield from zip(own, student.predict(domain, place, weighted, [each.share for each in own]), strict=True)
+                hints = [(decided if each.share == 1 else soft, each.share) for each in own]
+                yield from zip(own, student.predict(domain, place, hints), strict=True)

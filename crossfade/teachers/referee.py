@@ -33,9 +33,10 @@ SHARPNESS = 12
 """A candidate's weight is 1 − its score to the minus this power, so 6 % more errors halve it."""
 MIN_WEIGHT = 0.03
 """A candidate with less of the vote is not worth its time."""
-DISPUTE = 1 / 3
-"""A pixel stays unlabeled if a rarer class than the winner has this fraction of the winner's votes. In a new domain, a
-model overlooks a rare class more often than it invents one, and training on such labels would erode the class."""
+DISPUTE = 0.2
+"""A pixel stays unlabeled if the students on their own give a rarer class this fraction of the winner's votes. A model
+of the source overlooks a rare class more often than it invents one, and training on its labels would erode the class.
+The teacher has learned the target, so its doubts do not count."""
 
 
 @dataclass(frozen=True)
@@ -99,22 +100,26 @@ class Referee:
         The teacher alone decides about the classes that the source lacks, and as far as a person's answers have changed
         its scores, which `answered` (h, w) says.
         """
+        return self._count(scores, place, answered)[0]
+
+    def _count(self, scores: Tensor, place: Place, answered: Tensor | None) -> tuple[Tensor, Tensor]:
+        """Return all `votes`, and those of the students on their own."""
         grid, weights = (self.target.size[0] // 2, self.target.size[1] // 2), self.weights
         taught = upsample(F.normalize(scores.cpu(), 1, 0)[None], grid)[0]
-        votes = torch.zeros_like(taught)
+        alone, helped = torch.zeros_like(taught), torch.zeros_like(taught)
         for each, probabilities in self.candidates.predict(self.target, place, scores, weights):
-            votes += weights[each] * upsample(_logits(probabilities), grid)[0].softmax(0)
+            (helped if each.share else alone).add_(weights[each] * upsample(_logits(probabilities), grid)[0].softmax(0))
         decided = (torch.tensor(self.candidates.class_pixels) == 0)[taught.max(0).indices].float()
         if answered is not None:
             decided = decided.maximum(upsample(answered.cpu()[None, None], grid)[0, 0])
-        return votes.lerp(taught, decided)
+        return (alone + helped).lerp(taught, decided), alone * (1 - decided)
 
     def labels(self, scores: Tensor, place: Place, answered: Tensor | None = None) -> NDArray[np.uint8]:
         """Return the class ids (H, W) that win the `votes`, 255 where they are disputed, and any true labels."""
-        votes = self.votes(scores, place, answered)
+        votes, alone = self._count(scores, place, answered)
         pixels = torch.tensor(self.candidates.class_pixels)
         most, winners = votes.max(0)
-        rivals = (votes * (pixels[:, None, None] < pixels[winners])).amax(0)
+        rivals = (alone * (pixels[:, None, None] < pixels[winners])).amax(0)
         disputed = winners.masked_fill(rivals <= DISPUTE * most, IGNORE).numpy()
         ids = class_ids(votes, self.target.size).to(torch.uint8).numpy()
         ids = np.where(ids == resize_labels(disputed, self.target.size), np.uint8(IGNORE), ids)

@@ -44,9 +44,9 @@ def too_large(k, zoomed=False):
 
 
 def candidates(student):
-    def predict(domain, place, taught, shares):
+    def predict(domain, place, hints):
         own = sure(student(place[1], isinstance(domain, Zoomed)))
-        return (own.lerp(taught / taught.sum(0), share**0.5) for share in shares)  # a half would be a tie
+        return (own.lerp(taught / taught.sum(0), share**0.5) for taught, share in hints)  # a half would be a tie
 
     return Candidates({PRETRAINED: SimpleNamespace(predict=predict, coarse=lambda domain: domain)}, PIXELS)
 
@@ -89,6 +89,13 @@ def test_a_disputed_rare_class_is_never_taught_as_its_surroundings(domain, stude
     assert (labels[20, 8], labels[20, 30]) == (expected, GREEN)
 
 
+@pytest.mark.parametrize("voter", [Candidate(), Candidate(PRETRAINED, 1.0)])
+def test_a_doubt_of_the_teacher_neither_becomes_an_object_nor_leaves_a_gap(domain, voter):
+    doubting = sure(blind(0)).lerp(sure(right(0)), 0.43)
+    labels = Referee(candidates(blind), domain, {voter: 0.8}).labels(doubting, (domain.videos[0], 0))
+    assert labels[20, 8] == GREEN
+
+
 def test_answers_and_classes_that_the_source_lacks_are_the_teachers(domain):
     answered, taught = torch.zeros(32, 48), blind(0)
     answered[18:], taught[:6, 30:] = 1, NEVER
@@ -102,7 +109,7 @@ def test_the_branch_draws_what_the_head_is_told_and_otherwise_what_the_network_p
     network = build_video_network(VideoNetworkConfig(frame=frame, merging=merging), 4).eval()
     detailed, place, blue = find_detailed(network.frame), (domain.videos[0], 0), sure(np.full(domain.size, BLUE))
     student = Student(network, FeatureCache(detailed.coarse, None))
-    assert next(student.predict(domain, place, blue, [1.0]))[BLUE].min() > 0.9
+    assert next(student.predict(domain, place, [(blue, 1.0)]))[BLUE].min() > 0.9
     torch.nn.init.normal_(detailed.detail.classifier.weight, std=10.0)
     own = network.frame(frame_to_tensor(domain.image(*place), domain.size)[1]).logits[0].softmax(0)
-    torch.testing.assert_close(next(student.predict(domain, place, blue, [0.0])), own, atol=1e-3, rtol=0)
+    torch.testing.assert_close(next(student.predict(domain, place, [(blue, 0.0)])), own, atol=1e-3, rtol=0)

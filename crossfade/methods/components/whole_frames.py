@@ -2,8 +2,8 @@
 
 A transformer describes a crop otherwise than the same pixels within their frame, which is what it gets at inference.
 A head that learns the target from crops alone therefore loses about two points of mIoU on streets. Behind the frozen
-encoder, a crop also costs a third of the time. Crops lie around the classes, so the head also gets patches from all over
-the frame, or it would hardly see the clutter that resembles them.
+encoder, a crop also costs a third of the time. Crops lie around the classes, so the head also gets patches from all
+over the frame, or it would hardly see the clutter that resembles them.
 """
 
 from collections.abc import Sequence
