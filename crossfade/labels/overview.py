@@ -76,10 +76,11 @@ def read_classes_at_full_size(labels: Sequence[Label], reader: LabelReader, spac
 
     They are spread over all labels, and one more is sought for each class that these lack.
     """
-    table, classes = space.table(reader.labels), len(space.classes)
+    classes = len(space.classes)
 
     def read(label: Label) -> np.ndarray:
-        ids = table[reader.read(label.path, frame_size(label))]
+        raw = reader.read(label.path, frame_size(label))  # first, because colors get their ids as they are met
+        ids = space.table(reader.labels)[raw]
         return np.where(ids < classes, ids, IGNORE).astype(np.uint8)
 
     found = [*map(read, spread_irregularly(labels, CHECKED_LABELS))]

@@ -18,7 +18,7 @@ from crossfade.errors import UserError
 from crossfade.labels.classes.class_list import read_classes
 from crossfade.labels.classes.id_table import read_table
 from crossfade.labels.masks.reader import LabelReader
-from crossfade.labels.overview import classes_of, mapping_lines, read_examples, sheet_rows
+from crossfade.labels.overview import classes_of, mapping_lines, read_classes_at_full_size, read_examples, sheet_rows
 
 CLASSES = np.zeros((72, 96), np.uint8)
 CLASSES[:20], CLASSES[40:56, 8:40] = 1, 2
@@ -245,3 +245,12 @@ def test_the_sheet_shows_each_class_in_its_color(space):
     reader = LabelReader(labels, read_table("list.txt"))
     sheet = sheet_rows("frame", read_examples(labels, reader), reader, space)
     assert all((sheet == color).all(2).sum() >= 12 * 120 for color in COLORS)
+
+
+def test_colors_that_a_reader_has_not_met_yet_choose_the_input_size_too(space):
+    save("d/images/0.png", PHOTO)
+    save("d/labels/0.png", COLORS[CLASSES])
+    labels = open_labeled(["d"], None, "list.txt").labels
+    assert np.array_equal(
+        read_classes_at_full_size(labels, LabelReader(labels, read_table("list.txt")), space)[0], CLASSES
+    )
