@@ -26,6 +26,7 @@ from crossfade.methods import build_method, method_config
 from crossfade.models.checkpoint_io import load_model, save_model
 from crossfade.optical_flow.warp import warp_labels
 from crossfade.pipeline.domain_pair import DomainPair
+from crossfade.pipeline.index import index_pair
 from crossfade.pipeline.run import Run
 from crossfade.pipeline.teach import label
 from crossfade.pipeline.train import method_and_domains
@@ -67,6 +68,7 @@ def train_over_time(result: Path, out: Path, seed: int, way: str) -> None:
         params, runtime = read_params(work.root / FILE), Runtime(device="cpu", title=out.name)
         pair, labels = DomainPair(work, PAIR, params.pairs[PAIR]), work.pseudo_labels(PAIR, TEACHER, NETWORK, seed)
         estimate_data_set(Manifest.load(work.data(FOOTAGE)), params.optical_flow[FOOTAGE], work.optical_flow(FOOTAGE))
+        index_pair(work, PAIR, pair.config, check_frames=False)
         if way == "warped":
             propagate_labels(read_pseudo_labels(pair.target, labels), 2, labels)
         if way == "voted":

@@ -8,12 +8,16 @@ import pytest
 import torch
 import yaml
 from helpers.measured import allocating, failing
+from helpers.quick_adaptation import make_quick
+from helpers.toy_lines import CLASSES, write_pan, write_source
 from helpers.toy_towns import SELF_TRAINING, TOWNS
 from torchvision.models.optical_flow import RAFT
 
+import crossfade as cf
 from benchmarks import gpu, systems
 from benchmarks.boundary_iou import boundary_counts
 from benchmarks.measure import cost
+from benchmarks.retraining import OVER_TIME, train_over_time, train_supervised
 from crossfade.config.schema import read_params
 from crossfade.models.checkpoint_io import load_model
 from crossfade.pipeline.train import train_recipe
@@ -76,3 +80,19 @@ def test_another_share_of_the_source_model_gives_the_weights_of_a_training_with_
 def test_boundary_iou_counts_the_pixels_beside_a_border():
     truth, predicted = (np.tile(np.arange(160) >= edge, (120, 1)).astype(np.uint8) for edge in (80, 81))
     assert boundary_counts(predicted, truth, 2).tolist() == [[120, 120], [360, 360]]  # bands of two pixels
+
+
+def test_each_way_to_retrain_a_result_gives_another_model(tmp_path, monkeypatch):
+    make_quick(monkeypatch)
+    size, result, rows = (64, 96), tmp_path / "out", tmp_path / "rows"
+    write_pan(tmp_path / "pan.mp4", size)
+    write_source(tmp_path / "sim", size)
+    write_source(tmp_path / "few", size, count=1, width=4)
+    cf.adapt(tmp_path / "pan.mp4", out=result, classes=CLASSES, source=tmp_path / "sim", size=size, steps=2)
+    train_supervised(result, rows / "control", 0)
+    train_supervised(result, rows / "tuned", 0, tmp_path / "few")
+    for way in OVER_TIME:
+        train_over_time(result, rows / way, 0, way)
+    models = [load_model(folder) for folder in (result / ".work/student", *rows.iterdir())]
+    assert len({model.description["weights"]["sha256"] for model in models}) == 3 + len(OVER_TIME)
+    assert load_model(rows / "clips").network.past == 1
