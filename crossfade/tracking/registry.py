@@ -89,7 +89,8 @@ def register_model(name: str, run: str, folder: Path, frozen: Sequence[str], pla
             with time_for_files():
                 model = upload_model(client, found.run_id, folder, tags[WEIGHTS_TAG], frozen, place, _needs_signature())
             _create_if_missing(client, name)
-            version = client.create_model_version(name, MODEL_URI_PREFIX + model, found.run_id, tags, model_id=model)
+            source = client.get_logged_model(model).artifact_location  # unlike models:/ID, it needs no second lookup
+            version = client.create_model_version(name, source, found.run_id, tags, model_id=model)
             client.set_registered_model_alias(name, CANDIDATE, version.version)
             return str(version.version)
     except Exception as error:  # those of MLflow and its stores have no common base
