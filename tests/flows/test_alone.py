@@ -1,6 +1,7 @@
 """Two flows in one project run one after the other."""
 
 import errno
+import fcntl
 import os
 import threading
 import time
@@ -34,6 +35,6 @@ def test_a_disk_without_file_locks_does_not_stop_a_flow(tmp_path, monkeypatch, c
         raise OSError(errno.ENOSYS, "Function not implemented")
 
     monkeypatch.setattr(flows, "HOME", tmp_path)
-    monkeypatch.setattr(flows.fcntl, "flock", refuse)
+    monkeypatch.setattr(fcntl, "flock", refuse)
     with flows.alone():
         assert "no file locks" in capsys.readouterr().out
