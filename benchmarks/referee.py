@@ -50,8 +50,8 @@ from crossfade.training.config import Runtime
 FRAMES = 16
 WAYS: dict[str, Callable[[Tensor], Tensor]] = {
     "teacher": lambda scores: torch.eye(len(scores))[0],
-    "pretrained": lambda scores: torch.eye(len(scores))[1],
-    "restyled": lambda scores: torch.eye(len(scores))[4],
+    "pretrained": lambda scores: torch.eye(len(scores))[2],
+    "restyled": lambda scores: torch.eye(len(scores))[3],
     "equal votes": torch.ones_like,
     "steadiest": lambda scores: torch.eye(len(scores))[scores.argmax()],
     "referee": vote_shares,
@@ -74,12 +74,13 @@ def predictions(result: Path, frames: LabeledSet) -> dict[str, Tensor]:
     refined = Refiner(teacher, None, candidates.coarse(target), places, config.refine, outlines).scores
     scores = Referee.of(candidates, teacher, target, places, refined).scores
     places, grid = spread_evenly(places, FRAMES), (target.size[0] // 2, target.size[1] // 2)
-    predicted = (candidates.predict(target, place, refined(place), candidates.all) for place in places)
+    predicted = (
+        [candidates.predict(each, target, place, taught) for each in candidates.all]
+        for place, taught in zip(places, map(refined, places), strict=True)
+    )
     return {
         "scores": torch.tensor([*scores.values()]),
-        "probabilities": torch.stack(
-            [torch.cat([upsample(p[None], grid).half() for _, p in own]) for own in predicted]
-        ),
+        "probabilities": torch.stack([torch.cat([upsample(p[None], grid).half() for p in own]) for own in predicted]),
         "truth": torch.from_numpy(np.stack([resize_labels(ids, grid) for ids in _truth(target, places, frames)])),
     }
 

@@ -24,7 +24,6 @@ from crossfade.device import choose_device
 from crossfade.frozen.precision import Precision
 from crossfade.methods.frozen_head import FrozenHeadConfig
 from crossfade.models.video_network import VideoNetwork
-from crossfade.pipeline import restyle
 from crossfade.pipeline.run import Run
 from crossfade.teachers.foundation_options import FoundationOptions
 
@@ -91,7 +90,7 @@ class Forecast:
                 "download": 2 * frames * _decoding_seconds(videos[0]) + prepare,  # each video is read twice
                 "teach": read * encode + labeled * helped + (2 if helped else 1) * SECONDS_FOR_HEAD,
                 **pretrain,
-                "label": labeled * (passes * forward + SECONDS_PER_REFINEMENT) + restyle.SHARE * sum(pretrain.values()),
+                "label": labeled * (passes * forward + SECONDS_PER_REFINEMENT) + sum(pretrain.values()),
                 "adapt": fit,
                 "compare": PASSES_TO_COMPARE * forward / (1 if config.memory is None else 2),
             }

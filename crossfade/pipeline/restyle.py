@@ -1,12 +1,12 @@
 """Train a copy of the pretrained student on the source in the target's look, as a candidate for the pseudo-labels.
 
 The look helps on some pairs and harms on others, so it is no part of the pretraining, and the referee weighs both.
+The copy trains for as long as the control does, so it stands in for the control where the two domains look alike.
 """
 
 from dataclasses import replace
 from pathlib import Path
 
-from crossfade.config.presets import merged
 from crossfade.data.views import Restyled
 from crossfade.methods import build_method
 from crossfade.methods.supervised import SupervisedConfig
@@ -21,14 +21,11 @@ from crossfade.training.config import Runtime, TrainingConfig
 from crossfade.training.domains import Domains, WithFewLabels
 from crossfade.training.trainer import Trainer
 
-SHARE = 0.5
-"""Its steps and its learning rate, as a share of the pretraining's."""
-
 
 def restyle(
     pretrained: Path, pair: DomainPair, teacher: TeacherOptions, runtime: Runtime, checkpoints: Path
 ) -> VideoNetwork:
-    """Go on with the pretraining of a model folder on single frames, with the target's frames and labels of a teacher.
+    """Repeat the pretraining of a model folder on single frames, with the target's frames and labels of a teacher.
 
     The settings are those that the folder records, because the stage `label` does not depend on them in params.yaml.
     """
@@ -39,8 +36,6 @@ def restyle(
     labeled = WithFewLabels(source, pair.few_labels(teacher.train_labels)) if teacher.train_labels else source
     config = SupervisedConfig(**settings["method"] | {"batch_norm": {"statistics": "source", "student": "fixed"}})
     method = build_method(config, VideoNetwork(model.network.frame, NoMemory()).train(), pair.classes)
-    whole = settings["training"]
-    shorter = {"steps": round(SHARE * whole["steps"]), "optimizer": {"lr": SHARE * whole["optimizer"]["lr"]}}
     inputs = {
         "pretrained": model.description["weights"]["sha256"],
         "data": pair.facts(*pair.sides),
@@ -48,7 +43,7 @@ def restyle(
         "train_labels": teacher.train_labels,
     }
     runtime = replace(runtime, title=f"restyle {pair.name} {run['network']} seed {seed}")
-    trainer = Trainer(TrainingConfig(**merged(whole, shorter)), runtime)
+    trainer = Trainer(TrainingConfig(**settings["training"]), runtime)
     # With the pretraining's own seed, it would draw the same frames again.
     trainer.fit(method, Domains(labeled, pair.target, pair.class_pixels), seed + 1, checkpoints, inputs)
     return method.deployed()

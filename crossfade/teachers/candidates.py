@@ -1,12 +1,12 @@
-"""The ways in which a teacher and students with a detail branch can label a frame, alone or together.
+"""The candidates for the labels of a frame: students with a detail branch, a teacher, and the teacher redrawn.
 
 The teacher knows more about an unfamiliar target, from names, regions and answers, but it decides for cells of 8
-pixels. To work together, its probabilities are blended into a student's head, and the branch draws their borders.
+pixels. To redraw it, a student's detail branch reads its probabilities in place of the head's.
 """
 
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
-from typing import NamedTuple, Self
+from typing import Self
 
 import torch
 import torch.nn.functional as F
@@ -22,26 +22,15 @@ from crossfade.models.frame.merged_classes import MergedClasses
 from crossfade.models.video_network import VideoNetwork
 from crossfade.teachers.base import TeacherContext
 
-PRETRAINED, RESTYLED = "pretrained", "restyled"
+PRETRAINED, RESTYLED = "the pretrained student", "the restyled student"
 """The student that has seen only the source, and the one that has also seen it in the target's look."""
-BLENDS = {0.0: "the {} student", 0.5: "the {} student with the teacher", 1.0: "the teacher with {} borders"}
-"""The teacher's shares in a student's head, with their titles."""
+TAUGHT, REDRAWN = "the teacher", "the redrawn teacher"
 CLASS_BALANCE, RAREST = 0.25, 1e-3
 """A head learns with these class weights, so its branch expects rare classes to be overstated, and trims them. The
 teacher's probabilities are weighted likewise, or the branch would erase half of its poles and people."""
 DECISIVENESS = 4
 """The power of the teacher's probabilities where they replace the head's. The class weights then move its borders, and
 do not turn its doubts into objects."""
-
-
-class Candidate(NamedTuple):
-    """The name of a student, and the teacher's share in its head; without a student, the teacher alone."""
-
-    student: str | None = None
-    share: float = 1.0
-
-    def __str__(self) -> str:
-        return "the teacher" if self.student is None else BLENDS[self.share].format(self.student)
 
 
 @dataclass(frozen=True)
@@ -62,23 +51,20 @@ class Student:
         return domain.at(reduced_size(domain.size, shrink_of(self.network.frame)))
 
     @torch.no_grad()
-    def predict(self, domain: Domain, place: Place, hints: Sequence[tuple[Tensor, float]]) -> Iterator[Tensor]:
-        """Yield a frame's probabilities (K, h, w) for each pair of scores (K, H, W) and their share, on the CPU."""
+    def predict(self, domain: Domain, place: Place, hints: Tensor | None = None) -> Tensor:
+        """Return a frame's probabilities (K, h, w) on the CPU; the scores `hints` (K, H, W) replace the head's."""
         model, coarse, own = self.network.frame, self.features.model, domain.undistorted(place[0])
         detailed, device = find_detailed(model), coarse.mean.device
         assert detailed is not None
         _, frame = frame_to_tensor(own.image(*place), own.size)
         features = self.features.of_frame(reduced(frame, detailed.shrink)).to(device).float()
-        inner, frame = coarse.decode({coarse.stride: features}).logits, frame.to(device)
-        head = (model.merge(inner) if isinstance(model, MergedClasses) else inner)[0].cpu().softmax(0)
-        for scores, share in hints:
-            taught = F.normalize(F.adaptive_avg_pool2d(scores, (head.shape[1], head.shape[2])), 1, 0)
-            blended = head.lerp(taught, share)[None].log().to(device)
-            if isinstance(model, MergedClasses):  # the branch reads the classes that it was built for
-                logits = model.merge(detailed.detail(frame, model.split(blended, inner))[0])
-            else:
-                logits, _ = detailed.detail(frame, blended)
-            yield logits[0].cpu().softmax(0)
+        head = coarse.decode({coarse.stride: features}).logits
+        if hints is not None:
+            told = F.normalize(F.adaptive_avg_pool2d(hints[None], (head.shape[2], head.shape[3])), 1).log().to(device)
+            # The branch reads the classes that it was built for.
+            head = model.split(told, head) if isinstance(model, MergedClasses) else told
+        logits: Tensor = detailed.detail(frame.to(device), head)[0]
+        return (model.merge(logits) if isinstance(model, MergedClasses) else logits)[0].cpu().softmax(0)
 
 
 @dataclass(frozen=True)
@@ -89,24 +75,21 @@ class Candidates:
     class_pixels: Sequence[int]
 
     @property
-    def all(self) -> list[Candidate]:
-        """Every candidate."""
-        return [Candidate(), *(Candidate(name, share) for name in self.students for share in BLENDS)]
+    def all(self) -> list[str]:
+        """The name of every candidate."""
+        return [TAUGHT, REDRAWN, *self.students]
 
     def coarse(self, domain: Domain) -> Domain:
         """Return a domain at the size of the students' encoder, which is enough for the teacher."""
         return self.students[PRETRAINED].coarse(domain)
 
-    def predict(
-        self, domain: Domain, place: Place, scores: Tensor, asked: Collection[Candidate]
-    ) -> Iterator[tuple[Candidate, Tensor]]:
-        """Yield the `asked` candidates with their probabilities (K, h, w), given the teacher's `scores` (K, H, W)."""
+    def predict(self, name: str, domain: Domain, place: Place, scores: Tensor) -> Tensor:
+        """Return a candidate's probabilities (K, h, w) on the CPU, given the teacher's `scores` (K, H, W)."""
+        if name in self.students:
+            return self.students[name].predict(domain, place)
         taught = F.normalize(scores.cpu(), 1, 0)
-        if Candidate() in asked:
-            yield Candidate(), taught
+        if name == TAUGHT:
+            return taught
         weights = balanced_weights(self.class_pixels, CLASS_BALANCE, RAREST)[:, None, None]
-        soft, decided = weights * taught, weights * F.normalize(taught**DECISIVENESS, 1, 0)
-        for name, student in self.students.items():
-            if own := [each for each in asked if each.student == name]:
-                hints = [(decided if each.share == 1 else soft, each.share) for each in own]
-                yield from zip(own, student.predict(domain, place, hints), strict=True)
+        student = self.students.get(RESTYLED) or self.students[PRETRAINED]
+        return student.predict(domain, place, weights * F.normalize(taught**DECISIVENESS, 1, 0))

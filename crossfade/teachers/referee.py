@@ -1,9 +1,12 @@
-"""Decide on the target itself whose pseudo-labels to trust: the teacher's, a student's, or those of both together.
+"""Decide on the target itself whose pseudo-labels to trust: the teacher's or a student's.
 
 Each candidate segments some frames twice, as they are and zoomed in. One that guesses, or that cannot resolve a class,
 contradicts itself, so the mIoU between its two masks ranks the candidates much as true labels would (see also Talks
 and Kreshuk, arXiv 2503.00450). Where there are true labels, they take the place of that score. The candidates then
-vote, and the best ones have nearly all of the weight.
+vote, and the best ones have most of the weight.
+
+The redrawn teacher votes with the teacher's score. Two models together are steadier than each, even where they are
+less accurate, so a score of its own would favor it.
 """
 
 from collections.abc import Callable, Mapping, Sequence
@@ -24,19 +27,19 @@ from crossfade.inference.enlarging import labels_at
 from crossfade.metrics.confusion import ConfusionMatrix
 from crossfade.models.frame.base import upsample
 from crossfade.teachers.base import Teacher
-from crossfade.teachers.candidates import Candidate, Candidates
+from crossfade.teachers.candidates import REDRAWN, TAUGHT, Candidates
 from crossfade.teachers.overview import labeled_places
 
 JUDGED_FRAMES = 8
 """The largest number of frames that the candidates are scored on."""
-SHARPNESS = 12
-"""A candidate's weight is 1 − its score to the minus this power, so 6 % more errors halve it."""
+SHARPNESS = 6
+"""A candidate's weight is 1 − its score to the minus this power, so 12 % more errors halve it."""
 MIN_WEIGHT = 0.03
 """A candidate with less of the vote is not worth its time."""
 DISPUTE = 0.2
-"""A pixel stays unlabeled if the students on their own give a rarer class this fraction of the winner's votes. A model
-of the source overlooks a rare class more often than it invents one, and training on its labels would erode the class.
-The teacher has learned the target, so its doubts do not count."""
+"""A pixel stays unlabeled if the students give a rarer class this fraction of the winner's votes. A model of the source
+overlooks a rare class more often than it invents one, and training on its own labels would erode the class. Their doubt
+is weighted by their share of the vote, because a teacher that is trusted more has to correct what they invent."""
 
 
 @dataclass(frozen=True)
@@ -50,7 +53,7 @@ class Referee:
 
     candidates: Candidates
     target: Domain
-    scores: Mapping[Candidate, float]
+    scores: Mapping[str, float]
     labeled: Domain | None = None
 
     @classmethod
@@ -67,13 +70,13 @@ class Referee:
 
         `refined` gives the teacher's scores as `labels` will get them, if these are not its plain probabilities.
         """
+        judged = [each for each in candidates.all if each != REDRAWN or labeled is not None]
 
-        def masks(domain: Domain, place: Place, scores: Tensor | None = None) -> dict[Candidate, Tensor]:
+        def masks(domain: Domain, place: Place, scores: Tensor | None = None) -> dict[str, Tensor]:
             scores = teacher.predict(candidates.coarse(domain), place) if scores is None else scores
-            predicted = candidates.predict(domain, place, scores, candidates.all)
-            return {each: class_ids(own, target.size) for each, own in predicted}
+            return {each: class_ids(candidates.predict(each, domain, place, scores), target.size) for each in judged}
 
-        matrices = {each: ConfusionMatrix(len(target.label_space.classes)) for each in candidates.all}
+        matrices = {each: ConfusionMatrix(len(target.label_space.classes)) for each in judged}
         for place in spread_evenly(places if labeled is None else labeled_places(labeled), JUDGED_FRAMES):
             whole, zoomed = masks(target, place, refined(place) if refined else None), masks(Zoomed.of(target), place)
             truth = None if labeled is None else torch.tensor(labeled.label_of(*place))
@@ -86,10 +89,11 @@ class Referee:
         # A class that any candidate finds counts for all, so that finding nothing is not steady.
         counted = ~ious.isnan().all(0) & (torch.tensor(candidates.class_pixels) > 0)
         means = ious[:, counted].nan_to_num().mean(1).nan_to_num()
-        return cls(candidates, target, dict(zip(matrices, means.tolist(), strict=True)), labeled)
+        found = dict(zip(judged, means.tolist(), strict=True))
+        return cls(candidates, target, {each: found.get(each, found[TAUGHT]) for each in candidates.all}, labeled)
 
     @property
-    def weights(self) -> dict[Candidate, float]:
+    def weights(self) -> dict[str, float]:
         """The candidates that vote, with their shares of the vote."""
         shares = vote_shares(torch.tensor([*self.scores.values()])).tolist()
         return {each: share for each, share in zip(self.scores, shares, strict=True) if share}
@@ -103,12 +107,13 @@ class Referee:
         return self._count(scores, place, answered)[0]
 
     def _count(self, scores: Tensor, place: Place, answered: Tensor | None) -> tuple[Tensor, Tensor]:
-        """Return all `votes`, and those of the students on their own."""
-        grid, weights = (self.target.size[0] // 2, self.target.size[1] // 2), self.weights
+        """Return all `votes`, and those of the students alone."""
+        grid = self.target.size[0] // 2, self.target.size[1] // 2
         taught = upsample(F.normalize(scores.cpu(), 1, 0)[None], grid)[0]
         alone, helped = torch.zeros_like(taught), torch.zeros_like(taught)
-        for each, probabilities in self.candidates.predict(self.target, place, scores, weights):
-            (helped if each.share else alone).add_(weights[each] * upsample(_logits(probabilities), grid)[0].softmax(0))
+        for each, weight in self.weights.items():
+            logits = _logits(self.candidates.predict(each, self.target, place, scores))
+            (alone if each in self.candidates.students else helped).add_(weight * upsample(logits, grid)[0].softmax(0))
         decided = (torch.tensor(self.candidates.class_pixels) == 0)[taught.max(0).indices].float()
         if answered is not None:
             decided = decided.maximum(upsample(answered.cpu()[None, None], grid)[0, 0])
@@ -119,7 +124,7 @@ class Referee:
         votes, alone = self._count(scores, place, answered)
         pixels = torch.tensor(self.candidates.class_pixels)
         most, winners = votes.max(0)
-        rivals = (alone * (pixels[:, None, None] < pixels[winners])).amax(0)
+        rivals = alone.sum(0) * (alone * (pixels[:, None, None] < pixels[winners])).amax(0)
         disputed = winners.masked_fill(rivals <= DISPUTE * most, IGNORE).numpy()
         ids = class_ids(votes, self.target.size).to(torch.uint8).numpy()
         ids = np.where(ids == resize_labels(disputed, self.target.size), np.uint8(IGNORE), ids)

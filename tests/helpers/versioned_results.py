@@ -244,9 +244,9 @@ def referee(folder: Path) -> np.ndarray:
     """Who decides the labels, as a student's score passes the teacher's."""
     domain = video_on_disk(folder)
     own, taught = ((3 * _smooth(4, seed=seed)).softmax(0) for seed in (0, 1))
-    student = SimpleNamespace(predict=lambda domain, place, hints: (own.lerp(*hint) for hint in hints))
+    student = SimpleNamespace(predict=lambda domain, place, hints=own: hints / hints.sum(0))
     candidates = Candidates({PRETRAINED: student}, (900, 300, 90, 30))
-    scores = ({each: 0.7 + lead * each.share for each in candidates.all} for lead in (-0.1, -0.02, 0.02, 0.1))
+    scores = ({each: 0.7 + lead * (each != PRETRAINED) for each in candidates.all} for lead in (-0.1, -0.02, 0.02, 0.1))
     return np.ravel([Referee(candidates, domain, each).labels(taught, (domain.videos[0], 0)) for each in scores])
 
 

@@ -13,11 +13,11 @@ from crossfade.data.views import Zoomed, zoomed_labels
 from crossfade.frozen.features import FeatureCache
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
 from crossfade.models.frame.detailed_vit import find_detailed
-from crossfade.teachers.candidates import PRETRAINED, Candidate, Candidates, Student
+from crossfade.teachers.candidates import PRETRAINED, REDRAWN, TAUGHT, Candidates, Student
 from crossfade.teachers.referee import Referee
 
 RED, GREEN, BLUE, NEVER = range(4)
-PIXELS, ALONE = (700, 700, 120, 0), Candidate(PRETRAINED, 0.0)
+PIXELS = 700, 700, 120, 0
 CORNERS = 4
 """The pixels of the blue block that enlarging the votes may round off."""
 
@@ -44,9 +44,8 @@ def too_large(k, zoomed=False):
 
 
 def candidates(student):
-    def predict(domain, place, hints):
-        own = sure(student(place[1], isinstance(domain, Zoomed)))
-        return (own.lerp(taught / taught.sum(0), share**0.5) for taught, share in hints)  # a half would be a tie
+    def predict(domain, place, hints=None):
+        return sure(student(place[1], isinstance(domain, Zoomed))) if hints is None else hints / hints.sum(0)
 
     return Candidates({PRETRAINED: SimpleNamespace(predict=predict, coarse=lambda domain: domain)}, PIXELS)
 
@@ -70,10 +69,22 @@ def test_whoever_misses_a_class_or_contradicts_itself_is_outvoted(domain, studen
 
 @pytest.mark.parametrize(("student", "teacher"), [(right, too_large), (too_large, right)])
 def test_labels_decide_between_two_steady_candidates(domain, tmp_path, student, teacher):
-    assert {ALONE, Candidate()} <= judged(student, teacher, domain).weights.keys()
+    assert {PRETRAINED, TAUGHT} <= judged(student, teacher, domain).weights.keys()
     referee = judged(student, teacher, domain, video_on_disk(tmp_path / "labeled", frames=2))
     assert (referee.labels(sure(teacher(5)), (domain.videos[0], 5)) != scene(5)).sum() <= CORNERS
     assert "on your labeled frames" in referee.note
+
+
+def test_steady_borders_do_not_hide_a_guessing_teacher_unless_labels_confirm_them(domain, tmp_path):
+    student = SimpleNamespace(
+        predict=lambda seen, place, hints=None: sure(right(place[1], isinstance(seen, Zoomed))),
+        coarse=lambda domain: domain,
+    )
+    teacher = SimpleNamespace(predict=lambda seen, place: sure(guessing(place[1], isinstance(seen, Zoomed))))
+    given = Candidates({PRETRAINED: student}, PIXELS), teacher, domain, [(domain.videos[0], 0)]
+    assert Referee.of(*given).weights.keys() == {PRETRAINED}
+    labeled = video_on_disk(tmp_path / "labeled", frames=2)
+    assert Referee.of(*given, labeled=labeled).weights.keys() == {PRETRAINED, REDRAWN}
 
 
 def test_a_labeled_frame_keeps_its_labels_and_the_vote_fills_their_gaps(domain, tmp_path):
@@ -84,12 +95,17 @@ def test_a_labeled_frame_keeps_its_labels_and_the_vote_fills_their_gaps(domain, 
 
 @pytest.mark.parametrize(("student", "teacher", "expected"), [(right, blind, IGNORE), (blind, right, BLUE)])
 def test_a_disputed_rare_class_is_never_taught_as_its_surroundings(domain, student, teacher, expected):
-    referee = Referee(candidates(student), domain, {ALONE: 0.79, Candidate(): 0.8})
+    referee = Referee(candidates(student), domain, {PRETRAINED: 0.79, TAUGHT: 0.8})
     labels = referee.labels(sure(teacher(0)), (domain.videos[0], 0))
     assert (labels[20, 8], labels[20, 30]) == (expected, GREEN)
 
 
-@pytest.mark.parametrize("voter", [Candidate(), Candidate(PRETRAINED, 1.0)])
+def test_a_teacher_with_two_thirds_of_the_vote_corrects_what_a_student_invents(domain):
+    referee = Referee(candidates(right), domain, dict.fromkeys([PRETRAINED, TAUGHT, REDRAWN], 0.8))
+    assert referee.labels(sure(blind(0)), (domain.videos[0], 0))[20, 8] == GREEN
+
+
+@pytest.mark.parametrize("voter", [TAUGHT, REDRAWN])
 def test_a_doubt_of_the_teacher_neither_becomes_an_object_nor_leaves_a_gap(domain, voter):
     doubting = sure(blind(0)).lerp(sure(right(0)), 0.43)
     labels = Referee(candidates(blind), domain, {voter: 0.8}).labels(doubting, (domain.videos[0], 0))
@@ -99,7 +115,7 @@ def test_a_doubt_of_the_teacher_neither_becomes_an_object_nor_leaves_a_gap(domai
 def test_answers_and_classes_that_the_source_lacks_are_the_teachers(domain):
     answered, taught = torch.zeros(32, 48), blind(0)
     answered[18:], taught[:6, 30:] = 1, NEVER
-    labels = Referee(candidates(right), domain, {ALONE: 0.9}).labels(sure(taught), (domain.videos[0], 0), answered)
+    labels = Referee(candidates(right), domain, {PRETRAINED: 0.9}).labels(sure(taught), (domain.videos[0], 0), answered)
     assert (labels[16, 8], labels[20, 8], labels[2, 40]) == (BLUE, GREEN, NEVER)
 
 
@@ -109,7 +125,7 @@ def test_the_branch_draws_what_the_head_is_told_and_otherwise_what_the_network_p
     network = build_video_network(VideoNetworkConfig(frame=frame, merging=merging), 4).eval()
     detailed, place, blue = find_detailed(network.frame), (domain.videos[0], 0), sure(np.full(domain.size, BLUE))
     student = Student(network, FeatureCache(detailed.coarse, None))
-    assert next(student.predict(domain, place, [(blue, 1.0)]))[BLUE].min() > 0.9
+    assert student.predict(domain, place, blue)[BLUE].min() > 0.9
     torch.nn.init.normal_(detailed.detail.classifier.weight, std=10.0)
     own = network.frame(frame_to_tensor(domain.image(*place), domain.size)[1]).logits[0].softmax(0)
-    torch.testing.assert_close(next(student.predict(domain, place, [(blue, 0.0)])), own, atol=1e-3, rtol=0)
+    torch.testing.assert_close(student.predict(domain, place), own, atol=1e-3, rtol=0)
