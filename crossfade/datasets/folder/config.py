@@ -34,7 +34,7 @@ class OwnFolderConfig(FolderConfig):
         rate: frames per second of sequences and videos.
         frames: the largest number of images in a split, from all parts of it, labeled ones first. If "train" is the
             only split or `sequences` is false, it gets one more image or clip for each class that these lack.
-        height: larger frames of videos are reduced to this height, pixels; images are read as they are.
+        height: larger frames of stored clips are reduced to this height, pixels; other images are read as they are.
         validation_of_each: whether a fraction in `splits` is taken from the end of each video or sequence, and not from
             the last ones, which are then never trained on. By default it is if there are no labels to score.
         score_all: whether all labeled frames are in "val", however many `frames` allows, and the others in "train".
@@ -42,6 +42,9 @@ class OwnFolderConfig(FolderConfig):
         more_roots: in paths.yaml, further folders of a source. Each folder is then read by its own list of classes, or
             without one by `table`, and the classes are joined by name.
         folders: how many folders paths.yaml has to name, so that none is forgotten on another machine.
+        clip_frames: frames per clip of videos; None: 12. With it, images are stored as clips too, exactly as
+            `crossfade adapt` does, unless they have splits or labels to score, or `images` or `sequences` is set.
+        validation: the share of those clips without labels that is held out, unless `splits` has `val`.
     """
 
     kind: Literal["folder"] = "folder"
@@ -58,6 +61,8 @@ class OwnFolderConfig(FolderConfig):
     score_all: bool = Field(default=False, repr=False)
     more_roots: tuple[Path, ...] = Field(default=(), repr=False)
     folders: PositiveInt = Field(default=1, repr=False)
+    clip_frames: int | None = Field(default=None, ge=3, repr=False)
+    validation: float = Field(default=0.2, gt=0, lt=1, repr=False)
 
     @property
     def label_places(self) -> dict[str, Path]:

@@ -1,6 +1,6 @@
 """Indexes a folder of images in place, with or without labels; a folder of videos is read as footage."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from itertools import groupby, pairwise
 from pathlib import Path
@@ -10,7 +10,7 @@ from crossfade.data.images import image_size, read_image
 from crossfade.data.manifest import Frame, Manifest, Reading, Video
 from crossfade.data.manifest_places import root_name
 from crossfade.data.video.folder import in_order
-from crossfade.data.video.reader import VIDEO_SUFFIXES
+from crossfade.data.video.reader import VIDEO_SUFFIXES, FolderFrames
 from crossfade.datasets.folder.config import OwnFolderConfig, input_paths
 from crossfade.datasets.folder.labels import check_classes, id_table, read_labels
 from crossfade.datasets.folder.several import joined_files, joined_footage, parts_of
@@ -24,6 +24,7 @@ from crossfade.datasets.folder.splits import (
     find_videos,
     held_out_sequences,
     is_split_by_labels,
+    own_splits,
     wants_all_scored,
 )
 from crossfade.datasets.footage import index as footage
@@ -48,8 +49,7 @@ TOO_DENSE = "scoring all labels would leave too few frames to adapt to; to score
 def prepare(config: OwnFolderConfig, folder: Path, workers: int = 1) -> Manifest:
     """Index the images, print what was found, and write `folder`/manifest.parquet with any converted labels."""
     files = find_files(config)
-    if not files.images:
-        videos = as_footage(config)
+    if videos := footage_of(config, files):
         if config.sequences is False and config.is_all_for_training and videos.labels is not None:
             return keep_labeled_frames(videos, folder, config.frames)
         return footage.prepare(videos, folder, workers, score_all=_count_if_all_scored(config, videos) > 0)
@@ -79,10 +79,9 @@ def _clip_name(first: Path, roots: Mapping[str, Path]) -> str:
 def describe_use(config: OwnFolderConfig) -> list[str]:
     """Say how many of a target's frames `prepare` will use, and how many of its labels are scored."""
     files = find_files(config)
-    if files.images:
+    if not (videos := footage_of(config, files)):
         return _select_images(config, files)[2]
-    videos = as_footage(config)
-    used = f"up to {videos.clips} clips without labels are used"
+    used = f"up to {videos.clips} clips{' or photos' if files.images else ''} without labels are used"
     if count := _count_if_all_scored(config, videos):
         return [used, describe_scored_labels(count, count)]
     if videos.labels is None or not videos.labels.for_oracle:
@@ -223,6 +222,27 @@ def _match_images(
     return Matches({images[k].path: label for (_, k), label in sorted(found.labels.items())}, found.notes)
 
 
+def footage_of(config: OwnFolderConfig, files: Files) -> FootageConfig | None:
+    """Configure the clips that are stored of a folder with these files; None if its images are read in place."""
+    if not files.images:
+        return as_footage(config)
+    is_arranged = config.splits or config.images or config.sequences is not None or own_splits(files) is not None
+    if config.clip_frames is None or is_arranged or len(files.images) < 2 * MIN_CLIP_FRAMES:
+        return None
+    few = find_files(config.model_copy(update={"labels": config.train_labels})).labels if config.train_labels else {}
+    if files.labels.keys() - few.keys():  # they are scored at their own size, and without another compression
+        return None
+    clips = _clips_of(config, [files.root], None)
+    try:
+        opened, _ = open_videos(clips.patterns)
+        if clips.train_labels:
+            find_labels(clips.train_labels, [*opened], [*opened.values()])
+    except UserError:  # the reader of images knows more layouts, such as a renderer's
+        return None
+    read = {real_path(file) for each in opened.values() if isinstance(each, FolderFrames) for file in each.files}
+    return clips if read == {real_path(files.root / image.path) for image in files.images} else None
+
+
 def as_footage(config: OwnFolderConfig) -> FootageConfig:
     """Build the footage configuration for a folder of videos; the "val" fraction also splits its labeled frames."""
     root = existing_folder(config.root)
@@ -242,15 +262,24 @@ def as_footage(config: OwnFolderConfig) -> FootageConfig:
     table = str(config.table_file or config.table)
     has_labels = folder is not None and config.labels is not False
     trained = 1.0 if config.is_all_for_training else 0.0 if few else 1 - share
+    labels = FootageLabels(folder=folder, table=table, for_oracle=trained) if folder and has_labels else None
+    is_whole = config.clip_frames is not None and folder is None  # so the videos have the order of `crossfade adapt`
+    return _clips_of(config, [root] if is_whole else {(root / video).parent for video in videos}, labels)
+
+
+def _clips_of(config: OwnFolderConfig, folders: Iterable[Path], labels: FootageLabels | None) -> FootageConfig:
+    few = config.train_labels and (existing_folder(config.root) / expanded(config.train_labels)).resolve()
+    length = config.clip_frames or CLIP_FRAMES
     return FootageConfig(
-        videos=tuple(sorted({str((root / video).parent) for video in videos})),
+        videos=tuple(sorted(map(str, folders))),
         rate=config.rate,
-        clips=max(2, (config.frames or 720) // CLIP_FRAMES),
+        clip_frames=length,
+        clips=max(2, (config.frames or 720) // length),
         height=config.height,
-        validation=min(share, 0.9),
-        validation_of_each=not has_labels if config.validation_of_each is None else config.validation_of_each,
-        labels=FootageLabels(folder=folder, table=table, for_oracle=trained) if folder and has_labels else None,
-        train_labels=FootageLabels(folder=few, table=table) if few else None,
+        validation=min(float(config.splits.get("val", config.validation)), 0.9),
+        validation_of_each=labels is None if config.validation_of_each is None else config.validation_of_each,
+        labels=labels,
+        train_labels=FootageLabels(folder=few, table=str(config.table_file or config.table)) if few else None,
     )
 
 

@@ -46,6 +46,8 @@ from crossfade.progress import ProgressBar
 
 SELECTION = "selection.json"
 """File beside the manifest with sentences about what was read, kept and left out."""
+SCORED_CLIP_FRAMES = 12
+"""The least length that `score_all` asks of a scored clip, since smoothing and consistency need earlier frames."""
 
 
 @dataclass(frozen=True)
@@ -332,7 +334,7 @@ def _plan_labeled(
         taken = [plan for plan in scored if plan.video == v]
         check_apart(known, taken)
         cuts += [(plan.indices[0] - 1, plan.indices[-1] + 1) for plan in taken]
-        own = plan_clips(v, known, step, config.clip_frames, cuts)
+        own = plan_clips(v, known, step, max(config.clip_frames, SCORED_CLIP_FRAMES if keep_all else 0), cuts)
         single = sorted(known.keys() - {k for plan in own for k in plan.labels})
         if keep_all or sources[v].rate is None:
             own, single = [*own, *(LabeledClip(v, (k,), {k: known[k]}) for k in single)], []
