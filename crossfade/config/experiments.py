@@ -1,7 +1,8 @@
-"""The built-in experiments, each of which is a complete params.yaml."""
+"""The built-in experiments, each of which gives a complete params.yaml."""
 
 import hashlib
 import json
+import re
 from pathlib import Path
 
 from crossfade.config.load import parse
@@ -10,6 +11,8 @@ from crossfade.errors import UserError, unknown_name
 FOLDER = Path(__file__).parent / "experiments"
 DEFAULT = "street"
 """The experiment of a new project: it needs no data."""
+SHARED = re.compile(r"^(\w+): !from (\w+)\n", re.MULTILINE)
+"""A line that stands for that section of another experiment, with its comments. Further entries may follow it."""
 EARLIER_HASHES = frozenset(
     {
         "9cfdfa92dcbc289b5efc73d94ff35cdb6c8355cbbc40c3f6981cb9bb6bd01d28",  # footage, 0.1.0
@@ -42,10 +45,15 @@ def experiment_names() -> list[str]:
 
 
 def experiment_text(name: str) -> str:
-    """Return the text of an experiment's file; raises UserError for an unknown name."""
+    """Return an experiment as the text of a params.yaml; raises UserError for an unknown name."""
     if name not in experiment_names():
         raise unknown_name("experiment", name, experiment_names())
-    return (FOLDER / f"{name}.yaml").read_text(encoding="utf-8")
+    return SHARED.sub(_shared_section, (FOLDER / f"{name}.yaml").read_text(encoding="utf-8"))
+
+
+def _shared_section(line: re.Match[str]) -> str:
+    (section,) = re.findall(rf"^{line[1]}:.*\n(?: .*\n)*", experiment_text(line[2]), re.MULTILINE)
+    return str(section)
 
 
 def experiment_title(name: str) -> str:

@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterable, Mapping
 from functools import reduce
 from operator import or_
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated, Any, Self
+from typing import TYPE_CHECKING, Annotated, Any, Literal, Self
 
 from pydantic import (
     BaseModel,
@@ -290,6 +290,7 @@ class Params(_Section):
             in the project's folder or among installed packages.
         label_spaces: user-defined class lists, by names that pairs refer to.
         teachers: models that write pseudo-labels of the target before a training, by names that recipes refer to.
+        budget: what `crossfade init` has planned for. It changes no result; `laptop` gives a warning on a GPU.
     """
 
     seeds: list[Annotated[int, Field(ge=0, strict=True)]] = Field(min_length=1)
@@ -304,6 +305,7 @@ class Params(_Section):
     extensions: list[str] = Field(default_factory=list)
     label_spaces: dict[str, ClassList] = Field(default_factory=dict)
     teachers: dict[str, AnyTeacher] = Field(default_factory=dict)
+    budget: Literal["laptop", "gpu"] | None = Field(default=None, repr=False, exclude=True)
 
     @field_validator("seeds")
     @classmethod

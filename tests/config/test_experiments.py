@@ -34,9 +34,11 @@ def first_pair(params: Params) -> Pair:
 def test_an_experiment_is_complete_and_valid(name):
     params = experiment(name)
     sections = [section for section in parse(experiment_text(name)) if section != "teachers"]
-    assert [*sections, "extensions", "label_spaces", "teachers"] == list(Params.model_fields)
+    assert [*sections, "extensions", "label_spaces", "teachers", "budget"] == list(Params.model_fields)
     pairs = params.pairs.values()
-    assert name == "panel" or list(params.pairs) == [{"footage": "street_footage"}.get(name, name)]
+    assert name == "panel" or list(params.pairs) == [
+        {"footage": "street_footage", "street_dinov2": "street"}.get(name, name)
+    ]
     sides = {side for pair in pairs for side in pair.data_sets}
     assert set(params.data_sets) == sides == set(params.optical_flow)
     assert all(load_label_space(pair.label_space).classes for pair in pairs)

@@ -37,7 +37,8 @@ EXPERIMENTS = ["street", *(name for name in experiment_names() if parse(experime
 def trained_recipes(params: Params) -> list[str]:
     """The recipes that have a loss and can train a toy network."""
     others = ("adabn", "temporal_only", "frozen_head", "memory")
-    return [name for name in params.recipe_names if params.recipe(name).method.name not in others]
+    methods = {name: params.recipe(name).method for name in params.recipe_names}
+    return [name for name, each in methods.items() if each.name not in others and not getattr(each, "whole_frames", 0)]
 
 
 def setting(params: Params, recipe: str) -> tuple:

@@ -109,7 +109,7 @@ def test_every_recipe_has_the_losses_that_it_had(experiment, trained):
             assert terms == PARTS.get(recipe, ALL), recipe
         elif recipe in ON_CAMVID.get(experiment, ()):
             assert terms == ON_CAMVID[experiment][recipe], recipe
-        elif experiment != "street_field" and known.keys() != STREET.keys():
+        elif experiment not in ("street_field", "street_dinov2") and known.keys() != STREET.keys():
             config = params.recipe(recipe).method
             beside = {"source", "source_aux"} if config.name == "self_training" and config.source_weight > 0 else set()
             expected_terms = (TERMS | (PANEL if experiment == "panel" else {}))[recipe]
