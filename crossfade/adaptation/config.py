@@ -1,4 +1,4 @@
-"""The settings of `crossfade adapt`: settings.py resolves them, and params.py writes them for the stages."""
+"""The plan of an adaptation: settings.py resolves it, and params.py writes it for the stages."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
@@ -50,6 +50,7 @@ class AdaptConfig:
         pretraining: how a student with a detail branch first learns the source; None for the others.
         budget: the kind of machine that the sizes and numbers are meant for.
         flip: as in `Pair`.
+        reasons: sentences on how the source's labels have chosen the size.
     """
 
     label_space: LabelSpace
@@ -68,6 +69,7 @@ class AdaptConfig:
     pretraining: Pretraining | None = None
     budget: str = BUDGETS[0]
     flip: bool | None = None
+    reasons: Sequence[str] = ()
 
     @classmethod
     def of_recipe(cls, videos: Sequence[str]) -> Self:
@@ -93,6 +95,11 @@ class AdaptConfig:
             return replace(self, method=updated(self.method, steps=steps, frames=frames))
         first = self.pretraining and updated(self.pretraining, training=updated(self.pretraining.training, steps=steps))
         return replace(self, training=updated(self.training, steps=steps), pretraining=first)
+
+    def with_frames(self, labeled: int, is_video: bool) -> Self:
+        """Let the teacher learn from the target's `labeled` frames, and keep the memory only for video."""
+        teacher = updated(self.teacher, train_labels=labeled) if labeled else self.teacher
+        return replace(self, teacher=teacher, memory=self.memory if is_video else None)
 
     def check_teachable(self, has_model: bool = True) -> None:
         """Say which classes only clicks can teach; raise a UserError if the teacher has nothing to start from."""

@@ -31,6 +31,7 @@ from crossfade.pipeline import teach, train
 from crossfade.pipeline.domain_pair import DomainPair
 from crossfade.pipeline.index import index_pair, is_indexed
 from crossfade.pipeline.run import Run
+from crossfade.pipeline.train import Stage
 from crossfade.pipeline.workspace import LEFT_OUT
 from crossfade.teachers.base import LabeledPoint, TeacherContext
 from crossfade.teachers.select import varied_frames
@@ -65,6 +66,7 @@ class Work:
     ) -> None:
         """Write the source model `start` and params.yaml into a folder; `workers` render and read data."""
         self.place, self.seed, self.runtime, self.workers = ResultWorkspace(folder), seed, runtime, workers
+        self._folders: dict[Stage, Path] = {}
         remove_leftovers(folder)
         if start is not None:
             remember_module(start)
@@ -119,30 +121,24 @@ class Work:
         if not is_indexed(place, PAIR, self.params.pairs[PAIR]):
             index_pair(place, PAIR, self.params.pairs[PAIR], check_frames=False)
         labeled = sum(frame.label is not None for clip in footage.split("train") for frame in clip.frames)
-        teacher = updated(config.teacher, train_labels=labeled) if labeled else config.teacher
-        is_video = any(len(clip.frames) > 1 for clip in footage.split("train"))
-        self.config = replace(config, teacher=teacher, memory=config.memory if is_video else None)
+        self.config = config.with_frames(labeled, any(len(clip.frames) > 1 for clip in footage.split("train")))
 
     def teach(self, points: Collection[LabeledPoint] = ()) -> Path:
         """Fit the teacher, which also learns from any labeled points, and return its folder."""
         stand_in = self.config.teacher.source_model is not None
-        return teach.teach(
-            self.place, self.params, PAIR, TEACHER, self.seed, self.runtime, points, self.workers, stand_in
-        )
+        return self._run_until(("teach", TEACHER), points=points, workers=self.workers, has_stand_in=stand_in)
 
     def label(self) -> PseudoLabels:
         """Pretrain the student, if it has steps for that, and write the pseudo-labels."""
-        runtime = replace(self.runtime, track=self.runtime.track and self.config.pretraining is not None)
-        train.pretrain(self.place, self.params, PAIR, NETWORK, self.seed, runtime, keep=True)
-        folder = teach.label(self.place, self.params, PAIR, TEACHER, NETWORK, self.seed, self.runtime, shown=False)
+        folder = self._run_until(("label", TEACHER, NETWORK), shown=False)
         return PseudoLabels(folder, read_json(folder / LABELS))
 
     def train(self) -> Model:
         """Train the student and then its memory, if it gets one; returns the last of these models."""
-        folder = train.adapt(self.place, self.params, PAIR, self.config.recipe, self.seed, self.runtime, keep=True)
+        folder = self._run_until(("adapt", self.config.recipe))
         shutil.rmtree(self.place.checkpoints(), ignore_errors=True)  # within a user's DVC stage, they are left for DVC
         if self.config.memory is not None:
-            memory = train.adapt(self.place, self.params, PAIR, MEMORY_RECIPE, self.seed, self.runtime, keep=True)
+            memory = self._run_until(("adapt", MEMORY_RECIPE))
             if not (memory / LEFT_OUT).is_file():
                 return replace(load_model(memory), folder=memory)
             _log.warning("%s; the student runs DINOv2 on every frame", read_json(memory / LEFT_OUT)["reason"])
@@ -173,6 +169,16 @@ class Work:
             _log.warning(said, steps, config.steps, minutes)
         write_json(note, {"inputs": inputs, "steps": steps}, checked=True)
         return steps
+
+    def _run_until(self, last: Stage, **options: Any) -> Path:
+        """Run a stage with some options, after those before it that have not run yet, and return its folder."""
+        stages = train.stages_of(self.place, self.params, self.params.recipe_names[-1])
+        for stage in [*(each for each in stages[: stages.index(last)] if each not in self._folders), last]:
+            is_copy = stage[0] == "pretrain" and self.config.pretraining is None
+            runtime = replace(self.runtime, track=self.runtime.track and not is_copy)
+            own = options if stage == last else {}
+            self._folders[stage] = train.run_stage(self.place, self.params, PAIR, stage, self.seed, runtime, **own)
+        return self._folders[last]
 
     def _data_set(self, name: str, given: Mapping[str, Any]) -> Manifest:
         """Render or index a data set, unless the `given` inputs and the user's files are those of the last time."""

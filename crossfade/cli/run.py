@@ -3,6 +3,7 @@
 import argparse
 import importlib.util
 import os
+import shutil
 import sys
 from pathlib import Path
 
@@ -39,7 +40,12 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 def main(options: argparse.Namespace) -> int:
     """Check the project, then replace this process by the flow, so that signals reach the flow itself."""
+    from crossfade.pipeline.budget import warn_of_laptop_budget
+
     command = flow_command(options)
+    is_cluster = str(options.on).startswith(("slurm", "ray"))
+    if options.gpus != "0" and (is_cluster or shutil.which("nvidia-smi")):  # before any job waits in a queue
+        warn_of_laptop_budget(Path())
     print("reading the graph and starting Prefect …", flush=True)  # takes a minute on a busy machine
     os.execv(sys.executable, command)
 

@@ -3,10 +3,12 @@
 import logging
 from dataclasses import replace
 from pathlib import Path
+from typing import Any
 
-from crossfade.config.schema import Continued, Params, Recipe
+from crossfade.config.schema import Continued, Params
 from crossfade.data.checks import count_classes
 from crossfade.data.dataset import Domain
+from crossfade.device import choose_device
 from crossfade.errors import DownloadError, NoVideoError, UserError, unknown_name
 from crossfade.frozen.features import FEATURES
 from crossfade.io.environment import is_on
@@ -14,6 +16,7 @@ from crossfade.io.files import atomic_folder, write_json
 from crossfade.methods import build_method
 from crossfade.methods.base import Method
 from crossfade.models.checkpoint_io import save_model
+from crossfade.pipeline.budget import warn_of_laptop_budget
 from crossfade.pipeline.domain_pair import DomainPair, indexed_pair
 from crossfade.pipeline.logged import log_model
 from crossfade.pipeline.offline import offline_teacher, teacher_without_stages
@@ -35,6 +38,9 @@ from crossfade.training.mirror import mirrored
 from crossfade.training.trainer import Trainer
 
 _log = logging.getLogger(__name__)
+
+Stage = tuple[str, ...]
+"""A stage of dvc.yaml and the entries of params.yaml that it works on, such as ("label", teacher, network)."""
 
 
 def train_recipe(
@@ -58,33 +64,40 @@ def train_recipe(
         raise unknown_name("pair (of those that are active in params.yaml)", pair, params.pairs)
     if recipe not in params.recipe_names:
         raise unknown_name("recipe", recipe, params.recipe_names)
-    chosen, data_sets = params.recipe(recipe), params.pairs[pair].data_sets
+    data_sets = params.pairs[pair].data_sets
     with entered_into_graph(workspace, params) as outputs:
         prepare_pair(workspace, params, pair, workers, runtime.device)
         outputs += [folder(name) for name in data_sets for folder in (workspace.data, workspace.optical_flow)]
         outputs.append(workspace.pair(pair))
-        models = [pretrain(workspace, params, pair, chosen.network, seed, runtime, keep=True)]
-        if isinstance(chosen, Continued):  # the recipe whose model it continues or learns from
-            start = params.recipes[chosen.start]
-            models.append(pretrain(workspace, params, pair, start.network, seed, runtime, keep=True))
-            models += _run_teacher_stages(workspace, params, pair, start, seed, runtime)
-            models.append(adapt(workspace, params, pair, chosen.start, seed, runtime, keep=True))
-        models += _run_teacher_stages(workspace, params, pair, chosen, seed, runtime)
-        models.append(adapt(workspace, params, pair, recipe, seed, runtime, keep=True))
+        models = [
+            run_stage(workspace, params, pair, each, seed, runtime) for each in stages_of(workspace, params, recipe)
+        ]
         outputs += models if seed in params.seeds else []  # dvc.yaml has no stages for other seeds
     return models[-1]
 
 
-def _run_teacher_stages(
-    workspace: Workspace, params: Params, pair: str, recipe: Recipe, seed: int, runtime: Runtime
-) -> list[Path]:
-    """Fit the entry of `teachers` that a recipe names, if any, and write its pseudo-labels; returns their folders."""
+def stages_of(workspace: Workspace, params: Params, name: str) -> list[Stage]:
+    """List the stages that lead from an indexed pair to a recipe's model, in the order in which they run."""
+    recipe = params.recipe(name)
+    earlier = stages_of(workspace, params, recipe.start) if isinstance(recipe, Continued) else []
+    own: list[Stage] = [("pretrain", recipe.network)]
     teacher = recipe.method.other_teacher
-    if teacher is None or teacher.name is None or teacher_without_stages(workspace.root, params, recipe):
-        return []
-    with make_accelerator(runtime.device).main_process_first():  # the other processes reuse its results
-        fitted = teach(workspace, params, pair, teacher.name, seed, runtime)
-    return [fitted, label(workspace, params, pair, teacher.name, recipe.network, seed, runtime)]
+    if teacher and teacher.name and not teacher_without_stages(workspace.root, params, recipe):
+        own = [("teach", teacher.name), *own, ("label", teacher.name, recipe.network)]
+    return [*dict.fromkeys([*earlier, *own, ("adapt", name)])]
+
+
+def run_stage(
+    workspace: Workspace, params: Params, pair: str, stage: Stage, seed: int, runtime: Runtime, **options: Any
+) -> Path:
+    """Run a stage unless its result is up to date, and return its folder; `options` are for `teach` or `label`."""
+    kind, name, *more = stage
+    if kind == "teach":
+        with make_accelerator(runtime.device).main_process_first():  # the other processes reuse its results
+            return teach(workspace, params, pair, name, seed, runtime, **options)
+    if kind == "label":
+        return label(workspace, params, pair, name, more[0], seed, runtime, **options)
+    return (pretrain if kind == "pretrain" else adapt)(workspace, params, pair, name, seed, runtime, keep=True)
 
 
 def pretrain(
@@ -96,6 +109,8 @@ def pretrain(
     model is reused. An optional network that cannot be downloaded is left out, as in `adapt`.
     """
     pair = indexed_pair(workspace, params, pair_name)
+    if choose_device(runtime.device).type == "cuda":
+        warn_of_laptop_budget(workspace.root)
     try:
         return train_run(Run.pretraining(pair, params, network, seed), runtime, keep)
     except DownloadError as reason:
