@@ -1,7 +1,7 @@
 """What `make demo` runs: python -m demo.run FOLDER
 
-It makes a project with the params.yaml beside this file, renders its data, runs the pipeline, and segments a video
-before and after the adaptation. Run it again to resume, or after a change of the project's params.yaml.
+It renders data, plans a project for them with the changes.yaml beside this file, runs the pipeline, and segments a
+video before and after the adaptation. Run it again to resume, or after a change of the project's params.yaml.
 """
 
 import subprocess
@@ -13,7 +13,10 @@ import yaml
 
 import crossfade as cf
 from crossfade import visualization
+from crossfade.adaptation.init_experiment import Side, plan_experiment
+from crossfade.adaptation.params import as_text
 from crossfade.cli.command import run
+from crossfade.config.presets import merged
 from crossfade.config.project import create_project
 from crossfade.config.schema import read_params
 from crossfade.data.video.writer import BROWSER_CODEC, VideoWriter
@@ -22,10 +25,11 @@ from crossfade.teachers.names.siglip import SIGLIP
 from crossfade.teachers.regions.sam import SAM
 from examples import render_belt
 
-EXPERIMENT, TIMELINE = (Path(__file__).absolute().with_name(name) for name in ("params.yaml", "timeline.csv"))
+CHANGES, TIMELINE = (Path(__file__).absolute().with_name(name) for name in ("changes.yaml", "timeline.csv"))
 PAIR, VIDEO = "belt", Path("before_after.mp4")
 SHOWN = {"detail_stcl": "detail_source", "stcl": "source_only"}
 """The video shows the first of these recipes that the project has, beside the same network on the source alone."""
+UNPLANNED = "# The demo plans its experiment after it has rendered the data.\n"
 ON_DINOV2 = ("dinov2", "detail")
 """How the names of the entries begin that need the downloads."""
 
@@ -50,18 +54,29 @@ def without_teacher(experiment: str) -> str:
     return yaml.safe_dump(values, sort_keys=False, default_flow_style=None)
 
 
-def set_up(project: Path, is_online: bool) -> None:
-    """Make the project with its data, as far as they are missing. An experiment that was edited stays."""
-    whole, params = EXPERIMENT.read_text(), project / "params.yaml"
-    is_new = not (project / "data/belt.mp4").is_file()
+def planned(data: Path) -> str:
+    """Return the text of the experiment for the rendered data."""
+    plan = yaml.safe_load(plan_experiment(Side(data / "sim"), Side(data / "footage"), None, lean=True).text)
+    changes = yaml.safe_load(CHANGES.read_text())
+    del plan["budget"]  # the demo is meant to be short on a GPU too
+    values = merged(plan | {"pairs": {PAIR: plan["pairs"]["own"]}}, changes)
+    values["recipes"] = {name: values["recipes"][name] for name in changes["recipes"]}
+    return as_text("Fruit on a conveyor belt, from a plain simulator to footage with textures and shadows", values)
+
+
+def set_up(project: Path, is_online: bool) -> bool:
+    """Make what is missing of the project, and return whether it has the whole experiment. An edited one stays."""
+    params = project / "params.yaml"
     if not params.is_file():
-        create_project(project)
-    if is_new or params.read_text() in (whole, without_teacher(whole)):
-        params.write_text(whole if is_online else without_teacher(whole))
-    if is_new:
+        create_project(project, text=UNPLANNED)
+    if is_new := not (project / "data/belt.mp4").is_file():
         subprocess.run(["git", "init", "--quiet", project], check=True)  # DVC skips what an outer repository ignores
         (project / "paths.yaml").write_text("source: {root: data/sim}\ntarget: {root: data/footage}\n")
         render_belt.main(str(project / "data"), scored_clips=2, scored_frames=24)  # long enough for a memory
+    whole = planned(project / "data")
+    if is_new or params.read_text() in (UNPLANNED, whole, without_teacher(whole)):
+        params.write_text(whole if is_online else without_teacher(whole))
+    return params.read_text() == whole
 
 
 def write_video(recipe: str) -> None:
@@ -83,10 +98,9 @@ def main() -> int:
     if len(sys.argv) != 2:
         sys.exit(__doc__)
     project = Path(sys.argv[1])
-    set_up(project, has_downloads())
+    expect = ["--expect", TIMELINE] if set_up(project, has_downloads()) else []
     sys.stdout.flush()
     with chdir(project):
-        expect = ["--expect", TIMELINE] if Path("params.yaml").read_text() == EXPERIMENT.read_text() else []
         if status := subprocess.run(["crossfade", "run", *expect], check=False).returncode:
             return status
         recipes = read_params().recipe_names

@@ -22,7 +22,7 @@ _CONFIG_FILES = {
     "config.students",
 }
 _USES = {*_METHODS, "config.published", "training", "evaluation", "tracking", "report"}
-_PIPELINE = {*_USES, *_CONFIG_FILES, "config.schema", "config.project", "config.init_experiment", "pipeline"}
+_PIPELINE = {*_USES, *_CONFIG_FILES, "config.schema", "config.project", "pipeline"}
 
 ALLOWED = {
     "errors": set(),
@@ -63,7 +63,6 @@ ALLOWED = {
     "report": {*_METHODS, "config.published", "evaluation"},
     "config.schema": {*_METHODS, *_CONFIG_FILES, "training", "evaluation"},
     "config.project": {"errors", "io", "config.experiments"},
-    "config.init_experiment": {*_DATA, "labels", "datasets", "teachers", *_CONFIG_FILES, "config.schema"},
     "config": set(),
     "pipeline": {*_USES, *_CONFIG_FILES, "config.schema"},
     "review": _USES,

@@ -37,7 +37,7 @@ from crossfade.adaptation.page import describe_teacher, show_teacher, write_befo
 from crossfade.adaptation.params import SETTINGS, write_settings
 from crossfade.adaptation.result import is_result, replacing_result, write_result
 from crossfade.adaptation.settings import DEFAULT_MINUTES as DEFAULT_MINUTES
-from crossfade.adaptation.settings import Given, fitted_to_source, resolve, size_notes, with_final_steps
+from crossfade.adaptation.settings import Given, resolve, size_notes, with_final_steps
 from crossfade.adaptation.start import DEFAULT_MODEL as DEFAULT_MODEL
 from crossfade.adaptation.start import Start
 from crossfade.adaptation.steps import Work
@@ -195,11 +195,10 @@ def adapt_footage(
     with locked(out):
         answers_with_pictures(out)
         check_labels(config, start.model, out / SHEET)
-        if config.pretraining is not None:
-            config = fitted_to_source(config, given, source_labels(config))
-        for note in size_notes(config, shape):
-            print(f"note: {note}", flush=True)
-        for line in describe_flips(start.space.classes, config.flip, "--flip"):
+        if config.pretraining is not None:  # the labels are read only after their check, which explains mistakes
+            config = resolve(replace(given, source_labels=source_labels(config)))
+        notes = (f"note: {note}" for note in size_notes(config, shape))
+        for line in (*config.reasons, *notes, *describe_flips(start.space.classes, config.flip, "--flip")):
             print(line, flush=True)
         (out / WORK).mkdir(exist_ok=True)
         if not (out / WORK / HISTORY).is_file():

@@ -1,5 +1,6 @@
 """Write the settings of an adaptation as the params.yaml that the stages run, and make a project of a result."""
 
+import json
 import shutil
 from pathlib import Path
 from typing import Any
@@ -7,7 +8,7 @@ from typing import Any
 import yaml
 from pydantic import BaseModel
 
-from crossfade.adaptation.arguments import link_features, recorded_arguments
+from crossfade.adaptation.arguments import link_features, recorded_arguments, recorded_budget
 from crossfade.adaptation.config import AdaptConfig
 from crossfade.adaptation.footage import FOOTAGE, present_videos
 from crossfade.adaptation.layout import WORK
@@ -34,7 +35,7 @@ SETTINGS = "settings.yaml"
 
 def write_params(work: Path, config: AdaptConfig, seed: int) -> Params:
     """Write params.yaml and paths.yaml into a folder, and read them as a stage does."""
-    sections = _sections(config, seed)
+    sections = sections_of(config, seed)
     places = {
         name: {key: section.pop(key) for key in paths.KEYS if key in section}
         for name, section in sections["data_sets"].items()
@@ -76,7 +77,8 @@ def project_from(result: Path, folder: Path) -> list[Path]:
         teacher["folder"] = f"teacher_model/{model.name}"
     has_answers = teacher["kind"] == "foundation" and any(each.taught for each in read_answers(result / ANSWERS))
     teacher |= {"answers": ANSWERS} if has_answers else {}
-    files = create_project(folder, text=_text(f"The recipe of {result.absolute().name!a} as a project", sections))
+    sections["budget"] = recorded_budget(result)
+    files = create_project(folder, text=as_text(f"The recipe of {result.absolute().name!a} as a project", sections))
     paths.write_paths(places, folder / paths.FILE)
     if has_answers:
         shutil.copyfile(result / ANSWERS, folder / ANSWERS)
@@ -88,24 +90,24 @@ def project_from(result: Path, folder: Path) -> list[Path]:
     return files
 
 
-def _sections(config: AdaptConfig, seed: int) -> dict[str, Any]:
+def sections_of(config: AdaptConfig, seed: int, network: str = NETWORK, target: str = FOOTAGE) -> dict[str, Any]:
     """Build the content of params.yaml, with the places of the data, and with all presets written out."""
     space, method = config.label_space, _given(config.method)
     method["teacher"] = {**method["teacher"], "name": TEACHER}
-    recipe = {"network": NETWORK, "method": method, "steady": True}
+    recipe = {"network": network, "method": method, "steady": True}
     recipe |= {"train_labels": config.teacher.train_labels} if config.teacher.train_labels else {}
-    data_sets = ({SOURCE: _given(config.source)} if config.source else {}) | {FOOTAGE: _given(config.footage)}
+    data_sets = ({SOURCE: _given(config.source)} if config.source else {}) | {target: _given(config.footage)}
     untrained = {"method": {"name": "supervised"}, "training": {"steps": 0}}
-    memory = preset("recipes", MEMORY_RECIPE) | {"name": MEMORY_RECIPE, "start": config.recipe, "network": NETWORK}
-    pair: dict[str, Any] = {"source": SOURCE if config.source else NO_SOURCE, "target": FOOTAGE}
+    memory = preset("recipes", MEMORY_RECIPE) | {"name": MEMORY_RECIPE, "start": config.recipe, "network": network}
+    pair: dict[str, Any] = {"source": SOURCE if config.source else NO_SOURCE, "target": target}
     pair |= {"label_space": space.name, "size": [*config.size]}
     pair |= {} if config.flip is None else {"flip": config.flip}
     return {
         "seeds": [seed],
         "pairs": {PAIR: pair},
         "data_sets": data_sets,
-        "optical_flow": {name: {"estimator": "none"} for name in data_sets} | {FOOTAGE: _given(config.optical_flow)},
-        "networks": {NETWORK: dict(config.network)},
+        "optical_flow": {name: {"estimator": "none"} for name in data_sets} | {target: _given(config.optical_flow)},
+        "networks": {network: dict(config.network)},
         "teachers": {TEACHER: _given(config.teacher)},
         "pretraining": _given(config.pretraining) if config.pretraining else untrained,
         "adaptation": _given(config.training),
@@ -121,7 +123,9 @@ def _given(config: BaseModel) -> dict[str, Any]:
     return kind | config.model_dump(mode="json", exclude_unset=True)
 
 
-def _text(title: str, content: dict[str, Any]) -> str:
+def as_text(title: str, content: dict[str, Any]) -> str:
+    """Write YAML below a comment."""
+    content = json.loads(json.dumps(content))  # without shared values, which YAML would write as aliases
     text = yaml.safe_dump(content, sort_keys=False, default_flow_style=None, allow_unicode=True, width=120)
     return f"# {title}.\n{text}"
 
@@ -129,4 +133,4 @@ def _text(title: str, content: dict[str, Any]) -> str:
 def _write(file: Path, title: str, content: dict[str, Any]) -> None:
     advice = "Editing it changes nothing;\n# `crossfade init DIR --from RESULT` makes a project, in which it does"
     with atomic_path(file) as temporary:
-        temporary.write_text(_text(f"{title}. {advice}", content), encoding="utf-8")
+        temporary.write_text(as_text(f"{title}. {advice}", content), encoding="utf-8")

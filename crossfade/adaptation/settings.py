@@ -1,4 +1,4 @@
-"""Resolve the settings of `crossfade adapt`, in three layers of which each overrides the one before:
+"""The planner of `crossfade adapt` and `crossfade init`, with three layers of which each overrides the one before:
 
 1. the recipe of the experiment `footage`,
 2. the presets that apply, from the section `adapt` of config/presets.yaml,
@@ -74,6 +74,7 @@ class Given:
         labels, batches: `train_labels` and `batches` of `FootageConfig`.
         table: the label mapping of the source.
         copies: the folder into which a teacher of another library is converted.
+        source_labels: some labels of the source as (H, W) class ids, which choose the size for a detail branch.
     """
 
     videos: Sequence[str]
@@ -90,6 +91,7 @@ class Given:
     copies: Path = Path()
     other_shapes: Collection[tuple[int, int]] = ()
     flip: bool | None = None
+    source_labels: Sequence[NDArray[np.uint8]] = ()
 
     @property
     def fine_tuned(self) -> Model | None:
@@ -174,7 +176,9 @@ def resolve(given: Given) -> AdaptConfig:
     config = config.with_steps(given.steps or max(1, round(config.steps * factor)))
     assert isinstance(config.source, OwnFolderConfig)
     drawn = 2 * config.steps * config.training.batch  # indexing more frames than the trainings draw would be in vain
-    return replace(config, source=updated(config.source, frames=max(drawn, config.source.frames or 0), sequences=False))
+    source = updated(config.source, frames=max(drawn, config.source.frames or 0), sequences=False)
+    config = replace(config, source=source)
+    return _fitted_to_source(config, given, recipe.size) if given.source_labels else config
 
 
 def size_notes(config: AdaptConfig, shape: tuple[int, int]) -> list[str]:
@@ -201,18 +205,16 @@ def with_final_steps(config: AdaptConfig, steps: int) -> AdaptConfig:
     return replace(config, method=method, presets=(*config.presets, "long"))
 
 
-def fitted_to_source(config: AdaptConfig, given: Given, labels: Sequence[NDArray[np.uint8]]) -> AdaptConfig:
-    """Set the input size of a student with a detail branch by some labels of the source, and say why."""
-    start, first = given.start, config.pretraining
+def _fitted_to_source(config: AdaptConfig, given: Given, usual: tuple[int, int]) -> AdaptConfig:
+    """Set the input size of a student with a detail branch by some labels of the source, and note why."""
+    start, first, labels = given.start, config.pretraining, given.source_labels
     assert first is not None
     assert config.source is not None
     known = start.student is None and start.model and find_detailed(start.model.network.frame)
     chosen = config.size if known or start.is_sized else None
-    base = fitted_size(given.shape, AdaptConfig.of_recipe(given.videos).size) if chosen else config.size
+    base = fitted_size(given.shape, usual) if chosen else config.size
     plan = InputPlan.of(labels, config.label_space.classes, given.shape, base, chosen)
     plan = replace(plan, shrink=known.shrink) if known else plan
-    for sentence in plan.sentences:
-        print(sentence, flush=True)
 
     def cropped(training: TrainingConfig) -> TrainingConfig:
         return updated(training, crop=plan.crop(min(training.crop or plan.size)))
@@ -227,6 +229,7 @@ def fitted_to_source(config: AdaptConfig, given: Given, labels: Sequence[NDArray
         training=cropped(config.training),
         pretraining=updated(first, training=cropped(first.training)),
         network=config.network if known else {**config.network, "shrink": plan.shrink},
+        reasons=plan.sentences,
     )
 
 

@@ -77,12 +77,11 @@ class Start:
         if model is None and (listed := _listed_classes(options.get("classes"), source)) is not None:
             if others := sorted(options.keys() - {"classes", "size"}):
                 raise UserError(f"--{others[0]} describes a model of your own: give it with --model, or leave this out")
-            space = _with_background(listed).label_space(OWN).with_classes(added)
+            space = _own_space(listed, added)
             if space.added:
                 print(f"added in crossfade review --teach: {', '.join(space.added)}")
             alone = "" if has_source and student in (None, DETAILED) else ", and no source model"
             print(f"{len(space.classes)} classes{alone}: {', '.join(space.classes)}", flush=True)
-            space = with_street_table(space.with_names(street_synonyms(space)))
             return cls(space, None, None, student or (DETAILED if has_source else FROZEN), size)
         if model is None and student is None and has_source and _has_dinov2():
             student = DETAILED
@@ -97,6 +96,12 @@ class Start:
         }
         student = None if student and is_one[student] else student
         return cls(_label_space(model), model, with_distinct_classes(own), student, size if student else None)
+
+    @classmethod
+    def of_source(cls, listed: ClassList) -> Self:
+        """Start as `of` does from a source alone that has these classes, but keep their ids, and download nothing."""
+        model = load_named_model(DEFAULT_MODEL) if _are_default(listed) else None
+        return cls(_own_space(listed), model, model, DETAILED)
 
     @property
     def is_sized(self) -> bool:
@@ -157,11 +162,20 @@ def _listed_classes(classes: Sequence[str] | None, source: Places) -> ClassList 
     if stated is None:
         return None
     listed, file, notes = stated
-    names = [plain(entry.name) for entry in listed.classes if not VOID.fullmatch(plain(entry.name))]
-    if names == [*map(plain, load_label_space(LABELS).classes)]:
+    if _are_default(listed):
         return None
     print(f"assumed: the classes are those of {file}; --classes gives others", *notes, sep="\n")
     return listed
+
+
+def _are_default(listed: ClassList) -> bool:
+    names = [plain(entry.name) for entry in listed.classes if not VOID.fullmatch(plain(entry.name))]
+    return names == [*map(plain, load_label_space(LABELS).classes)]
+
+
+def _own_space(listed: ClassList, added: Sequence[str] = ()) -> LabelSpace:
+    space = _with_background(listed).label_space(OWN).with_classes(added)
+    return with_street_table(space.with_names(street_synonyms(space)))
 
 
 def _with_background(listed: ClassList) -> ClassList:

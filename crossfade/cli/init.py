@@ -9,7 +9,7 @@ from crossfade.cli.options import Single, a_path, add_budget
 from crossfade.errors import UserError
 
 if TYPE_CHECKING:
-    from crossfade.config.init_experiment import Experiment
+    from crossfade.adaptation.init_experiment import Experiment
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
@@ -41,6 +41,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     own.add_argument(
         "--target-classes", metavar="FILE", help="the target's label mapping, if its ids differ from the source's"
     )
+    own.add_argument("--lean", action="store_true", help="only the default recipe and its control")
     add_budget(own, "laptop")
 
 
@@ -83,7 +84,7 @@ def main(options: argparse.Namespace) -> int:
 
 def _plan(options: argparse.Namespace) -> "Experiment":
     """Plan the experiment for the user's own data, check the labels, and print what was found."""
-    from crossfade.config.init_experiment import Side, plan_experiment
+    from crossfade.adaptation.init_experiment import Side, plan_experiment
     from crossfade.evaluation.label_check import check_domains
     from crossfade.pipeline.named_models import load_named_model
 
@@ -91,7 +92,7 @@ def _plan(options: argparse.Namespace) -> "Experiment":
     first, *more = dict.fromkeys(options.source)
     source = Side(first, options.source_labels, more_roots=more)
     target = Side(options.target, labels, options.target_classes, options.labels)
-    own = plan_experiment(source, target, options.classes, options.budget == "gpu")
+    own = plan_experiment(source, target, options.classes, options.budget == "gpu", options.lean)
     said = [*own.sentences]
     if own.street_space is not None:
         said += check_domains(load_named_model("street-lite0"), own.street_space, own.source, own.assumed_target)
@@ -113,7 +114,7 @@ def _uses_own_data(options: argparse.Namespace) -> bool:
     from crossfade.config.experiments import DEFAULT
 
     keys = ("source", "target", "classes", "source_labels", "target_labels", "target_classes", "labels", "budget")
-    given = any(getattr(options, key) for key in keys)
+    given = options.lean or any(getattr(options, key) for key in keys)
     if options.result is not None and (given or options.experiment != DEFAULT):
         raise UserError(
             "--from takes all from the result: leave out the other options, and edit params.yaml afterwards"

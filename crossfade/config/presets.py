@@ -1,6 +1,6 @@
 """Named settings of networks, teachers and recipes, which an entry of params.yaml takes with `preset: NAME`."""
 
-from collections.abc import Mapping
+from collections.abc import Collection, Iterator, Mapping
 from pathlib import Path
 from typing import Any
 
@@ -47,6 +47,20 @@ def resolved_network(entry: Mapping[str, Any]) -> dict[str, Any]:
     """Return an entry of `networks`, with its preset written out."""
     settings: dict[str, Any] = _resolved(dict(entry), "networks", "networks")
     return settings
+
+
+def shortened(entry: Mapping[str, Any], section: str, name: str, kept: Collection[str]) -> dict[str, Any]:
+    """Write an entry as the preset that it extends, with the values that differ and those whose keys are `kept`."""
+
+    def beyond(own: Mapping[str, Any], base: Mapping[str, Any]) -> Iterator[tuple[str, Any]]:
+        for key, value in own.items():
+            if isinstance(value, Mapping) and isinstance(base.get(key), Mapping):
+                if inner := dict(beyond(value, base[key])):
+                    yield key, inner
+            elif key in kept or key not in base or value != base[key]:
+                yield key, value
+
+    return {KEY: name, **dict(beyond(entry, preset(section, name)))}
 
 
 def uses_presets(raw: Any) -> bool:

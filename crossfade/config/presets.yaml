@@ -119,7 +119,7 @@ recipes:               # params.yaml adds the `network`
     temporal: {kind: memory, patches: true}
     method: {name: memory}
 
-# What `crossfade adapt` changes in the recipe of the experiment `footage`; no stage reads this section. Those that apply
+# What `adapt` and `init` change in the recipe of the experiment `footage`; no stage reads this section. Those that apply
 # override each other in this order, and a result's settings.yaml names them. `stcl` and `head` are the methods of the
 # two students, and `towns` is the rendered source.
 adapt:

@@ -5,6 +5,7 @@ from crossfade.legacy.entries import Kept
 MODULES = {
     "adaptation.own_labels": "adaptation.label_check",
     "config.checks": "config.schema",
+    "config.init_experiment": "adaptation.init_experiment",
     "config.own_data": "config.init_experiment",
     "config.registry": "registry",
     "config.validation": "validation",

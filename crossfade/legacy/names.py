@@ -28,13 +28,12 @@ def _is_not(name: str, *kinds: type) -> Callable[[Mapping[str, Any]], bool]:
 
 
 _RENAMED_CONSTANTS = {
+    "adaptation.init_experiment:FRAMES": "TARGET_IMAGES_RANGE",
+    "adaptation.init_experiment:LARGE": "LARGE_IMAGE_PIXELS",
     "adaptation.verdict:CLEAR": "MIN_GAIN",
     "config.copies:IN_ROOT": "PATH_KEYS_WITH_ROOT",
     "config.copies:OTHERS": "PATH_KEYS_WITHOUT_ROOT",
     "config.experiments:FORMER": "EARLIER_HASHES",
-    "config.init_experiment:FRAMES": "TARGET_IMAGES_RANGE",
-    "config.init_experiment:LARGE": "LARGE_IMAGE_PIXELS",
-    "config.init_experiment:SAMPLE": "SAMPLED_LABELS",
     "config.load:MOST_VALUES": "MAX_VALUES",
     "data.acquire.archive:SMALL": "MIN_RATIO_CHECK_BYTES",
     "data.acquire.download:AT_ONCE": "MAX_PARALLEL_DOWNLOADS",
@@ -150,6 +149,8 @@ NAMES = {
     **{key: Kept(f"{key.partition(':')[0]}:{name}") for key, name in _RENAMED_CONSTANTS.items()},
     **_MODULES_OF_MOVED_PACKAGES,
     "adaptation.adapt:footage_params": Kept("legacy.kept.footage_params:footage_params", "see AdaptConfig"),
+    "adaptation.init_experiment:SAMPLE": Kept("datasets.inspection:SAMPLED_LABELS"),
+    "adaptation.init_experiment:SIZE": Kept("legacy.kept.constants:INIT_SIZE", "see AdaptConfig"),
     **{
         f"adaptation.verdict:{name}": Kept(f"legacy.kept.estimator:{name}", "crossfade review measures the gain")
         for name in (

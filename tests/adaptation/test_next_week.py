@@ -6,7 +6,6 @@ from dataclasses import replace
 from pathlib import Path
 from unittest.mock import Mock
 
-import numpy as np
 import pytest
 import yaml
 from helpers.quick_adaptation import make_quick, pan, write_video
@@ -190,17 +189,3 @@ def test_a_result_and_its_project_have_equal_weights(start):
         params = read_params()
         folder = train_recipe(Workspace(), params, "own", params.recipe_names[-1], 0, Runtime(device="cpu"))
         assert (params.recipe_names[-1], weights(folder)) == ("dinov2_memory", expected)
-
-
-def test_a_project_with_the_budget_of_a_gpu_has_the_settings_of_adapt():
-    write_source(Path("sim"), (72, 96))
-    Path("sim/classes.txt").write_text("background\nwire\n")
-    write_video("footage/week1.mp4", np.stack(pan(1, 24)))
-    assert main(["init", "project", "--source", "sim", "--target", "footage", "--budget", "gpu"]) == 0
-    params = read_params(Path("project/params.yaml"))
-    start = Start.of(None, {"classes": ["wire"]}, None, None, has_source=True)
-    config = resolve(Given(["week1.mp4"], start, (72, 96), "gpu", "sim"))
-    teacher, recipe = params.teachers["dinov2"], params.recipes["detail_stcl"]
-    assert (teacher.frames, teacher.source_frames) == (config.teacher.frames, config.teacher.source_frames)
-    assert (recipe.method, params.training_of("detail_stcl").steps) == (config.method, config.steps)
-    assert params.networks[recipe.network].arguments["encoder"] == config.network["encoder"]

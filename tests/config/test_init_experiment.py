@@ -1,5 +1,6 @@
 """`crossfade init` with data and classes of one's own: the experiment runs, and what does not fit is refused first."""
 
+import re
 import shutil
 
 import numpy as np
@@ -13,6 +14,7 @@ from crossfade.config.load import parse
 from crossfade.config.schema import read_params
 from crossfade.data.dataset import ClipDataset
 from crossfade.datasets import prepare_data_set
+from crossfade.datasets.street.towns import TOWNS
 from crossfade.io.files import write_png
 from crossfade.pipeline.domain_pair import DomainPair
 from crossfade.pipeline.prepare import prepare_pair
@@ -79,7 +81,7 @@ def test_towns_join_the_source_as_far_as_classes_have_the_names_of_a_street(here
             start,
             start and "street-dinov2",
         )
-        assert (params.teachers["dinov2"].towns > 0) == ("street" in said)
+        assert (params.teachers["dinov2"].towns > 0 and TOWNS.fits(params.pairs["own"].space)) == ("street" in said)
 
 
 def test_synonyms_and_descriptions_reach_the_teacher_as_they_were_written(here):
@@ -107,7 +109,7 @@ def test_other_ids_make_another_training(here):
     assert init() == 0
     file, place, runs = here / "mine/params.yaml", Workspace(here / "mine"), []
     text = file.read_text()
-    for written in (text, text.replace("id: 1,", "id: 9,").replace("id: 2,", "id: 1,").replace("id: 9,", "id: 2,")):
+    for written in (text, re.sub(r"\bid: ([12])\b", lambda found: f"id: {3 - int(found[1])}", text)):
         file.write_text(written)
         params = read_params(file)
         prepare_pair(place, params, "own")

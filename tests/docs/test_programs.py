@@ -116,7 +116,7 @@ def test_the_demo_says_what_it_does_without_a_network_and_keeps_an_edited_experi
     demo, file = importlib.import_module("demo.run"), tmp_path / "params.yaml"
     render = demo.render_belt.render_clips
     monkeypatch.setattr(
-        demo.render_belt, "render_clips", lambda *given, clips, **named: render(*given, clips=1, **named)
+        demo.render_belt, "render_clips", lambda *given, clips, **named: render(*given, clips=2, **named)
     )
     monkeypatch.setattr(demo.cf, "load_model", Mock(side_effect=DownloadError("there is no connection")))
     demo.set_up(tmp_path, demo.has_downloads())

@@ -9,8 +9,8 @@ import yaml
 from labels import test_reader
 from labels.test_reader import CLASSES, COLORS, PHOTO, folder, indexed, read, save
 
-from crossfade.config import init_experiment
-from crossfade.config.init_experiment import Side, plan_experiment
+from crossfade.adaptation.init_experiment import Side, plan_experiment
+from crossfade.datasets import inspection
 from crossfade.errors import UserError
 from crossfade.labels.classes.class_list import ClassList, find_classes, read_classes
 from crossfade.labels.exports.shapes import to_runs
@@ -107,7 +107,7 @@ def test_each_label_is_read_with_its_own_table(space, form, place, given):
 
 
 def test_a_sample_of_the_labels_knows_the_classes_of_all(monkeypatch):
-    monkeypatch.setattr(init_experiment, "MAX_ORIENTATION_CHECKS", 1)
+    monkeypatch.setattr(inspection, "MAX_ORIENTATION_CHECKS", 1)
     isaac()
     table = Path("d/semantic_segmentation_labels_0002.json")
     table.write_text(table.read_text().replace("car", "bus"))

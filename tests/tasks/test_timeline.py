@@ -69,10 +69,12 @@ def test_a_wrong_file_is_one_sentence(clock, text, sentence):
 
 
 def test_the_timeline_of_the_demo_has_its_stages(tmp_path, monkeypatch):
-    from crossfade.cli.main import main
+    from demo.run import render_belt, set_up
 
-    assert main(["init", str(tmp_path)]) == 0
+    render = render_belt.render_clips
+    monkeypatch.setattr(render_belt, "render_clips", lambda *given, clips, **named: render(*given, clips=2, **named))
+    assert set_up(tmp_path, True)
     monkeypatch.chdir(tmp_path)
-    (tmp_path / "params.yaml").write_text((ROOT / "demo/params.yaml").read_text())
     names = [stage.name for stage in read_graph(("compare@belt",))]
+    assert "continue@belt-recipe0-0" in names
     assert "left" in Timeline(names, str(ROOT / "demo/timeline.csv")).end(names[0])

@@ -1,4 +1,4 @@
-"""Constants of release 0.1.0 that crossfade does not use, kept for programs that import them."""
+"""Constants of earlier releases that crossfade does not use, kept for programs that import them."""
 
 RENAMED = {"motion": "optical_flow"}
 """Former names of sections."""
@@ -29,3 +29,6 @@ MOVED_OPTIONS = {
 
 PAUSES = (1.0, 60.0)
 """The first and the longest pause between retries, in seconds; the pause doubles each time."""
+
+INIT_SIZE = (480, 640)
+"""(H, W) at which a new project reads 4:3 frames."""

@@ -1,0 +1,68 @@
+"""Writes a plan as the params.yaml of `crossfade init`, with the recipes that it is compared with."""
+
+from collections.abc import Mapping
+from typing import Any
+
+from crossfade.adaptation.config import AdaptConfig
+from crossfade.adaptation.params import PAIR, TEACHER, as_text, sections_of
+from crossfade.config import paths, presets
+from crossfade.config.load import parse, read_text
+from crossfade.config.presets import merged, shortened
+from crossfade.config.students import DETAILED, DETAILED_ON_GPU, LITE, MEMORY_RECIPE, STUDENTS
+from crossfade.data.dataset import fitted_size
+from crossfade.datasets.folder.config import OwnFolderConfig
+
+BASELINES = presets.FILE.with_name("baselines.yaml")
+NETWORKS = {"laptop": ("dinov2_small", STUDENTS[DETAILED]), "gpu": ("dinov2_base", DETAILED_ON_GPU)}
+"""The name of the default network with each budget, and its student."""
+RECIPE, CONTROL = STUDENTS[DETAILED].recipe, "detail_source"
+SHOWN = ("steps", "batch", "crop", "frames", "source_frames", "towns", "islands")
+"""The keys that are written even if a preset has their value, since `dvc exp run -S` needs a + for others."""
+TITLE = f"""From your labeled images to your unlabeled ones, in your own classes.
+#
+# {RECIPE} is the default recipe, as crossfade adapt plans it, and {CONTROL} its control on the source alone.
+# They and their network have trainings of their own; the sections `pretraining` and `adaptation` are for all others.
+# For a serious training, raise `steps` (5000), the teacher's `frames` (300) and `source_frames` (400), and the
+# `frames` of the data sets, and add seeds.
+# docs/params.md in crossfade's repository explains the keys and the presets, and paths.yaml says where the data are"""
+
+
+def project_text(
+    config: AdaptConfig, data: Mapping[str, OwnFolderConfig], scored: str, lean: bool, has_oracle: bool
+) -> str:
+    """Write a plan for the `data` source and target, of which the split `scored` is evaluated."""
+    name, student = NETWORKS[config.budget]
+    sections = {"budget": config.budget, **sections_of(config, 0, name, "target")}
+    sections["pairs"][PAIR]["evaluate_on"] = scored
+    for key, each in data.items():
+        sections["data_sets"][key] = {"kind": each.kind} | each.model_dump(
+            mode="json", exclude_defaults=True, exclude={*paths.KEYS}
+        )
+    # The plan's trainings go into its own entries, so that other networks and recipes can have the shared sections.
+    network = sections["networks"][name] | {"pretraining": sections["pretraining"]}
+    sections["networks"][name] = shortened(network, "networks", student.network["preset"], SHOWN)
+    recipe = sections["recipes"][config.recipe] | {"training": sections["adaptation"], "control": CONTROL}
+    sections["recipes"] = {
+        RECIPE: shortened(recipe, "recipes", config.recipe, SHOWN),
+        CONTROL: shortened({"network": name, "training": sections["adaptation"]}, "recipes", CONTROL, SHOWN),
+    }
+    after = {"start": RECIPE, "training": sections["adaptation"]}
+    sections["continued"] = [shortened(each | after, "recipes", MEMORY_RECIPE, ()) for each in sections["continued"]]
+    teacher, kind = sections["teachers"][TEACHER], "dinov2_names"
+    if config.teacher.source_model:
+        teacher["source_model"], kind = STUDENTS[LITE].for_streets, "dinov2"
+    sections["teachers"][TEACHER] = shortened(teacher, "teachers", kind, SHOWN)
+    others = _baselines(config)
+    sections |= {key: others[key] for key in ("pretraining", "adaptation")}
+    if not lean:
+        sections["networks"] = others["networks"] | {name: sections["networks"][name] | {"optional": True}}
+        sections["recipes"] = others["recipes"] | sections["recipes"] | (others["with_labels"] if has_oracle else {})
+    return as_text(TITLE, sections)
+
+
+def _baselines(config: AdaptConfig) -> dict[str, Any]:
+    values = parse(read_text(BASELINES), BASELINES.name)
+    for training in (values["pretraining"]["training"], values["adaptation"]):
+        training["crop"] = [*fitted_size(config.size, tuple(training["crop"]))]
+    new = {"networks": {LITE: STUDENTS[LITE].network}}
+    return merged(values, values["for_streets"] if "start" in config.network else new)

@@ -1,0 +1,36 @@
+# What `make demo` changes in the plan of `crossfade init --lean`: frames are small and trainings short, so that two CPU
+# cores finish in minutes, and a convolutional network joins.
+
+pairs:
+  belt: {size: [240, 320]}   # height, width
+
+networks:
+  lite0: {kind: deeplab, encoder: tf_efficientnet_lite0, pretrained: true, output_stride: 32, skips: [16, 8, 4], channels: 96}
+  dinov2_small: {shrink: 1.0, pretraining: {training: &short {steps: 120, crop: [128, 128]}}}
+
+teachers:
+  dinov2: {size: [288, 384], frames: 12, source_frames: 12}
+
+pretraining: {training: {steps: 120, crop: [96, 128]}}
+
+adaptation: {steps: 120, crop: [128, 160], optimizer: {lr: 1.0e-3}}
+
+recipes:               # all are scored with temporal smoothing (`steady`), which the presets switch on
+  source_only: {network: lite0, steady: true, method: {name: supervised, domain: source}, training: {steps: 0}}
+  stcl:                # a reduced STCL on single frames, with its own EMA teacher
+    network: lite0
+    steady: true
+    method:
+      name: stcl
+      teacher: {decay: 0.97}
+      source_weight: 0.0
+      mixing: {long_tail: 0, tail_always: false}
+      feature_blend: {level: "off"}
+      alignment: {spans: [1]}
+    training: {batch: 2}
+  detail_stcl: {training: *short}
+  detail_source: {training: *short}
+  oracle:              # the only one that reads the footage's labels, with the loss of the default recipe
+    network: lite0
+    steady: true
+    method: {name: supervised, domain: target, class_balance: 0.25, dice_weight: 1.0}

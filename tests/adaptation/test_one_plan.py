@@ -1,0 +1,176 @@
+"""`adapt`, `init` and the clone have one plan, and `dvc repro` trains the weights of `adapt`."""
+
+import os
+import subprocess
+import sys
+from dataclasses import replace
+from pathlib import Path
+from unittest.mock import Mock
+
+import numpy as np
+import pytest
+import torch
+from helpers.quick_adaptation import pan, write_video
+from helpers.small_adaptation import make_small, small_presets
+from helpers.tiny_sam import tiny_sam
+from helpers.tiny_siglip import tiny_siglip
+from helpers.toy_lines import draw_lines, write_source
+
+import crossfade as cf
+from crossfade.adaptation import init_experiment, settings
+from crossfade.adaptation.params import write_params
+from crossfade.adaptation.settings import Given, resolve
+from crossfade.adaptation.start import Start
+from crossfade.cli.main import main
+from crossfade.config.experiments import experiment_text
+from crossfade.config.presets import merged
+from crossfade.config.schema import check_params, read_params
+from crossfade.data.label_space import load_label_space
+from crossfade.datasets.folder.index import find_files, footage_of
+from crossfade.io.files import write_png
+from crossfade.models.weight_files import module_hash
+from crossfade.pipeline import train
+from crossfade.pipeline.workspace import Workspace
+from crossfade.training.config import Runtime
+from tasks.warm import warm_python
+
+SHAPE = (72, 96)
+ADAPT = ["adapt", "footage", "--source", "sim", "--out", "result", "--device", "cpu", "--workers", "1"]
+INIT = ["init", "mine", "--source", "sim", "--target", "footage"]
+
+
+@pytest.fixture(autouse=True)
+def here(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    write_source(Path("sim"), SHAPE)
+    Path("sim/classes.txt").write_text("background\nwire\n")
+
+
+def film(kind):
+    if kind == "stills":
+        for k in range(8):
+            write_png(Path(f"footage/{k}.png"), draw_lines(20 + k, SHAPE, light=0.8)[0])
+    else:
+        write_video("footage/a.mp4" if kind == "video" else "footage/a", pan(1, 24))
+
+
+def training(params, name):
+    """All that the stages read for a recipe, without the names of entries."""
+    recipe = params.recipe(name)
+    return {
+        "seeds": params.seeds,
+        "teachers": params.teachers,
+        "network": params.networks[recipe.network].model_dump(exclude={"pretraining", "optional"}),
+        "pretraining": params.pretraining_of(recipe.network),
+        "recipe": recipe.model_dump(exclude={"network", "training", "start"}),
+        "training": params.training_of(name),
+    }
+
+
+def whole(params, name):
+    """The same with the data and the memory. A project has the ids of the source's `table` in its label space."""
+    pair = params.pairs["own"]
+    target = params.data_sets[pair.target]
+    return training(params, name) | {
+        "pair": pair.model_dump(exclude={"target"}),
+        "classes": params.label_spaces,
+        "source": params.data_sets[pair.source].model_dump(exclude={"table"}),
+        "target": footage_of(target, find_files(target)) if target.kind == "folder" else target,
+        "flow": [params.optical_flow[each] for each in pair.data_sets],
+        "continued": [training(params, each.name) for each in params.continued],
+    }
+
+
+def plan_of_adapt(monkeypatch, *words):
+    monkeypatch.setattr("crossfade.adaptation.steps.Work.teach", Mock(side_effect=KeyboardInterrupt))
+    main([*ADAPT, *words])
+    return read_params(Path("result/.work/params.yaml"))
+
+
+@pytest.mark.parametrize(
+    ("kind", "classes", "words", "lean"),
+    [
+        ("stills", "background wire", "", False),
+        ("stills", "road tree", "--budget gpu", True),
+        ("stills", "background wire", "--labels few", True),
+        ("video", "background wire", "", True),
+        ("video", "road tree", "--labels few", False),
+        ("video", "background wire", "--budget gpu", False),
+        ("frames", "soil tree weed", "", True),
+    ],
+)
+def test_the_plans_are_equal(kind, classes, words, lean, monkeypatch):
+    film(kind)
+    Path("sim/classes.txt").write_text(classes.replace(" ", "\n"))
+    write_png(Path("few/3.png" if kind == "stills" else "few/a_3.png"), draw_lines(0, SHAPE)[1])
+    assert main([*INIT, *words.split(), *["--lean"] * lean]) == 0
+    project, result = read_params(Path("mine/params.yaml")), plan_of_adapt(monkeypatch, *words.split())
+    assert whole(project, "detail_stcl") == whole(result, result.recipe_names[0])
+    assert project.training_of(project.recipes["detail_stcl"].control) == project.training_of("detail_stcl")
+    assert ([*project.recipes] == ["detail_stcl", "detail_source"]) == (len(project.networks) == 1) == lean
+
+
+def test_the_street_model_helps_both_teachers_if_the_source_has_its_classes(monkeypatch):
+    film("stills")
+    Path("sim/classes.txt").write_text("\n".join(load_label_space("cityscapes19").classes))
+    monkeypatch.setattr("crossfade.adaptation.start._has_dinov2", lambda: True)
+    monkeypatch.setattr("crossfade.evaluation.label_check.check_domains", lambda *_: [])
+    assert main(INIT) == 0
+    project, result = read_params(Path("mine/params.yaml")), plan_of_adapt(monkeypatch)
+    teacher = result.teachers["dinov2"].model_copy(update={"source_model": "street-lite0"})  # a result has a copy
+    assert training(project, "detail_stcl") == training(result, "detail_stcl") | {"teachers": {"dinov2": teacher}}
+
+
+@pytest.mark.parametrize(
+    ("kind", "stage", "recipe"),
+    [("stills", "adapt@own-detail_stcl-0", "detail_stcl"), ("video", "continue", "dinov2_memory")],
+)
+def test_the_weights_are_equal(kind, stage, recipe, monkeypatch):
+    film(kind)
+    make_small(monkeypatch)
+    helpers = {"adapt": {"any_classes": {"teacher": {"names": str(tiny_siglip()), "regions": str(tiny_sam())}}}}
+    monkeypatch.setattr(settings, "read_presets", lambda: merged(small_presets(), helpers))
+    monkeypatch.setattr(init_experiment, "resolve", lambda given: resolve(replace(given, steps=3)))
+    assert main([*ADAPT, "--steps", "3"]) == main([*INIT, "--lean"]) == 0
+    variables = os.environ | {"CROSSFADE_DEVICE": "cpu", "CROSSFADE_WORKERS": "1", "CROSSFADE_TRACKING": "off"}
+    variables["OMP_NUM_THREADS"] = str(torch.get_num_threads())
+    with warm_python(variables) as warm:
+        variables["PATH"] = os.pathsep.join(map(str, (warm or "", Path(sys.executable).parent, variables["PATH"])))
+        subprocess.run(["dvc", "repro", stage], cwd="mine", env=variables, check=True)
+    folders = "result/models/adapted", f"mine/artifacts/models/own/{recipe}/seed-0", "result/models/source"
+    adapted, reproduced, pretrained = (module_hash(cf.load_model(each).network) for each in folders)
+    assert adapted == reproduced != pretrained
+
+
+def test_the_clone_has_the_plan_for_its_classes_and_its_size():
+    clone = check_params(experiment_text("street_dinov2"))
+    pair = clone.pairs["street"]
+    Path("sim/classes.txt").write_text("\n".join(pair.space.classes))
+    start = Start(pair.space, None, None, "dinov2-detail", pair.size)
+    config = resolve(Given(["a.mp4"], start, pair.size, source="sim", source_labels=[np.zeros(pair.size, np.uint8)]))
+    assert training(clone, "detail_stcl") == training(write_params(Path(), config, 0), "detail_stcl")
+    assert check_params(experiment_text("street")).recipes.items() <= clone.recipes.items()
+
+
+def test_labels_that_join_the_images_later_are_scored_in_place():
+    film("stills")
+    assert main(INIT) == 0
+    write_png(Path("footage/labels/3.png"), draw_lines(0, SHAPE)[1])
+    target = read_params(Path("mine/params.yaml")).data_sets["target"]
+    assert footage_of(target, find_files(target)) is None
+
+
+@pytest.mark.parametrize("budget", ["laptop", "gpu"])
+def test_a_gpu_with_the_budget_of_a_laptop_gets_a_warning(budget, monkeypatch, caplog, capsys):
+    film("stills")
+    assert main([*INIT, "--budget", budget]) == 0
+    assert ("give --budget gpu" in capsys.readouterr().out) == (budget == "laptop")
+    monkeypatch.chdir("mine")
+    monkeypatch.setattr(os, "execv", Mock())
+    for name in ("indexed_pair", "Run", "train_run"):
+        monkeypatch.setattr(train, name, Mock())
+    monkeypatch.setattr(train, "choose_device", torch.device)
+    for device, words in (("cpu", "--gpus=0"), ("cuda", "--on=slurm:partition=gpu")):
+        main(["run", words])
+        train.pretrain(Workspace(), read_params(), "own", "lite0", 0, Runtime(device=device))
+        assert caplog.text.count("was planned for a laptop") == 2 * (device == "cuda" and budget == "laptop")
