@@ -187,7 +187,8 @@ def adapt_footage(
     given = Given(
         patterns, start, shape, _budget(budget, earlier or out, runtime), minutes=minutes, steps=steps, batches=batches,
         copies=out / WORK / "converted", other_shapes={each.size for each in opened.values()},
-        labels=train_labels, table=source_table, **{name: values.get(name) for name in ("teacher", "flip", "source")},
+        labels=train_labels, table=source_table, teacher=values.get("teacher"), flip=values.get("flip"),
+        source=values.get("source"),
     )  # fmt: skip
     config = resolve(given)
     config.check_teachable(has_model)

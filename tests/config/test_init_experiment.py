@@ -101,7 +101,13 @@ def test_a_target_without_labels(here, capsys):
     raw = parse((here / "mine/params.yaml").read_text())
     assert raw["label_spaces"]["own"]["ignored"] == [0]
     assert "oracle" not in raw["recipes"]
-    assert raw["data_sets"]["target"] == {"kind": "folder", "frames": 200, "score_all": True}
+    assert raw["data_sets"]["target"] == {
+        "kind": "folder",
+        "frames": 600,
+        "score_all": True,
+        "clip_frames": 4,
+        "validation": 0.08,
+    }
 
 
 def test_other_ids_make_another_training(here):
@@ -166,6 +172,14 @@ def test_video_is_stored_at_the_size_of_a_gpus_teacher(here):
     write_video(here / "drives/a.mp4", [np.zeros((720, 1280, 3), np.uint8)] * 3)
     assert init("--budget", "gpu") == 0
     assert yaml.safe_load((here / "mine/params.yaml").read_text())["data_sets"]["target"]["height"] >= 544
+
+
+def test_frames_that_are_too_few_for_two_clips_are_read_in_place(here):
+    shutil.rmtree("drives")
+    write_video("drives/images", pan(0, 4) + pan(1, 2))
+    assert init() == 0
+    clips = prepare_data_set(read_params(here / "mine/params.yaml").data_sets["target"], here / "target")
+    assert sum(len(clip.frames) for clip in clips.videos) == 6
 
 
 def test_a_target_of_videos(here):

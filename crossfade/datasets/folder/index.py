@@ -52,7 +52,11 @@ def prepare(config: OwnFolderConfig, folder: Path, workers: int = 1) -> Manifest
     if videos := footage_of(config, files):
         if config.sequences is False and config.is_all_for_training and videos.labels is not None:
             return keep_labeled_frames(videos, folder, config.frames)
-        return footage.prepare(videos, folder, workers, score_all=_count_if_all_scored(config, videos) > 0)
+        try:
+            return footage.prepare(videos, folder, workers, score_all=_count_if_all_scored(config, videos) > 0)
+        except footage.TooShortError:
+            if not files.images:  # images can still be read in place
+                raise
     root = files.root
     files, found, usage = _select_images(config, files)
     labels = read_labels(files.labels_of([image for _, images in found for image in images]), config, folder)
@@ -227,7 +231,7 @@ def footage_of(config: OwnFolderConfig, files: Files) -> FootageConfig | None:
     if not files.images:
         return as_footage(config)
     is_arranged = config.splits or config.images or config.sequences is not None or own_splits(files) is not None
-    if config.clip_frames is None or is_arranged or len(files.images) < 2 * MIN_CLIP_FRAMES:
+    if config.clip_frames is None or is_arranged:
         return None
     few = find_files(config.model_copy(update={"labels": config.train_labels})).labels if config.train_labels else {}
     if files.labels.keys() - few.keys():  # they are scored at their own size, and without another compression

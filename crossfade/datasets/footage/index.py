@@ -12,6 +12,7 @@ from functools import partial
 from itertools import groupby
 from pathlib import Path
 from types import MappingProxyType
+from typing import final
 
 import cv2
 import numpy as np
@@ -48,6 +49,11 @@ SELECTION = "selection.json"
 """File beside the manifest with sentences about what was read, kept and left out."""
 SCORED_CLIP_FRAMES = 12
 """The least length that `score_all` asks of a scored clip, since smoothing and consistency need earlier frames."""
+
+
+@final
+class TooShortError(UserError):
+    """The footage has too few clips."""
 
 
 @dataclass(frozen=True)
@@ -227,14 +233,16 @@ def _find_unlabeled_clips(
     return parts
 
 
-def _too_short_error(config: FootageConfig, surveys: Sequence[Survey], least: int) -> UserError:
+def _too_short_error(config: FootageConfig, surveys: Sequence[Survey], least: int) -> TooShortError:
     """Build the error for footage with fewer than `least` clips."""
     first, *others = config.patterns
     footage = first + (f" and {len(others)} more" if others else "")
     longest = max(len(survey.times) for survey in surveys)
     if longest == 1:
-        return UserError(f"{footage} is too little: give at least {counted(least, 'photo')} without labels, or a video")
-    return UserError(
+        return TooShortError(
+            f"{footage} is too little: give at least {counted(least, 'photo')} without labels, or a video"
+        )
+    return TooShortError(
         f"{footage} is too short: {least * MIN_CLIP_FRAMES} frames without a cut are needed at {config.rate:g} "
         f"frames a second, and the longest video has {longest}: add footage"
     )
