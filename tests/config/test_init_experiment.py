@@ -1,5 +1,6 @@
 """`crossfade init` with data and classes of one's own: the experiment runs, and what does not fit is refused first."""
 
+import re
 import shutil
 
 import numpy as np
@@ -13,6 +14,7 @@ from crossfade.config.load import parse
 from crossfade.config.schema import read_params
 from crossfade.data.dataset import ClipDataset
 from crossfade.datasets import prepare_data_set
+from crossfade.datasets.street.towns import TOWNS
 from crossfade.io.files import write_png
 from crossfade.pipeline.domain_pair import DomainPair
 from crossfade.pipeline.prepare import prepare_pair
@@ -79,7 +81,7 @@ def test_towns_join_the_source_as_far_as_classes_have_the_names_of_a_street(here
             start,
             start and "street-dinov2",
         )
-        assert (params.teachers["dinov2"].towns > 0) == ("street" in said)
+        assert (params.teachers["dinov2"].towns > 0 and TOWNS.fits(params.pairs["own"].space)) == ("street" in said)
 
 
 def test_synonyms_and_descriptions_reach_the_teacher_as_they_were_written(here):
@@ -99,7 +101,13 @@ def test_a_target_without_labels(here, capsys):
     raw = parse((here / "mine/params.yaml").read_text())
     assert raw["label_spaces"]["own"]["ignored"] == [0]
     assert "oracle" not in raw["recipes"]
-    assert raw["data_sets"]["target"] == {"kind": "folder", "frames": 200, "score_all": True}
+    assert raw["data_sets"]["target"] == {
+        "kind": "folder",
+        "frames": 600,
+        "score_all": True,
+        "clip_frames": 4,
+        "validation": 0.08,
+    }
 
 
 def test_other_ids_make_another_training(here):
@@ -107,7 +115,7 @@ def test_other_ids_make_another_training(here):
     assert init() == 0
     file, place, runs = here / "mine/params.yaml", Workspace(here / "mine"), []
     text = file.read_text()
-    for written in (text, text.replace("id: 1,", "id: 9,").replace("id: 2,", "id: 1,").replace("id: 9,", "id: 2,")):
+    for written in (text, re.sub(r"\bid: ([12])\b", lambda found: f"id: {3 - int(found[1])}", text)):
         file.write_text(written)
         params = read_params(file)
         prepare_pair(place, params, "own")
@@ -164,6 +172,14 @@ def test_video_is_stored_at_the_size_of_a_gpus_teacher(here):
     write_video(here / "drives/a.mp4", [np.zeros((720, 1280, 3), np.uint8)] * 3)
     assert init("--budget", "gpu") == 0
     assert yaml.safe_load((here / "mine/params.yaml").read_text())["data_sets"]["target"]["height"] >= 544
+
+
+def test_frames_that_are_too_few_for_two_clips_are_read_in_place(here):
+    shutil.rmtree("drives")
+    write_video("drives/images", pan(0, 4) + pan(1, 2))
+    assert init() == 0
+    clips = prepare_data_set(read_params(here / "mine/params.yaml").data_sets["target"], here / "target")
+    assert sum(len(clip.frames) for clip in clips.videos) == 6
 
 
 def test_a_target_of_videos(here):
