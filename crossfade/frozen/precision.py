@@ -7,7 +7,7 @@ as the others: with one scale for the whole tensor, the others would be rounded 
 
 import copy
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any, Self, final
 
 import torch
@@ -24,6 +24,8 @@ MAX_INT8 = 127
 """The integer that the largest magnitude of a token is mapped to."""
 ZERO_POINT = 128
 """The unsigned integer that stands for 0."""
+FIRST_TENSOR_CORES = 7, 0
+"""The compute capability from which on a CUDA GPU is faster in float16."""
 
 
 @dataclass(frozen=True)
@@ -35,11 +37,13 @@ class Precision:
         bf16: whether everything else is computed in bfloat16.
         weight_bits: how many of these bits the weights use. Without VNNI, a CPU adds pairs of products in 16 bits,
             which overflow with more than 7.
+        fp16: whether float16 takes the place of bfloat16, which the tensor cores of a T4 or a V100 lack.
     """
 
     int8: bool = False
     bf16: bool = False
     weight_bits: int = 8
+    fp16: bool = field(default=False, repr=False)
 
     @classmethod
     def fastest(cls, device: torch.device) -> Self:
@@ -49,7 +53,9 @@ class Precision:
         """
         if device.type == "cuda":
             with torch.cuda.device(device):
-                return cls(False, torch.cuda.is_bf16_supported(including_emulation=False))
+                if torch.cuda.is_bf16_supported(including_emulation=False):
+                    return cls(bf16=True)
+                return cls(fp16=torch.cuda.get_device_capability() >= FIRST_TENSOR_CORES)
         has = torch.cpu.get_capabilities() if device.type == "cpu" else {}
         bf16 = bool(has.get("avx512_bf16")) and torch.backends.cpu.get_cpu_capability() != "AVX2"  # as the user asks
         if has.get("avx2") and torch.backends.mkldnn.is_available():
@@ -63,11 +69,13 @@ class Precision:
 
         In it, `torch.cat` and `torch.stack` refuse float16, which cached features have: convert these first.
         """
+        if self.fp16:
+            return torch.autocast(device.type, torch.float16)
         return torch.autocast(device.type if self.bf16 else "cpu", torch.bfloat16, self.bf16)
 
     def __str__(self) -> str:
         integers = "int8" if self.weight_bits == 8 else f"int8 with weights of {self.weight_bits} bits"
-        return " and ".join([integers] * self.int8 + ["bf16"] * self.bf16) or "fp32"
+        return " and ".join([integers] * self.int8 + ["bf16"] * self.bf16 + ["fp16"] * self.fp16) or "fp32"
 
 
 def _multiplies_exactly(weight_bits: int) -> bool:

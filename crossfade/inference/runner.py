@@ -4,6 +4,7 @@ import copy
 import threading
 import time
 from concurrent.futures import Executor
+from contextlib import nullcontext
 from dataclasses import dataclass
 from typing import final
 
@@ -12,6 +13,7 @@ import torch
 from torch import Tensor
 
 from crossfade.device import wait_for
+from crossfade.frozen.precision import Precision
 from crossfade.inference.averaging import ONCE, AnyStream, AveragedStream, AveragingConfig, Size, WindowedStream
 from crossfade.inference.bounded import BoundedStream
 from crossfade.inference.exported import OnnxFrameModel
@@ -53,6 +55,7 @@ class Runner:
         graph_size: the input size that the graphs take; None: that of the first frame. PyTorch takes other sizes.
         at_once: how many threads call it. More than one need a network without a temporal module.
         background: as in `open_stream`.
+        precision: the formats of autocast; None: float32. The logits are float32 in any case.
     """
 
     def __init__(
@@ -63,7 +66,9 @@ class Runner:
         graph_size: Size | None = None,
         at_once: int = 1,
         background: Executor | None = None,
+        precision: Precision | None = None,
     ) -> None:
+        self._precision = precision
         self._network, self._device, self._averaging, self._graph_size = network, device, averaging, graph_size
         self.at_once, self._background = at_once, background
         self._streams: dict[int, tuple[Size, AnyStream, str]] = {}  # with size and runtime, for each of the threads
@@ -76,7 +81,8 @@ class Runner:
         if thread not in self._streams or self._streams[thread][0] != size:
             self._streams[thread] = size, *self._begin(size)
         (_, stream, runtime), start = self._streams[thread], time.perf_counter()
-        logits = frame_logits(stream, tensor, optical_flow, self._device)
+        with self._precision.autocast(torch.device(self._device)) if self._precision else nullcontext():
+            logits = frame_logits(stream, tensor, optical_flow, self._device).float()
         wait_for(logits.device)
         seconds = (time.perf_counter() - start) / self.at_once
         if isinstance(stream, FollowingStream):

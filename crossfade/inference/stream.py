@@ -21,7 +21,8 @@ from crossfade.data.video.reader import FrameSource
 from crossfade.data.video.sizes import shrunk
 from crossfade.device import choose_device, takes_threads
 from crossfade.errors import UserError
-from crossfade.frozen.precision import in_int8
+from crossfade.frozen.encoder import find_frozen_vit
+from crossfade.frozen.precision import Precision, in_int8
 from crossfade.inference.averaging import ONCE, AveragingConfig
 from crossfade.inference.enlarging import confidence_at, labels_at
 from crossfade.inference.export import MIN_FRAMES_TO_EXPORT, MIN_FRAMES_TO_TRACE, runner_for
@@ -95,7 +96,8 @@ class Segmenter:
         device: a torch device; None: a GPU if there is one.
         optical_flow: as in `optical_flow_for`.
         averaging: the test-time augmentation.
-        runtime: as in `runner_for`. With None, a network that uses its memory stays in PyTorch, in int8 on a CPU.
+        runtime: as in `runner_for`. With None, a network that uses its memory stays in PyTorch, in int8 on a CPU,
+            and without its memory, a network on a frozen transformer computes in 16 bits on a GPU.
         confidence: also compute the probability of every label.
         teacher: segments key frames, which are carried both ways; a result then waits for the next key frame.
         overlap: run the network in a thread of its own, while the frames before are smoothed and labeled. A network
@@ -168,7 +170,8 @@ class Segmenter:
         at_once = most_workers() if self.overlap and is_stateless and count != 1 and can_run_in_threads(network) else 1
         length = max(least for least in (0, MIN_FRAMES_TO_TRACE, MIN_FRAMES_TO_EXPORT) if least <= (count or 0))
         computes = self._computing(remembers, size if self.averaging.scales == (1.0,) else None, length, at_once)
-        runner = Runner(computes, self.device, self.averaging, size, at_once, background)
+        precision = None if remembers else self._gpu_precision
+        runner = Runner(computes, self.device, self.averaging, size, at_once, background, precision)
         return runner, optical_flow_for(network, self._optical_flow, self.device)
 
     def _convert(
@@ -178,6 +181,16 @@ class Segmenter:
         if remembers and self.runtime is None and not isinstance(network.frame, OnnxFrameModel):
             return self._in_int8
         return runner_for(network, size, length, self.runtime, at_once)
+
+    @cached_property
+    def _gpu_precision(self) -> Precision | None:
+        """In float32, a GPU uses its tensor cores for convolutions at most, so a transformer gets 16 bits."""
+        if self.runtime is not None or self.device.type == "cpu" or find_frozen_vit(self.model.network) is None:
+            return None
+        precision = Precision.fastest(self.device)
+        if precision != Precision():
+            self.notes.append(f"the network ran in {precision}; --runtime torch computes in float32")
+        return precision
 
     @cached_property
     def _in_int8(self) -> VideoNetwork:

@@ -41,6 +41,8 @@ if TYPE_CHECKING:
 _log = logging.getLogger(__name__)
 # `prepare` starts at this batch number and `finish` at twice that, so neither shares batches with a training step.
 _EXTRA_BATCH_OFFSET = 1 << 40
+# Float16 needs scaled gradients. Other methods may call `backward` themselves, on a loss that is not scaled.
+_METHODS_IN_FP16 = ("supervised", "self_training", "stcl")
 _Crops = Iterator[tuple[Clip | None, Windows | None]]
 
 
@@ -115,6 +117,16 @@ def _on_schedule(config: TrainingConfig, schedule: Schedule) -> TrainingConfig:
     )
 
 
+def _formats(config: TrainingConfig, method: Method, device: torch.device) -> Precision:
+    """Choose the number formats of a training's autocast."""
+    if config.precision == "bf16" and not Precision.fastest(device).bf16:
+        warn_of_emulated_bf16(device)
+    if config.precision != "fastest" or device.type == "cpu":
+        return Precision(bf16=config.precision == "bf16")
+    fastest = Precision.fastest(device)
+    return Precision() if fastest.fp16 and method.config.name not in _METHODS_IN_FP16 else fastest
+
+
 class _Update(NamedTuple):
     """One optimizer update: the output and loss of its last forward pass, and the encoder's learning rate."""
 
@@ -144,8 +156,8 @@ class _Training:
         )
         if self.runtime.compile:
             method.network.frame.compile()
-        if self.config.precision == "bf16" and not Precision.fastest(self.accelerator.device).bf16:
-            warn_of_emulated_bf16(self.accelerator.device)
+        self.formats = _formats(self.config, method, self.accelerator.device)
+        self.scaler = torch.GradScaler(self.accelerator.device.type, enabled=self.formats.fp16)
         unfrozen = self.config.optimizer.model_copy(update={"frozen_stride": 0})  # not every network has stages
         self.optimizer = build_optimizer(method.network, self.config.optimizer if method.trains else unfrozen)
         self.frozen = FrozenWeights(method.network)  # after the optimizer, which freezes stages
@@ -192,6 +204,8 @@ class _Training:
         done, state = found
         self.frozen.load(state, self.checkpoints.folder)
         self.optimizer.load_state_dict(state["optimizer"])
+        if state.get("scaler"):  # only a checkpoint of a training in float16 has one
+            self.scaler.load_state_dict(state["scaler"])
         self.method.load_state_dict(state["method"])
         _log.warning("%s: resumed at step %d of %d", self.runtime.title, done, self.total)
         return done
@@ -200,8 +214,7 @@ class _Training:
         device, precision = self.accelerator.device, self.config.precision
         if precision == "fastest" and device.type == "cpu":
             return self._frozen_in_int8
-        in_bf16 = precision == "bf16" or (precision == "fastest" and Precision.fastest(device).bf16)
-        return torch.autocast(device.type, torch.bfloat16, in_bf16)
+        return self.formats.autocast(device)
 
     @cached_property
     def _frozen_in_int8(self) -> FrozenInInt8:
@@ -235,12 +248,14 @@ class _Training:
             with self._autocast():
                 output = self.method.step(step, self.total, source, target, draw=draw and part + 1 == passes)
                 loss = torch.stack([term.float() for term in output.terms.values()]).sum()
-            (loss / passes).backward()  # type: ignore[no-untyped-call]
+            self.scaler.scale(loss / passes).backward()  # type: ignore[no-untyped-call]
             self.runtime.monitor.see(output.pseudo_label_record, windows)
         average_over_processes(self.method.network, self.accelerator)
+        self.scaler.unscale_(self.optimizer)  # after the mean, so that all processes skip a step that overflows
         if self.config.optimizer.clip_norm:
             torch.nn.utils.clip_grad_norm_(self.method.network.parameters(), self.config.optimizer.clip_norm)
-        self.optimizer.step()
+        self.scaler.step(self.optimizer)
+        self.scaler.update()
         self.method.after_step(step)
         return _Update(output, loss, rate)
 
@@ -271,7 +286,7 @@ class _Training:
         """Write a checkpoint."""
         if self.checkpoints is None:
             return
-        state = self.frozen.save() | {"optimizer": self.optimizer.state_dict()}
+        state = self.frozen.save() | {"optimizer": self.optimizer.state_dict(), "scaler": self.scaler.state_dict()}
         self.checkpoints.save(done, state | {"method": self.method.state_dict()})
         self.accelerator.wait_for_everyone()  # so that processes are never more than one checkpoint apart
 

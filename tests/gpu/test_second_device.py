@@ -98,6 +98,30 @@ def test_bf16_gives_nearly_the_losses_of_fp32_on_both_devices(result, pair):
         assert losses == pytest.approx(expected, rel=0.02)
 
 
+@pytest.mark.parametrize("name", ["supervised", "self_training", "stcl", "da_vsn"])
+def test_a_t4_trains_in_fp16_unless_the_method_computes_gradients_itself(result, pair, name):
+    expected = on_second_device.train(pair, CASES[name], "cpu", uncounted, optimizer=on_second_device.SGD)["losses"]
+    assert result("fp16")[name] == {"losses": pytest.approx(expected, rel=0.01), "fp16": name != "da_vsn"}
+
+
+def test_steps_that_overflow_in_fp16_halve_the_scale_also_after_resuming(result):
+    (_, whole), (first, resumed) = result("fp16")["resumed"]
+    assert (first, resumed) == (2, whole)
+    assert result("fp16")["scales"] == [2.0**57, 2.0**57]
+
+
+def test_the_default_recipe_runs_in_fp16(result):
+    assert result("with_detail_in_fp16")["kind"] == "detailed_vit"
+
+
+@pytest.mark.parametrize(("name", "kind"), [("bf16", "bfloat16"), ("fp16", "float16")])
+def test_a_transformer_predicts_in_16_bits_unless_the_runtime_is_named(result, name, kind):
+    found, exact = (result("predicted_in_16_bits")[each] for each in (name, "torch"))
+    assert (found["types"], exact["types"], exact["notes"]) == ([kind], ["float32"], [])
+    assert found["notes"] == [f"the network ran in {name}; --runtime torch computes in float32"]
+    np.testing.assert_allclose(found["confidence"], exact["confidence"], rtol=0.02)
+
+
 def test_a_resumed_training_is_exact(result):
     (_, whole), (first, resumed) = result("resumed")
     assert (first, resumed) == (2, whole)

@@ -9,6 +9,7 @@ import sys
 import threading
 import traceback
 from collections import Counter
+from contextlib import contextmanager
 from dataclasses import replace
 from pathlib import Path
 
@@ -29,7 +30,8 @@ from crossfade.config.schema import check_params
 from crossfade.data.dataset import ClipDataset
 from crossfade.data.video.reader import open_frames
 from crossfade.errors import UserError
-from crossfade.inference.stream import segment
+from crossfade.frozen.precision import Precision
+from crossfade.inference.stream import Segmenter, segment
 from crossfade.methods import METHODS, build_method, method_config
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
 from crossfade.models.frame.frozen_vit import FrozenViT, FrozenViTConfig
@@ -145,16 +147,79 @@ def bf16(folder, device, counted):
     return train(toy_pair(folder), recipes()["stcl"], device, counted, precision="bf16")["losses"]
 
 
-def resumed(folder, device, counted):
+@contextmanager
+def gpu_with(device, **formats):
+    """Let the stand-in pass for a GPU that is fastest in some formats; yields the types that convolutions give."""
+    types = set()
+
+    def note(module, _, output):
+        if isinstance(module, nn.Conv2d):
+            types.add(str(output.dtype).removeprefix("torch."))
+
+    with pytest.MonkeyPatch.context() as patch, nn.modules.module.register_module_forward_hook(note):
+        patch.setattr(getattr(torch, device), "get_amp_supported_dtype", lambda: [torch.bfloat16, torch.float16])
+        patch.setattr(Precision, "fastest", lambda _: Precision(**formats))
+        yield types
+
+
+SGD = {"name": "sgd", "lr": 0.0003, "warmup": 0}
+"""An optimizer whose steps, unlike Adam's, show whether the gradients have their true size."""
+
+
+def fp16(folder, device, counted):
+    """Train as on a T4: some methods, and a resumed training whose steps overflow."""
+    pair, found, scalers, scaler = toy_pair(folder), {}, [], torch.GradScaler
+
+    def starting_at(scale):
+        return lambda *given, **named: scalers.append(scaler(*given, **named, init_scale=scale)) or scalers[-1]
+
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(torch, "GradScaler", starting_at(256.0))
+        for name in ("supervised", "self_training", "stcl", "da_vsn"):
+            with gpu_with(device, fp16=True) as types:
+                losses = train(pair, recipes()[name], device, counted, precision="fastest", optimizer=SGD)["losses"]
+            found[name] = {"losses": losses, "fp16": "float16" in types}
+        patch.setattr(torch, "GradScaler", starting_at(2.0**60))
+        with gpu_with(device, fp16=True):
+            found["resumed"] = resumed(folder, device, counted, "fastest")
+        found["scales"] = [each.get_scale() for each in scalers[-2:]]
+    return found
+
+
+def with_detail_in_fp16(folder, device, counted):
+    """Run `with_detail` as on a T4."""
+    (folder / "t4").mkdir()
+    with gpu_with(device, fp16=True):
+        return with_detail(folder / "t4", device, counted)
+
+
+def predicted_in_16_bits(folder, device, counted):
+    """Segment frames with a transformer; return the types, the notes and the confidences for each GPU and runtime."""
+    torch.manual_seed(0)
+    model, found = cf.load_model("tiny-random"), {}
+    frame = {"kind": "detailed_vit", "encoder": "test_vit", "pretrained": False, "channels": 16}
+    config = VideoNetworkConfig(frame=frame, temporal={"kind": "fusion"})
+    model = replace(model, network=build_video_network(config, len(model.classes)), size=(32, 64))
+    domain = toy_pair(folder).evaluation
+    for name, runtime in (("bf16", None), ("fp16", None), ("bf16", "torch")):
+        with gpu_with(device, **{name: True}) as types:
+            segmenter = Segmenter(model, device, runtime=runtime, confidence=True, overlap=True)
+            *_, last = segmenter(domain.image(domain.videos[0], k) for k in range(2))
+        found[runtime or name] = {"types": [*types], "notes": segmenter.notes, "confidence": last.confidence.tolist()}
+    return found
+
+
+def resumed(folder, device, counted, precision="fp32"):
     """Return the weights' hash after an uninterrupted training of `stcl`, and after one that was resumed."""
     pair, hashes = toy_pair(folder), []
     temporal, config, _ = recipes()["stcl, other options"]
-    trainer = Trainer(TrainingConfig(steps=3, batch=2, crop=(32, 64)), Runtime(device=device, checkpoint_every=2))
+    training = TrainingConfig(steps=3, batch=2, crop=(32, 64), precision=precision)
+    trainer = Trainer(training, Runtime(device=device, checkpoint_every=2))
     for _ in range(2):
         method, domains = toy_method(pair, temporal, config)
-        first = trainer.fit(method, domains, checkpoints=folder / "checkpoints")
+        first = trainer.fit(method, domains, checkpoints=folder / precision)
         hashes.append([first, module_hash(method.deployed())])
-        max((folder / "checkpoints").glob("*.ckpt")).unlink()
+        max((folder / precision).glob("*.ckpt")).unlink()
     return hashes
 
 

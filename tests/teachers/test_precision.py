@@ -53,9 +53,10 @@ def test_only_instructions_that_the_cpu_has_are_used(monkeypatch):
     assert Precision.fastest(torch.device("cpu")).int8
     assert not Precision.fastest(torch.device("cpu")).bf16
     monkeypatch.setattr(torch.cuda, "device", nullcontext)
-    for native in (False, True):
-        monkeypatch.setattr(torch.cuda, "is_bf16_supported", lambda including_emulation, native=native: native)
-        assert Precision.fastest(torch.device("cuda")) == Precision(bf16=native)
+    for gpu, name in {(6, 1): "fp32", (7, 0): "fp16", (7, 5): "fp16", (8, 0): "bf16"}.items():
+        monkeypatch.setattr(torch.cuda, "get_device_capability", lambda gpu=gpu: gpu)
+        monkeypatch.setattr(torch.cuda, "is_bf16_supported", lambda including_emulation, gpu=gpu: gpu >= (8, 0))
+        assert str(Precision.fastest(torch.device("cuda"))) == name
     monkeypatch.setattr(torch.cpu, "get_capabilities", lambda: {"neon": True})
     assert Precision.fastest(torch.device("cpu")) == Precision()
 
