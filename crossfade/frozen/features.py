@@ -62,7 +62,12 @@ class FeatureCache:
     """A folder with one file for each frame that an encoder has read, named by a hash of all that determines it.
 
     The folder may be removed at any time, and damaged files in it are computed again. Several threads may use it.
+
+    Attributes:
+        grows: whether what is computed is added to the folder.
     """
+
+    grows = True
 
     def __init__(self, model: FrozenViT, folder: Path | None, precision: Precision | None = None) -> None:
         """Use the encoder of `model` on its device, in float32 by default.
@@ -101,8 +106,9 @@ class FeatureCache:
         if (cached := _read(file)) is not None:
             return cached
         features = _stored_form(compute())
-        with atomic_path(file) as temporary, temporary.open("wb") as opened:
-            np.savez(opened, features=features.numpy())
+        if self.grows:
+            with atomic_path(file) as temporary, temporary.open("wb") as opened:
+                np.savez(opened, features=features.numpy())
         return features
 
     def shape(self, size: Sequence[int]) -> tuple[int, int, int]:

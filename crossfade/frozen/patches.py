@@ -18,7 +18,7 @@ from crossfade.models.batch_norm import batch_norms
 from crossfade.models.frame.base import FrameModel, FrameOutput
 
 MAX_PATCHES = 48_000
-"""The largest number of patches of a domain that are kept in memory: 300 MB with DINOv2-base."""
+"""The largest number of patches of a domain that are kept in memory by default: 300 MB with DINOv2-base."""
 DROPOUT_GROUPS = 8
 """A batch is divided into so many groups of patches, in each of which dropout removes other channels."""
 WARMUP_STEPS = 10

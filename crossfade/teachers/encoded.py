@@ -48,11 +48,13 @@ class EncodedNetwork:
         size: tuple[int, int],
         precision: str,
         context: TeacherContext,
+        max_patches: int = MAX_PATCHES,
     ) -> None:
         """Move the network to the context's device; `precision` is "fastest" or "fp32"."""
         self.network = network.to(context.device)
         self.config = config
         self.size = size
+        self.max_patches = max_patches
         self.device = context.device
         formats = Precision.fastest(context.device) if precision == "fastest" else Precision()
         self.features = FeatureCache(frozen_vit(network), context.cache / FEATURES, formats)
@@ -98,7 +100,7 @@ class EncodedNetwork:
         chosen = []
         for video, k in places:  # the choice depends on the labels alone, so positions can stand in for the features
             labels = None if video.frames[k].label is None else self._fitted(domain).label_of(video, k)
-            most = max(1, (MAX_PATCHES if labels is not None else MAX_PATCHES // 4) // len(places))
+            most = max(1, (self.max_patches if labels is not None else self.max_patches // 4) // len(places))
             chosen.append(Patches.of_frame(positions, labels, most))
         whole = self.caches_whole(domain, places)
 
@@ -112,13 +114,13 @@ class EncodedNetwork:
         """Tell whether all features of some frames are cached; those of unlabeled ones are needed to label them."""
         _, rows, columns = self.features.shape(self._fitted(domain).size)
         is_labeled = all(video.frames[k].label is not None for video, k in places)
-        return not is_labeled or len(places) * rows * columns * MIN_USED_SHARE <= MAX_PATCHES
+        return not is_labeled or len(places) * rows * columns * MIN_USED_SHARE <= self.max_patches
 
     def entries(self, domain: Domain, places: Sequence[Place], *helpers: EntryOf) -> list[Entry]:
         """List what `patches` caches for some frames, or else what some `helpers` do that read them."""
         size = self._fitted(domain).size
         if not helpers and not self.caches_whole(domain, places):
-            return [Entry(self.features.shape(size)[0] * max(1, MAX_PATCHES // len(places)))] * len(places)
+            return [Entry(self.features.shape(size)[0] * max(1, self.max_patches // len(places)))] * len(places)
         kinds: Sequence[EntryOf] = helpers or [self.features.entry]
         return [entry(size, partial(self.image, domain, place)) for entry in kinds for place in places]
 

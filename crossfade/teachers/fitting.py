@@ -20,7 +20,7 @@ from crossfade.data.extra_source import ExtraSource
 from crossfade.data.rest import rest_class
 from crossfade.data.spacing import spread_evenly
 from crossfade.frozen.encoder import frozen_vit
-from crossfade.frozen.patches import MAX_PATCHES, Patches
+from crossfade.frozen.patches import Patches
 from crossfade.models.checkpoint_io import load_model
 from crossfade.models.frame.base import best_classes
 from crossfade.models.shipped import model_path
@@ -155,7 +155,7 @@ class Fitting:
         start = None if head is None else load_model(model_path(head, self.context.root))
         outputs = 0 if extra is None else extra.classes
         built = build_network(self._encoder(extra), config.pretrained, sources.parts, outputs, wanted, start)
-        self.network = EncodedNetwork(*built, config.size, config.precision, self.context)
+        self.network = EncodedNetwork(*built, config.size, config.precision, self.context, config.head.patches)
         self._is_new = start is None
 
     @property
@@ -245,7 +245,7 @@ class Fitting:
     def _learn_target(self, labels: Iterable[Tensor], patches: Sequence[Patches], is_new: bool, term: str) -> None:
         """Train the head on labels (2h, 2w) of the target's frames, and on the labeled patches."""
         network = self.network
-        most = max(1, MAX_PATCHES // len(self.data.frames))
+        most = max(1, self.config.head.patches // len(self.data.frames))
         frames = [
             Patches.of_frame(network.embed(self.data.target, place), ids.to(torch.uint8).numpy(), most)
             for place, ids in zip(self.data.frames, labels, strict=True)

@@ -24,6 +24,8 @@ class FoundationOptions(TeacherOptions):
         pretrained: Load its published weights; without them it is random, which only tests have a use for.
         size: [H, W] at which it reads frames, fitted to their aspect ratio. A patch covers 16 pixels.
         source_frames: The largest number of labeled frames of the source that it reads, chosen for their variety.
+        label_every: Beside the `frames` that it has learned from, it labels one in so many frames of every video,
+            counted from the last; null: no others. Students read only labeled frames, so a long training needs this.
         names: The image-text model that reads the class names: "siglip2-base", or the folder of a SigLIP model; null:
             the names are not used.
         regions: The model that finds the regions which give the labels their outlines: "sam2.1-tiny", or the folder of
@@ -45,6 +47,7 @@ class FoundationOptions(TeacherOptions):
     pretrained: bool = True
     size: tuple[PositiveInt, PositiveInt] = (480, 640)
     source_frames: PositiveInt = 16
+    label_every: PositiveInt | None = Field(default=None, repr=False)
     names: str | None = None
     regions: str | None = None
     extra_source: str = "towns"

@@ -11,7 +11,15 @@ from pydantic import Field, NonNegativeFloat, NonNegativeInt, PositiveFloat, Pos
 from torch import Tensor
 
 from crossfade.data.clip import IGNORE
-from crossfade.frozen.patches import DROPOUT_GROUPS, WARMUP_STEPS, Patches, batch_loss, decode, labeled_loss
+from crossfade.frozen.patches import (
+    DROPOUT_GROUPS,
+    MAX_PATCHES,
+    WARMUP_STEPS,
+    Patches,
+    batch_loss,
+    decode,
+    labeled_loss,
+)
 from crossfade.losses.alignment import class_centroids, mmd
 from crossfade.models.batch_norm import batch_norms
 from crossfade.models.frame.base import FrameModel
@@ -43,6 +51,8 @@ class HeadConfig(Section):
         point_weight: How much an answer of `crossfade review` counts against the head's own prediction; 0: the
             answers are not used.
         alignment: Weight of STCL's alignment, the MMD between the class centroids of both domains.
+        patches: The largest number of patches of a domain that it learns from; self-training takes a quarter as many.
+            They are kept in memory, at 3, 6 or 8 KB each with the small, base or large DINOv2.
     """
 
     source_steps: NonNegativeInt = 300
@@ -54,6 +64,7 @@ class HeadConfig(Section):
     source_weight: NonNegativeFloat = 1.0
     point_weight: NonNegativeFloat = 0.3
     alignment: NonNegativeFloat = 0.0
+    patches: PositiveInt = Field(default=MAX_PATCHES, repr=False)
 
 
 def supervise(

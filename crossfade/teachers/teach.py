@@ -109,6 +109,17 @@ def fitted_version(folder: Path) -> str:
     return "none" if options is None else options.variant
 
 
+def frames_to_label(config: TeacherOptions, target: Domain) -> list[Place]:
+    """List the frames that a teacher labels, in order."""
+    varied = varied_frames(target, config.frames)
+    if not isinstance(config, FoundationOptions) or config.label_every is None:
+        return varied
+    # The count starts at the last frame, which has a past for a network that reads several.
+    wanted = {frame for video in target.videos for frame in video.frames[:: -config.label_every]}
+    wanted |= {video.frames[k] for video, k in varied}
+    return [(video, k) for video in target.videos for k, frame in enumerate(video.frames) if frame in wanted]
+
+
 def label_target(
     config: TeacherOptions,
     fitted: Path,
@@ -125,7 +136,7 @@ def label_target(
     Args:
         fitted: the folder that `fit_teacher` has written.
         start: the source model with the target's classes; it is moved to the context's device. None: there is none.
-        frames: the frames to label; None: `varied_frames` chooses them.
+        frames: the frames to label; None: `frames_to_label` chooses them.
         candidates: students that vote beside the teacher; see `Referee`.
         labeled_target: the target with a few true labels, which judge the candidates and join the pseudo-labels.
 
@@ -147,11 +158,14 @@ def label_target(
             raise DownloadError("no teacher could be downloaded, and there is no source model to take its place")
         teacher = ModelTeacher(start, SOURCE_MODEL_AVERAGING)
         refine = refine.model_copy(update={"start_weight": 0.0})
-    places = frames or varied_frames(target, config.frames)
+    places = frames or frames_to_label(config, target)
     understood = Understood.read(fitted)
     outlines = None
     if isinstance(teacher, FoundationTeacher) and isinstance(options, FoundationOptions):
         outlines = teacher.outlines(options, context, fitted)
+        if options.label_every is not None:  # each frame is read once, and its features are larger than itself
+            for reader in (teacher.network, *(candidates.students.values() if candidates else ())):
+                reader.features.grows = False
     referee = None
     if candidates is not None:
         alone = Refiner(teacher, start, candidates.coarse(target), places, refine, outlines, device=context.device)

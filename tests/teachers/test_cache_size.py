@@ -7,16 +7,20 @@ from types import SimpleNamespace
 import pytest
 import torch
 from helpers.small_adaptation import TEACHER
+from helpers.tiny_sam import tiny_sam
 from helpers.tiny_siglip import tiny_siglip
 from helpers.toy_video import SPACE, video_on_disk
 
 from crossfade.errors import UserError
 from crossfade.frozen import features
+from crossfade.models.factory import VideoNetworkConfig, build_video_network
 from crossfade.models.frame.frozen_vit import FrozenViT
 from crossfade.teachers import encoded
 from crossfade.teachers.base import TeacherContext
+from crossfade.teachers.candidates import PRETRAINED, Candidates, Student
 from crossfade.teachers.foundation_options import FoundationOptions
-from crossfade.teachers.teach import fit_teacher
+from crossfade.teachers.select import varied_frames
+from crossfade.teachers.teach import fit_teacher, label_target
 
 FRAME = 256 * 12 * 18 * 2
 """The bytes of the features of one frame."""
@@ -28,14 +32,15 @@ def fit(request, tmp_path, monkeypatch):
     source, target = video_on_disk(tmp_path / "source"), video_on_disk(tmp_path / "target", 12, labeled=False)
     places = [(target.videos[0], k) for k in (8, 9, 10, 11)]  # which the source lacks
     names = str(tiny_siglip()) if request.param == "with names" else None
-    config = FoundationOptions(**TEACHER | {"size": (192, 288), "names": names})
     context = TeacherContext(SPACE, tmp_path, tmp_path / "cache", torch.device("cpu"))
     calls, encode = [], FrozenViT.encode
     monkeypatch.setattr(FrozenViT, "encode", lambda *given: calls.append(1) or encode(*given))
     monkeypatch.setattr(features, "MIN_ANNOUNCED", 0)
 
-    def fitted():
+    def fitted(patches=48_000):
         calls.clear()
+        head = TEACHER["head"] | {"patches": patches}
+        config = FoundationOptions(**TEACHER | {"size": (192, 288), "names": names, "head": head})
         fit_teacher(config, source, target, None, context, tmp_path / "teacher", 0, frames=places)
         return (tmp_path / "teacher/model.safetensors").read_bytes(), len(calls)
 
@@ -52,9 +57,8 @@ def leave_free(monkeypatch, size):
 
 @pytest.mark.parametrize("patches", [48_000, 60])
 def test_the_announced_size_is_that_on_the_disk(fit, patches, tmp_path, monkeypatch, caplog):
-    monkeypatch.setattr(encoded, "MAX_PATCHES", patches)
     monkeypatch.setattr(features, "readable", str)
-    fit()
+    fit(patches)
     said = re.search(rf"the teacher's features take about (\d+) in {tmp_path}/cache/features", caplog.text)
     assert 0 <= int(said[1]) - sum(sizes(tmp_path)) < 4096 * len(sizes(tmp_path))
 
@@ -74,11 +78,30 @@ def test_only_what_is_missing_needs_room_and_no_frame_is_encoded_without_it(fit,
 
 
 def test_of_source_frames_with_few_used_patches_only_these_are_cached(fit, tmp_path, monkeypatch):
-    monkeypatch.setattr(encoded, "MAX_PATCHES", 60)
-    weights, _ = fit()
+    weights, _ = fit(60)
     assert sum(size > FRAME for size in sizes(tmp_path)) == 4
-    assert fit() == (weights, 0)
+    assert fit(60) == (weights, 0)
     shutil.rmtree(tmp_path / "cache")
     monkeypatch.setattr(encoded, "MIN_USED_SHARE", 0)
-    assert fit() == (weights, 7)
+    assert fit(60) == (weights, 7)
     assert sum(size > FRAME for size in sizes(tmp_path)) == 7
+
+
+def test_further_frames_get_the_same_labels_without_growing_the_cache(tmp_path):
+    source, target = video_on_disk(tmp_path / "source"), video_on_disk(tmp_path / "target", 12, labeled=False)
+    context = TeacherContext(SPACE, tmp_path, tmp_path / "cache", torch.device("cpu"))
+    frame = {"kind": "detailed_vit", "encoder": "test_vit", "pretrained": False, "channels": 8}
+    student = build_video_network(VideoNetworkConfig(frame=frame), 4)
+
+    def labeled(every, places):
+        options = {"frames": 2, "label_every": every, "propagate": 0, "regions": str(tiny_sam())}
+        config, folder = FoundationOptions(**TEACHER | options), tmp_path / str(every)
+        fit_teacher(config, source, target, None, context, tmp_path / "teacher", 0)
+        before, candidates = len(sizes(tmp_path)), Candidates({PRETRAINED: Student.of(student, context)}, [1] * 4)
+        label_target(config, tmp_path / "teacher", None, target, context, folder, places, candidates)
+        return {int(file.stem): file.read_bytes() for file in folder.glob("0*.png")}, len(sizes(tmp_path)) > before
+
+    labels, has_grown = labeled(5, None)
+    assert labels.keys() == {1, 6, 11} | {k for _, k in varied_frames(target, 2)}
+    assert not has_grown
+    assert labeled(None, [(target.videos[0], k) for k in sorted(labels)]) == (labels, True)

@@ -31,11 +31,12 @@ networks:
 teachers:              # teachers write pseudo-labels for the target before a recipe is trained
   dinov2:
     preset: dinov2     # a head on a frozen DINOv2, which is trained on the source and adapts to the target
-    encoder: dinov2-large   # this and the next four keys: the budget of a GPU
+    encoder: dinov2-large   # this and the next five keys: the budget of a GPU
     size: [512, 1024]
     source_frames: 1000
-    frames: 1000
-    head: {source_steps: 3000, target_steps: 400}
+    frames: 300
+    label_every: 3     # the last frame of every snippet; optical flow labels the two before it
+    head: {source_steps: 3000, target_steps: 400, patches: 192000}
     optional: false    # a result must not come from a smaller teacher
     towns: 0           # no other data than the pair's source, as in the published settings,
     street_head: false # and no head that was trained on other data

@@ -4,7 +4,7 @@ import numpy as np
 import torch
 
 from crossfade.data.clip import IGNORE
-from crossfade.frozen.patches import MAX_PATCHES, Patches
+from crossfade.frozen.patches import Patches
 from crossfade.teachers.answers.correction import Corrected, Corrector
 from crossfade.teachers.base import LabeledPoint, Log, TeacherData
 from crossfade.teachers.head import HeadConfig, supervise
@@ -33,7 +33,7 @@ def learn_answers(
     for place in places:
         ids = corrected.labels(place, wary=True)
         ids[np.isin(ids, [k for k in network.frame.unknown if k not in new])] = IGNORE
-        parts.append(Patches.of_frame(network.embed(data.target, place), ids, max(1, MAX_PATCHES // len(places))))
+        parts.append(Patches.of_frame(network.embed(data.target, place), ids, max(1, config.patches // len(places))))
     network.add_outputs(new)
     bf16 = network.features.precision.bf16
     supervise(network.frame, [Patches.joined(parts)], config, False, log, term="answers", bf16=bf16)
