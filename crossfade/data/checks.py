@@ -10,6 +10,7 @@ from crossfade.data.images import Palette, split_ref
 from crossfade.data.label_space import IGNORE, OWN, LabelSpace
 from crossfade.data.manifest import Manifest, Video, optical_flow_file
 from crossfade.data.manifest_io import hash_files
+from crossfade.data.scans import scan
 from crossfade.errors import UserError
 from crossfade.optical_flow.archive import OpticalFlowArchive, check_fits
 
@@ -50,13 +51,14 @@ def check_videos(manifest: Manifest, splits: tuple[str, ...]) -> None:
                 f"video {video.split}/{video.name} of data set '{manifest.data_set}' has no frames: remove the video"
             )
         check_times(manifest, video)
-        for frame in video.frames:
-            size = manifest.image(frame.image).shape[:2]
-            if size != tuple(video.size):
-                raise UserError(
-                    f"{manifest.root / split_ref(frame.image)[0]} ({frame.image}) is {size[1]}x{size[0]}, but frames "
-                    f"of video {video.split}/{video.name} are {video.size[1]}x{video.size[0]}: resize them to one size"
-                )
+    frames = [(video, frame) for video in manifest.split(*splits) for frame in video.frames]
+    sizes = scan(lambda ref: manifest.image(ref).shape[:2], [frame.image for _, frame in frames])
+    for (video, frame), size in zip(frames, sizes, strict=True):
+        if size != tuple(video.size):
+            raise UserError(
+                f"{manifest.root / split_ref(frame.image)[0]} ({frame.image}) is {size[1]}x{size[0]}, but frames "
+                f"of video {video.split}/{video.name} are {video.size[1]}x{video.size[0]}: resize them to one size"
+            )
 
 
 def check_times(manifest: Manifest, video: Video) -> None:
@@ -76,20 +78,17 @@ def count_classes(manifest: Manifest, splits: tuple[str, ...], space: LabelSpace
     has an id without a mapping, or has a palette that contradicts the other labels or the user's class colors.
     """
     counts, palette = np.zeros(256, np.int64), Palette()
-    for video in manifest.split(*splits):
-        for frame in video.frames:
-            if frame.label is None:
-                continue
-            raw = manifest.label(frame.label)
-            if raw.shape != tuple(video.size):
-                raise UserError(
-                    f"label image {frame.label} of '{manifest.data_set}' is {raw.shape[1]}x{raw.shape[0]}, its frame "
-                    f"{video.size[1]}x{video.size[0]}: resize the label to the frame's size"
-                )
-            if manifest.reading.labels == "palette":
-                palette.check(manifest.root, frame.label, raw)
-            mapped = space.map(raw, manifest.labels, str(manifest.root / frame.label))
-            counts += np.bincount(mapped.ravel(), minlength=256)
+    labeled = [(video, frame.label) for video in manifest.split(*splits) for frame in video.frames if frame.label]
+    for (video, ref), raw in zip(labeled, scan(manifest.label, [ref for _, ref in labeled]), strict=True):
+        if raw.shape != tuple(video.size):
+            raise UserError(
+                f"label image {ref} of '{manifest.data_set}' is {raw.shape[1]}x{raw.shape[0]}, its frame "
+                f"{video.size[1]}x{video.size[0]}: resize the label to the frame's size"
+            )
+        if manifest.reading.labels == "palette":
+            palette.check(manifest.root, ref, raw)
+        mapped = space.map(raw, manifest.labels, str(manifest.root / ref))
+        counts += np.bincount(mapped.ravel(), minlength=256)
     if manifest.labels == OWN:
         check_colors(palette.colors, space, f"label images of '{manifest.data_set}'")
     return counts[: len(space.classes)]

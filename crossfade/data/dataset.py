@@ -1,6 +1,6 @@
 """A source or target domain as a data set of short clips, or as whole videos."""
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 from pathlib import Path
@@ -17,6 +17,7 @@ from crossfade.data.images import read_image, read_label
 from crossfade.data.input_size import InputSize, original_shape
 from crossfade.data.label_space import LabelSpace
 from crossfade.data.manifest import Manifest, Video, optical_flow_file
+from crossfade.data.scans import scan, stored
 from crossfade.errors import UserError
 from crossfade.optical_flow.archive import MAX_UPSCALING, OpticalFlowArchive, check_fits
 from crossfade.optical_flow.field import OpticalFlow
@@ -52,6 +53,7 @@ class Domain:
             exist; see crossfade/data/shards.py.
         taught: whether its labels are pseudo-labels, which every method may use.
         allows_flips: whether a horizontally flipped frame has the same classes.
+        scans: a folder for what was found by reading many frames or labels; see `stored`.
     """
 
     manifest: Manifest
@@ -62,6 +64,7 @@ class Domain:
     shards: Path | None = None
     taught: bool = False
     allows_flips: bool = field(default=True, kw_only=True, repr=False)
+    scans: Path | None = field(default=None, kw_only=True, repr=False, compare=False)
 
     @property
     def videos(self) -> tuple[Video, ...]:
@@ -113,6 +116,11 @@ class Domain:
     def without_shards(self) -> "Domain":
         """Return a copy of the domain that reads the original files instead of the pre-resized copies (shards)."""
         return replace(self, shards=None)
+
+    def stored(self, refs: Sequence[str], settings: object, compute: Callable[[], np.ndarray]) -> np.ndarray:
+        """Compute something from files of this domain, unless another stage has; see `crossfade.data.scans.stored`."""
+        folder = self.scans if type(self) is Domain else None  # a subclass may show the same files otherwise
+        return stored(folder, self.manifest, refs, (settings, *self.size, RESIZE_VERSION), compute)
 
     def _map_label(self, raw: np.ndarray, ref: str) -> np.ndarray:
         mapped = self.label_space.map(raw, self.manifest.labels, str(self.manifest.root / ref))
@@ -257,12 +265,18 @@ class ClipDataset(Dataset[Clip]):
         """Count the pixels of K classes in the newest frames of N clips, as (N, K) int64; reads all labels."""
         if not self.labels:
             raise ValueError("classes cannot be counted in an unlabeled data set")
-        classes = len(self.domain.label_space.classes)
+        space, manifest = self.domain.label_space, self.domain.manifest
+        classes = len(space.classes)
+
+        def count(item: tuple[int, int]) -> np.ndarray:
+            v, now = item
+            return np.bincount(self._reader.sized(v).label_of(self.videos[v], now).ravel(), minlength=256)[:classes]
+
+        refs = [*filter(None, (manifest.ego_mask, *(self.videos[v].frames[now].label for v, now in self.items)))]
+        settings = "class counts", classes, space.table(manifest.labels).tolist(), self._reader.crop
         # One array, because a small one for each label would keep the heap from reusing that label's memory.
-        counts = np.zeros((len(self.items), classes), np.int64)
-        for row, (v, now) in zip(counts, self.items, strict=True):
-            row[:] = torch.bincount(self._reader.label(v, now).flatten(), minlength=256)[:classes].numpy()
-        return counts
+        row = np.dtype((np.int64, (classes,)))
+        return self.domain.stored(refs, settings, lambda: np.fromiter(scan(count, self.items), row))
 
     def _frames(self, v: int, now: int) -> list[int]:
         """List the frame indices of the clip whose newest frame is `now`, oldest first."""
@@ -334,7 +348,7 @@ class _Reader:
     def _videos(self) -> tuple[Video, ...]:
         return self.domain.videos
 
-    def _sized(self, v: int) -> Domain:
+    def sized(self, v: int) -> Domain:
         """Return the domain at the size at which video number `v` is read."""
         if self.crop is None:
             return self.domain
@@ -351,7 +365,7 @@ class _Reader:
         """Read frame `k` of video `v`, (1, 3, H, W) uint8."""
         if (v, k) in self.images:
             return self.images[v, k]
-        tensor = torch.from_numpy(self._sized(v).image(self._videos[v], k)).permute(2, 0, 1)[None].contiguous()
+        tensor = torch.from_numpy(self.sized(v).image(self._videos[v], k)).permute(2, 0, 1)[None].contiguous()
         if self.keep:
             self.images[v, k] = tensor
         return tensor
@@ -361,8 +375,8 @@ class _Reader:
         if (v, k) in self.label_maps:
             return self.label_maps[v, k].long()
         if self._videos[v].frames[k].label is None:
-            return torch.full(self._sized(v).size, IGNORE)
-        tensor = torch.from_numpy(self._sized(v).label_of(self._videos[v], k).copy())
+            return torch.full(self.sized(v).size, IGNORE)
+        tensor = torch.from_numpy(self.sized(v).label_of(self._videos[v], k).copy())
         if self.keep:
             self.label_maps[v, k] = tensor
         return tensor.long()
@@ -371,10 +385,10 @@ class _Reader:
         """Read the optical flow i→j at the domain's size; zero and nowhere valid if there is none."""
         archive = self._archive(v)
         if archive is None or (i, j) not in archive.pairs:
-            h, w = self._sized(v).size
+            h, w = self.sized(v).size
             return OpticalFlow(torch.zeros(1, 2, h, w), torch.zeros(1, 1, h, w, dtype=torch.bool))
         with archive:
-            return archive.read_tensors(i, j, self._sized(v).size)
+            return archive.read_tensors(i, j, self.sized(v).size)
 
     def _archive(self, v: int) -> OpticalFlowArchive | None:
         """Return a video's optical flow archive, closed, because there may be more videos than file descriptors."""

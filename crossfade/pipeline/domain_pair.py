@@ -158,7 +158,8 @@ class DomainPair:
     def _unsharded(self, side: str, splits: tuple[str, ...]) -> Domain:
         folder = self._index(side)["optical_flow"]
         optical_flow = None if folder is None else self.workspace.root / folder
-        return Domain(self._manifest(side), optical_flow, self.label_space, self.config.size, splits)
+        scans = self.workspace.predictions / "scans"
+        return Domain(self._manifest(side), optical_flow, self.label_space, self.config.size, splits, scans=scans)
 
     def _shards(self, side: str) -> Path | None:
         """Return the folder of a domain's resized frame copies (shards), or None if CROSSFADE_SHARDS is unset."""

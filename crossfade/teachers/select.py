@@ -9,7 +9,9 @@ import numpy as np
 from numpy.typing import NDArray
 
 from crossfade.data.dataset import Domain, Place
+from crossfade.data.scans import scan
 from crossfade.data.spacing import spread_evenly, spread_irregularly
+from crossfade.versions import TEACHING
 
 CANDIDATES_PER_FRAME = 12
 """At most so many frames are looked at for each one that is chosen, which bounds time and memory."""
@@ -41,17 +43,24 @@ def _batches(domain: Domain, labeled: bool) -> list[list[Place]]:
 def _typical(domain: Domain, places: list[Place], count: int, labeled: bool) -> list[Place]:
     if len(places) <= count:
         return places
+    places = (spread_irregularly if labeled else spread_evenly)(places, CANDIDATES_PER_FRAME * count)
+    refs = [video.frames[k].image for video, k in places]
+    chosen = domain.stored(refs, ("varied frames", count, TEACHING), lambda: _centers(domain, places, count))
+    return [places[k] for k in chosen]
+
+
+def _centers(domain: Domain, places: list[Place], count: int) -> np.ndarray:
+    """Cluster frames, and return the sorted positions of those that are nearest to the centers."""
     from sklearn.cluster import KMeans  # imported here because it takes a while to load
     from threadpoolctl import threadpool_limits
 
-    places = (spread_irregularly if labeled else spread_evenly)(places, CANDIDATES_PER_FRAME * count)
-    looks, first = np.unique([_look(domain.image(*place)) for place in places], axis=0, return_index=True)
+    looks, first = np.unique([*scan(lambda place: _look(domain.image(*place)), places)], axis=0, return_index=True)
     with threadpool_limits(1):  # sums of several threads differ in their last digit, and with them the choice
         clusters = KMeans(min(count, len(looks)), n_init=1, random_state=0).fit(looks)
         distances = clusters.transform(looks)
     own = clusters.labels_[:, None] == np.arange(clusters.n_clusters)
     typical = np.where(own, distances, np.inf).argmin(0)
-    return [places[k] for k in np.unique(first[typical])]
+    return np.unique(first[typical])
 
 
 def _look(image: NDArray[np.uint8]) -> NDArray[np.float32]:

@@ -1,6 +1,6 @@
 """Choose the labeled frames that a foundation teacher learns from, and decide whether an extra source joins them."""
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Self
 
@@ -12,6 +12,7 @@ from torch import Tensor
 from crossfade.data.clip import IGNORE
 from crossfade.data.dataset import Domain, Place
 from crossfade.data.extra_source import ExtraSource, Parts
+from crossfade.data.scans import scan
 from crossfade.data.spacing import spread_evenly
 from crossfade.errors import unknown_name
 from crossfade.models.frame.frozen_vit import BLOCKS
@@ -84,8 +85,11 @@ def _source_frames(domain: Domain | None, count: int, parts: Parts) -> list[Plac
         return []
     chosen = varied_frames(domain, count, labeled=True)
     missing = {k for k, ids in enumerate(parts) if not ids} - _classes_in(domain, chosen)
-    for place in labeled_frames(domain) if missing else ():
-        if missing and (found := missing & _classes_in(domain, [place])):
+    places = labeled_frames(domain) if missing else []
+    for place, shown in zip(places, _classes_of_each(domain, places), strict=True):
+        if not missing:
+            break
+        if found := missing & shown:
             chosen.append(place)
             missing -= found
     return chosen
@@ -95,4 +99,8 @@ def _classes_in(domain: Domain | None, places: Sequence[Place]) -> set[int]:
     """Return the ids of the classes that occur in the labels of some frames."""
     if domain is None:
         return set()
-    return {int(k) for place in places for k in np.unique(domain.label_of(*place))} - {IGNORE}
+    return set[int]().union(*_classes_of_each(domain, places))
+
+
+def _classes_of_each(domain: Domain, places: Sequence[Place]) -> Iterator[set[int]]:
+    return scan(lambda place: {*np.unique(domain.label_of(*place)).tolist()} - {IGNORE}, places)
