@@ -6,7 +6,8 @@
 # `meta` also declares a stage's resources on a cluster: gpu, cpus, memory (GiB), hours, and whether it resumes after its
 # time limit. `Resources` in tasks/graph.py has the defaults. With `gpu_if`, a stage gets a GPU only if its section of
 # params.yaml has the given values. `local` stages read files that other machines may lack; without a shared disk they
-# run where the flow was started. Changing any of these reruns no stage.
+# run where the flow was started. Changing any of these reruns no stage. With `max_cpus`, a stage gets its GPU's share of
+# a node's cores, up to that number.
 vars:
   - teachers: {}   # for a params.yaml without that section
 
@@ -79,7 +80,7 @@ stages:
       - artifacts/pairs/${item.pair}/source.json
     outs:
       - artifacts/pretrained/${item.pair}/seed-${item.seed}/${item.network}
-    meta: {gpu: 1, memory: 8, resumes: true}
+    meta: {gpu: 1, max_cpus: 16, memory: 8, resumes: true}
 
   # The next two write beside the pretrained networks, so that the recipes, which read that whole folder, follow them.
   teach:
@@ -93,7 +94,7 @@ stages:
       - artifacts/pairs/${item.pair}
     outs:
       - artifacts/pretrained/${item.pair}/seed-${item.seed}/${item.teacher}.teacher
-    meta: {gpu: 1, memory: 8, resumes: true}   # from its feature cache
+    meta: {gpu: 1, max_cpus: 16, memory: 8, resumes: true}   # from its feature cache
 
   label:
     matrix: {pair: "${pairs}", teacher: "${teachers}", network: "${networks}", seed: "${seeds}"}
@@ -105,7 +106,7 @@ stages:
       - artifacts/pretrained/${item.pair}/seed-${item.seed}/${item.network}
     outs:
       - artifacts/pretrained/${item.pair}/seed-${item.seed}/${item.teacher}.${item.network}.labels
-    meta: {gpu: 1, memory: 8}
+    meta: {gpu: 1, max_cpus: 16, memory: 8}
 
   adapt:
     matrix: {pair: "${pairs}", recipe: "${recipes}", seed: "${seeds}"}
@@ -116,7 +117,7 @@ stages:
       - artifacts/pretrained/${item.pair}/seed-${item.seed}
     outs:
       - artifacts/models/${item.pair}/${item.recipe}/seed-${item.seed}
-    meta: {gpu: 1, memory: 8, resumes: true}
+    meta: {gpu: 1, max_cpus: 16, memory: 8, resumes: true}
 
   evaluate:
     matrix: {pair: "${pairs}", recipe: "${recipes}", seed: "${seeds}"}
@@ -145,7 +146,7 @@ stages:
       - artifacts/models/${item.pair}/${item.recipe.start}/seed-${item.seed}
     outs:
       - artifacts/models/${item.pair}/${item.recipe.name}/seed-${item.seed}
-    meta: {gpu: 1, memory: 8, resumes: true, pair: "${item.pair}", recipe: "${item.recipe.name}", seed: "${item.seed}"}
+    meta: {gpu: 1, max_cpus: 16, memory: 8, resumes: true, pair: "${item.pair}", recipe: "${item.recipe.name}", seed: "${item.seed}"}
 
   evaluate_continued:
     matrix: {pair: "${pairs}", recipe: "${continued}", seed: "${seeds}"}

@@ -6,7 +6,7 @@ import subprocess
 import sys
 import threading
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any, Self
 
@@ -28,6 +28,9 @@ DVC = (str(Path(sys.executable).with_name("dvc")), "--wait-for-lock")
 REPRO = (sys.executable, "-m", "tasks.repro")
 """The command that runs `dvc repro` for one stage, whose name must be appended."""
 
+LOADER_GIB = 0.5
+"""The memory of the data loader process that a further core runs."""
+
 _DVC_API_LOCK = threading.Lock()
 """Serializes calls of DVC's Python API, which is not thread-safe."""
 
@@ -46,6 +49,7 @@ class Resources:
         memory: GiB; None = as much as the cluster gives by default.
         hours: the time limit; None = the cluster's default.
         resumes: whether a stopped stage resumes from a checkpoint, so that it may take longer than `hours` in total.
+        max_cpus: a stage with a GPU gets up to so many cores, if the nodes have them for each GPU.
     """
 
     gpu: int = 0
@@ -53,6 +57,18 @@ class Resources:
     memory: float | None = None
     hours: float | None = None
     resumes: bool = False
+    max_cpus: int = 0
+
+    def on(self, nodes: Iterable[tuple[float, float]]) -> Self:
+        """Raise the request to a GPU's share of the cores, given the cores and GPUs of each node.
+
+        The smallest share counts, so that the stage still fits every node and leaves no other GPU without cores.
+        """
+        if not self.gpu or self.max_cpus <= self.cpus:
+            return self
+        share = min((self.gpu * cores / gpus for cores, gpus in nodes if gpus >= self.gpu), default=0)
+        more = max(0, int(min(share, self.max_cpus)) - self.cpus)
+        return replace(self, cpus=self.cpus + more, memory=self.memory and self.memory + more * LOADER_GIB)
 
     @classmethod
     def of(cls, stage: str, meta: Mapping[str, Any], sections: Iterable[Any] = ()) -> Self:

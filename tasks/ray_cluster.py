@@ -108,7 +108,8 @@ class Ray(Engine):
             if stage.is_done():
                 yield from self._here.call(push([stage.name]), dict(os.environ))
             return
-        needs = stage.resources
+        nodes = (node["Resources"] for node in self._ray.nodes() if node["Alive"])
+        needs = stage.resources.on((node.get("CPU", 0), node.get("GPU", 0)) for node in nodes)
         carried = {
             name: value for name, value in environment(needs.cpus).items() if name.startswith(INHERITED_PREFIXES)
         }

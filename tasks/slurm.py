@@ -46,6 +46,9 @@ UNREACHABLE = re.compile(r"contact|timed out|temporarily|zero bytes", re.IGNOREC
 RETRYABLE = re.compile(rf"{UNREACHABLE.pattern}|Max\w*Submit|inactive or drain", re.IGNORECASE)
 """Errors of sbatch that are worth a retry: those of `UNREACHABLE`, limits on submitted jobs, and maintenance."""
 
+GPUS = re.compile(r"\bgpu(?::[^:,(]+)?:(\d+)")
+"""Matches the counts in what sinfo says about a node's devices, such as gpu:4 or gpu:a100:4(S:0-1)."""
+
 
 @dataclass(frozen=True)
 class _Job:
@@ -188,7 +191,7 @@ class Slurm(Engine):
 
     def _requests(self, stage: Stage) -> list[str]:
         """Translate a stage's resources into options of sbatch."""
-        needs = stage.resources
+        needs = stage.resources.on(self._nodes())
         return [
             f"--cpus-per-task={needs.cpus}",
             *([f"--gres=gpu:{needs.gpu}"] if needs.gpu else []),
@@ -197,6 +200,15 @@ class Slurm(Engine):
             *([f"--signal=B:USR1@{CHECKPOINT_NOTICE_SECONDS}"] if needs.resumes else []),
             *self._options,
         ]
+
+    def _nodes(self) -> Iterator[tuple[int, int]]:
+        """Yield the cores and GPUs of each kind of node in the partition; none if the options fix the request."""
+        if any(option.startswith(("--cpus-per-", "--gres=none", "--mem=")) for option in self._options):
+            return
+        partition = [option for option in self._options if option.startswith("--partition=")]
+        listed = _call("sinfo", "--exact", "--noheader", "--format=%c %G", *partition).stdout
+        for cores, devices in re.findall(r"^(\d+) (.*)", listed, re.MULTILINE):
+            yield int(cores), sum(map(int, GPUS.findall(devices)))
 
     def _query_jobs(self, since: float = 0.0) -> dict[str, _Job]:
         """Return this user's jobs by id, from a query made after `since` and at most `POLL_SECONDS` ago.

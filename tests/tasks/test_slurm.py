@@ -105,3 +105,27 @@ def test_a_job_waits_for_nodes_that_are_down(answers, reason):
     (line,) = slurm.Slurm().run(STAGE)
     assert line == f"job 1 waits for nodes that are down, drained or reserved ({reason}): see sinfo"
     assert answers["canceled"] == []
+
+
+@pytest.mark.parametrize(
+    ("nodes", "options", "cores", "gib"),
+    [
+        ("128 gpu:a100:4(S:0-1)\n8 (null)\n", "", 16, 14),
+        ("128 gpu:4\n32 gpu:2080:2(S:0),gpu:t4:2(S:1),shard:8\n", "", 8, 10),
+        ("4 gpu:1\n", "", 4, 8),
+        ("8 gpu:4\n", "", 4, 8),
+        ("", "", 4, 8),
+        ("128 gpu:4\n", ",mem=8G", 4, 8),
+    ],
+)
+def test_a_gpu_gets_its_share_of_the_cores_with_memory_for_their_loaders(monkeypatch, nodes, options, cores, gib):
+    calls = {}
+
+    def call(command, *given, script=None):
+        calls[command] = given
+        return CompletedProcess(command, 0, nodes if command == "sinfo" and "--partition=gpu" in given else "", "")
+
+    monkeypatch.setattr(slurm, "_call", call)
+    stage = Stage("adapt", (), (), (), Resources(gpu=1, max_cpus=16, memory=8), local=False, alone=False)
+    slurm.Slurm(f"partition=gpu{options}").check([stage])
+    assert {f"--cpus-per-task={cores}", f"--mem={1024 * gib}M"} <= {*calls["sbatch"]}
