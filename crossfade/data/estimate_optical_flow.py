@@ -2,7 +2,9 @@
 
 import hashlib
 import json
+import math
 import multiprocessing
+import tempfile
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
@@ -14,17 +16,20 @@ import numpy as np
 import torch
 from numpy.typing import NDArray
 
+from crossfade.data.dataset import resize_frame
 from crossfade.data.files import FileState, file_states, have_changed, note_files
 from crossfade.data.images import split_ref
 from crossfade.data.manifest import Manifest, Video, optical_flow_file
 from crossfade.data.manifest_io import hash_cache, hash_files
 from crossfade.data.published_optical_flow import Published, check_published
+from crossfade.data.spacing import spread_evenly
 from crossfade.errors import UserError
 from crossfade.io.files import expanded, read_json, read_note, sha256, write_json
+from crossfade.io.room import check_disk, free_disk
 from crossfade.io.workers import in_processes
 from crossfade.optical_flow.archive import OpticalFlowArchive, OpticalFlowWriter, check_fits
 from crossfade.optical_flow.config import OpticalFlowConfig
-from crossfade.optical_flow.estimators import build_estimator
+from crossfade.optical_flow.estimators import SMALLEST_FRAME, build_estimator
 from crossfade.optical_flow.warp import forward_backward_validity
 from crossfade.progress import ProgressBar
 from crossfade.versions import OPTICAL_FLOW, up_to_date
@@ -34,6 +39,11 @@ GAP_TOLERANCE_SECONDS = 1e-6
 
 INDEX = "index.json"
 """The file that lists the archives; it is written last."""
+
+SAMPLED_PAIRS = 6
+"""The number of pairs of frames from which the size of a data set's optical flow is extrapolated."""
+MAX_BYTES_PER_PIXEL = 6
+"""More than a vector takes without compression, with its validity and its half-size copy."""
 
 RECORDED_PARAMETERS = (
     "estimator", "preset", "weights", "spans", "max_gap", "relative_tolerance", "absolute_tolerance",
@@ -69,6 +79,17 @@ class _Job:
             return []
         return neighbors([frame.time for frame in self.video.frames], self.config.spans, self.config.max_gap)
 
+    @property
+    def reduced(self) -> tuple[int, int] | None:
+        """The (H, W) to which the frames are shrunk, if they are."""
+        size = self.config.size
+        return size if size is not None and math.prod(size) < math.prod(self.video.size) else None
+
+    @property
+    def pixels(self) -> int:
+        """The number of vectors in the archive."""
+        return 2 * len(self.pairs) * math.prod(self.reduced or self.video.size)
+
     @cached_property
     def origin(self) -> dict[str, Any]:
         """The parameters and the hash of the inputs, which the archive stores to detect that it is out of date."""
@@ -91,7 +112,7 @@ def estimate_data_set(
     `after_each` is called after each video, in place of drawing a progress bar.
 
     Raises a UserError if a frame cannot be read or differs in size from its video, exact optical flow is configured but
-    the data set has none, optical flow is too large to be stored, or the estimator's weights are missing.
+    the data set has none, optical flow is too large for its format or the disk, or the estimator lacks its weights.
     """
     bare = replace(manifest, videos=(), files=None)  # a worker needs neither
     longest = max((len(video.frames) for video in manifest.videos), default=0)
@@ -113,6 +134,9 @@ def estimate_data_set(
     if missing:
         if config.estimator not in ARCHIVE_FILLERS:
             build_estimator(config, device)  # raises an error for missing weights before any work
+        if MAX_BYTES_PER_PIXEL * sum(job.pixels for job in missing) > free_disk(folder):  # or no sample is needed
+            advice = f"set a smaller `size` or fewer `spans` in optical_flow.{manifest.data_set}"
+            check_disk(folder, missing_bytes(manifest, config, folder), "the optical flow", advice)
         title, done = f"optical flow of {manifest.data_set}", len(jobs) - len(missing)
         with ProgressBar(title, len(jobs), completed=done, shown=after_each is None) as bar:
             for _ in _run(missing, workers):
@@ -142,6 +166,25 @@ def estimate_data_set(
     note_files(folder, before, _input_file_states(config))
 
 
+def missing_bytes(manifest: Manifest, config: OpticalFlowConfig, folder: Path) -> int:
+    """Estimate the size of the archives that a folder lacks, from a sample; errors as in `estimate_data_set`.
+
+    How well optical flow compresses depends on the scene. DIS stands in for estimators that need files or a GPU.
+    """
+    jobs = [_Job(manifest, video, config, {}, optical_flow_file(folder, video), "cpu", {}) for video in manifest.videos]
+    jobs = [job for job in jobs if not job.path.is_file()]
+    quick = config if config.estimator in ("dis", "farneback") else OpticalFlowConfig(size=config.size)
+    stored = pixels = 0
+    with tempfile.TemporaryDirectory() as temporary:
+        for job, pair in spread_evenly([(job, pair) for job in jobs for pair in job.pairs], SAMPLED_PAIRS):
+            if min(job.video.size) >= SMALLEST_FRAME:
+                with OpticalFlowWriter(Path(temporary, "sample"), job.video.size, reduced=job.reduced) as writer:
+                    _estimate_from_frames(replace(job, config=quick), [pair], writer)
+                stored += writer.path.stat().st_size
+                pixels += 2 * math.prod(writer.size)
+    return stored * sum(job.pixels for job in jobs) // max(pixels, 1)
+
+
 def neighbors(times: Sequence[float], spans: Sequence[int], max_gap: float) -> list[tuple[int, int]]:
     """List the frame pairs (i, i - s) for all `spans` s that are at most `max_gap` seconds apart, in order of i."""
     return [
@@ -169,7 +212,9 @@ def _use_one_thread() -> None:
 
 def _estimate_video(job: _Job) -> None:
     size, frames = job.video.size, len(job.video.frames)
-    with OpticalFlowWriter(job.path, size, job.video.name, frames, job.origin, job.video.content) as writer:
+    with OpticalFlowWriter(
+        job.path, size, job.video.name, frames, job.origin, job.video.content, job.reduced
+    ) as writer:
         ARCHIVE_FILLERS.get(job.config.estimator, _estimate_from_frames)(job, job.pairs, writer)
 
 
@@ -297,7 +342,7 @@ def _make_frame_reader(job: _Job, span: int) -> Callable[[int], NDArray[np.uint8
                     f"{job.video.split}/{job.video.name} are {job.video.size[1]}x{job.video.size[0]}: resize all "
                     "frames of a video to one size"
                 )
-            kept[index] = image
+            kept[index] = resize_frame(image, job.reduced) if job.reduced else image
             for old in [known for known in kept if known < index - span]:
                 del kept[old]
         return kept[index]

@@ -6,7 +6,7 @@ what it would have read from the data set; a video without a shard is read from 
 a hash of the data set's content, the size, and the version of `Domain.image`, so that outdated shards are never read.
 """
 
-import shutil
+import logging
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -15,9 +15,13 @@ from crossfade.data.dataset import RESIZE_VERSION, Domain, resize_labels, shard_
 from crossfade.data.manifest import Video
 from crossfade.errors import UserError
 from crossfade.io.files import png_bytes, write_zip, writing
+from crossfade.io.room import MIN_ANNOUNCED, free_disk
+from crossfade.progress import readable
 
 BYTES_PER_PIXEL = 2.0
 """A generous estimate of the size of a frame as PNG with its label."""
+
+_log = logging.getLogger(__name__)
 
 
 def shards_folder(shards: Path, content: str, size: tuple[int, int]) -> Path:
@@ -35,12 +39,14 @@ def write_shards(domain: Domain, folder: Path, workers: int = 1) -> Iterator[tup
     needed = int(sum(len(video.frames) for video in missing) * height * width * BYTES_PER_PIXEL)
     with writing(folder):
         folder.mkdir(parents=True, exist_ok=True)
-    free = shutil.disk_usage(folder).free
+    free = free_disk(folder)
     if needed > free:
         raise UserError(
             f"shards of {len(missing)} video{'s' * (len(missing) != 1)} take about {needed / 1e9:.1f} GB, but {folder} "
             f"has only {free / 1e9:.1f} GB free: free some space, or choose another folder"
         )
+    if needed >= MIN_ANNOUNCED:
+        _log.warning("the shards of '%s' take about %s in %s", domain.manifest.data_set, readable(needed), folder)
     original = domain.without_shards()
 
     def write(video: Video) -> tuple[Video, bool]:

@@ -8,7 +8,6 @@ import hashlib
 import logging
 import math
 import os
-import shutil
 import threading
 from collections.abc import Callable, Sequence
 from functools import cached_property
@@ -24,6 +23,7 @@ from crossfade.data.dataset import frame_to_tensor
 from crossfade.errors import UserError
 from crossfade.frozen.precision import Precision, ReducedEncoder
 from crossfade.io.files import DAMAGED_ZIP, atomic_path, expanded
+from crossfade.io.room import free_disk
 from crossfade.models.frame.frozen_vit import FrozenViT
 from crossfade.models.weight_files import module_hash
 from crossfade.progress import readable
@@ -128,9 +128,8 @@ class FeatureCache:
         """
         if self.folder is None:
             return
-        existing = next(folder for folder in (self.folder, *self.folder.absolute().parents) if folder.exists())
         total = sum(entry.size for entry in entries)
-        free = shutil.disk_usage(existing).free
+        free = free_disk(self.folder)
         # Looking an entry up reads its frame, which is not worth the time while there is room for all.
         if total > free and (needed := self._missing(entries)) > free:
             raise UserError(

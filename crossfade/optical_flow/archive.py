@@ -108,6 +108,7 @@ class OpticalFlowWriter:
         video: the video's name, and `frames` how many it has, so that an archive of another video is recognized.
         origin: JSON that describes how the optical flow was made (estimator, parameters).
         content: the hash of the video's frames, so that an archive of another data set is recognized.
+        reduced: (H, W) of the optical flow, if it was estimated on smaller frames. It then has no half-size copies.
     """
 
     def __init__(
@@ -118,12 +119,17 @@ class OpticalFlowWriter:
         frames: int | None = None,
         origin: dict[str, Any] | None = None,
         content: str | None = None,
+        reduced: tuple[int, int] | None = None,
     ) -> None:
         self.path, self.size, self.frames = path, (int(size[0]), int(size[1])), frames
         self._header = {
             "format": FORMAT, "size": list(self.size), "video": video, "frames": frames, "content": content,
             "origin": origin,
         }  # fmt: skip
+        self._may_halve = reduced is None
+        if reduced is not None:
+            self._header |= {"size": list(reduced), "frame_size": list(self.size)}
+            self.size = reduced
         self._pairs: set[tuple[int, int]] = set()
         self._stack = ExitStack()
         self._zip: zipfile.ZipFile | None = None
@@ -164,7 +170,7 @@ class OpticalFlowWriter:
         self._write(f"pairs/{i}_{j}", pack(flow, valid))
         self._pairs.add((i, j))
         height, width = self.size
-        if height * width >= MIN_PIXELS_TO_HALVE and height % 2 == width % 2 == 0:
+        if self._may_halve and height * width >= MIN_PIXELS_TO_HALVE and height % 2 == width % 2 == 0:
             half = _as_tensors(flow, valid).resized((height // 2, width // 2))
             self._write(f"halves/{i}_{j}", pack(half.flow[0].numpy(), half.valid[0, 0].numpy()))
 
@@ -195,6 +201,7 @@ class OpticalFlowArchive:
             if header["format"] not in (FORMAT, EARLIER_FORMAT):
                 raise ValueError(f"unknown format {header['format']!r}")
             self.size: tuple[int, int] = (int(header["size"][0]), int(header["size"][1]))
+            self.frame_size = tuple(header.get("frame_size", self.size))
             self.video: str | None = header["video"]
             self.frames: int | None = header["frames"]
             self.content: str | None = header.get("content")
@@ -266,7 +273,7 @@ class OpticalFlowArchive:
 
 def check_fits(archive: OpticalFlowArchive, video: VideoLike) -> None:
     """Raise a UserError if an archive was made for a video of another name, number of frames, size or content."""
-    own = {"video": archive.video, "frames": archive.frames, "size": archive.size}
+    own = {"video": archive.video, "frames": archive.frames, "size": archive.frame_size}
     expected = {"video": video.name, "frames": len(video.frames), "size": tuple(video.size)}
     content: str | None = getattr(video, "content", None)  # videos of a saved manifest have it
     if archive.content is not None and content is not None:

@@ -3,7 +3,7 @@
 from pathlib import Path
 from typing import Annotated
 
-from pydantic import BaseModel, BeforeValidator, ConfigDict, Field, model_validator
+from pydantic import BaseModel, BeforeValidator, ConfigDict, Field, PositiveInt, model_validator
 
 from crossfade.errors import UserError, unknown_name
 from crossfade.optical_flow.formats import READERS
@@ -44,6 +44,8 @@ class OpticalFlowConfig(BaseModel):
         ahead: archive only: the folders of the optical flow from each frame to a later one, if it is not in `root`.
         names: archive only: pattern of the files' names, if they follow no published scheme; see
             `crossfade.data.published_optical_flow`.
+        size: [H, W] at which it is estimated and stored if the frames have more pixels; None: at their own size. The
+            pair's `size`, at which trainings read it, saves most of the time and the disk.
     """
 
     model_config = ConfigDict(extra="forbid", frozen=True)
@@ -59,6 +61,7 @@ class OpticalFlowConfig(BaseModel):
     root: Folders = None
     ahead: Folders = None
     names: str | None = None
+    size: tuple[PositiveInt, PositiveInt] | None = Field(default=None, repr=False)
 
     @model_validator(mode="after")
     def _check_options(self) -> "OpticalFlowConfig":
@@ -72,6 +75,8 @@ class OpticalFlowConfig(BaseModel):
             )
         if self.weights is not None and self.estimator != "raft":
             raise UserError(f"optical flow estimator '{self.estimator}' uses no weights: remove the key 'weights'")
+        if self.size is not None and self.estimator in ("exact", "archive"):
+            raise UserError(f"optical flow '{self.estimator}' is copied at its own size: remove the key 'size'")
         self._check_archive()
         if not self.spans or min(self.spans) < 1 or len(set(self.spans)) != len(self.spans):
             raise UserError(f"the optical flow spans {list(self.spans)} must be distinct integers of at least 1")

@@ -10,7 +10,6 @@ from collections import namedtuple
 import pytest
 from helpers.tiny_archives import below, cityscapes, png, refusal, tarred, zipped
 
-from crossfade.data.acquire import extract
 from crossfade.data.acquire.archive import open_archive
 from crossfade.datasets import prepare_data_set
 from crossfade.errors import UserError
@@ -130,7 +129,7 @@ def test_damaged_archives_are_refused_and_intact_members_kept(tmp_path):
 
 def test_free_space_is_checked_before_writing(tmp_path, monkeypatch):
     usage = namedtuple("usage", "total used free")
-    monkeypatch.setattr(extract.shutil, "disk_usage", lambda _: usage(1, 1, 1000))
+    monkeypatch.setattr("shutil.disk_usage", lambda _: usage(1, 1, 1000))
     path = zipped(tmp_path / "a.zip", {"a.png": os.urandom(10_000)})
     assert "10.0 KB must be written" in refusal(path, tmp_path / "out")
     assert not (tmp_path / "out").exists()

@@ -10,7 +10,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 import pytest
 
-from crossfade.data.acquire import FolderConfig, extract
+from crossfade.data.acquire import FolderConfig
 from crossfade.data.acquire import download as module
 from crossfade.data.acquire.download import RemoteFile, download_files
 from crossfade.errors import UserError
@@ -138,7 +138,7 @@ def test_paths_stay_inside_and_are_unique(tmp_path):
 def test_full_disk_is_reported_as_such(server, tmp_path, monkeypatch):
     usage = namedtuple("usage", "total used free")
     with monkeypatch.context() as patched:
-        patched.setattr(extract.shutil, "disk_usage", lambda _: usage(1, 1, 1000))
+        patched.setattr("shutil.disk_usage", lambda _: usage(1, 1, 1000))
         with pytest.raises(UserError, match=r"300 KB must be written below .*, but only 1\.0 KB are"):
             download_files([remote(server)], tmp_path / "raw")
     assert server.ranges == [None]

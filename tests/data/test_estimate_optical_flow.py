@@ -1,11 +1,13 @@
 from dataclasses import replace
 from pathlib import Path
+from types import SimpleNamespace
 
 import cv2
 import numpy as np
 import pytest
 
-from crossfade.data.estimate_optical_flow import estimate_data_set, neighbors
+from crossfade.data.checks import check_optical_flow
+from crossfade.data.estimate_optical_flow import estimate_data_set, missing_bytes, neighbors
 from crossfade.data.manifest import Frame, Manifest, Video
 from crossfade.errors import UserError
 from crossfade.io.files import read_json
@@ -201,3 +203,35 @@ def test_none_finds_no_optical_flow_in_any_video(manifest: Manifest, tmp_path: P
     assert [video["pairs"] for video in index["videos"].values()] == [0, 0, 0]
     with OpticalFlowArchive(tmp_path / "flow/train/001.optical_flow") as archive:
         assert archive.pairs == set()
+
+
+@pytest.mark.parametrize(("size", "stored"), [((32, 32), (32, 32)), ((96, 128), SIZE)])
+def test_optical_flow_of_shrunk_frames_is_read_in_pixels_of_any_size(manifest, tmp_path, size, stored):
+    folder = tmp_path / "flow"
+    for config in (OpticalFlowConfig(), OpticalFlowConfig(size=size)):
+        estimate_data_set(manifest, config, folder)
+    with OpticalFlowArchive(folder / "train/001.optical_flow") as archive:
+        assert archive.size == stored
+        assert archive.read_tensors(1, 0, SIZE).flow[0, 0].median() == pytest.approx(-STEP, abs=0.1)
+    before = stamps(folder)
+    estimate_data_set(manifest, config, folder)
+    assert stamps(folder) == before
+    with pytest.raises(UserError, match="does not fit"):
+        check_optical_flow(replace(manifest, videos=(replace(manifest.videos[0], size=size),)), ("train",), folder)
+
+
+def test_copied_optical_flow_has_no_other_size():
+    with pytest.raises(UserError, match="remove the key 'size'"):
+        OpticalFlowConfig(estimator="exact", size=SIZE)
+
+
+def test_optical_flow_that_cannot_fit_is_refused_before_any_is_written(manifest, tmp_path, monkeypatch):
+    config, folder, disk = OpticalFlowConfig(), tmp_path / "flow", SimpleNamespace(free=1000)
+    monkeypatch.setattr("shutil.disk_usage", lambda _: disk)
+    with pytest.raises(UserError, match=r"only 1.0 KB are free: .* `size` .* optical_flow.moving"):
+        estimate_data_set(manifest, config, folder)
+    assert not folder.exists()
+    disk.free = missing_bytes(manifest, config, folder)
+    estimate_data_set(manifest, config, folder)
+    assert disk.free == pytest.approx(sum(file.stat().st_size for file in folder.glob("*/*")), rel=0.25)
+    assert missing_bytes(manifest, config, folder) == 0

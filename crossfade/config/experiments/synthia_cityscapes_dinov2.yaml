@@ -14,8 +14,8 @@ data_sets:
   cityscapes: {kind: cityscapes}   # leftImg8bit_sequence/, gtFine/
 
 optical_flow:                # the optical flow estimator for each data set
-  synthia: {estimator: dis, preset: medium, spans: [1], max_gap: 0.5}   # 5 frames a second
-  cityscapes: {estimator: dis, preset: medium, spans: [1]}
+  synthia: {estimator: dis, preset: medium, spans: [1], size: [512, 1024], max_gap: 0.5}   # 5 frames a second
+  cityscapes: {estimator: dis, preset: medium, spans: [1], size: [512, 1024]}
 
 networks:
   dinov2_detail:

@@ -14,8 +14,8 @@ data_sets:
   cityscapes: {kind: cityscapes}   # leftImg8bit_sequence/, gtFine/
 
 optical_flow:                # the optical flow estimator for each data set
-  viper: {estimator: dis, preset: medium, spans: [1]}
-  cityscapes: {estimator: dis, preset: medium, spans: [1]}
+  viper: {estimator: dis, preset: medium, spans: [1], size: [512, 1024]}
+  cityscapes: {estimator: dis, preset: medium, spans: [1], size: [512, 1024]}
 
 networks:
   dinov2_detail:

@@ -4,7 +4,6 @@ Declared and actual sizes are bounded, and every member is written completely or
 records which files were extracted, so that they need not be compared with the archives again.
 """
 
-import shutil
 import zlib
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor, as_completed
@@ -26,6 +25,7 @@ from crossfade.data.acquire.archive import (
 from crossfade.data.manifest_io import read_table, values, write_table
 from crossfade.errors import UserError
 from crossfade.io.files import atomic_path
+from crossfade.io.room import free_disk
 from crossfade.progress import ProgressBar, readable
 
 
@@ -137,10 +137,7 @@ class _Target:
 
 def check_free_space(folder: Path, needed: int) -> None:
     """Raise a UserError if the disk of a folder, which need not exist yet, has no room for `needed` bytes."""
-    existing = folder
-    while not existing.exists():
-        existing = existing.parent
-    free = shutil.disk_usage(existing).free
+    free = free_disk(folder)
     if needed and needed + MIN_FREE_BYTES > free:
         raise UserError(
             f"{readable(needed)} must be written below {folder}, but only {readable(free)} are free there: free some "
