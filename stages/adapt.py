@@ -3,6 +3,7 @@
 from crossfade.pipeline.train import adapt, is_newer_than_its_start
 from crossfade.pipeline.workspace import Workspace
 from stages import arguments, load, restore_outputs, run, runtime
+from stages.needs import check_needs
 
 
 def main() -> None:
@@ -12,6 +13,7 @@ def main() -> None:
     place = Workspace()
     model = place.model(options.pair, options.recipe, options.seed)
     keep = restore_outputs(options.device) and is_newer_than_its_start(place, model)
+    check_needs(model)
     folder = adapt(place, params, options.pair, options.recipe, options.seed, runtime(options), keep)
     print(f"model: {folder}")
 

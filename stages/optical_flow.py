@@ -5,6 +5,7 @@ from crossfade.data.manifest import Manifest
 from crossfade.device import choose_device
 from crossfade.pipeline.workspace import Workspace
 from stages import arguments, load, run
+from stages.needs import check_needs
 
 
 def main() -> None:
@@ -13,6 +14,7 @@ def main() -> None:
     params = load(options)
     manifest = Manifest.load(Workspace().data(options.data_set))
     folder = Workspace().optical_flow(options.data_set)
+    check_needs(folder)
     config = params.optical_flow[options.data_set]
     device = str(choose_device(options.device)) if config.estimator == "raft" else "cpu"  # the others use no GPU
     estimate_data_set(manifest, config, folder, options.workers, device)

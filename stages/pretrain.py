@@ -3,6 +3,7 @@
 from crossfade.pipeline.train import pretrain
 from crossfade.pipeline.workspace import Workspace
 from stages import arguments, load, restore_outputs, run, runtime
+from stages.needs import check_needs
 
 
 def main() -> None:
@@ -10,6 +11,7 @@ def main() -> None:
     options = arguments(__doc__ or "", "pair", "network", "seed")
     params = load(options)
     keep = restore_outputs(options.device, only_after=Workspace().versions)  # another seed may lack a download
+    check_needs(Workspace().pretrained(options.pair, options.network, options.seed))
     folder = pretrain(Workspace(), params, options.pair, options.network, options.seed, runtime(options), keep)
     print(f"wrote {folder}")
 

@@ -3,6 +3,7 @@
 from crossfade.pipeline.teach import teach
 from crossfade.pipeline.workspace import Workspace
 from stages import arguments, load, restore_outputs, run, runtime
+from stages.needs import check_needs
 
 
 def main() -> None:
@@ -10,6 +11,7 @@ def main() -> None:
     options = arguments(__doc__ or "", "pair", "teacher", "seed")
     params = load(options)
     restore_outputs(options.device, only_after=Workspace().versions)  # another seed may lack a download
+    check_needs(Workspace().teacher(options.pair, options.teacher, options.seed))
     folder = teach(Workspace(), params, options.pair, options.teacher, options.seed, runtime(options))
     print(f"wrote {folder}")
 

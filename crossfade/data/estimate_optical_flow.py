@@ -176,7 +176,7 @@ def missing_bytes(manifest: Manifest, config: OpticalFlowConfig, folder: Path) -
     quick = config if config.estimator in ("dis", "farneback") else OpticalFlowConfig(size=config.size)
     stored = pixels = 0
     with tempfile.TemporaryDirectory() as temporary:
-        for job, pair in spread_evenly([(job, pair) for job in jobs for pair in job.pairs], SAMPLED_PAIRS):
+        for job, pair in spread_evenly([(each, k) for each in jobs for k in each.pairs], SAMPLED_PAIRS):
             if min(job.video.size) >= SMALLEST_FRAME:
                 with OpticalFlowWriter(Path(temporary, "sample"), job.video.size, reduced=job.reduced) as writer:
                     _estimate_from_frames(replace(job, config=quick), [pair], writer)

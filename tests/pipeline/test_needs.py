@@ -1,0 +1,98 @@
+"""What a project says that it needs, against what it then writes; and what it refuses."""
+
+import shutil
+from pathlib import Path
+from types import SimpleNamespace
+
+import pytest
+import yaml
+from dvc.fs import LocalFileSystem
+from dvc.repo import Repo
+from helpers.small_adaptation import TEACHER
+from helpers.toy_towns import SELF_TRAINING, TOWNS
+
+from crossfade.config.schema import read_params
+from crossfade.errors import UserError
+from crossfade.io import room
+from crossfade.pipeline.needs import Needs
+from crossfade.pipeline.prepare import make_data_set
+from crossfade.pipeline.train import train_recipe
+from crossfade.pipeline.workspace import Workspace
+from crossfade.training.checkpoint import Checkpoints
+from crossfade.training.config import Runtime
+from stages import needs as stage
+
+METHOD = SELF_TRAINING | {"teacher": {"kind": "pseudo_labels", "name": "vit"}}
+RAW = TOWNS | {
+    "networks": {"wide": TOWNS["networks"]["large"] | {"channels": 128}},
+    "teachers": {"vit": TEACHER | {"towns": 0, "frames": 2, "size": [96, 192], "names": None, "regions": None}},
+    "recipes": {"taught": {"network": "wide", "method": METHOD}},
+}
+
+
+@pytest.fixture
+def project(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("CROSSFADE_TRACKING", "off")
+    Repo.init(no_scm=True).close()
+    Path("params.yaml").write_text(yaml.safe_dump(RAW))
+    return Workspace()
+
+
+def test_the_announced_disk_is_what_is_written_and_nothing_afterward(project, monkeypatch):
+    params, save, checkpoints = read_params(), Checkpoints.save, []
+    for name, config in params.data_sets.items():
+        make_data_set(project, name, config)
+    said = {what: size for (what, _), size in Needs.of(project, params, Path("cache")).disk.items()}
+    monkeypatch.setattr(Checkpoints, "save", lambda *given: checkpoints.append(save(*given).stat().st_size))
+    train_recipe(project, params, "town", "taught", 0, Runtime(device="cpu"))
+
+    def size(*patterns):
+        return sum(file.stat().st_size for pattern in patterns for file in project.artifacts.rglob(pattern))
+
+    flow, models = size("optical_flow/*/*/*"), size("wide/*.safetensors", "taught/*/*.safetensors")
+    written = {"optical flow": flow, "models": models, "features": size("features/*"), "DVC's copies": flow + models}
+    assert said == pytest.approx(written | {"checkpoints": 3 * checkpoints[0]}, rel=0.15)
+    afterward = Needs.of(project, params)
+    assert (afterward.disk.total(), afterward.memory) == (0, {})
+    shutil.rmtree(project.teacher("town", "vit", 0))  # its features stay
+    assert Needs.of(project, params).disk.total() == 0
+
+
+def test_the_first_long_stage_refuses_what_the_later_ones_cannot_write(project, monkeypatch, capsys):
+    disk = SimpleNamespace(free=Needs.of(project, read_params(), stage.folder_of_copies()).disk.total())
+    monkeypatch.setattr(shutil, "disk_usage", lambda _: disk)
+    monkeypatch.setattr(stage, "MIN_ANNOUNCED", 0)
+    monkeypatch.setenv("DVC_STAGE", "optical_flow@plain")
+    stage.check_needs(project.optical_flow("plain"))
+    assert "MB of disk (checkpoints " in capsys.readouterr().out
+    disk.free -= 1
+    with pytest.raises(UserError, match=r"the project needs about .* more in artifacts, .*CROSSFADE_CHECK_ROOM=off"):
+        stage.check_needs(project.optical_flow("plain"))
+    monkeypatch.setenv("CROSSFADE_CHECK_ROOM", "off")
+    stage.check_needs(project.optical_flow("plain"))
+
+
+def test_a_machine_needs_the_memory_of_every_stage_and_a_job_that_of_its_own(project, monkeypatch):
+    monkeypatch.setattr(room, "memory_limit", lambda: 10**8)
+    monkeypatch.setenv("DVC_STAGE", "optical_flow@plain")
+    with pytest.raises(UserError, match=r"seed-0/wide needs at least 5.. MB of memory, and there are only 100 MB"):
+        stage.check_needs(project.optical_flow("plain"))
+    monkeypatch.setenv("CROSSFADE_JOB", "optical_flow@plain")
+    stage.check_needs(project.optical_flow("plain"))
+    with pytest.raises(UserError, match="taught/seed-0 needs"):
+        stage.check_needs(project.model("town", "taught", 0))
+
+
+@pytest.mark.parametrize(
+    ("kinds", "has_reflinks", "copies"),
+    [("reflink,copy", False, True), ("reflink,copy", True, False), ("copy", True, True), ("hardlink", False, False)],
+)
+def test_copies_count_unless_dvc_links_the_outputs(project, monkeypatch, kinds, has_reflinks, copies):
+    def reflink(*_):
+        if not has_reflinks:
+            raise OSError
+
+    monkeypatch.setattr(LocalFileSystem, "reflink", reflink)
+    Path(".dvc/config.local").write_text(f'[cache]\n    type = "{kinds}"\n')
+    assert (stage.folder_of_copies() is not None) == copies
