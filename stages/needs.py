@@ -5,7 +5,7 @@ import tempfile
 from pathlib import Path
 
 from crossfade.config.schema import read_params
-from crossfade.io.room import MIN_ANNOUNCED, existing_parent
+from crossfade.data.room import MIN_ANNOUNCED, existing_parent
 from crossfade.pipeline.needs import Needs
 from crossfade.pipeline.workspace import Workspace
 

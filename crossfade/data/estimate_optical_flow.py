@@ -22,10 +22,10 @@ from crossfade.data.images import split_ref
 from crossfade.data.manifest import Manifest, Video, optical_flow_file
 from crossfade.data.manifest_io import hash_cache, hash_files
 from crossfade.data.published_optical_flow import Published, check_published
+from crossfade.data.room import check_disk, free_disk
 from crossfade.data.spacing import spread_evenly
 from crossfade.errors import UserError
 from crossfade.io.files import expanded, read_json, read_note, sha256, write_json
-from crossfade.io.room import check_disk, free_disk
 from crossfade.io.workers import in_processes
 from crossfade.optical_flow.archive import OpticalFlowArchive, OpticalFlowWriter, check_fits
 from crossfade.optical_flow.config import OpticalFlowConfig

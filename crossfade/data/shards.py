@@ -13,9 +13,9 @@ from pathlib import Path
 
 from crossfade.data.dataset import RESIZE_VERSION, Domain, resize_labels, shard_of
 from crossfade.data.manifest import Video
+from crossfade.data.room import MIN_ANNOUNCED, free_disk
 from crossfade.errors import UserError
 from crossfade.io.files import png_bytes, write_zip, writing
-from crossfade.io.room import MIN_ANNOUNCED, free_disk
 from crossfade.progress import readable
 
 BYTES_PER_PIXEL = 2.0

@@ -20,10 +20,10 @@ from numpy.typing import NDArray
 from torch import Tensor
 
 from crossfade.data.dataset import frame_to_tensor
+from crossfade.data.room import free_disk
 from crossfade.errors import UserError
 from crossfade.frozen.precision import Precision, ReducedEncoder
 from crossfade.io.files import DAMAGED_ZIP, atomic_path, expanded
-from crossfade.io.room import free_disk
 from crossfade.models.frame.frozen_vit import FrozenViT
 from crossfade.models.weight_files import module_hash
 from crossfade.progress import readable

@@ -19,12 +19,12 @@ from crossfade.config.schema import Params
 from crossfade.data.dataset import fitted_size
 from crossfade.data.estimate_optical_flow import INDEX, missing_bytes
 from crossfade.data.manifest import Manifest
+from crossfade.data.room import check_disk, check_memory, existing_parent
 from crossfade.errors import UserError
 from crossfade.frozen.encoder import ENCODERS, find_frozen_vit
 from crossfade.frozen.features import FEATURES, VARIABLE
 from crossfade.io.environment import is_on
 from crossfade.io.files import expanded
-from crossfade.io.room import check_disk, check_memory, existing_parent
 from crossfade.models.factory import VideoNetworkConfig, WithoutInitialization, build_video_network
 from crossfade.models.frame import FrameModelConfig
 from crossfade.pipeline.workspace import Workspace
@@ -121,8 +121,14 @@ class Needs:
         if self.copies is not None:
             self.disk["DVC's copies", self.copies] += size
 
+    def _add_models(self, count: int, stored: int, logged: int) -> None:
+        """Add models, given the bytes of each in its folder and in MLflow, which leaves out published weights."""
+        self._add_output("models", count * stored)
+        if is_on("CROSSFADE_TRACKING", default=True) and database_file(tracking_uri()):
+            self.disk["MLflow's copies", self.workspace.root] += count * logged
+
     def _add_teacher(self, params: Params, pair_name: str, name: str) -> None:
-        """Add a teacher's features, which its seeds share."""
+        """Add a teacher's models, and the features that its seeds share."""
         place, pair, config = self.workspace, params.pairs[pair_name], params.teachers[name]
         missing = [folder for seed in params.seeds if _is_missing(folder := place.teacher(pair_name, name, seed))]
         if not missing or not isinstance(config, FoundationOptions):
@@ -130,6 +136,8 @@ class Needs:
         encoder = "dinov2-small" if config.encoder == ANY_SIZE else config.encoder
         frame = FrameModelConfig.model_validate({"kind": "frozen_vit", "encoder": ENCODERS.get(encoder, encoder)})
         size = _size_of(VideoNetworkConfig(frame=frame))
+        own = size.learned if config.pretrained else size.weights
+        self._add_models(len(missing), own, own)
         patches = math.prod(math.ceil(side / size.stride) for side in fitted_size(pair.size, config.size))
         *sources, target = (Manifest.load(place.data(each)) for each in pair.data_sets)
         frames = sum(len(video.frames) for video in target.split(*pair.adapt_on))
@@ -151,9 +159,8 @@ class Needs:
         if not (missing := [*filter(_is_missing, folders)]):
             return
         size = _size_of(params.networks[network].model)
-        self._add_output("models", len(missing) * size.weights)
-        if is_on("CROSSFADE_TRACKING", default=True) and database_file(tracking_uri()):
-            self.disk["MLflow's copies", place.root] += len(missing) * size.learned
+        is_published = params.networks[network].arguments.get("pretrained", True)
+        self._add_models(len(missing), size.weights, size.learned if is_published else size.weights)
         checkpoint, key = COPIES_IN_CHECKPOINT * size.learned, self._checkpoints
         self.disk[key] = max(self.disk[key], (KEPT_CHECKPOINTS + 1) * checkpoint)  # the oldest goes after the next came
         self.memory.update(dict.fromkeys(missing, LIBRARIES + max(size.weights, checkpoint)))

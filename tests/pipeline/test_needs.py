@@ -12,8 +12,8 @@ from helpers.small_adaptation import TEACHER
 from helpers.toy_towns import SELF_TRAINING, TOWNS
 
 from crossfade.config.schema import read_params
+from crossfade.data import room
 from crossfade.errors import UserError
-from crossfade.io import room
 from crossfade.pipeline.needs import Needs
 from crossfade.pipeline.prepare import make_data_set
 from crossfade.pipeline.train import train_recipe
@@ -47,16 +47,16 @@ def test_the_announced_disk_is_what_is_written_and_nothing_afterward(project, mo
     monkeypatch.setattr(Checkpoints, "save", lambda *given: checkpoints.append(save(*given).stat().st_size))
     train_recipe(project, params, "town", "taught", 0, Runtime(device="cpu"))
 
-    def size(*patterns):
-        return sum(file.stat().st_size for pattern in patterns for file in project.artifacts.rglob(pattern))
+    def size(pattern):
+        return sum(file.stat().st_size for file in project.artifacts.rglob(pattern))
 
-    flow, models = size("optical_flow/*/*/*"), size("wide/*.safetensors", "taught/*/*.safetensors")
+    flow, models = size("optical_flow/*/*/*"), size("*.safetensors")
     written = {"optical flow": flow, "models": models, "features": size("features/*"), "DVC's copies": flow + models}
     assert said == pytest.approx(written | {"checkpoints": 3 * checkpoints[0]}, rel=0.15)
     afterward = Needs.of(project, params)
     assert (afterward.disk.total(), afterward.memory) == (0, {})
     shutil.rmtree(project.teacher("town", "vit", 0))  # its features stay
-    assert Needs.of(project, params).disk.total() == 0
+    assert [what for what, _ in +Needs.of(project, params).disk] == ["models"]
 
 
 def test_the_first_long_stage_refuses_what_the_later_ones_cannot_write(project, monkeypatch, capsys):

@@ -23,9 +23,9 @@ from crossfade.data.acquire.archive import (
     damaged,
 )
 from crossfade.data.manifest_io import read_table, values, write_table
+from crossfade.data.room import free_disk
 from crossfade.errors import UserError
 from crossfade.io.files import atomic_path
-from crossfade.io.room import free_disk
 from crossfade.progress import ProgressBar, readable
 
 

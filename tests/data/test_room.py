@@ -5,7 +5,7 @@ from types import SimpleNamespace
 import psutil
 import pytest
 
-from crossfade.io import room
+from crossfade.data import room
 
 
 @pytest.mark.parametrize(
