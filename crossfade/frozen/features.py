@@ -8,7 +8,6 @@ import hashlib
 import logging
 import math
 import os
-import shutil
 import threading
 from collections.abc import Callable, Sequence
 from functools import cached_property
@@ -21,6 +20,7 @@ from numpy.typing import NDArray
 from torch import Tensor
 
 from crossfade.data.dataset import frame_to_tensor
+from crossfade.data.room import free_disk
 from crossfade.errors import UserError
 from crossfade.frozen.precision import Precision, ReducedEncoder
 from crossfade.io.files import DAMAGED_ZIP, atomic_path, expanded
@@ -62,7 +62,12 @@ class FeatureCache:
     """A folder with one file for each frame that an encoder has read, named by a hash of all that determines it.
 
     The folder may be removed at any time, and damaged files in it are computed again. Several threads may use it.
+
+    Attributes:
+        grows: whether what is computed is added to the folder.
     """
+
+    grows = True
 
     def __init__(self, model: FrozenViT, folder: Path | None, precision: Precision | None = None) -> None:
         """Use the encoder of `model` on its device, in float32 by default.
@@ -101,8 +106,9 @@ class FeatureCache:
         if (cached := _read(file)) is not None:
             return cached
         features = _stored_form(compute())
-        with atomic_path(file) as temporary, temporary.open("wb") as opened:
-            np.savez(opened, features=features.numpy())
+        if self.grows:
+            with atomic_path(file) as temporary, temporary.open("wb") as opened:
+                np.savez(opened, features=features.numpy())
         return features
 
     def shape(self, size: Sequence[int]) -> tuple[int, int, int]:
@@ -122,9 +128,8 @@ class FeatureCache:
         """
         if self.folder is None:
             return
-        existing = next(folder for folder in (self.folder, *self.folder.absolute().parents) if folder.exists())
         total = sum(entry.size for entry in entries)
-        free = shutil.disk_usage(existing).free
+        free = free_disk(self.folder)
         # Looking an entry up reads its frame, which is not worth the time while there is room for all.
         if total > free and (needed := self._missing(entries)) > free:
             raise UserError(
