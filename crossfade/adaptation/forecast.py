@@ -67,6 +67,7 @@ class Forecast:
         towns = config.source.splits["train"].videos if isinstance(config.source, StreetConfig) else 0
         encode = _encoder_seconds(teacher, device) if isinstance(teacher, FoundationOptions) else 0.0
         labeled = min(teacher.frames, kept)
+        written = max(labeled, kept / (vars(teacher).get("label_every") or math.inf))
         crops = 2 * training.batch * math.prod(training.crop or config.size) / math.prod(config.size)
         prepare = towns * SECONDS_PER_TOWN / max(work.workers, 1)
         read = labeled + (vars(teacher).get("source_frames", 0) if config.source or vars(teacher).get("towns") else 0)
@@ -90,7 +91,9 @@ class Forecast:
                 "download": 2 * frames * _decoding_seconds(videos[0]) + prepare,  # each video is read twice
                 "teach": read * encode + labeled * helped + (2 if helped else 1) * SECONDS_FOR_HEAD,
                 **pretrain,
-                "label": labeled * (passes * forward + SECONDS_PER_REFINEMENT) + sum(pretrain.values()),
+                "label": written * (passes * forward + SECONDS_PER_REFINEMENT)
+                + (written - labeled) * (encode + helped)
+                + sum(pretrain.values()),
                 "adapt": fit,
                 "compare": PASSES_TO_COMPARE * forward / (1 if config.memory is None else 2),
             }

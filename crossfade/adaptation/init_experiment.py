@@ -140,7 +140,8 @@ def plan_experiment(
     said.append(_describe_teacher(space, street, street_synonyms(own) if street else {}))
     said.append(
         f"budget {config.budget}: {config.steps} steps of {config.training.batch} crops, from {config.teacher.frames} "
-        "frames that the teacher labels" + ("" if on_gpu else "; for a GPU or a cluster, give --budget gpu")
+        "frames that the teacher labels"
+        + (", and one of every clip" if on_gpu else "; for a GPU or a cluster, give --budget gpu")
     )
     assumed = None
     if found.reader is None:

@@ -34,8 +34,7 @@ from crossfade.pipeline.run import Run
 from crossfade.pipeline.train import Stage
 from crossfade.pipeline.workspace import LEFT_OUT
 from crossfade.teachers.base import LabeledPoint, TeacherContext
-from crossfade.teachers.select import varied_frames
-from crossfade.teachers.teach import LABELS
+from crossfade.teachers.teach import LABELS, frames_to_label
 from crossfade.tracking.base import NoTracker
 from crossfade.training.config import Runtime
 from crossfade.training.trainer import Trainer
@@ -206,7 +205,7 @@ def _needing_optical_flow(footage: Manifest, config: AdaptConfig) -> Manifest:
     if config.past:
         return footage
     clips = Domain(footage, None, config.label_space, config.size, ("train",))
-    chosen = {clip.name for clip, _ in varied_frames(clips, config.teacher.frames)}
+    chosen = {clip.name for clip, _ in frames_to_label(config.teacher, clips)}
     labeled = {clip.name for clip in clips.videos if any(frame.label for frame in clip.frames)}
     return replace(footage, videos=tuple(clip for clip in clips.videos if clip.name in chosen | labeled))
 

@@ -1,8 +1,7 @@
-"""The built-in experiments, each of which gives a complete params.yaml."""
+"""The built-in experiments, each of which is a complete params.yaml."""
 
 import hashlib
 import json
-import re
 from pathlib import Path
 
 from crossfade.config.load import parse
@@ -11,8 +10,6 @@ from crossfade.errors import UserError, unknown_name
 FOLDER = Path(__file__).parent / "experiments"
 DEFAULT = "street"
 """The experiment of a new project: it needs no data."""
-SHARED = re.compile(r"^(\w+): !from (\w+)\n", re.MULTILINE)
-"""A line that stands for that section of another experiment, with its comments. Further entries may follow it."""
 EARLIER_HASHES = frozenset(
     {
         "9cfdfa92dcbc289b5efc73d94ff35cdb6c8355cbbc40c3f6981cb9bb6bd01d28",  # footage, 0.1.0
@@ -34,6 +31,8 @@ EARLIER_HASHES = frozenset(
         "9ca0aeee75dbf1403ec67863da27fc63203387d853a98ba1698bf11fdea97750",  # panel, without teachers
         "ecf35a38e9bae72d5e14028d0b9c23fe327be7e819ccd9bc4de90444ab252a76",  # viper_cityscapes_dinov2, 4d625e3e
         "c89d7c08fa6eb69a0c34b8933d90e7c096d8fa15d199102a801337fd407986f4",  # synthia_cityscapes_dinov2, 4d625e3e
+        "7212b496399505b0939f468a894d303034e2dfe1a627d870b650af2ae4ee7f8f",  # viper_cityscapes_dinov2, c513a21c
+        "11b36d6c5864b05d800d2265ae86056af982e5c8d8beb9e95809726c65a7dccb",  # synthia_cityscapes_dinov2, c513a21c
     }
 )
 """Hashes of earlier versions of the experiments; a params.yaml that matches one has not been edited by the user."""
@@ -45,15 +44,10 @@ def experiment_names() -> list[str]:
 
 
 def experiment_text(name: str) -> str:
-    """Return an experiment as the text of a params.yaml; raises UserError for an unknown name."""
+    """Return the text of an experiment's file; raises UserError for an unknown name."""
     if name not in experiment_names():
         raise unknown_name("experiment", name, experiment_names())
-    return SHARED.sub(_shared_section, (FOLDER / f"{name}.yaml").read_text(encoding="utf-8"))
-
-
-def _shared_section(line: re.Match[str]) -> str:
-    (section,) = re.findall(rf"^{line[1]}:.*\n(?: .*\n)*", experiment_text(line[2]), re.MULTILINE)
-    return str(section)
+    return (FOLDER / f"{name}.yaml").read_text(encoding="utf-8")
 
 
 def experiment_title(name: str) -> str:

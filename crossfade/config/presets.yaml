@@ -145,7 +145,12 @@ adapt:
   gpu:
     footage: {clips: 600}
     towns: {splits: {train: {videos: 400}}}
-    teacher: {frames: 300, source_frames: 400, size: [640, 848], head: {source_steps: 2000, target_steps: 400}}
+    teacher:
+      frames: 300
+      label_every: 4   # a frame of every clip
+      source_frames: 400
+      size: [640, 848]
+      head: {source_steps: 2000, target_steps: 400, patches: 192000}
     training: {steps: 1200, batch: 8}   # as many crops as in the longest training that was measured on a CPU
     head: {steps: 3000, frames: 600, source_frames: 400}
     memory: {steps: 1200, clips: 96}

@@ -5,13 +5,39 @@
 
 seeds: [0]
 
-pairs: !from street
+pairs:
+  street: {source: street_plain, target: street_camera, label_space: camvid11, size: [144, 192]}
 
-data_sets: !from street
+data_sets:
+  street_plain:
+    kind: street
+    look: plain
+    size: [144, 192]   # height, width
+    rate: 12.0         # frames per second
+    seed: 1
+    splits: {train: {videos: 24, frames: 6}}
+    spans: [1, 2]      # frame distances for which ground-truth optical flow is stored
+  street_camera:
+    kind: street
+    look: camera
+    size: [144, 192]
+    rate: 12.0
+    seed: 2
+    splits: {train: {videos: 24, frames: 6}, val: {videos: 8, frames: 10}}
+    spans: [1, 2]
 
-optical_flow: !from street
+optical_flow:                # the optical flow estimator for each data set
+  street_plain: {estimator: exact, spans: [1, 2]}   # ground truth from the renderer
+  street_camera: {estimator: dis, preset: medium, spans: [1, 2]}
 
-networks: !from street
+networks:
+  lite0:
+    kind: deeplab
+    encoder: tf_efficientnet_lite0
+    pretrained: true
+    output_stride: 32
+    skips: [16, 8, 4]
+    channels: 96
   dinov2_small:        # a head on a frozen DINOv2, and a branch on the pixels
     preset: dinov2_detail
     start: street-dinov2
@@ -22,12 +48,42 @@ networks: !from street
 teachers:              # they write pseudo-labels for the target before a recipe is trained
   dinov2: {preset: dinov2_names, propagate: 0}
 
-pretraining: !from street
+pretraining:           # trains the source model on the augmented source; the report lists it as source_only
+  method: {name: supervised, domain: source}
+  training:
+    steps: 120
+    batch: 8
+    optimizer: {name: adamw, lr: 1.0e-3, head_multiplier: 4.0, frozen_stride: 4, weight_decay: 0.01, warmup: 20}
 
-adaptation: !from street
+adaptation:            # default training settings, which each recipe below may override
+  steps: 90
+  batch: 4
+  optimizer: {name: adamw, lr: 6.0e-4, head_multiplier: 4.0, frozen_stride: 4, weight_decay: 0.01, warmup: 20}
 
-recipes: !from street
+recipes:
+  source_only:
+    network: lite0
+    method: {name: supervised, domain: source}
+    training: {steps: 0}
+  self_training:
+    network: lite0
+    method: {name: self_training, teacher: {decay: 0.97}}
+  stcl:
+    network: lite0
+    temporal: fusion
+    method:              # a reduced STCL, without the parts that add time or lower mIoU in short trainings; see docs/methods/stcl.md
+      name: stcl
+      teacher: {decay: 0.97}
+      clips_every: 4
+      source_weight: 0.0
+      mixing: {directions: [S->S, S->T, T->T], long_tail: 0, tail_always: false}
+      feature_blend: {level: "off"}
+      alignment: {spans: [1]}
+      color_transfer_probability: 1.0
+  oracle:
+    network: lite0
+    method: {name: supervised, domain: target}
   detail_stcl: {preset: detail_stcl, network: dinov2_small, training: {crop: [144, 192]}, control: detail_source}   # the default recipe
   detail_source: {preset: detail_source, network: dinov2_small, training: {crop: [144, 192]}}
 
-continued: !from street
+continued: []          # recipes that start from another recipe's model; they also have the keys `name` and `start`
