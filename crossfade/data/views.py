@@ -1,7 +1,7 @@
 """Domains that show the frames of another domain changed: zoomed in, or in a target's colors at a random scale."""
 
 from collections.abc import Sequence
-from dataclasses import dataclass, fields
+from dataclasses import dataclass, fields, replace
 from random import Random
 from typing import Any, Self, final
 
@@ -19,6 +19,8 @@ SCALES = 0.4, 1.2
 """The range of a restyled frame's scale. It mostly shrinks, because a training's own zoom mostly enlarges."""
 RECOLORED = 0.75
 """The share of the restyled frames that get a target frame's histograms."""
+STYLES = 200
+"""A source with fewer frames is repeated up to this many, or a training would learn its few random styles."""
 
 
 @final
@@ -61,6 +63,14 @@ class Restyled(Domain):
         frames = (frame_to_tensor(target.image(*place), target.size)[1] for place in places)
         templates = [frame[..., ::stride, ::stride].clone() for frame in frames]
         return cls(**_without_optical_flow(source), templates=templates, seed=seed)
+
+    @property
+    def videos(self) -> tuple[Video, ...]:
+        """The source's videos, and copies of them whose names give them other styles."""
+        own = super().videos
+        labeled = sum(frame.label is not None for video in own for frame in video.frames)
+        copies = range(1, STYLES // max(1, labeled))
+        return (*own, *(replace(video, name=f"{video.name} style {k}") for k in copies for video in own))
 
     def image(self, video: Video, k: int) -> np.ndarray:
         """See Domain."""

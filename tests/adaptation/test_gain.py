@@ -121,4 +121,4 @@ def test_thin_lines_are_learned_down_to_the_pixel_and_nearly_as_well_as_by_the_c
     models = (cf.load_model(tmp_path / "out/models" / name) for name in ("adapted", "control", "teacher"))
     found = [np.stack([cf.predict(model, image, device="cpu").labels for image in images]) for model in models]
     adapted, control, coarse = ((labels & truth).sum() / (labels | truth).sum() for labels in found)
-    assert adapted > max(0.6, 2 * coarse, 0.9 * control)  # the pseudo-labels are from less trained students
+    assert adapted > max(0.6, 2 * coarse, 0.9 * control)

@@ -39,3 +39,9 @@ def test_most_restyled_frames_get_the_colors_of_the_target(domain):
     dark = replace(Restyled.of(domain, domain, [], 0), templates=[torch.rand(1, 3, 8, 8) / 5])
     brightest = np.array([replace(dark, seed=seed).image(domain.videos[0], 0).max() for seed in range(60)])
     assert 0.6 < (brightest <= 51).mean() < 0.9
+
+
+def test_each_frame_of_a_small_source_gets_many_styles(domain):
+    restyled = Restyled.of(domain, domain, [(domain.videos[0], 0)], 0)
+    assert sum(len(video.frames) for video in restyled.videos) == 200
+    assert len({restyled.image(video, 0).tobytes() for video in restyled.videos}) > 15
