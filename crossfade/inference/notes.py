@@ -73,6 +73,31 @@ def live_notes(video: LiveVideo, skipped: int) -> Iterator[str]:
 
 def video_notes(request: Request, frames: FrameSource | LiveVideo) -> Iterator[str]:
     """Yield notes on temporal smoothing, on what may lower accuracy, and on how the overlay differs from the video."""
+    yield from _model_notes(request, frames)
+    yield from (note for _, note in _format_notes(request, frames))
+
+
+@dataclass
+class InputNotes:
+    """The `video_notes` of many inputs; of those that differ only in their numbers, the first stands for all."""
+
+    first: dict[str, str] = field(default_factory=dict)
+    counts: Counter[str] = field(default_factory=Counter)
+
+    def add(self, request: Request, frames: FrameSource) -> None:
+        """Take the notes of an input."""
+        self.first |= {note: note for note in _model_notes(request, frames)}
+        for topic, note in _format_notes(request, frames):
+            self.first.setdefault(topic, note)
+            self.counts[topic] += 1
+
+    def __iter__(self) -> Iterator[str]:
+        for topic, note in self.first.items():
+            more = self.counts[topic] - 1
+            yield f"{note} (likewise {more} more of the inputs)" if more > 0 else note
+
+
+def _model_notes(request: Request, frames: FrameSource | LiveVideo) -> Iterator[str]:
     for name, model in (("the model", request.model), ("the second model", request.beside)):
         if model is not None and is_steady(model, frames):
             yield (
@@ -83,29 +108,37 @@ def video_notes(request: Request, frames: FrameSource | LiveVideo) -> Iterator[s
             yield f"{name} runs without temporal smoothing, because the frames of this video are too far apart in time"
     if request.model.network.uses_optical_flow and request.optical_flow == "none":
         yield "this model uses optical flow between frames; without it, results differ from those of its evaluation"
+
+
+def _format_notes(request: Request, frames: FrameSource | LiveVideo) -> Iterator[tuple[str, str]]:
+    """Yield (topic, note) on the size, the pixels and the rate of the frames."""
     (rows, columns), (height, width) = frames.size, request.model.size
     distortion = stretch(frames.size, request.model.size)
     if isinstance(request.model, ExportedModel) and distortion > MAX_STRETCH:
         yield (
+            "shape",
             f"the graph stretches these frames of {columns} by {rows} pixels to {width} by {height}: export it with a "
-            "--size of their aspect ratio for better results"
+            "--size of their aspect ratio for better results",
         )
     elif distortion > STRETCHED and not isinstance(request.model.size, InputSize):
         yield (
+            "shape",
             f"the model was made for frames of {width} by {height} pixels, and these have {columns} by {rows}: adapt "
-            "it to them for better results"
+            "it to them for better results",
         )
     if note := shrinking_note(frames.size, fitted_size(frames.size, request.model.size)):
-        yield note
+        yield "size", note
     if isinstance(frames, LiveVideo) or (request.out is None and request.overlays is None):
         return
     if request.rate is None and frames.drift > MAX_DRIFT_SECONDS:
         yield (
+            "rate",
             f"the frame rate of the video varies, and that of the overlay is constant: it shows frames up "
-            f"to {frames.drift:.1f} s earlier or later"
+            f"to {frames.drift:.1f} s earlier or later",
         )
     if abs(frames.pixel_width - 1) > 0.01:
         yield (
+            "pixels",
             f"the video has non-square pixels and is shown {frames.pixel_width:.2f} times as wide as it is stored; "
-            "the overlay keeps the stored size"
+            "the overlay keeps the stored size",
         )

@@ -15,7 +15,7 @@ from crossfade.data.video.selection import ALL_FRAMES
 from crossfade.device import device_name
 from crossfade.errors import UserError
 from crossfade.inference.inputs import DamagedInputError, Input, InputFrames, find_inputs, open_inputs
-from crossfade.inference.notes import Tally, video_notes
+from crossfade.inference.notes import InputNotes, Tally
 from crossfade.inference.outputs.base import Segmented, Write
 from crossfade.inference.outputs.ledger import Ledger, records_of, with_recorded_names
 from crossfade.inference.outputs.overlay import FOLDER_RATE as FOLDER_RATE
@@ -73,6 +73,7 @@ class Jobs:
         self._ledgers = [Ledger(output, settings) for output in outputs]
         self.tally, self.damaged = Tally(), list[str]()
         self._notes: dict[str, None] = {}
+        self._input_notes = InputNotes()
         self._no_memory: set[str | None] = set()
 
     @cached_property
@@ -141,7 +142,7 @@ class Jobs:
 
     def summary(self, notes: Sequence[str] = (), finished: int = 0) -> Summary:
         """Report what has been segmented, with further `notes`; `finished` inputs were done before."""
-        tally, said, device = self.tally, [*self._notes], ""
+        tally, said, device = self.tally, [*self._notes, *self._input_notes], ""
         if tally.frames:
             reason = None if None in self._no_memory else min(filter(None, self._no_memory))
             said += [*tally.notes(self._request, reason), *self._segmenters[0].notes]
@@ -164,7 +165,7 @@ class Jobs:
                 self.tally.add(predictions[0])
                 bar.advance(1, f"{self.tally.frames / (time.perf_counter() - self._start):.1f} frames/s")
         self._no_memory.add(self._segmenters[0].why_no_memory(video))
-        self._notes |= dict.fromkeys(video_notes(self._request, video))
+        self._input_notes.add(self._request, video)
         if self.tally.frames == before:
             self._notes[f"{video.origin.path} has no frame in the chosen span"] = None
 
