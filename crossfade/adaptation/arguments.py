@@ -76,6 +76,15 @@ def recorded_arguments(out: Path, partly: bool = False) -> Arguments | None:
     return Arguments(known["values"], next(filter(Path.is_dir, places)).resolve(), known.get("objects", ()))
 
 
+def present_place(out: Path, former: Path) -> Path:
+    """Return where an input of a result's last adaptation is, if it has stayed or has moved along with the result."""
+    if former.exists() or (known := read_note(out / WORK / FILE)) is None:
+        return former
+    absolute, relative = known["directories"]
+    moved = (out.resolve() / relative / os.path.relpath(former, absolute)).resolve()
+    return moved if moved.exists() else former
+
+
 def recorded_labels(out: Path) -> GivenLabels:
     """Read which labels a result has been given; without their record, by its last arguments and its classes."""
     if (arguments := recorded_arguments(out, partly=True)) is None:

@@ -2,13 +2,14 @@
 
 import json
 import shutil
+from functools import partial
 from pathlib import Path
 from typing import Any
 
 import yaml
 from pydantic import BaseModel
 
-from crossfade.adaptation.arguments import link_features, recorded_arguments, recorded_budget
+from crossfade.adaptation.arguments import link_features, present_place, recorded_arguments, recorded_budget
 from crossfade.adaptation.config import AdaptConfig
 from crossfade.adaptation.footage import FOOTAGE, present_videos
 from crossfade.adaptation.layout import WORK
@@ -19,7 +20,7 @@ from crossfade.config.project import create_project
 from crossfade.config.schema import NO_SOURCE, Params, read_params
 from crossfade.config.students import MEMORY_RECIPE
 from crossfade.data.label_space import OWN
-from crossfade.datasets.places import make_portable
+from crossfade.datasets.places import make_portable, with_places, within_project
 from crossfade.errors import UserError
 from crossfade.io.files import atomic_path
 from crossfade.labels.classes.class_list import listed
@@ -68,7 +69,8 @@ def project_from(result: Path, folder: Path) -> list[Path]:
     sections, places = parse(read_text(result / FILE)), paths.read_paths(work / paths.FILE)
     places[FOOTAGE]["videos"] = [*map(str, present_videos(result))]
     for name, section in sections["data_sets"].items():
-        make_portable(section, places.get(name, {}))
+        make_portable(section, places.setdefault(name, {}))
+        places[name] = within_project(with_places(places[name], partial(present_place, result)), folder)
     teacher, directory = sections["teachers"][TEACHER], arguments.directory if arguments else Path.cwd()
     for key in {"names", "regions", "folder", "answers"} & teacher.keys():  # they may name files
         if teacher[key] is not None and (directory / teacher[key]).exists():

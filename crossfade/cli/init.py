@@ -3,7 +3,7 @@
 import argparse
 from pathlib import Path
 from shlex import quote
-from typing import TYPE_CHECKING, Any, Literal
+from typing import TYPE_CHECKING, Literal
 
 from crossfade.cli.options import Single, a_path, add_budget
 from crossfade.errors import UserError
@@ -49,13 +49,14 @@ def main(options: argparse.Namespace) -> int:
     """Write the project's files and print what was found in the data and which command comes next."""
     from crossfade.config.paths import FILE, Paths, write_paths
     from crossfade.config.project import create_project
+    from crossfade.datasets.places import within_project
     from crossfade.pipeline.versions import update_versions
     from crossfade.pipeline.workspace import Workspace
 
     name, text, paths, own = options.experiment, None, Paths(), None
     if _uses_own_data(options):
         own = _plan(options)
-        text, paths = own.text, {key: _portable(entry, options.folder) for key, entry in own.paths.items()}
+        text, paths = own.text, {key: within_project(entry, options.folder) for key, entry in own.paths.items()}
     if options.result is not None:
         from crossfade.adaptation.params import project_from
 
@@ -89,7 +90,7 @@ def _plan(options: argparse.Namespace) -> "Experiment":
     from crossfade.pipeline.named_models import load_named_model
 
     labels: Path | Literal[False] | None = False if str(options.target_labels) == "none" else options.target_labels
-    first, *more = dict.fromkeys(options.source)
+    first, *more = {each.resolve(): each for each in options.source}.values()
     source = Side(first, options.source_labels, more_roots=more)
     target = Side(options.target, labels, options.target_classes, options.labels)
     own = plan_experiment(source, target, options.classes, options.budget == "gpu", options.lean)
@@ -98,15 +99,6 @@ def _plan(options: argparse.Namespace) -> "Experiment":
         said += check_domains(load_named_model("street-lite0"), own.street_space, own.source, own.assumed_target)
     print("\n".join(said), end="\n\n")
     return own
-
-
-def _portable(entry: dict[str, Any], project: Path) -> dict[str, Any]:
-    """Make the roots of a data set relative if they lie inside of the project, so that all can move together."""
-
-    def relative(root: str) -> str:
-        return str(Path(root).relative_to(project.resolve())) if Path(root).is_relative_to(project.resolve()) else root
-
-    return {key: relative(value) if key == "root" else [*map(relative, value)] for key, value in entry.items()}
 
 
 def _uses_own_data(options: argparse.Namespace) -> bool:

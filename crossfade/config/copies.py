@@ -10,9 +10,9 @@ from glob import iglob
 from pathlib import Path
 from typing import Any
 
-PATH_KEYS_WITH_ROOT = ("root", "ahead", "archives")
+PATH_KEYS_WITH_ROOT = ("root", "ahead", "archives", "more_roots")
 """The keys that hold paths relative to the project in a section with a `root`; its other paths are below `root`."""
-PATH_KEYS_WITHOUT_ROOT = ("videos", "folder", "table", "encoder_weights", "weights", "start")
+PATH_KEYS_WITHOUT_ROOT = ("videos", "folder", "table", "encoder_weights", "weights", "start", "labels_root")
 """The keys that hold paths relative to the project in a section without a `root`."""
 
 

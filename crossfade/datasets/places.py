@@ -1,6 +1,7 @@
 """Takes the places of labels out of params.yaml, so that paths.yaml alone says where the data are."""
 
 import os
+from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Any
 
@@ -19,3 +20,17 @@ def make_portable(section: dict[str, Any], entry: dict[str, Any]) -> None:
         )
         relative = labels.with_paths(lambda path: Path(os.path.relpath(path, root)))
         section["train_labels"] = relative.model_dump(mode="json", exclude_unset=True)
+
+
+def with_places(entry: Mapping[str, Any], change: Callable[[Path], Path]) -> dict[str, Any]:
+    """Change each path in an entry of paths.yaml that has only paths and lists of them."""
+    return {
+        key: str(change(Path(value))) if isinstance(value, str) else [str(change(Path(each))) for each in value]
+        for key, value in entry.items()
+    }
+
+
+def within_project(entry: Mapping[str, Any], project: Path) -> dict[str, Any]:
+    """Make the paths of such an entry relative if they lie inside of the project, so that all can move together."""
+    root = project.resolve()
+    return with_places(entry, lambda path: path.relative_to(root) if path.is_relative_to(root) else path)

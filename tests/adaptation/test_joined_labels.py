@@ -75,6 +75,7 @@ def move(old, new):
         ("sim/a --source sim/b", "table mug duck", "", "mug"),
         ("sim/a --source sim/b", "table mug duck", ".mp4", "mug"),
         ("sim/a --source sim/b", "", "", "drill"),
+        ("sim/a --source sim/b --source sim/b/../a", "table mug duck", "", "mug"),
         ("sim", "table mug duck", "", "mug"),
         ("sim", "table drill duck", "", "drill"),
         ("sim --classes sim/a/classes.txt", "Table Duck Drill", "", "duck"),
@@ -166,3 +167,27 @@ def test_as_many_classes_work_as_a_label_has_ids_for(capsys):
     assert "there are 256 classes, and a model can have 255" in capsys.readouterr().err
     adapt(1, "--source sim")
     assert in_project("source") == in_result("source") == ["part_254"]
+
+
+@pytest.mark.parametrize("moved", ["result", "project", "copy"])
+def test_the_data_are_found_if_they_move_along(moved):
+    """With the result before it becomes a project, inside of the project, or from a queued experiment of that."""
+    source("data/a", "table drill")
+    source("data/b", "table duck")
+    label("data/marked/few/week1_3.png")
+    Path("old").mkdir()
+    Path("data").rename("old/data")
+    with chdir("old"):
+        adapt(1, "--source data/a --source data/b --labels data/marked/few")
+    if moved == "result":
+        Path("old").rename("new")
+        assert main(["init", "mine", "--from", "new/out"]) == 0
+    else:
+        assert main(["init", "old", "--from", "old/out"]) == 0
+        Path("old").rename("mine")
+    place = Path("mine/.dvc/tmp/exps" if moved == "copy" else ".")
+    if moved == "copy":
+        (place / "mine").mkdir(parents=True)
+        shutil.copy("mine/params.yaml", place / "mine")
+    with chdir(place):
+        assert (in_project("source"), in_project("footage")) == (["drill", "duck"], ["drill"])

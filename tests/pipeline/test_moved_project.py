@@ -9,10 +9,10 @@ import yaml
 from helpers.toy_towns import TOWNS
 from labels.test_reader import CLASSES, PHOTO, save
 
-from crossfade.cli.init import _portable
 from crossfade.config.schema import read_params
 from crossfade.data import manifest
 from crossfade.data.manifest import Manifest
+from crossfade.datasets.places import within_project
 from crossfade.pipeline import prepare
 from crossfade.pipeline.index import is_indexed
 from crossfade.pipeline.versions import update_versions
@@ -70,5 +70,5 @@ def test_a_copy_without_the_data_reads_those_of_the_original(tmp_path, monkeypat
 
 
 def test_init_writes_the_paths_inside_of_a_project_relative_to_it(tmp_path):
-    assert _portable({"root": str(tmp_path / "mine/sim")}, tmp_path / "mine") == {"root": "sim"}
-    assert _portable({"root": str(tmp_path / "sim")}, tmp_path / "mine") == {"root": str(tmp_path / "sim")}
+    assert within_project({"root": str(tmp_path / "mine/sim")}, tmp_path / "mine") == {"root": "sim"}
+    assert within_project({"root": str(tmp_path / "sim")}, tmp_path / "mine") == {"root": str(tmp_path / "sim")}
