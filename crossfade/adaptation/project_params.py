@@ -8,14 +8,14 @@ from crossfade.adaptation.params import PAIR, TEACHER, as_text, sections_of
 from crossfade.config import paths, presets
 from crossfade.config.load import parse, read_text
 from crossfade.config.presets import merged, shortened
-from crossfade.config.students import DETAILED, DETAILED_ON_GPU, LITE, MEMORY_RECIPE, STUDENTS
+from crossfade.config.students import CONTROL, DETAILED, DETAILED_ON_GPU, LITE, MEMORY_RECIPE, STUDENTS
 from crossfade.data.dataset import fitted_size
 from crossfade.datasets.folder.config import OwnFolderConfig
 
 BASELINES = presets.FILE.with_name("baselines.yaml")
 NETWORKS = {"laptop": ("dinov2_small", STUDENTS[DETAILED]), "gpu": ("dinov2_base", DETAILED_ON_GPU)}
 """The name of the default network with each budget, and its student."""
-RECIPE, CONTROL = STUDENTS[DETAILED].recipe, "detail_source"
+RECIPE = STUDENTS[DETAILED].recipe
 SHOWN = ("steps", "batch", "crop", "frames", "source_frames", "towns", "islands")
 """The keys that are written even if a preset has their value, since `dvc exp run -S` needs a + for others."""
 TITLE = f"""From your labeled images to your unlabeled ones, in your own classes.

@@ -29,6 +29,7 @@ from crossfade.config.paths import NO_SOURCE as NO_SOURCE
 from crossfade.config.paths import Paths, read_paths, with_path
 from crossfade.config.presets import merged, with_presets
 from crossfade.config.published import read_published
+from crossfade.config.students import CONTROL
 from crossfade.data.flips import sided_classes
 from crossfade.data.label_space import LabelSpace, label_space_names, load_label_space
 from crossfade.datasets import DATASETS, check_places, data_set_spec
@@ -557,7 +558,8 @@ def _check_temporal(where: str, temporal: TemporalModuleConfig) -> None:
 def _check_recipe(params: Params, where: str, recipe: Recipe) -> None:
     _check_known(f"network ({where}.network)", recipe.network, params.networks)
     peers = [n for n in params.recipe_names if (r := params.recipe(n)) is not recipe and r.network == recipe.network]
-    if recipe.control not in (None, *peers):
+    is_removed = recipe.control == CONTROL and CONTROL not in params.recipe_names  # the table says that it has none
+    if recipe.control not in (None, *peers) and not is_removed:
         raise UserError(f"{where}.control: name another recipe of the network '{recipe.network}', or remove the key")
     teacher = recipe.method.other_teacher
     if teacher is not None and teacher.name is not None:

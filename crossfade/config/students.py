@@ -42,3 +42,5 @@ BUDGETS = ("laptop", "gpu")
 """The values of `--budget`. The second applies the preset of that name."""
 MEMORY_RECIPE = "dinov2_memory"
 """The preset that adds a memory of key frames to those on DINOv2."""
+CONTROL = "detail_source"
+"""The preset, and the recipe of a new project, that trains the default student on the source alone."""

@@ -90,3 +90,8 @@ def test_mlflow_gets_the_same_numbers(tmp_path, monkeypatch):
     tracker.metrics.assert_any_call({"gain/adapted": 0.2})
     tracker.metrics.assert_any_call({"gain/small": 0.1, "gap_closed/small": 0.25})
     tracker.tags.assert_any_call({"control/adapted": "plain"})
+
+
+def test_a_script_may_remove_the_control_that_init_has_written(tmp_path):
+    found = compared(tmp_path, control="detail_source")
+    assert "adapted" not in percent(found, found.gain)
