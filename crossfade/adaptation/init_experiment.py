@@ -22,8 +22,15 @@ from crossfade.datasets.folder.config import OwnFolderConfig
 from crossfade.datasets.folder.index import describe_use, find_files, footage_of
 from crossfade.datasets.footage.labels import MIN_CLIP_FRAMES
 from crossfade.datasets.frames_with_labels import open_footage
-from crossfade.datasets.inspection import DomainSummary, describe_domain, inspect_domain, target_synonyms
+from crossfade.datasets.inspection import (
+    DomainSummary,
+    describe_domain,
+    inspect_domain,
+    inspect_target,
+    target_synonyms,
+)
 from crossfade.datasets.inspection import Side as Side
+from crossfade.datasets.own_lists import describe_other_list
 from crossfade.datasets.street.towns import TOWNS, street_classes, street_synonyms
 from crossfade.errors import UserError
 from crossfade.labels.classes.source_classes import source_classes
@@ -92,23 +99,18 @@ def plan_experiment(
             f"there are no labels in {source.root}{reasons}: give their folder or a labeling tool's export with "
             "--source-labels, or put PNGs with the images' names into labels/ there"
         )
-    places = [source.labels, source.root] if source.labels else [source.root]
-    listed, file, assumptions = source_classes(places, known.reader, known.examples, classes)
+    listed, file, assumptions = source_classes(source.list_places, known.reader, known.examples, classes)
     start = Start.of_source(listed)
     own = listed.label_space(OWN)
     # Outside of a street, its synonyms would hide a name that the list lacks in a class such as `ground`.
     strict = own if len(own.classes) > 1 else start.space  # a single class has got a background
+    target, parts = inspect_target(target, source, strict)
     also = target_synonyms(target, strict, file)
     space = start.space.with_names(also)
     checked = space if TOWNS.fits(space) else strict.with_names(also)
-    said = describe_domain("source", known, checked)
-    found = inspect_domain("target", target)
-    said += describe_domain("target", found, checked)
-    shown, trained = {"source": known, "target": found}, 0
-    if target.train_labels is not None:
-        few = shown["--labels"] = inspect_domain("--labels", Side(target.root, target.train_labels, target.table))
-        trained = len(few.labels)
-        said += describe_domain("--labels", few, checked)
+    shown, found = {"source": known, **parts}, parts["target"]
+    said = [line for name, each in shown.items() for line in describe_domain(name, each, checked)]
+    if trained := len(parts["--labels"].labels) if target.train_labels else 0:
         said.append("  the teacher and detail_stcl learn from these labels, which are never scored")
     labels = read_classes_at_full_size(known.labels, LabelReader(known.labels, known.reader.table), space)
     folder, shapes = _target_folder(source, target, found, on_gpu)
@@ -129,6 +131,8 @@ def plan_experiment(
     said += [f"target: {sentence}" for sentence in describe_use(data["target"])]
     said.append(f"classes, from {short(file)}: {', '.join(space.classes)}")
     said += assumptions
+    said += [] if known.reader.is_named else describe_other_list("source", source.list_places, strict)
+    said += [f"the target's labels are read by {short(Path(target.table))}"] if target.table else []
     said += [f"'{name}' counts as '{to}'" for name, to in also.items()]
     present = {k for ids in labels for k in shown_classes(ids)}
     if absent := [name for k, name in enumerate(space.classes) if k not in present]:

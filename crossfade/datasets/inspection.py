@@ -3,7 +3,7 @@
 import json
 import os
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any, Literal, NamedTuple
 
@@ -17,10 +17,11 @@ from crossfade.datasets.folder.labels import id_table
 from crossfade.datasets.folder.several import keys_for
 from crossfade.datasets.folder.splits import find_videos, own_splits
 from crossfade.datasets.frames_with_labels import open_footage
+from crossfade.datasets.own_lists import other_list
 from crossfade.errors import UserError, error_context
-from crossfade.labels.classes.class_list import CLASS_LIST_SUFFIXES
+from crossfade.labels.classes.class_list import CLASS_LIST_SUFFIXES, find_classes
 from crossfade.labels.masks.reader import LabelReader
-from crossfade.labels.matches import Label
+from crossfade.labels.matches import Label, short
 from crossfade.labels.overview import (
     PREVIEW_FRAMES,
     Example,
@@ -60,6 +61,11 @@ class Side:
         return {"root": str(self.root.resolve())} | ({"more_roots": more} if more else {})
 
     @property
+    def list_places(self) -> list[Path]:
+        """Return the places where a list of the classes of `labels` may be, the nearest first."""
+        return [self.labels, self.root] if self.labels else [self.root]
+
+    @property
     def section(self) -> dict[str, Any]:
         """Return the data set's keys in params.yaml, with paths relative to `root`."""
         root = existing_folder(self.root, "--source and --target")
@@ -86,6 +92,35 @@ class DomainSummary(NamedTuple):
     labels: Sequence[Label] = ()
     has_own_splits: bool = False
     has_sequences: bool = False
+
+
+def inspect_target(target: Side, source: Side, space: LabelSpace) -> tuple[Side, dict[str, DomainSummary]]:
+    """Inspect the "target" and its "--labels". Without a `table`, a list beside them that differs becomes that.
+
+    Raises:
+        UserError: as `inspect_domain`, or the labels for scores and those to train on need different tables.
+    """
+    sides = {"target": target}
+    if target.train_labels is not None:
+        sides["--labels"] = replace(target, labels=target.train_labels, train_labels=None)
+    found = {name: inspect_domain(name, side) for name, side in sides.items()}
+    if target.table is not None:
+        return target, found
+    overruled = {file.read_bytes() for file in map(find_classes, source.list_places) if file}  # as by --classes
+    lists: dict[object, Path | None] = {}
+    for name, side in sides.items():
+        if (reader := found[name].reader) and not (reader.exports or reader.frame_tables.files or reader.batches):
+            file = other_list(side.list_places, space, by_color=reader.is_named)
+            file = None if file and file.read_bytes() in overruled else file
+            lists[file and file.read_bytes()] = file
+    if (own := next(filter(None, lists.values()), None)) is None:
+        return target, found
+    if len(lists) > 1:
+        raise UserError(
+            f"{short(own)} lists the classes of only a part of the target's labels, and those for scores and those to "
+            "train on have one label mapping: give both the same ids, and name their list by --target-classes"
+        )
+    return inspect_target(replace(target, table=str(own)), source, space)
 
 
 def target_synonyms(target: Side, space: LabelSpace, file: Path) -> dict[str, str]:

@@ -7,8 +7,10 @@ from crossfade.config.schema import Pair
 from crossfade.data.checks import check_files, check_hashes, check_optical_flow, check_videos, count_classes
 from crossfade.data.dataset import Domain
 from crossfade.data.flips import describe_flips
+from crossfade.data.label_space import OWN
 from crossfade.data.manifest import UNLABELED, Manifest
 from crossfade.data.manifest_io import read_about
+from crossfade.datasets.own_lists import describe_other_list
 from crossfade.errors import UserError
 from crossfade.io.files import atomic_folder, read_json, sha256, write_json
 from crossfade.pipeline.versions import adaptation_versions, table_version
@@ -37,6 +39,8 @@ def index_pair(workspace: Workspace, name: str, pair: Pair, check_frames: bool =
         raise UserError(NO_COMMON_CLASS.format(pair.source, space.name))
     lines = [f"{name}: the source labels lack {', '.join(absent)}, which therefore cannot be learned"] if absent else []
     lines += [f"{name}: {line}" for line in describe_flips(space.classes, pair.flip, "`flip: true` in the pair")]
+    for manifest in (domain.manifest for domain in domains if domain.manifest.labels == OWN):
+        lines += describe_other_list(manifest.data_set, manifest.bases.values(), space)
     if target.labels != UNLABELED:
         space.table(target.labels)  # raises an error if the label space does not map these ids
     source_record, target_record = _records(workspace, pair, domains)

@@ -14,7 +14,8 @@ from crossfade.config.schema import read_params
 from crossfade.data.manifest import Manifest
 from crossfade.errors import UserError
 from crossfade.io.files import read_note, write_json, write_png
-from crossfade.pipeline.prepare import make_data_set
+from crossfade.pipeline.index import index_pair
+from crossfade.pipeline.prepare import make_data_set, prepare_pair
 from crossfade.pipeline.versions import update_versions
 from crossfade.pipeline.workspace import Workspace
 
@@ -191,3 +192,52 @@ def test_the_data_are_found_if_they_move_along(moved):
         shutil.copy("mine/params.yaml", place / "mine")
     with chdir(place):
         assert (in_project("source"), in_project("footage")) == (["drill", "duck"], ["drill"])
+
+
+INIT = ["init", "mine", "--source", "sim", "--target", "data/footage"]
+
+
+@pytest.mark.parametrize("option", ["--labels", "--target-labels"])
+@pytest.mark.parametrize(
+    "listed, expected", [("table duck drill", "duck"), ("table drill duck", "drill"), ("mesa taladro pato", "drill")]
+)
+def test_the_targets_labels_are_read_by_the_list_beside_them(option, listed, expected):
+    source("sim", "table drill duck")
+    label("few/week1_3.png")
+    Path("few/classes.txt").write_text(listed.replace(" ", "\n"))
+    assert main([*INIT, option, "few"]) == 0
+    assert in_project("target") == [expected]
+
+
+def test_the_targets_colors_are_read_by_the_list_beside_them():
+    source("sim", "")
+    source("real", "")
+    Path("sim/classes.txt").write_text("0 table #101080\n1 drill #c02040\n2 duck #20c040")
+    Path("real/classes.txt").write_text("0 table #101080\n1 drill #20c040\n2 duck #c02040")
+    write_png(Path("real/labels/001.png"), np.uint8([[[192, 32, 64]], [[16, 16, 128]]]).repeat(36, 0).repeat(96, 1))
+    assert main([*INIT[:-1], "real"]) == 0
+    assert in_project("target") == ["duck"]
+
+
+def test_two_label_mappings_of_the_target_are_refused(capsys):
+    source("sim", "table drill duck")
+    label("few/week1_3.png")
+    label("scored/week2_3.png")
+    Path("few/classes.txt").write_text("table\nduck\ndrill")
+    assert main([*INIT, "--labels", "few", "--target-labels", "scored"]) == 2
+    assert "few/classes.txt lists the classes of only a part" in capsys.readouterr().err
+
+
+def test_a_list_that_is_overruled_or_has_changed_gets_a_warning(capsys):
+    source("sim", "table drill duck")
+    source("real", "table drill duck")
+    Path("other.txt").write_text("table\nduck\ndrill")
+    assert main([*INIT[:-1], "real", "--classes", "other.txt"]) == 0
+    warning = "sim/classes.txt gives the classes other ids"
+    assert warning in capsys.readouterr().out
+    assert in_project("source") == in_project("target") == ["duck"]
+    place, params = Workspace(Path("mine").absolute()), read_params(Path("mine/params.yaml"))
+    prepare_pair(place, params, "own")
+    for names, warns in (("table duck drill", False), ("table mug duck drill", True)):
+        source("sim", names)
+        assert (warning in " ".join(index_pair(place, "own", params.pairs["own"]))) == warns
