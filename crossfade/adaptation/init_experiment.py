@@ -19,7 +19,7 @@ from crossfade.config.students import BUDGETS
 from crossfade.data.label_space import OWN, LabelSpace
 from crossfade.data.video.sizes import usual_shape
 from crossfade.datasets.folder.config import OwnFolderConfig
-from crossfade.datasets.folder.index import describe_use, find_files, footage_of
+from crossfade.datasets.folder.index import describe_source_use, describe_use, find_files, footage_of
 from crossfade.datasets.footage.labels import MIN_CLIP_FRAMES
 from crossfade.datasets.frames_with_labels import open_footage
 from crossfade.datasets.inspection import (
@@ -113,7 +113,7 @@ def plan_experiment(
     if trained := len(parts["--labels"].labels) if target.train_labels else 0:
         said.append("  the teacher and detail_stcl learn from these labels, which are never scored")
     labels = read_classes_at_full_size(known.labels, LabelReader(known.labels, known.reader.table), space)
-    folder, shapes = _target_folder(source, target, found, on_gpu)
+    folder, shapes = _target_folder(target, found, on_gpu)
     given = Given(
         [str(target.root)], replace(start, space=space), usual_shape(shapes), BUDGETS[on_gpu],
         [source.root, *source.more_roots], table=OWN, other_shapes={*shapes}, source_labels=labels,
@@ -121,14 +121,13 @@ def plan_experiment(
     # Scripts that replace the recipes of a full project of images expect that nothing continues these.
     config = resolve(given).with_frames(trained, found.has_sequences if lean else found.has_videos)
     data = {"source": _planned_source(config, source, target, known), "target": _planned_target(config, folder)}
-    text = project_text(
-        config, data, "val" if "val" in found.splits else "test", lean, bool(found.reader) and not trained
-    )
+    has_oracle = not lean and found.reader is not None and not trained
+    text = project_text(config, data, found.scored, lean, has_oracle)
     paths: Paths = {"source": source.places, "target": target.places}
     check_params(text, paths)
     said += config.reasons
-    said.append(f"source: up to {data['source'].frames} frames are used, and one for each class that they lack")
-    said += [f"target: {sentence}" for sentence in describe_use(data["target"])]
+    said.append(f"source: {describe_source_use(data['source'], len(known.labels))}")
+    said += [f"target: {sentence}" for sentence in describe_use(data["target"], has_oracle)]
     said.append(f"classes, from {short(file)}: {', '.join(space.classes)}")
     said += assumptions
     said += [] if known.reader.is_named else describe_other_list("source", source.list_places, strict)
@@ -143,8 +142,8 @@ def plan_experiment(
     street = [name for name, ids in zip(space.classes, street_classes(space), strict=True) if ids and TOWNS.fits(space)]
     said.append(_describe_teacher(space, street, street_synonyms(own) if street else {}))
     said.append(
-        f"budget {config.budget}: {config.steps} steps of {config.training.batch} crops, from {config.teacher.frames} "
-        "frames that the teacher labels"
+        f"budget {config.budget}: {config.steps} steps of {config.training.batch} crops, from up to "
+        f"{config.teacher.frames} frames that the teacher labels"
         + (", and one of every clip" if on_gpu else "; for a GPU or a cluster, give --budget gpu")
     )
     assumed = None
@@ -165,12 +164,10 @@ def plan_experiment(
 
 
 def _target_folder(
-    source: Side, target: Side, found: DomainSummary, on_gpu: bool
+    target: Side, found: DomainSummary, on_gpu: bool
 ) -> tuple[OwnFolderConfig, Sequence[tuple[int, int]]]:
     """Configure the target, as footage if it can be read like that, and list the (H, W) that decide the size."""
-    folder = OwnFolderConfig(
-        root=target.root, score_all=source.root.resolve() != target.root.resolve(), **target.section
-    )
+    folder = OwnFolderConfig(root=target.root, **target.section)
     cut = updated(folder, clip_frames=MIN_CLIP_FRAMES)  # the plan sets their length
     if footage := footage_of(cut, find_files(folder)):
         return cut, [each.size for each in open_footage(footage.patterns, None).sources]

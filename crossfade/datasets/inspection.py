@@ -15,7 +15,7 @@ from crossfade.datasets.folder.config import OwnFolderConfig
 from crossfade.datasets.folder.index import as_footage, find_files
 from crossfade.datasets.folder.labels import id_table
 from crossfade.datasets.folder.several import keys_for
-from crossfade.datasets.folder.splits import find_videos, own_splits
+from crossfade.datasets.folder.splits import find_videos, own_splits, scored_split
 from crossfade.datasets.frames_with_labels import open_footage
 from crossfade.datasets.own_lists import other_list
 from crossfade.errors import UserError, error_context
@@ -46,6 +46,7 @@ class Side:
             folder; None: the ids of the class list.
         train_labels: the labels of a few frames of the target, which are trained on and never scored.
         more_roots: further folders of the source.
+        score_all: as in `OwnFolderConfig`.
     """
 
     root: Path
@@ -53,6 +54,7 @@ class Side:
     table: str | None = None
     train_labels: Path | None = None
     more_roots: Sequence[Path] = ()
+    score_all: bool = False
 
     @property
     def places(self) -> dict[str, Any]:
@@ -69,7 +71,7 @@ class Side:
     def section(self) -> dict[str, Any]:
         """Return the data set's keys in params.yaml, with paths relative to `root`."""
         root = existing_folder(self.root, "--source and --target")
-        keys = keys_for(self.more_roots)
+        keys = keys_for(self.more_roots) | ({"score_all": True} if self.score_all else {})
         if self.labels is not None:
             keys["labels"] = self.labels and os.path.relpath(self.labels.resolve(), root)
         if self.train_labels is not None:
@@ -81,10 +83,10 @@ class Side:
 
 
 class DomainSummary(NamedTuple):
-    """A summary of one domain: the (H, W) of some frames, its splits, examples, their label reader, and notes."""
+    """One domain: the (H, W) of some frames, its scored split, examples, their label reader, and notes."""
 
     sizes: Sequence[tuple[int, int]]
-    splits: tuple[str, ...]
+    scored: str
     examples: Sequence[Example]
     reader: LabelReader | None
     notes: Sequence[str]
@@ -100,6 +102,7 @@ def inspect_target(target: Side, source: Side, space: LabelSpace) -> tuple[Side,
     Raises:
         UserError: as `inspect_domain`, or the labels for scores and those to train on need different tables.
     """
+    target = replace(target, score_all=source.root.resolve() != target.root.resolve())
     sides = {"target": target}
     if target.train_labels is not None:
         sides["--labels"] = replace(target, labels=target.train_labels, train_labels=None)
@@ -148,11 +151,11 @@ def inspect_domain(name: str, side: Side) -> DomainSummary:
     config = OwnFolderConfig.model_validate({**side.places, "frames": SAMPLED_LABELS, **side.section})
     with error_context(name):
         files = find_files(config)
-        splits: tuple[str, ...] = ("train", "val")
+        scored = "val"
         has_sequences = not files.images
         if files.images:
             videos = find_videos(config.model_copy(update={"frames": None}), files)
-            splits = tuple({split for split, _ in videos})
+            scored = scored_split(files, videos)
             has_sequences = any(len(images) > 1 for _, images in videos)
             labels, notes = [*files.matched.values()], [*files.notes]
             photos = [files.root / image.path for image in spread_evenly(files.images, PREVIEW_FRAMES)]
@@ -167,12 +170,12 @@ def inspect_domain(name: str, side: Side) -> DomainSummary:
             )
             frames = [Example.of("first frame of a video", frame) for frame in firsts]
         if not labels:
-            return DomainSummary(sizes, splits, frames, None, notes, not files.images, has_sequences=has_sequences)
+            return DomainSummary(sizes, scored, frames, None, notes, not files.images, has_sequences=has_sequences)
         checked = spread_irregularly(labels, MAX_ORIENTATION_CHECKS)
         reader = LabelReader(checked, id_table(config))
         return DomainSummary(
             sizes,
-            splits,
+            scored,
             read_examples(checked, reader, SAMPLED_LABELS),
             reader,
             [*notes, *reader.sentences()],

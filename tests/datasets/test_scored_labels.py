@@ -28,6 +28,15 @@ def film(suffix, labeled, length=36):
             write_png(Path(f"marked/{name}{'_' if suffix else '/'}{k:03d}.png"), IDS)
 
 
+def init():
+    write_video("sim/images", pan(9, 3))
+    for k in range(3):
+        write_png(Path(f"sim/labels/{k:03d}.png"), IDS)
+    Path("sim/classes.txt").write_text("belt\ncrate\n")
+    assert main(["init", "mine", "--source", "sim", "--target", "footage", "--target-labels", "marked"]) == 0
+    return read_params(Path("mine/params.yaml"))
+
+
 def prepared(**options):
     section = {"kind": "folder", "root": "footage", "labels": "../marked", "score_all": True}
     return prepare_data_set(section | options, Path("target").absolute())
@@ -44,11 +53,7 @@ def labels(manifest):
 @both_kinds
 def test_a_new_project_scores_every_label_and_adapts_to_other_frames(suffix, capsys):
     film(suffix, (5, 15, 27, 35))
-    write_video("sim/images", pan(9, 3))
-    for k in range(3):
-        write_png(Path(f"sim/labels/{k:03d}.png"), IDS)
-    Path("sim/classes.txt").write_text("belt\ncrate\n")
-    assert main(["init", "mine", "--source", "sim", "--target", "footage", "--target-labels", "marked"]) == 0
+    init()
     assert "split val: 12 of 12 labels\n" in capsys.readouterr().out
     params = read_params(Path("mine/params.yaml"))
     assert "oracle" in params.recipes
@@ -94,3 +99,38 @@ def test_a_target_with_every_frame_labeled_keeps_some_to_adapt_to(suffix, capsys
     trained, scored = labels(prepared())
     assert (trained, scored) == ((20, 10) if suffix else (24, 6))
     assert f"{scored} of 30 labels" in capsys.readouterr().out
+
+
+@both_kinds
+@pytest.mark.parametrize("count", [1, 10])
+def test_init_says_what_is_trained_on_and_whether_the_oracle_is(suffix, count, capsys):
+    film(suffix, range(count), 10)
+    init()
+    assert "source: training on 3 labeled frames\n" in (said := capsys.readouterr().out)
+    assert ("no label is left for `oracle`" in said) == (count == 1)
+
+
+def test_the_split_that_has_the_labels_is_scored(capsys):
+    for seed, split in enumerate(("train", "val", "test")):
+        write_video(f"footage/{split}", pan(seed, 3))
+    write_png(Path("marked/test/001.png"), IDS)
+    assert init().pairs["own"].evaluate_on == "test"
+    assert "split test: 1 of 1 label\n" in capsys.readouterr().out
+
+
+@pytest.mark.parametrize(("photos", "labeled"), [(1, 0), (4, 2)])
+def test_photos_among_the_videos_hide_none_of_their_labels(photos, labeled, capsys):
+    film(".mp4", (11,))
+    for k in range(photos):
+        write_png(Path(f"footage/shot{k}.png"), pan(5 + k)[0])
+    for k in range(labeled):
+        write_png(Path(f"marked/shot{k}.png"), IDS)
+    assert labels(prepare_data_set(init().data_sets["target"], Path("target").absolute())) == [0, 3 + labeled]
+    assert f"target: 3 videos and {photos} photo" in capsys.readouterr().out
+
+
+def test_a_video_beside_folders_of_images_is_named(capsys):
+    film("", (11,))
+    write_video("footage/more.mp4", pan(5))
+    assert labels(prepared()) == [0, 3]
+    assert "left out 1 video, first footage/more.mp4" in capsys.readouterr().out

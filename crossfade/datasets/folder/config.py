@@ -39,6 +39,7 @@ class OwnFolderConfig(FolderConfig):
             the last ones, which are then never trained on. By default it is if there are no labels to score.
         score_all: whether all labeled frames are in "val", however many `frames` allows, and the others in "train".
             Splits that you define stay, and so does the last fifth if less than a fifth would be left to adapt to.
+            With it, photos that lie among videos in `root` are read along with these.
         more_roots: in paths.yaml, further folders of a source. Each folder is then read by its own list of classes, or
             without one by `table`, and the classes are joined by name.
         folders: how many folders paths.yaml has to name, so that none is forgotten on another machine.
@@ -68,6 +69,11 @@ class OwnFolderConfig(FolderConfig):
     def label_places(self) -> dict[str, Path]:
         """{key: path} of the labels whose place is given."""
         return {key: path for key, path in (("labels", self.labels), ("train_labels", self.train_labels)) if path}
+
+    @property
+    def is_arranged(self) -> bool:
+        """Whether it has a setting for images that are read in place."""
+        return bool(self.splits or self.images) or self.sequences is not None
 
     @property
     def is_all_for_training(self) -> bool:

@@ -5,11 +5,11 @@ from dataclasses import replace
 from itertools import groupby, pairwise
 from pathlib import Path
 
-from crossfade.data.folders import existing_folder, real_path
+from crossfade.data.folders import existing_folder, files_with_suffix, real_path
 from crossfade.data.images import image_size, read_image
 from crossfade.data.manifest import Frame, Manifest, Reading, Video
 from crossfade.data.manifest_places import root_name
-from crossfade.data.video.folder import in_order
+from crossfade.data.video.folder import IMAGE_SUFFIXES, in_order
 from crossfade.data.video.reader import VIDEO_SUFFIXES, FolderFrames
 from crossfade.datasets.folder.config import OwnFolderConfig, input_paths
 from crossfade.datasets.folder.labels import check_classes, id_table, read_labels
@@ -37,6 +37,8 @@ from crossfade.errors import UserError
 from crossfade.io.files import expanded
 from crossfade.labels.assignment.frames import Frames, Place
 from crossfade.labels.assignment.match import match_at
+from crossfade.labels.classes.class_list import CLASS_LIST_NAMES
+from crossfade.labels.exports import EXPORTS
 from crossfade.labels.files.kinds import Sorted, label_pictures, sort_pictures
 from crossfade.labels.files.paths import Picture, describe, list_pictures, match
 from crossfade.labels.matches import Label, Matches, counted, label_count, left_out, places, range_notes
@@ -44,6 +46,7 @@ from crossfade.labels.pictures.array_formats import ARRAY_SUFFIXES, HDF5_SUFFIXE
 from crossfade.labels.subset import describe_scored_labels, describe_subset
 
 TOO_DENSE = "scoring all labels would leave too few frames to adapt to; to score all, add footage without labels"
+NO_ORACLE = "no label is left for `oracle`, which is left out; `splits: {train: 0.8, val: 0.2}` sets some aside for it"
 
 
 def prepare(config: OwnFolderConfig, folder: Path, workers: int = 1) -> Manifest:
@@ -80,14 +83,22 @@ def _clip_name(first: Path, roots: Mapping[str, Path]) -> str:
     return "-".join(next(named, first).with_suffix("").parts)
 
 
-def describe_use(config: OwnFolderConfig) -> list[str]:
+def describe_source_use(config: OwnFolderConfig, labeled: int) -> str:
+    """Say how many of a source's `labeled` frames `prepare` will use."""
+    total = counted(labeled, "labeled frame")
+    if config.frames is not None and config.frames < labeled:
+        return f"training on up to {config.frames} of {total}, and on one for each class that these lack"
+    return f"training on {total}" if config.is_all_for_training else "training on its split train"
+
+
+def describe_use(config: OwnFolderConfig, has_oracle: bool = False) -> list[str]:
     """Say how many of a target's frames `prepare` will use, and how many of its labels are scored."""
-    files = find_files(config)
+    files, oracle = find_files(config), [NO_ORACLE] if has_oracle else []
     if not (videos := footage_of(config, files)):
-        return _select_images(config, files)[2]
+        return _select_images(config, files)[2] + (oracle if is_split_by_labels(config, files) else [])
     used = f"up to {videos.clips} clips{' or photos' if files.images else ''} without labels are used"
     if count := _count_if_all_scored(config, videos):
-        return [used, describe_scored_labels(count, count)]
+        return [used, describe_scored_labels(count, count), *oracle]
     if videos.labels is None or not videos.labels.for_oracle:
         return [used]
     part = f"only about the last {1 - videos.labels.for_oracle:.0%} of the labeled clips are scored"
@@ -125,6 +136,8 @@ def _select_images(
     unlimited = find_videos(config.model_copy(update={"frames": None}), files) if is_limited else found
     used, total = (len({image for _, images in clips for image in images}) for clips in (found, unlimited))
     said = [*describe_subset(used, total), *count_scored(files, found)]
+    videos = [files.root / video for video in list_pictures(files.root, VIDEO_SUFFIXES)]
+    said += left_out(videos, "video", "the folder is read as images; to use a video too, save its frames there")
     if not is_split_by_labels(config, files):
         said += [TOO_DENSE] if wants_all_scored(config, files) else []
         said += footage.describe_held_out(held_out_sequences(config, found))
@@ -163,7 +176,7 @@ def find_files(config: OwnFolderConfig) -> Files:
     for _, group in groupby(found.images, lambda image: image.path.rpartition("/")[0]):
         known = {Path(image.path): image for image in group}
         images += [known[path] for path in in_order([*known])]
-    if not images:
+    if not images or _are_beside_videos(config, root, found):
         return Files(root, [], {})
     matches = _match_labels(config, root, place, found)
     matched = {label.path: replace(label, photo=root / image) for image, label in matches.labels.items()}
@@ -178,6 +191,15 @@ def find_files(config: OwnFolderConfig) -> Files:
         notes.append("the images consist of a few flat colors, like labels; assumed: they are frames nevertheless")
     labels = {image: label.path for image, label in matches.labels.items()}
     return Files(root, images, labels, matched, [*notes, *range_notes(photos[0])])
+
+
+def _are_beside_videos(config: OwnFolderConfig, root: Path, found: Sorted) -> bool:
+    """Tell whether a target's images are photos among its videos, with their labels elsewhere, as footage has them."""
+    if not config.score_all or config.is_arranged or any("/" in image.path for image in found.images):
+        return False
+    others = {file.name for file in files_with_suffix(root, {*IMAGE_SUFFIXES, *EXPORTS, ".txt"})}
+    others -= {*CLASS_LIST_NAMES, *(image.path for image in found.images)}
+    return not others and not found.masks and bool(files_with_suffix(root, VIDEO_SUFFIXES))
 
 
 def _match_labels(config: OwnFolderConfig, root: Path, place: Path, found: Sorted) -> Matches[str]:
@@ -230,8 +252,7 @@ def footage_of(config: OwnFolderConfig, files: Files) -> FootageConfig | None:
     """Configure the clips that are stored of a folder with these files; None if its images are read in place."""
     if not files.images:
         return as_footage(config)
-    is_arranged = config.splits or config.images or config.sequences is not None or own_splits(files) is not None
-    if config.clip_frames is None or is_arranged:
+    if config.clip_frames is None or config.is_arranged or own_splits(files) is not None:
         return None
     few = find_files(config.model_copy(update={"labels": config.train_labels})).labels if config.train_labels else {}
     if files.labels.keys() - few.keys():  # they are scored at their own size, and without another compression

@@ -129,12 +129,18 @@ def held_out_sequences(config: OwnFolderConfig, found: Sequence[tuple[str, Seque
     return sorted(name.strip("/") for name in {_sequence_of(clip[0]) for _, clip in found} - trained)
 
 
+def scored_split(files: Files, found: Sequence[tuple[str, Sequence[Picture]]]) -> str:
+    """Choose the split of `find_videos` to evaluate on: "val", unless only "test" exists or has labels."""
+    labeled = {split for split, clip in found if files.labels_of(clip)} & {"val", "test"}
+    return "val" if "val" in (labeled or {split for split, _ in found}) else "test"
+
+
 def count_scored(files: Files, found: Sequence[tuple[str, Sequence[Picture]]]) -> list[str]:
     """Say how many of the labels are in the scored split of `find_videos`, and name the folders that these lack."""
     held_out = {split for split, _ in found} & {"val", "test"}
     if not files.labels or not held_out:
         return []
-    name = "val" if "val" in held_out else "test"
+    name = scored_split(files, found)
     labeled = {image for image in files.images if image.path in files.labels}
     scored = labeled & {image for split, clip in found if split == name for image in clip}
     lacking = sorted({image.folder for image in labeled if image.folder} - {image.folder for image in scored})
