@@ -110,6 +110,21 @@ def test_the_plans_are_equal(kind, classes, words, lean, monkeypatch):
     assert ([*project.recipes] == ["detail_stcl", "detail_source"]) == (len(project.networks) == 1) == lean
 
 
+@pytest.mark.parametrize("kind", ["stills", "video", "frames", "splits"])
+def test_labels_for_scores_and_splits_change_only_the_targets_frames(kind, monkeypatch):
+    if kind == "splits":
+        write_video("footage/train", pan(1, 24))
+        write_video("footage/val", pan(2, 24))
+    else:
+        film(kind)
+    name = {"stills": "3", "video": "a_3", "frames": "a/003", "splits": "val/003"}[kind]
+    write_png(Path(f"scored/{name}.png"), draw_lines(0, SHAPE)[1])
+    assert main([*INIT, "--target-labels", "scored", "--lean"]) == 0
+    plans = read_params(Path("mine/params.yaml")), plan_of_adapt(monkeypatch)
+    project, result = (whole(each, "detail_stcl") for each in plans)
+    assert [key for key in project if project[key] != result[key]] == ["target"]
+
+
 def test_the_street_model_helps_both_teachers_if_the_source_has_its_classes(monkeypatch):
     film("stills")
     Path("sim/classes.txt").write_text("\n".join(load_label_space("cityscapes19").classes))
@@ -122,16 +137,21 @@ def test_the_street_model_helps_both_teachers_if_the_source_has_its_classes(monk
 
 
 @pytest.mark.parametrize(
-    ("kind", "stage", "recipe"),
-    [("stills", "adapt@own-detail_stcl-0", "detail_stcl"), ("video", "continue", "dinov2_memory")],
+    ("kind", "words", "stage", "recipe"),
+    [
+        ("stills", ["--labels", "few"], "adapt@own-detail_stcl-0", "detail_stcl"),
+        ("video", [], "continue", "dinov2_memory"),
+    ],
 )
-def test_the_weights_are_equal(kind, stage, recipe, monkeypatch):
+def test_the_weights_are_equal(kind, words, stage, recipe, monkeypatch):
     film(kind)
     make_small(monkeypatch)
     helpers = {"adapt": {"any_classes": {"teacher": {"names": str(tiny_siglip()), "regions": str(tiny_sam())}}}}
     monkeypatch.setattr(settings, "read_presets", lambda: merged(small_presets(), helpers))
     monkeypatch.setattr(init_experiment, "resolve", lambda given: resolve(replace(given, steps=3)))
-    assert main([*ADAPT, "--steps", "3"]) == main([*INIT, "--lean"]) == 0
+    write_png(Path("few/3.png"), 1 - draw_lines(23, SHAPE)[1])
+    Path("few/classes.txt").write_text("wire\nbackground\n")
+    assert main([*ADAPT, *words, "--steps", "3"]) == main([*INIT, *words, "--lean"]) == 0
     variables = os.environ | {"CROSSFADE_DEVICE": "cpu", "CROSSFADE_WORKERS": "1", "CROSSFADE_TRACKING": "off"}
     variables["OMP_NUM_THREADS"] = str(torch.get_num_threads())
     with warm_python(variables) as warm:
