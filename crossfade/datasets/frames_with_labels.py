@@ -76,10 +76,9 @@ def open_footage(patterns: Sequence[str], labels: FootageLabels | None) -> Opene
     notes += [note for source in sources for note in source.notes]
     are_folders = all(isinstance(source, FolderFrames) for source in sources)
     count = f"{counted(len(sources), 'folder')} of frames" if are_folders else counted(len(sources), "video")
-    if photos := sum(source.count == 1 for source in sources):
-        count = (f"{counted(len(sources) - photos, 'video')} and " if photos < len(sources) else "") + counted(
-            photos, "photo"
-        )
+    count = counted(len(sources), "photo") if all(source.count == 1 for source in sources) else count
+    if not are_folders and (pictures := [len(source.files) for source in sources if isinstance(source, FolderFrames)]):
+        count = f"{counted(len(sources) - len(pictures), 'video')} and {counted(sum(pictures), 'image')}"
     if labels is None:
         return Opened(sources, [{} for _ in sources], [], [f"{count}; no labels", *notes])
     matches = match_footage(labels, [*videos], sources)

@@ -126,7 +126,7 @@ def test_photos_among_the_videos_hide_none_of_their_labels(photos, labeled, caps
     for k in range(labeled):
         write_png(Path(f"marked/shot{k}.png"), IDS)
     assert labels(prepare_data_set(init().data_sets["target"], Path("target").absolute())) == [0, 3 + labeled]
-    assert f"target: 3 videos and {photos} photo" in capsys.readouterr().out
+    assert f"target: 3 videos and {photos} image" in capsys.readouterr().out
 
 
 def test_a_video_beside_folders_of_images_is_named(capsys):
