@@ -19,6 +19,8 @@ from crossfade.pipeline.prepare import make_data_set, prepare_pair
 from crossfade.pipeline.versions import update_versions
 from crossfade.pipeline.workspace import Workspace
 
+INIT = ["init", "mine", "--source", "sim", "--target", "data/footage"]
+
 
 @pytest.fixture(autouse=True)
 def here(tmp_path, monkeypatch):
@@ -88,6 +90,16 @@ def test_each_source_is_read_by_its_own_list(words, second, suffix, expected):
     assert main(f"init mine --target data/footage --source {words}".split()) == 0
     adapt(1, f"--source {words}")
     assert in_project("source") == in_result("source") == ["drill", expected]
+
+
+def test_a_folder_of_batches_may_begin_with_one():
+    source("sim/b", "table drill duck")
+    assert main(INIT) == 0
+    adapt(1, "--source sim")
+    assert in_project("source") == in_result("source") == ["drill"]
+    source("sim/a", "table duck drill")
+    adapt(2)
+    assert in_project("source") == in_result("source") == ["drill", "duck"]
 
 
 def test_a_second_source_moves_by_itself_and_is_not_forgotten():
@@ -192,9 +204,6 @@ def test_the_data_are_found_if_they_move_along(moved):
         shutil.copy("mine/params.yaml", place / "mine")
     with chdir(place):
         assert (in_project("source"), in_project("footage")) == (["drill", "duck"], ["drill"])
-
-
-INIT = ["init", "mine", "--source", "sim", "--target", "data/footage"]
 
 
 @pytest.mark.parametrize("option", ["--labels", "--target-labels"])

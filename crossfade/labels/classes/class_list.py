@@ -264,7 +264,8 @@ def _first_of_batches(folder: Path) -> Path | None:
     below = sorted(each.relative_to(folder) for depth in ("*/", "*/*/") for each in folder.glob(depth))
     batches = (each for each in below if describe(f"{each}/0").folder and not any(map(is_hidden, each.parts)))
     lists = [file for each in batches if os.access(folder / each, os.X_OK) and (file := list_in(folder / each))]
-    return lists[0] if len(lists) > 1 else None
+    is_only_batch = len(lists) == 1 and sum(not is_hidden(each.name) for each in folder.iterdir()) == 1
+    return lists[0] if len(lists) > 1 or is_only_batch else None
 
 
 def _lists_classes(config: Path) -> bool:
