@@ -16,7 +16,7 @@ def other_list(places: Iterable[Path], space: LabelSpace, by_color: bool = False
     """Return the first list in some places, if it has a class of the label space under another id, or color."""
     try:
         file = next(filter(None, map(find_classes, places)), None)
-        listed = file and read_classes(file)
+        listed = read_classes(file) if file else None
     except UserError as error:
         _log.warning("passed over a list of classes, because %s", error)
         return None
