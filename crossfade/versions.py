@@ -25,7 +25,7 @@ TRAINING = 1
 TEACHING = 1
 """The version of fitted teachers and of their pseudo-labels."""
 
-VOTING = 10
+VOTING = 11
 """The version of how names, regions and a student label the target; teachers with names or regions depend on it."""
 
 CORRECTION = 4

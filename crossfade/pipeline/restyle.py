@@ -2,6 +2,7 @@
 
 The look helps on some pairs and harms on others, so it is no part of the pretraining, and the referee weighs both.
 The copy trains for as long as the control does, so it stands in for the control where the two domains look alike.
+With a few labeled frames it trains mostly on those, and stands in for plain fine-tuning.
 """
 
 from dataclasses import replace
@@ -18,7 +19,7 @@ from crossfade.teachers.config import TeacherOptions
 from crossfade.teachers.select import varied_frames
 from crossfade.tracking.provenance import read_run
 from crossfade.training.config import Runtime, TrainingConfig
-from crossfade.training.domains import Domains, WithFewLabels
+from crossfade.training.domains import Domains, MostlyFewLabels
 from crossfade.training.trainer import Trainer
 
 
@@ -33,7 +34,7 @@ def restyle(
     run, model = read_run(pretrained), load_model(pretrained, pair.label_space)
     settings, seed = run["parameters"]["pretraining"], run["seed"]
     source = Restyled.of(pair.source, pair.target, varied_frames(pair.target, teacher.frames), seed)
-    labeled = WithFewLabels(source, pair.few_labels(teacher.train_labels)) if teacher.train_labels else source
+    labeled = MostlyFewLabels(source, pair.few_labels(teacher.train_labels)) if teacher.train_labels else source
     config = SupervisedConfig(**settings["method"] | {"batch_norm": {"statistics": "source", "student": "fixed"}})
     method = build_method(config, VideoNetwork(model.network.frame, NoMemory()).train(), pair.classes)
     inputs = {

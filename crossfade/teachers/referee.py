@@ -2,10 +2,12 @@
 
 Each candidate segments some frames twice, as they are and zoomed in. One that guesses, or that cannot resolve a class,
 contradicts itself, so the mIoU between its two masks ranks the candidates much as true labels would (see also Talks
-and Kreshuk, arXiv 2503.00450). Where there are true labels, they take the place of that score. The candidates then
-vote, and the best ones have most of the weight.
+and Kreshuk, arXiv 2503.00450). The candidates then vote, and the best ones have most of the weight.
 
-The redrawn teacher votes with the teacher's score. Two models together are steadier than each, even where they are
+Where a few frames have true labels, the mIoU on them is half of the score. Alone, it would favor a candidate that has
+memorized these frames.
+
+The redrawn teacher gets the teacher's steadiness. Two models together are steadier than each, even where they are
 less accurate, so a score of its own would favor it.
 """
 
@@ -27,7 +29,7 @@ from crossfade.inference.enlarging import labels_at
 from crossfade.metrics.confusion import ConfusionMatrix
 from crossfade.models.frame.base import upsample
 from crossfade.teachers.base import Teacher
-from crossfade.teachers.candidates import REDRAWN, TAUGHT, Candidates
+from crossfade.teachers.candidates import TAUGHT, Candidates
 from crossfade.teachers.overview import labeled_places
 
 JUDGED_FRAMES = 8
@@ -40,6 +42,8 @@ DISPUTE = 0.2
 """A pixel stays unlabeled if the students give a rarer class this fraction of the winner's votes. A model of the source
 overlooks a rare class more often than it invents one, and training on its own labels would erode the class. Their doubt
 is weighted by their share of the vote, because a teacher that is trusted more has to correct what they invent."""
+MIN_DECIDED = 0.5
+"""The share of decided pixels below which the user is warned. Students that have hardly trained dispute most."""
 
 
 @dataclass(frozen=True)
@@ -47,7 +51,7 @@ class Referee:
     """Candidates with their scores on a target. Several threads may use it.
 
     Attributes:
-        scores: the mIoU of each, in [0, 1], with itself at another scale, or with the true labels.
+        scores: the mIoU of each, in [0, 1], with itself at another scale, averaged with that on any true labels.
         labeled: the target with the true labels of a few frames, if there are any.
     """
 
@@ -66,31 +70,34 @@ class Referee:
         refined: Callable[[Place], Tensor] | None = None,
         labeled: Domain | None = None,
     ) -> Self:
-        """Score the candidates on some of the `places`, or on the `labeled` frames.
+        """Score the candidates on some of the `places`, and on the `labeled` frames.
 
         `refined` gives the teacher's scores as `labels` will get them, if these are not its plain probabilities.
         """
-        judged = [each for each in candidates.all if each != REDRAWN or labeled is not None]
 
-        def masks(domain: Domain, place: Place, scores: Tensor | None = None) -> dict[str, Tensor]:
-            scores = teacher.predict(candidates.coarse(domain), place) if scores is None else scores
-            return {each: class_ids(candidates.predict(each, domain, place, scores), target.size) for each in judged}
+        def masks(names: Sequence[str], domain: Domain, place: Place) -> dict[str, Tensor]:
+            coarse = candidates.coarse(domain)
+            scores = refined(place) if refined and domain is target else teacher.predict(coarse, place)
+            return {each: class_ids(candidates.predict(each, domain, place, scores), target.size) for each in names}
 
-        matrices = {each: ConfusionMatrix(len(target.label_space.classes)) for each in judged}
-        for place in spread_evenly(places if labeled is None else labeled_places(labeled), JUDGED_FRAMES):
-            whole, zoomed = masks(target, place, refined(place) if refined else None), masks(Zoomed.of(target), place)
-            truth = None if labeled is None else torch.tensor(labeled.label_of(*place))
-            for each, matrix in matrices.items():
-                reference = whole[each] if truth is None else truth
-                matrix.update(zoomed[each], torch.from_numpy(zoomed_labels(reference.numpy())))
-                if truth is not None:
-                    matrix.update(whole[each], truth)
-        ious = torch.stack([matrix.iou() for matrix in matrices.values()])
-        # A class that any candidate finds counts for all, so that finding nothing is not steady.
-        counted = ~ious.isnan().all(0) & (torch.tensor(candidates.class_pixels) > 0)
-        means = ious[:, counted].nan_to_num().mean(1).nan_to_num()
-        found = dict(zip(judged, means.tolist(), strict=True))
-        return cls(candidates, target, {each: found.get(each, found[TAUGHT]) for each in candidates.all}, labeled)
+        def score(names: Sequence[str], frames: Sequence[Place], known: Domain | None) -> dict[str, float]:
+            matrices = {each: ConfusionMatrix(len(target.label_space.classes)) for each in names}
+            for place in spread_evenly(frames, JUDGED_FRAMES):
+                whole, zoomed = masks(names, target, place), masks(names, Zoomed.of(target), place)
+                truth = None if known is None else torch.tensor(known.label_of(*place))
+                for each, matrix in matrices.items():
+                    reference = whole[each] if truth is None else truth
+                    matrix.update(zoomed[each], torch.from_numpy(zoomed_labels(reference.numpy())))
+                    if truth is not None:
+                        matrix.update(whole[each], truth)
+            return _mious(matrices, candidates.class_pixels)
+
+        steady = score([TAUGHT, *candidates.students], places, None)
+        found = {each: steady.get(each, steady[TAUGHT]) for each in candidates.all}
+        if labeled is not None:
+            accurate = score(candidates.all, labeled_places(labeled), labeled)
+            found = {each: (found[each] + accurate[each]) / 2 for each in found}
+        return cls(candidates, target, found, labeled)
 
     @property
     def weights(self) -> dict[str, float]:
@@ -137,7 +144,7 @@ class Referee:
     def note(self) -> str:
         """A sentence on who writes the pseudo-labels, and why."""
         weights = self.weights
-        how = "with themselves at another scale" if self.labeled is None else "on your labeled frames"
+        how = "with themselves at another scale" + ("" if self.labeled is None else " and on your labeled frames")
         ranked = sorted(self.scores, key=lambda each: -self.scores[each])
         listed = ", ".join(f"{each} {100 * self.scores[each]:.0f} ({weights.get(each, 0):.0%})" for each in ranked)
         return f"The pseudo-labels are a vote. The candidates' mIoU {how} gives them their weights: {listed}."
@@ -149,9 +156,26 @@ def vote_shares(scores: Tensor) -> Tensor:
     return F.normalize(shares * (shares >= MIN_WEIGHT), 1, 0)
 
 
+def dispute_notes(labeled_share: float) -> list[str]:
+    """Warn if the vote has decided too small a share of the pixels to learn from."""
+    if labeled_share >= MIN_DECIDED:
+        return []
+    return [
+        f"The candidates dispute {1 - labeled_share:.0%} of the pixels, which stay unlabeled, so adapting can learn "
+        "little from the target: pretrain for more steps, or label a few frames."
+    ]
+
+
 def class_ids(probabilities: Tensor, size: tuple[int, int]) -> Tensor:
     """Enlarge probabilities (K, h, w) to class ids (H, W)."""
     return labels_at(_logits(probabilities), size, False)[0]
+
+
+def _mious(matrices: Mapping[str, ConfusionMatrix], class_pixels: Sequence[int]) -> dict[str, float]:
+    """A class of the source that any candidate finds counts for all, so that finding nothing is not steady."""
+    ious = torch.stack([matrix.iou() for matrix in matrices.values()])
+    counted = ~ious.isnan().all(0) & (torch.tensor(class_pixels) > 0)
+    return dict(zip(matrices, ious[:, counted].nan_to_num().mean(1).nan_to_num().tolist(), strict=True))
 
 
 def _logits(probabilities: Tensor) -> Tensor:

@@ -23,7 +23,7 @@ from crossfade.teachers.label import propagate_labels, write_pseudo_labels
 from crossfade.teachers.model import ModelTeacher
 from crossfade.teachers.overview import PREVIEW, UNCLAIMED, Understood, class_rows, labeled_places
 from crossfade.teachers.preview import write_preview
-from crossfade.teachers.referee import Referee
+from crossfade.teachers.referee import Referee, dispute_notes
 from crossfade.teachers.refine import Refiner
 from crossfade.teachers.select import varied_frames
 from crossfade.versions import TEACHING, name_of
@@ -174,15 +174,17 @@ def label_target(
     labeled = write_pseudo_labels(
         teacher, start, target, places, refine, folder, "pseudo-labels", outlines, referee, context.device
     )
+    rows = class_rows(teacher, labeled, start is not None)
+    voted = [referee.note, *dispute_notes(sum(share for *_, share in rows))] if referee else []
     summary = {
         "teacher": None if options is None else options.title,
         "unknown": [context.label_space.classes[k] for k in teacher.unknown],
         "train_labels": None if options is None else options.train_labels,
         "frames": len(labeled_places(labeled)),
         "propagated": propagate_labels(labeled, config.propagate, folder),
-        "classes": class_rows(teacher, labeled, start is not None),
+        "classes": rows,
         "words": {name: [*words] for name, words in understood.words.items()},
-        "notes": [*understood.sentences(context.label_space.classes), *([referee.note] if referee else ())],
+        "notes": [*understood.sentences(context.label_space.classes), *voted],
     }
     write_preview(folder / PREVIEW, labeled, understood.words, fitted / UNCLAIMED)
     write_json(folder / LABELS, summary)

@@ -1,6 +1,6 @@
 """The source and target domains of a training, and the data sets of clips that a method needs from them."""
 
-from typing import NamedTuple, Protocol
+from typing import NamedTuple, Protocol, final
 
 from crossfade.data.clip import ClipNeeds
 from crossfade.data.dataset import ClipDataset, Clips, Domain, JoinedClips
@@ -17,6 +17,21 @@ class WithFewLabels(NamedTuple):
 
     source: Domain
     target: Domain
+
+    @property
+    def share(self) -> float:
+        """The share of the samples that are of the target."""
+        return LABELED_TARGET_SHARE
+
+
+@final
+class MostlyFewLabels(WithFewLabels):
+    """The same with the shares swapped, to fine-tune on the target. The source supplies what those frames lack."""
+
+    @property
+    def share(self) -> float:
+        """See WithFewLabels."""
+        return 1 - LABELED_TARGET_SHARE
 
 
 class TrainingPair(Protocol):
@@ -85,7 +100,7 @@ def dataset_for(
     """
     if isinstance(domain, WithFewLabels):
         many, few = (_build_clip_dataset(part, needs, crop) for part in domain)
-        return JoinedClips(many, few, LABELED_TARGET_SHARE)
+        return JoinedClips(many, few, domain.share)
     return None if domain is None else _build_clip_dataset(domain, needs, crop)
 
 

@@ -14,7 +14,7 @@ from crossfade.pipeline.prepare import prepare_pair
 from crossfade.pipeline.train import train_recipe
 from crossfade.pipeline.workspace import Workspace
 from crossfade.training.config import Runtime
-from crossfade.training.domains import WithFewLabels, dataset_for
+from crossfade.training.domains import MostlyFewLabels, WithFewLabels, dataset_for
 
 STREET = {"kind": "street", "size": [48, 64]}
 NETWORK = {
@@ -89,6 +89,12 @@ def test_a_quarter_of_the_supervised_frames_are_of_the_target(project):
     assert clips[12].frames.equal(target[0].frames)
     assert clips[12].labels.equal(target[0].labels)
     assert clips.class_counts().tolist()[10:] == target.class_counts().tolist()[:1] * 3
+
+
+def test_fine_tuning_keeps_a_quarter_of_the_source(project):
+    pair = DomainPair.open(project[0], "town", project[1])
+    clips = dataset_for(MostlyFewLabels(pair.source, pair.few_labels(2)), ClipNeeds(labels=True))
+    assert (len(clips.many), len(clips)) == (10, 40)
 
 
 @pytest.mark.parametrize("recipe", ["few", "few_alone"])

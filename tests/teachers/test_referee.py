@@ -5,7 +5,8 @@ from types import SimpleNamespace
 import numpy as np
 import pytest
 import torch
-from helpers.toy_video import scene, video_on_disk
+from helpers.small_adaptation import TEACHER
+from helpers.toy_video import SPACE, scene, video_on_disk
 
 from crossfade.data.clip import IGNORE
 from crossfade.data.dataset import frame_to_tensor
@@ -13,8 +14,11 @@ from crossfade.data.views import Zoomed, zoomed_labels
 from crossfade.frozen.features import FeatureCache
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
 from crossfade.models.frame.detailed_vit import find_detailed
+from crossfade.teachers.base import TeacherContext
 from crossfade.teachers.candidates import PRETRAINED, REDRAWN, TAUGHT, Candidates, Student
+from crossfade.teachers.foundation_options import FoundationOptions
 from crossfade.teachers.referee import Referee
+from crossfade.teachers.teach import fit_teacher, label_target
 
 RED, GREEN, BLUE, NEVER = range(4)
 PIXELS = 700, 700, 120, 0
@@ -75,7 +79,7 @@ def test_labels_decide_between_two_steady_candidates(domain, tmp_path, student, 
     assert "on your labeled frames" in referee.note
 
 
-def test_steady_borders_do_not_hide_a_guessing_teacher_unless_labels_confirm_them(domain, tmp_path):
+def test_steady_borders_do_not_hide_a_guessing_teacher_and_only_labels_speak_for_them(domain, tmp_path):
     student = SimpleNamespace(
         predict=lambda seen, place, hints=None: sure(right(place[1], isinstance(seen, Zoomed))),
         coarse=lambda domain: domain,
@@ -84,7 +88,16 @@ def test_steady_borders_do_not_hide_a_guessing_teacher_unless_labels_confirm_the
     given = Candidates({PRETRAINED: student}, PIXELS), teacher, domain, [(domain.videos[0], 0)]
     assert Referee.of(*given).weights.keys() == {PRETRAINED}
     labeled = video_on_disk(tmp_path / "labeled", frames=2)
-    assert Referee.of(*given, labeled=labeled).weights.keys() == {PRETRAINED, REDRAWN}
+    scores = Referee.of(*given, labeled=labeled).scores
+    assert scores[PRETRAINED] > scores[REDRAWN] > scores[TAUGHT]
+
+
+def test_a_teacher_that_has_only_memorized_the_labeled_frames_is_outvoted(domain, tmp_path):
+    def memorizing(k, zoomed=False):
+        return (right if k < 2 else guessing)(k, zoomed)
+
+    referee = judged(right, memorizing, domain, video_on_disk(tmp_path / "labeled", frames=2))
+    assert referee.weights.keys() == {PRETRAINED}
 
 
 def test_a_labeled_frame_keeps_its_labels_and_the_vote_fills_their_gaps(domain, tmp_path):
@@ -129,3 +142,16 @@ def test_the_branch_draws_what_the_head_is_told_and_otherwise_what_the_network_p
     torch.nn.init.normal_(detailed.detail.classifier.weight, std=10.0)
     own = network.frame(frame_to_tensor(domain.image(*place), domain.size)[1]).logits[0].softmax(0)
     torch.testing.assert_close(student.predict(domain, place), own, atol=1e-3, rtol=0)
+
+
+@pytest.mark.parametrize("sureness", [0.1, 1.0])
+def test_a_vote_that_leaves_most_pixels_unlabeled_gets_a_warning(domain, tmp_path, sureness):
+    def predict(seen, place, hints=None):
+        return torch.tensor(0.25).lerp(sure(right(place[1], isinstance(seen, Zoomed))), sureness)
+
+    student = SimpleNamespace(predict=predict, coarse=lambda domain: domain)
+    context, config = TeacherContext(SPACE, tmp_path, tmp_path, torch.device("cpu")), FoundationOptions(**TEACHER)
+    fit_teacher(config, video_on_disk(tmp_path / "source"), domain, None, context, tmp_path / "teacher", 0)
+    voters = Candidates({PRETRAINED: student}, PIXELS)
+    summary = label_target(config, tmp_path / "teacher", None, domain, context, tmp_path / "labels", None, voters)
+    assert ("The candidates dispute" in summary["notes"][-1]) == (sureness < 1)
