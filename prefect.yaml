@@ -1,5 +1,5 @@
 # Deployments of the flows, for runs that are started from anywhere and taken by a worker beside the project.
-# In the project's folder, once:    prefect work-pool create gpu --type process && prefect deploy --all
+# In the project's folder, once:    prefect work-pool create gpu --type process; prefect deploy --all
 # Where stages are to be started:   prefect worker start --pool gpu --limit 1
 # From anywhere:                    prefect deployment run benchmark/crossfade --param on=slurm:partition=gpu
 name: crossfade

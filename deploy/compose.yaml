@@ -1,6 +1,7 @@
 # Servers for a team, and one worker, on one machine:
-#   PASSWORD=… PROJECT=/path/of/the/project docker compose --file deploy/compose.yaml up --detach
+#   SERVER=name-of-this-machine PASSWORD=… PROJECT=/path/of/the/project docker compose --file deploy/compose.yaml up --detach
 # MLflow is at port 5000, Prefect at 4200; neither asks for a password, so keep the ports inside your network.
+# The store is at 8333, and answers only signed requests.
 name: crossfade
 
 x-crossfade: &crossfade
@@ -26,10 +27,12 @@ services:
 
   store:   # an S3 server for MLflow's models and DVC's remote
     image: chrislusf/seaweedfs:4.18
-    command: server -dir=/data -s3
+    command: server -dir=/data -s3 -volume.max=10000   # the default of 8 volumes leaves none for a second bucket
     restart: unless-stopped
     environment: *store
     volumes: ["store:/data"]
+    networks: {default: {aliases: ["${SERVER:-store}"]}}   # so that the containers find it by the clients' name for it
+    ports: ["8333:8333"]
 
   buckets:
     <<: *crossfade
@@ -48,8 +51,11 @@ services:
     depends_on: {database: {condition: service_healthy}, buckets: {condition: service_completed_successfully}}
     environment:
       <<: *store
+      # MLflow sends clients to this address for files, by signed links.
+      MLFLOW_S3_ENDPOINT_URL: http://${SERVER:-store}:8333
+      MLFLOW_SERVER_ENABLE_JOB_EXECUTION: "false"   # eight idle processes for the traces of language models
       MLFLOW_BACKEND_STORE_URI: postgresql+psycopg2://crossfade:${PASSWORD}@database/mlflow
-      MLFLOW_SERVER_ALLOWED_HOSTS: "mlflow:5000,127.0.0.1:5000,localhost:5000,${MLFLOW_HOSTS:-localhost:5000}"
+      MLFLOW_SERVER_ALLOWED_HOSTS: "mlflow:5000,127.0.0.1:5000,localhost:5000,${SERVER:-localhost}:5000,${MLFLOW_HOSTS:-localhost:5000}"
     # The page lists runs only for browsers that opened it at an allowed origin: http:// or https:// and one of the hosts.
     # On a busy machine, a worker may take longer than the default of 5 s to say that it is alive, and would be killed.
     command:

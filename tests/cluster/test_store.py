@@ -4,6 +4,7 @@ import shutil
 import subprocess
 
 import pytest
+import requests
 import yaml
 from helpers.slow_project import ROOT, settings, wait_for
 
@@ -21,7 +22,7 @@ def client(secret):
     return boto3.client("s3", endpoint_url="http://127.0.0.1:8333", **known)
 
 
-def test_the_store_takes_its_keys_from_the_environment(tmp_path):
+def test_the_store_has_room_for_all_buckets_and_takes_its_keys_from_the_environment(tmp_path):
     service = yaml.safe_load((ROOT / "deploy/compose.yaml").read_text())["services"]["store"]
     assert service["environment"]["AWS_ACCESS_KEY_ID"] == "crossfade"
     command = service["command"].replace("/data", str(tmp_path)).split()
@@ -34,8 +35,11 @@ def test_the_store_takes_its_keys_from_the_environment(tmp_path):
     ):
         try:
             wait_for(lambda: "Added admin identity from AWS environment" in (tmp_path / "log").read_text())
-            client("right").create_bucket(Bucket="mlflow")
-            client("right").put_object(Bucket="mlflow", Key="a", Body=b"weights")
+            for bucket in ("other", "mlflow", "dvc"):  # each takes up to seven volumes, as the store's own log does
+                client("right").create_bucket(Bucket=bucket)
+                client("right").put_object(Bucket=bucket, Key="a", Body=b"weights")
+            link = client("right").generate_presigned_url("get_object", {"Bucket": "mlflow", "Key": "a"})
+            assert [requests.get(each, timeout=30).status_code for each in (link, link.split("?")[0])] == [200, 403]
             assert client("right").get_object(Bucket="mlflow", Key="a")["Body"].read() == b"weights"
             with pytest.raises(exceptions.ClientError, match="SignatureDoesNotMatch"):
                 client("wrong").get_object(Bucket="mlflow", Key="a")

@@ -2,9 +2,11 @@
 
 import inspect
 import json
+import os
 import re
 import subprocess
 from pathlib import Path
+from urllib.parse import urlsplit
 
 import pytest
 import yaml
@@ -119,3 +121,12 @@ def test_the_manual_names_a_deployment_with_its_flow():
     manual = "".join(page.read_text() for page in (ROOT / "deploy/README.md", *ROOT.glob("docs/**/*.md")))
     named = re.findall(r"prefect (?:deploy .*--name|deployment run) ([\w/]+)", manual)
     assert {known.count(name) for name in named} == {1}
+
+
+def test_mlflow_sends_its_clients_to_an_address_of_the_store_that_they_reach(service):
+    service("mlflow", SERVER="gpu7")
+    store = yaml.safe_load(COMPOSE.read_text().replace("${SERVER:-store}", "gpu7"))["services"]["store"]
+    link = urlsplit(os.environ["MLFLOW_S3_ENDPOINT_URL"])
+    assert store["networks"]["default"]["aliases"] == [link.hostname] == ["gpu7"]
+    assert store["ports"] == [f"{link.port}:{link.port}"]
+    assert "gpu7:5000" in os.environ["MLFLOW_SERVER_ALLOWED_HOSTS"].split(",")
