@@ -8,6 +8,7 @@ import platform
 import sys
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
+from contextvars import ContextVar
 from pathlib import Path
 from types import TracebackType
 from typing import Any
@@ -18,6 +19,8 @@ HOME = Path.cwd() / ".prefect"
 
 INTERRUPTED = "interrupted; the same command continues where it was"
 """The message after Ctrl-C, which is printed and is also that of the flow's final state."""
+
+_has_lock = ContextVar("has_lock", default=False)
 
 
 def _complete_environment() -> None:
@@ -54,9 +57,13 @@ def check_writable() -> None:
 
 @contextmanager
 def alone() -> Iterator[None]:
-    """Lock the project for one flow; if another flow holds the lock, name its process and wait."""
+    """Lock the project for one flow; if another flow holds the lock, name its process and wait. It can be nested."""
     import fcntl  # here, so that Windows, which lacks it, gets the message of `tasks`
 
+    if _has_lock.get():
+        yield
+        return
+    HOME.mkdir(exist_ok=True)
     with (HOME / "flow.lock").open("a+", encoding="utf-8") as holder:  # released by Linux if this process is killed
         try:
             fcntl.flock(holder, fcntl.LOCK_EX | fcntl.LOCK_NB)
@@ -73,7 +80,11 @@ def alone() -> Iterator[None]:
             print("this disk has no file locks: do not start a second flow in this project until this one has ended")
         holder.truncate(0)
         print(f"process {os.getpid()} on {platform.node()}", end="", file=holder, flush=True)
-        yield
+        token = _has_lock.set(True)
+        try:
+            yield
+        finally:
+            _has_lock.reset(token)
 
 
 def complete(run: Callable[[], Any]) -> str:

@@ -80,6 +80,7 @@ from tasks.stage import cause_of, run_stages
 
 
 @flow(name="benchmark", validate_parameters=False)
+@alone()  # a worker starts the flow without `main`
 def benchmark(
     targets: tuple[str, ...] = (),
     on: str = "threads",

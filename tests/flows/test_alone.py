@@ -5,8 +5,12 @@ import fcntl
 import os
 import threading
 import time
+from contextlib import nullcontext
+
+import pytest
 
 import flows
+from flows import benchmark
 
 
 def test_a_second_flow_waits_and_says_for_whom(tmp_path, monkeypatch, capsys):
@@ -38,3 +42,16 @@ def test_a_disk_without_file_locks_does_not_stop_a_flow(tmp_path, monkeypatch, c
     monkeypatch.setattr(fcntl, "flock", refuse)
     with flows.alone():
         assert "no file locks" in capsys.readouterr().out
+
+
+@pytest.mark.parametrize("caller", [nullcontext, flows.alone], ids=["worker", "command"])
+def test_the_flow_holds_the_lock_whoever_starts_it(tmp_path, monkeypatch, caller):
+    def first_step():
+        with (flows.HOME / "flow.lock").open() as other, pytest.raises(BlockingIOError):
+            fcntl.flock(other, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        raise benchmark.GraphError("locked")
+
+    monkeypatch.setattr(flows, "HOME", tmp_path / ".prefect")
+    monkeypatch.setattr(benchmark, "update_versions", first_step)
+    with caller():
+        assert benchmark.benchmark.fn().message == "locked"

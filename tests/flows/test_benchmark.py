@@ -265,11 +265,12 @@ def test_without_a_repository_git_init_is_proposed(tmp_path, refused):
     assert refused(tmp_path).endswith("type git init, then start again")
 
 
-def test_the_flow_itself_looks_for_changed_data(monkeypatch):
+def test_the_flow_itself_looks_for_changed_data(tmp_path, monkeypatch):
     """Deployments and other flows call it without `main`, and the stage `versions` alone counts as done."""
 
     def changed():
         raise flows.benchmark.GraphError("the data have changed")
 
+    monkeypatch.setattr(flows, "HOME", tmp_path)
     monkeypatch.setattr(flows.benchmark, "update_versions", changed)
     assert flows.benchmark.benchmark.fn().message == "the data have changed"
