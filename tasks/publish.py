@@ -41,7 +41,7 @@ def publish(states: Mapping[str, str], reports: Path = Path("artifacts/reports")
         link = _runs(path.parent.name)
         if link is not None:
             create_link_artifact(key=f"mlflow-{pair}", link=link, link_text="MLflow: runs by mIoU")
-            hint = " (type mlflow ui first)" if link.startswith(LOCAL_UI) else ""
+            hint = "" if str(_tracking_uri()).startswith("http") else " (type mlflow ui first)"
             get_run_logger().info("runs of %s by mIoU: %s%s", path.parent.name, link, hint)
 
 
@@ -74,4 +74,6 @@ def _runs(pair: str) -> str | None:
         get_run_logger().warning("no link to MLflow: %s", (str(error).splitlines() or [""])[0])
         return None
     server = without_credentials(uri.rstrip("/")) if uri.startswith("http") else LOCAL_UI
-    return f"{server}/#/experiments/{experiment.experiment_id}/runs?viewStateShareKey=miou"
+    return (
+        f"{server}/#/experiments/{experiment.experiment_id}/runs?viewStateShareKey=miou&workflowType=machine_learning"
+    )

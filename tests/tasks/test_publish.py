@@ -13,7 +13,7 @@ def test_the_link_opens_the_runs_of_the_pair_by_miou(tmp_path, monkeypatch, empt
     uri = f"sqlite:///{tmp_path}/mlflow.db"
     client = mlflow.MlflowClient(uri)
     number = client.create_experiment("street")
-    page = f"#/experiments/{number}/runs?viewStateShareKey=miou"
+    page = f"#/experiments/{number}/runs?viewStateShareKey=miou&workflowType=machine_learning"
     monkeypatch.setenv("MLFLOW_TRACKING_URI", uri)
     assert publish._runs("street") == f"http://127.0.0.1:5000/{page}"
     shown = json.loads(client.get_experiment(number).tags["mlflow.sharedViewState.miou"])
