@@ -9,7 +9,7 @@ import logging
 import os
 import platform
 from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, contextmanager, nullcontext
 from functools import cache
 from pathlib import Path
 
@@ -102,6 +102,11 @@ def warn_of_emulated_bf16(device: torch.device) -> None:
 def widest_float(device: torch.device) -> torch.dtype:
     """Return float64 for the CPU and float32 for GPUs, because Apple's have no float64."""
     return torch.float64 if device.type == "cpu" else torch.float32
+
+
+def without_autocast(device: torch.device) -> AbstractContextManager[object]:
+    """Return a context in which a device computes in the types of its tensors; the meta device has no autocast."""
+    return nullcontext() if device.type == "meta" else torch.autocast(device.type, enabled=False)
 
 
 def constant(values: Sequence[float], device: torch.device, dtype: torch.dtype = torch.float32) -> Tensor:

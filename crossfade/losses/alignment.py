@@ -11,6 +11,8 @@ import torch
 import torch.nn.functional as F
 from torch import Tensor
 
+from crossfade.device import without_autocast
+
 
 def class_centroids(
     features: Tensor, labels: Tensor, num_classes: int, weights: Tensor | None = None, min_pixels: int = 5
@@ -34,7 +36,7 @@ def class_centroids(
         member = member * weights.flatten()[:, None].to(flat.dtype)
     mass = member.sum(0)
     present = present & (mass > 0)
-    with torch.autocast(flat.device.type, enabled=False):
+    with without_autocast(flat.device):
         centroids = (member.T @ flat) / mass.clamp_min(1e-12)[:, None]
     return torch.where(present[:, None], centroids, 0.0), present
 
@@ -108,7 +110,7 @@ def attraction_separation(
     different classes, k of the source and l of the target, of max(0, cos(s_k, t_l) − margin). Both are 0 if there is no
     such class or pair.
     """
-    with torch.autocast(source.device.type, enabled=False):
+    with without_autocast(source.device):
         cosine = F.normalize(source, dim=1, eps=1e-6) @ F.normalize(target, dim=1, eps=1e-6).T
     both = (source_present & target_present).to(cosine.dtype)
     attraction = ((1 - cosine.diagonal()) * both).sum() / both.sum().clamp_min(1)

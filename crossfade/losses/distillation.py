@@ -6,6 +6,8 @@ import torch
 import torch.nn.functional as F
 from torch import Tensor
 
+from crossfade.device import without_autocast
+
 Memory = Callable[[Sequence[Tensor]], tuple[Tensor, Tensor]]
 """A ConvLSTM: images (B, 1, h, w), oldest first → hidden state and cell after the last one."""
 
@@ -23,7 +25,7 @@ def affinity(first: Tensor, second: Tensor, compat: bool = False) -> Tensor:
     transposed), which makes a difference only where the two maps differ.
     """
     x, y = first.float().flatten(2), second.float().flatten(2)
-    with torch.autocast(x.device.type, enabled=False):  # bf16 would round away the student-teacher gap
+    with without_autocast(x.device):  # bf16 would round away the student-teacher gap
         product = x.transpose(1, 2) @ y
     a, b = x.norm(dim=1), y.norm(dim=1)
     if compat:
@@ -68,7 +70,7 @@ def sequence_distillation(
         while side > 1 and min(frames[0].shape[-2:]) < 2 * side:
             side //= 2
         small = [pooled(f, side) for f in frames]
-        with torch.autocast(frames[0].device.type, enabled=False):  # bf16 is too coarse for these states
+        with without_autocast(frames[0].device):  # bf16 is too coarse for these states
             states.append(memory([affinity(f, f)[:, None] for f in small]))
     (hidden, cell), (wanted_hidden, wanted_cell) = states
     return F.mse_loss(hidden, wanted_hidden) + F.mse_loss(cell, wanted_cell)

@@ -13,7 +13,7 @@ from pydantic import BaseModel, ConfigDict, Field, NonNegativeFloat
 from torch import Tensor
 
 from crossfade.data.clip import Clip
-from crossfade.device import constant, may_be_any, widest_float
+from crossfade.device import constant, may_be_any, widest_float, without_autocast
 
 CAFFE_MEAN_RGB = (122.67891434, 116.66876762, 104.00698793)
 RGB_TO_YIQ = torch.tensor(
@@ -69,7 +69,7 @@ def photometric_frames(frames: Tensor, config: PhotometricConfig) -> Tensor:
     def uniform(low: float, high: float) -> Tensor:
         return low + (high - low) * torch.rand(draws, device=device)
 
-    with torch.autocast(device.type, enabled=False):
+    with without_autocast(device):
         matrix, offset, gamma = _draw_color_jitter(uniform, config)
         sigma = uniform(*config.blur_sigma)
         sigma = torch.where(uniform(0, 1) < config.blur, sigma, 0.0)
