@@ -13,7 +13,7 @@ def main() -> None:
     place = Workspace()
     model = place.model(options.pair, options.recipe, options.seed)
     keep = restore_outputs(options.device) and is_newer_than_its_start(place, model)
-    check_needs(model)
+    check_needs(model, options.device)
     folder = adapt(place, params, options.pair, options.recipe, options.seed, runtime(options), keep)
     print(f"model: {folder}")
 

@@ -3,13 +3,16 @@
 from crossfade.pipeline.teach import label
 from crossfade.pipeline.workspace import Workspace
 from stages import arguments, load, run, runtime
+from stages.needs import check_needs
 
 
 def main() -> None:
     """Run the stage: `python -m stages.label --pair NAME --teacher NAME --network NAME --seed N`."""
     options = arguments(__doc__ or "", "pair", "teacher", "network", "seed")
     params = load(options)
-    folder = label(Workspace(), params, options.pair, options.teacher, options.network, options.seed, runtime(options))
+    place = Workspace()
+    check_needs(place.pseudo_labels(options.pair, options.teacher, options.network, options.seed), options.device)
+    folder = label(place, params, options.pair, options.teacher, options.network, options.seed, runtime(options))
     print(f"wrote {folder}")
 
 

@@ -6,21 +6,21 @@ from pathlib import Path
 
 from crossfade.config.schema import read_params
 from crossfade.data.room import MIN_ANNOUNCED, existing_parent
-from crossfade.pipeline.needs import Needs
+from crossfade.pipeline.needs import LIBRARIES, Needs, computes_on_cpu
 from crossfade.pipeline.workspace import Workspace
 
 
-def check_needs(output: Path) -> None:
+def check_needs(output: Path, device: str | None = None) -> None:
     """Print the needs if they are large, and raise a UserError if they cannot fit; `output` is that of this stage.
 
     It reads all of params.yaml, which changes no result. A stage that was started by hand checks nothing.
     """
     if "DVC_STAGE" not in os.environ or os.environ.get("RANK", "0") != "0":
         return
-    needs = Needs.of(Workspace(), read_params(), folder_of_copies())
-    if needs.disk.total() >= MIN_ANNOUNCED:
+    needs = Needs.of(Workspace(), read_params(), folder_of_copies(), computes_on_cpu(device))
+    if max([needs.disk.total(), *(each - LIBRARIES for each in needs.memory.values())]) >= MIN_ANNOUNCED:
         print(needs, flush=True)
-    needs.check(output if "CROSSFADE_JOB" in os.environ else None)  # on a cluster, each stage has memory of its own
+    needs.check(output, "CROSSFADE_JOB" in os.environ)  # on a cluster, each stage has memory of its own
 
 
 def folder_of_copies() -> Path | None:

@@ -14,7 +14,7 @@ def main() -> None:
     params = load(options)
     manifest = Manifest.load(Workspace().data(options.data_set))
     folder = Workspace().optical_flow(options.data_set)
-    check_needs(folder)
+    check_needs(folder, options.device)
     config = params.optical_flow[options.data_set]
     device = str(choose_device(options.device)) if config.estimator == "raft" else "cpu"  # the others use no GPU
     estimate_data_set(manifest, config, folder, options.workers, device)

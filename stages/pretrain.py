@@ -11,7 +11,7 @@ def main() -> None:
     options = arguments(__doc__ or "", "pair", "network", "seed")
     params = load(options)
     keep = restore_outputs(options.device, only_after=Workspace().versions)  # another seed may lack a download
-    check_needs(Workspace().pretrained(options.pair, options.network, options.seed))
+    check_needs(Workspace().pretrained(options.pair, options.network, options.seed), options.device)
     folder = pretrain(Workspace(), params, options.pair, options.network, options.seed, runtime(options), keep)
     print(f"wrote {folder}")
 

@@ -11,7 +11,7 @@ def main() -> None:
     options = arguments(__doc__ or "", "pair", "teacher", "seed")
     params = load(options)
     restore_outputs(options.device, only_after=Workspace().versions)  # another seed may lack a download
-    check_needs(Workspace().teacher(options.pair, options.teacher, options.seed))
+    check_needs(Workspace().teacher(options.pair, options.teacher, options.seed), options.device)
     folder = teach(Workspace(), params, options.pair, options.teacher, options.seed, runtime(options))
     print(f"wrote {folder}")
 

@@ -45,8 +45,15 @@ def check_disk(folder: Path, needed: int, what: str, advice: str) -> None:
 
 def check_memory(needed: int, what: str, advice: str) -> None:
     """Raise a UserError if an estimated number of bytes exceeds the `memory_limit`."""
-    if needed > (limit := memory_limit()):
-        _refuse(f"{what} needs at least {readable(needed)} of memory, and there are only {readable(limit)}: {advice}")
+    if lack := lack_of_memory(needed, what):
+        _refuse(f"{lack}: {advice}")
+
+
+def lack_of_memory(needed: int, what: str) -> str | None:
+    """Say that an estimated number of bytes exceeds the `memory_limit`; None if it fits."""
+    if needed <= (limit := memory_limit()):
+        return None
+    return f"{what} needs at least {readable(needed)} of memory, and there are only {readable(limit)}"
 
 
 def _refuse(reason: str) -> None:

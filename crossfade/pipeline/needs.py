@@ -1,17 +1,19 @@
 """Estimate the disk and the memory that the missing results of a project need, and refuse what cannot fit.
 
-The estimates lean low, because they may refuse a run: they leave out what is small, and what depends on the device.
+The estimates lean low, because they may refuse a run: they leave out what is small, and the memory of a GPU.
+A stage's memory is that of its largest phase, such as a training step or the writing of its model.
 """
 
+import logging
 import math
 import os
-import warnings
 from collections import Counter
+from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass, field
 from itertools import product
 from pathlib import Path
-from typing import NamedTuple, Self, final
+from typing import Self, final
 
 import torch
 
@@ -19,34 +21,38 @@ from crossfade.config.schema import Params
 from crossfade.data.dataset import fitted_size
 from crossfade.data.estimate_optical_flow import INDEX, missing_bytes
 from crossfade.data.manifest import Manifest
-from crossfade.data.room import check_disk, check_memory, existing_parent
+from crossfade.data.room import check_disk, check_memory, existing_parent, lack_of_memory
+from crossfade.device import NVIDIA_DRIVER
 from crossfade.errors import UserError
-from crossfade.frozen.encoder import ENCODERS, find_frozen_vit
+from crossfade.frozen.encoder import ENCODERS
 from crossfade.frozen.features import FEATURES, VARIABLE
+from crossfade.frozen.precision import Precision
 from crossfade.io.environment import is_on
 from crossfade.io.files import expanded
-from crossfade.models.factory import VideoNetworkConfig, WithoutInitialization, build_video_network
+from crossfade.methods import MethodConfig
+from crossfade.models.factory import VideoNetworkConfig
 from crossfade.models.frame import FrameModelConfig
+from crossfade.pipeline.footprint import Size, size_of, step_bytes
 from crossfade.pipeline.workspace import Workspace
 from crossfade.progress import readable
+from crossfade.teachers.config import TeacherOptions
 from crossfade.teachers.encoded import ANY_SIZE, MIN_USED_SHARE
 from crossfade.teachers.foundation_options import FoundationOptions
 from crossfade.tracking.database import database_file, tracking_uri
 from crossfade.training.checkpoint import KEPT_CHECKPOINTS
+from crossfade.training.config import TrainingConfig
 
 LIBRARIES = 500 * 10**6
 """The bytes of memory that a stage has taken when it has imported torch and the other libraries."""
 COPIES_IN_CHECKPOINT = 3
 """A checkpoint has each weight that learns, and the optimizer's two moments of it."""
+COPIES_TO_SAVE, COPIES_TO_LOAD = 3, 2
+"""Beside a network, `save_model` holds a clone of its weights and their bytes twice, and `load_model` the file's bytes
+and their tensors."""
+GPU_DRIVERS = NVIDIA_DRIVER, Path("/dev/dxg"), Path("/dev/kfd")
+"""Files that reveal a hidden GPU: NVIDIA's on Linux, any in WSL, and AMD's."""
 
-
-class _Size(NamedTuple):
-    """The bytes of a network's weights, of those that learn, and of a patch's features; and the side of a patch."""
-
-    weights: int = 0
-    learned: int = 0
-    patch: int = 0
-    stride: int = 1
+_log = logging.getLogger(__name__)
 
 
 @final
@@ -56,19 +62,23 @@ class Needs:
 
     Attributes:
         copies: the folder into which DVC copies outputs; None if it links them.
+        on_cpu: whether the stages compute on the CPU, so that networks and activations lie in the main memory.
         disk: bytes, by what they are and the folder on whose disk they lie.
         memory: the bytes that the main process of a stage takes, by the folder that it writes.
+        recipes: those of these folders that hold the model of a recipe.
     """
 
     workspace: Workspace
     copies: Path | None
+    on_cpu: bool = False
     disk: Counter[tuple[str, Path]] = field(default_factory=Counter)
     memory: dict[Path, int] = field(default_factory=dict)
+    recipes: set[Path] = field(default_factory=set)
 
     @classmethod
-    def of(cls, workspace: Workspace, params: Params, copies: Path | None = None) -> Self:
+    def of(cls, workspace: Workspace, params: Params, copies: Path | None = None, on_cpu: bool = False) -> Self:
         """Estimate the needs. Data that cannot be read yet count as nothing, and their own stages say why."""
-        needs = cls(workspace, copies)
+        needs = cls(workspace, copies, on_cpu)
         for name, config in params.optical_flow.items():
             if not ((folder := workspace.optical_flow(name)) / INDEX).is_file():
                 with suppress(UserError):
@@ -77,8 +87,8 @@ class Needs:
         for pair, teacher in product(params.pairs, params.teachers):
             with suppress(UserError):
                 needs._add_teacher(params, pair, teacher)
-        for network in params.networks:
-            needs._add_trainings(params, network)
+        for pair, network in product(params.pairs, params.networks):
+            needs._add_trainings(params, pair, network)
         needs._deduct(needs._features, "*.npz")
         needs._deduct(needs._checkpoints, "*/*/*/*/*.ckpt")
         return needs
@@ -88,19 +98,26 @@ class Needs:
         memory = readable(max(self.memory.values(), default=LIBRARIES))
         return (
             f"the project's missing results need about {readable(self.disk.total())} of disk ({parts}), and the "
-            f"largest stage at least {memory} of memory"
+            f"largest stage at least {memory} of memory{' on a CPU' * self.on_cpu}"
         )
 
-    def check(self, only: Path | None = None) -> None:
-        """Raise a UserError if they cannot fit; `only` is the output of the one stage that runs in this memory."""
+    def check(self, own: Path, is_job: bool = False) -> None:
+        """Raise a UserError if they cannot fit; `own` is the output of this stage, and a job runs no other.
+
+        Another recipe that lacks memory gets a warning, because it may be left out, or not be among DVC's targets.
+        """
         devices = {folder: existing_parent(folder).stat().st_dev for _, folder in self.disk}
         for folder, device in devices.items():
             needed = sum(size for (_, place), size in self.disk.items() if devices[place] == device)
             check_disk(folder, needed, "the project", "ask for less in params.yaml")
+        advice = "lower its `batch`, `crop` or `head.patches`, choose a smaller network, or "
+        advice += "raise its `memory` in dvc.yaml" if is_job else "use a GPU" if self.on_cpu else "use a larger machine"
         for output, needed in self.memory.items():
-            if only in (None, output):
-                advice = "choose a smaller network or fewer `head.patches`, or raise its `memory` in dvc.yaml"
-                check_memory(needed, f"the stage that writes {output}", advice)
+            what = f"the stage that writes {output}"
+            if output == own or not (is_job or output in self.recipes):
+                check_memory(needed, what, advice)
+            elif not is_job and (lack := lack_of_memory(needed, what)):
+                _log.warning("%s: %s", lack, advice)
 
     @property
     def _features(self) -> tuple[str, Path]:
@@ -133,9 +150,7 @@ class Needs:
         missing = [folder for seed in params.seeds if _is_missing(folder := place.teacher(pair_name, name, seed))]
         if not missing or not isinstance(config, FoundationOptions):
             return
-        encoder = "dinov2-small" if config.encoder == ANY_SIZE else config.encoder
-        frame = FrameModelConfig.model_validate({"kind": "frozen_vit", "encoder": ENCODERS.get(encoder, encoder)})
-        size = _size_of(VideoNetworkConfig(frame=frame))
+        size = _teacher_size(config)
         own = size.learned if config.pretrained else size.weights
         self._add_models(len(missing), own, own)
         patches = math.prod(math.ceil(side / size.stride) for side in fitted_size(pair.size, config.size))
@@ -147,37 +162,76 @@ class Needs:
         used = min(of_source, config.head.patches)
         cached = patches * min(frames, config.frames) + (of_source if MIN_USED_SHARE * of_source <= used else used)
         self.disk[self._features] += cached * size.patch
-        # The patches are in memory twice while those of all frames are joined, and the weights may be on a GPU by then.
-        self.memory.update(dict.fromkeys(missing, LIBRARIES + max(size.weights, 2 * used * size.patch)))
+        joined = 2 * used * size.patch  # the patches are in memory twice while those of all frames are joined
+        fitting = self.on_cpu * size.weights + max(joined, COPIES_TO_SAVE * own)
+        self._add_memory(missing, fitting, self._encoder_memory(config, size))
 
-    def _add_trainings(self, params: Params, network: str) -> None:
-        """Add the models of a network. Checkpoints are removed after each training, so only the largest count."""
-        place, runs = self.workspace, [*product(params.pairs, params.seeds)]
-        recipes = [name for name in params.recipe_names if params.recipe(name).network == network]
-        folders = [place.pretrained(pair, network, seed) for pair, seed in runs]
-        folders += [place.model(pair, recipe, seed) for pair, seed in runs for recipe in recipes]
-        if not (missing := [*filter(_is_missing, folders)]):
+    def _encoder_memory(self, config: FoundationOptions, size: Size) -> int:
+        """Return the peak of preparing a teacher's encoder, which a CPU copies before it lowers its precision."""
+        converts = self.on_cpu and config.precision == "fastest" and Precision.fastest(torch.device("cpu")).int8
+        return (1 + converts) * size.weights
+
+    def _add_trainings(self, params: Params, pair: str, network: str) -> None:
+        """Add the stages of a network on a pair: its pretraining, its pseudo-labels and its recipes."""
+        place, section = self.workspace, params.networks[network]
+
+        def missing(folder: Callable[..., Path], *names: str) -> list[Path]:
+            return [each for seed in params.seeds if _is_missing(each := folder(pair, *names, seed))]
+
+        def step(model: VideoNetworkConfig, method: MethodConfig, training: TrainingConfig) -> int:
+            return step_bytes(model, method, training, params.pairs[pair]) if self.on_cpu else 0
+
+        pretrained = missing(place.pretrained, network)
+        names = [name for name in params.recipe_names if params.recipe(name).network == network]
+        recipes = {name: folders for name in names if (folders := missing(place.model, name))}
+        labels = {name: each for name in params.teachers if (each := missing(place.pseudo_labels, name, network))}
+        if not (count := len(pretrained) + sum(map(len, recipes.values()))):
             return
-        size = _size_of(params.networks[network].model)
-        is_published = params.networks[network].arguments.get("pretrained", True)
-        self._add_models(len(missing), size.weights, size.learned if is_published else size.weights)
-        checkpoint, key = COPIES_IN_CHECKPOINT * size.learned, self._checkpoints
-        self.disk[key] = max(self.disk[key], (KEPT_CHECKPOINTS + 1) * checkpoint)  # the oldest goes after the next came
-        self.memory.update(dict.fromkeys(missing, LIBRARIES + max(size.weights, checkpoint)))
+        size = size_of(section.model)
+        is_published = section.arguments.get("pretrained", True)
+        self._add_models(count, size.weights, size.learned if is_published else size.weights)
+        # Checkpoints are removed after each training, so only the largest count. The oldest goes after the next came.
+        checkpoints = (KEPT_CHECKPOINTS + 1) * COPIES_IN_CHECKPOINT * size.learned
+        self.disk[self._checkpoints] = max(self.disk[self._checkpoints], checkpoints)
+
+        trained, saving = self.on_cpu * size.weights, COPIES_TO_SAVE * size.weights
+        restyles = bool(labels) and section.model.frame.kind == "detailed_vit" and len(params.pairs[pair].data_sets) > 1
+        pretraining = step(section.model, *params.pretraining_of(network)) if pretrained or restyles else 0
+        self._add_memory(pretrained, trained + max(pretraining, saving))
+        for name, folders in labels.items():
+            students = (1 + restyles) * trained
+            self._add_memory(folders, students + max(restyles * pretraining, self._loading(params.teachers[name])))
+        for name, folders in recipes.items():
+            recipe = params.recipe(name)
+            model = section.model.model_copy(update={"temporal": params.temporal_of(recipe)})
+            training = step(model, recipe.method, params.training_of(name))
+            self._add_memory(folders, size.weights + trained + max(training, saving))  # it keeps the initial model
+            self.recipes.update(folders)
+
+    def _loading(self, config: TeacherOptions) -> int:
+        """Return the peak of loading a fitted teacher, whose folder lacks a published encoder."""
+        if not isinstance(config, FoundationOptions):
+            return 0
+        size = _teacher_size(config)
+        return size.weights + COPIES_TO_LOAD * (size.learned if config.pretrained else size.weights)
+
+    def _add_memory(self, folders: list[Path], *phases: int) -> None:
+        self.memory.update(dict.fromkeys(folders, LIBRARIES + max(phases)))
+
+
+def computes_on_cpu(device: str | None) -> bool:
+    """Tell whether trainings on this machine use the CPU. A flow hides the GPUs from stages that need none."""
+    if device:
+        return device == "cpu"
+    has_driver = torch.backends.cuda.is_built() and any(each.exists() for each in GPU_DRIVERS)
+    return not (has_driver or torch.accelerator.is_available())
 
 
 def _is_missing(folder: Path) -> bool:
     return not any(folder.glob("*.json"))
 
 
-def _size_of(config: VideoNetworkConfig) -> _Size:
-    """Measure a network without allocating or downloading its weights."""
-    try:
-        with torch.device("meta"), WithoutInitialization(), warnings.catch_warnings(action="ignore"):
-            network = build_video_network(config.untrained(), 2)
-            weights = sum(each.nbytes for each in network.parameters())
-    except Exception:  # a user's own network may need real tensors, and its training reports any other error
-        return _Size()
-    learned = sum(each.nbytes for each in network.parameters() if each.requires_grad)
-    vit = find_frozen_vit(network)
-    return _Size(weights, learned) if vit is None else _Size(weights, learned, 2 * vit.channels[vit.stride], vit.stride)
+def _teacher_size(config: FoundationOptions) -> Size:
+    encoder = "dinov2-small" if config.encoder == ANY_SIZE else config.encoder
+    frame = FrameModelConfig.model_validate({"kind": "frozen_vit", "encoder": ENCODERS.get(encoder, encoder)})
+    return size_of(VideoNetworkConfig(frame=frame))

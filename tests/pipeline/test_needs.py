@@ -14,7 +14,7 @@ from helpers.toy_towns import SELF_TRAINING, TOWNS
 from crossfade.config.schema import read_params
 from crossfade.data import room
 from crossfade.errors import UserError
-from crossfade.pipeline.needs import Needs
+from crossfade.pipeline.needs import Needs, computes_on_cpu
 from crossfade.pipeline.prepare import make_data_set
 from crossfade.pipeline.train import train_recipe
 from crossfade.pipeline.workspace import Workspace
@@ -96,3 +96,24 @@ def test_copies_count_unless_dvc_links_the_outputs(project, monkeypatch, kinds, 
     monkeypatch.setattr(LocalFileSystem, "reflink", reflink)
     Path(".dvc/config.local").write_text(f'[cache]\n    type = "{kinds}"\n')
     assert (stage.folder_of_copies() is not None) == copies
+
+
+def test_activations_refuse_only_their_own_recipe_and_only_on_a_cpu(project, monkeypatch, caplog):
+    Path("params.yaml").write_text(yaml.safe_dump(RAW | {"adaptation": {"steps": 1, "batch": 4096}}))
+    monkeypatch.setattr(room, "memory_limit", lambda: 10**9)
+    monkeypatch.setenv("DVC_STAGE", "any")
+    stage.check_needs(project.model("town", "taught", 0), "cuda")
+    assert not caplog.text
+    stage.check_needs(project.optical_flow("plain"), "cpu")
+    assert "taught/seed-0 needs at least" in caplog.text
+    with pytest.raises(UserError, match=r"taught/seed-0 needs .* GB .* lower its `batch`"):
+        stage.check_needs(project.model("town", "taught", 0), "cpu")
+
+
+def test_a_gpu_that_is_hidden_from_this_stage_counts_for_the_later_ones(tmp_path, monkeypatch):
+    monkeypatch.setattr("torch.accelerator.is_available", lambda: False)
+    monkeypatch.setattr("torch.backends.cuda.is_built", lambda: True)
+    monkeypatch.setattr("crossfade.pipeline.needs.GPU_DRIVERS", [tmp_path / "driver"])
+    assert computes_on_cpu(None)
+    (tmp_path / "driver").touch()
+    assert (computes_on_cpu(None), computes_on_cpu("cpu")) == (False, True)
