@@ -3,8 +3,8 @@
 import shutil
 import subprocess
 
+import httpx
 import pytest
-import requests
 import yaml
 from helpers.slow_project import ROOT, settings, wait_for
 
@@ -39,7 +39,7 @@ def test_the_store_has_room_for_all_buckets_and_takes_its_keys_from_the_environm
                 client("right").create_bucket(Bucket=bucket)
                 client("right").put_object(Bucket=bucket, Key="a", Body=b"weights")
             link = client("right").generate_presigned_url("get_object", {"Bucket": "mlflow", "Key": "a"})
-            assert [requests.get(each, timeout=30).status_code for each in (link, link.split("?")[0])] == [200, 403]
+            assert [httpx.get(each, timeout=30).status_code for each in (link, link.split("?")[0])] == [200, 403]
             assert client("right").get_object(Bucket="mlflow", Key="a")["Body"].read() == b"weights"
             with pytest.raises(exceptions.ClientError, match="SignatureDoesNotMatch"):
                 client("wrong").get_object(Bucket="mlflow", Key="a")
