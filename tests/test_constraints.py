@@ -32,7 +32,6 @@ def test_every_imported_library_is_declared(folders, left_out) -> None:
     ]
     declared = {canonicalize_name(Requirement(line).name) for line in [*project["dependencies"], *extras]}
     own = {path.stem for folder in (ROOT, ROOT / "tests", ROOT / "docs") for path in folder.iterdir()}
-    own.add("second_device")  # a script beside the project; the tests that use it skip without it
     providers = packages_distributions()
     undeclared = {
         f"{module} in {path.relative_to(ROOT)}"

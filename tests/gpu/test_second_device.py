@@ -16,13 +16,10 @@ import pytest
 import torchgen
 import yaml
 from helpers import on_second_device
-from helpers.beside import SECOND_DEVICE
-
-pytestmark = pytest.mark.skipif(not SECOND_DEVICE.is_file(), reason=f"needs {SECOND_DEVICE.name}")
 
 TESTS = Path(__file__).parents[1]
 CASES = on_second_device.recipes()
-TOGETHER = ("bf16", "resumed", "deterministic", "inference", "adapt", "from_classes", "with_detail")
+TOGETHER = ("probes", "bf16", "resumed", "deterministic", "inference", "adapt", "from_classes", "with_detail")
 """The parts that share one process, which saves importing torch for each."""
 
 
@@ -56,6 +53,13 @@ def result(folder):
         return found["result"]
 
     return read
+
+
+@pytest.mark.parametrize("name", on_second_device.PROBES)
+def test_the_stand_in_refuses_counts_and_casts(result, name):
+    """A device that noticed nothing would pass most other tests."""
+    found, (_, expected) = result("probes")[name], on_second_device.PROBES[name]
+    assert expected in found["error"] if "error" in found else expected == found["outcome"], found
 
 
 def batch_tensors(pair, case):

@@ -3,5 +3,3 @@
 from pathlib import Path
 
 DATA = Path(__file__).resolve().parents[3] / "shared/data"
-SECOND_DEVICE = DATA.with_name("tools") / "second_device.py"
-"""A stand-in for a GPU, see tests/gpu."""

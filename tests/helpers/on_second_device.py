@@ -16,8 +16,7 @@ from pathlib import Path
 import pytest
 import torch
 import yaml
-from helpers import toy_lines
-from helpers.beside import SECOND_DEVICE
+from helpers import simulated_gpu, toy_lines
 from helpers.small_adaptation import make_small, write_pan
 from helpers.toy_network import TOY, ToyFrame, decide
 from helpers.toy_towns import STREET, TOWNS
@@ -29,6 +28,7 @@ from crossfade.config.experiments import experiment_text
 from crossfade.config.schema import check_params
 from crossfade.data.dataset import ClipDataset
 from crossfade.data.video.reader import open_frames
+from crossfade.device import deterministic_algorithms
 from crossfade.errors import UserError
 from crossfade.frozen.precision import Precision
 from crossfade.inference.stream import Segmenter, segment
@@ -136,6 +136,43 @@ def train(pair, case, device, counted, **options):
     return found | {kind: sorted(" ".join(key) for key in seen[kind]) for kind in ("float64", "nondeterministic")}
 
 
+PROBES = {
+    "arithmetic": (lambda x: (x * torch.tensor(2.0) + 1) % 2, "float32"),
+    "mixed devices": (lambda x: x + torch.ones(2), "same device"),
+    "mixed list": (lambda x: torch.stack([x.sum(), torch.tensor(1.0)]), "same device"),
+    "index into the host": (lambda x: torch.ones(2)[x.long()], "same device"),
+    "numpy": (lambda x: x.numpy(), "to numpy"),
+    "generator": (lambda x: x.uniform_(generator=torch.Generator()), "generator of the CPU"),
+    "product of integers": (lambda x: x.long() @ x.long(), "not implemented"),
+    "item": (lambda x: x * x.sum().item(), "float32 wait"),
+    "download": (lambda x: x.cpu(), "float32 wait"),
+    "mask": (lambda x: x[x > 0], "float32 wait"),
+    "upload": (lambda x: x.new_tensor([1.0]), "float32 upload"),
+    "index from the host": (lambda x: x[torch.tensor([0])], "float32 upload"),
+    "double": (lambda x: x.double().float(), "float32 float64"),
+    "cumsum": (lambda x: x.cumsum(0), "float32 nondeterministic"),
+    "deterministic cumsum": (deterministic_algorithms(True)(lambda x: x.cumsum(0)), "deterministic implementation"),
+    "autocast down": (lambda x: x @ x, "bfloat16"),
+    "autocast up": (lambda x: (x @ x).softmax(0), "float32"),
+    "autocast to the widest": (lambda x: x[0].dot(x[0].bfloat16()), "float32"),
+    "unsafe to autocast": (lambda x: nn.functional.binary_cross_entropy(x, x), "unsafe to autocast"),
+}
+"""Functions of a matrix under autocast, with the type of the result and the counted events, or words of the error."""
+
+
+def probes(folder, device, counted):
+    """Return what the stand-in makes of each of `PROBES`."""
+    found = {}
+    for name, (probe, _) in PROBES.items():
+        with counted() as seen, torch.autocast(device, torch.bfloat16):
+            try:
+                kind = str(probe(torch.ones(2, 2, device=device)).dtype).removeprefix("torch.")
+                found[name] = {"outcome": " ".join([kind, *seen])}
+            except (RuntimeError, TypeError) as error:
+                found[name] = {"error": str(error)}
+    return found
+
+
 def methods(folder, device, counted):
     """Train every case."""
     pair = toy_pair(folder)
@@ -148,7 +185,7 @@ def bf16(folder, device, counted):
 
 
 @contextmanager
-def gpu_with(device, **formats):
+def gpu_with(**formats):
     """Let the stand-in pass for a GPU that is fastest in some formats; yields the types that convolutions give."""
     types = set()
 
@@ -157,7 +194,6 @@ def gpu_with(device, **formats):
             types.add(str(output.dtype).removeprefix("torch."))
 
     with pytest.MonkeyPatch.context() as patch, nn.modules.module.register_module_forward_hook(note):
-        patch.setattr(getattr(torch, device), "get_amp_supported_dtype", lambda: [torch.bfloat16, torch.float16])
         patch.setattr(Precision, "fastest", lambda _: Precision(**formats))
         yield types
 
@@ -176,11 +212,11 @@ def fp16(folder, device, counted):
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(torch, "GradScaler", starting_at(256.0))
         for name in ("supervised", "self_training", "stcl", "da_vsn"):
-            with gpu_with(device, fp16=True) as types:
+            with gpu_with(fp16=True) as types:
                 losses = train(pair, recipes()[name], device, counted, precision="fastest", optimizer=SGD)["losses"]
             found[name] = {"losses": losses, "fp16": "float16" in types}
         patch.setattr(torch, "GradScaler", starting_at(2.0**60))
-        with gpu_with(device, fp16=True):
+        with gpu_with(fp16=True):
             found["resumed"] = resumed(folder, device, counted, "fastest")
         found["scales"] = [each.get_scale() for each in scalers[-2:]]
     return found
@@ -189,7 +225,7 @@ def fp16(folder, device, counted):
 def with_detail_in_fp16(folder, device, counted):
     """Run `with_detail` as on a T4."""
     (folder / "t4").mkdir()
-    with gpu_with(device, fp16=True):
+    with gpu_with(fp16=True):
         return with_detail(folder / "t4", device, counted)
 
 
@@ -202,7 +238,7 @@ def predicted_in_16_bits(folder, device, counted):
     model = replace(model, network=build_video_network(config, len(model.classes)), size=(32, 64))
     domain = toy_pair(folder).evaluation
     for name, runtime in (("bf16", None), ("fp16", None), ("bf16", "torch")):
-        with gpu_with(device, **{name: True}) as types:
+        with gpu_with(**{name: True}) as types:
             segmenter = Segmenter(model, device, runtime=runtime, confidence=True, overlap=True)
             *_, last = segmenter(domain.image(domain.videos[0], k) for k in range(2))
         found[runtime or name] = {"types": [*types], "notes": segmenter.notes, "confidence": last.confidence.tolist()}
@@ -336,18 +372,14 @@ def main(folder, *parts):
 
     The names of all operations that ran on the device go into a file named after the first part.
     """
-    sys.path.insert(0, str(SECOND_DEVICE.parent))
-    import second_device
-
-    device, check, operations = second_device.install(), second_device._check, set()
-    second_device._check = lambda func, *more: (operations.add(func.name().removeprefix("aten::")), check(func, *more))
+    device = simulated_gpu.install()
     for part in parts:
         try:
-            found = {"result": globals()[part](Path(folder), device, second_device.counted)}
+            found = {"result": globals()[part](Path(folder), device, simulated_gpu.counted)}
         except Exception:  # the test of this part fails with it, and the other parts still run
             found = {"traceback": traceback.format_exc()}
         Path(folder, f"{part}.json").write_text(json.dumps(found), encoding="utf-8")
-    Path(folder, f"{parts[0]}.operations").write_text("\n".join(operations), encoding="utf-8")
+    Path(folder, f"{parts[0]}.operations").write_text("\n".join(simulated_gpu.OPERATIONS), encoding="utf-8")
 
 
 if __name__ == "__main__":
