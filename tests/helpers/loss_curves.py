@@ -8,6 +8,7 @@ import sys
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from pathlib import Path
+from unittest.mock import patch
 
 import torch
 from helpers.toy_network import TOY, ToyFrame, decide, toy_clip
@@ -17,7 +18,9 @@ from crossfade.config.experiments import experiment_names, experiment_text
 from crossfade.config.load import parse
 from crossfade.config.schema import Params, check_params
 from crossfade.data.label_space import load_label_space
+from crossfade.frozen.precision import Precision
 from crossfade.methods import MethodConfig, build_method
+from crossfade.models.factory import VideoNetworkConfig, build_video_network
 from crossfade.models.temporal import TemporalModuleConfig, build_temporal_module
 from crossfade.models.temporal.base import NoMemory
 from crossfade.models.video_network import VideoNetwork
@@ -34,11 +37,18 @@ STREET = parse(experiment_text("street"))["recipes"]
 EXPERIMENTS = ["street", *(name for name in experiment_names() if parse(experiment_text(name))["recipes"] != STREET)]
 
 
-def trained_recipes(params: Params) -> list[str]:
-    """The recipes that have a loss and can train a toy network."""
+def trained_recipes(params: Params) -> dict[str, str]:
+    """The recipes that have a loss and can train a toy network, by the names of their curves.
+
+    The experiments for a GPU call their recipe `detail_stcl` too; its curve has the name of its preset.
+    """
     others = ("adabn", "temporal_only", "frozen_head", "memory")
     methods = {name: params.recipe(name).method for name in params.recipe_names}
-    return [name for name, each in methods.items() if each.name not in others and not getattr(each, "whole_frames", 0)]
+    return {
+        "base_detail_stcl" if name == "detail_stcl" and not each.whole_frames else name: name
+        for name, each in methods.items()
+        if each.name not in others
+    }
 
 
 def setting(params: Params, recipe: str) -> tuple:
@@ -64,6 +74,13 @@ def toy_of(temporal: TemporalModuleConfig, classes: int) -> VideoNetwork:
     return VideoNetwork(frame, build_temporal_module(config, frame, classes)).train()
 
 
+def toy_with_detail(temporal: TemporalModuleConfig, classes: int) -> VideoNetwork:
+    """A tiny frozen transformer with a detail branch, the only kind of network that `whole_frames` takes."""
+    frame = {"kind": "detailed_vit", "encoder": "test_vit", "pretrained": False, "channels": 16}
+    return build_video_network(VideoNetworkConfig(frame=frame, temporal=temporal), classes).train()
+
+
+@patch.object(Precision, "fastest", lambda _: Precision())  # the fastest formats differ between CPUs
 def train(
     classes: Sequence[str],
     config: MethodConfig,
@@ -77,8 +94,10 @@ def train(
         The loss of every step, and the names of its terms.
     """
     size = (64, 128) if config.name == "davss" else (24, 32)  # its light network goes down to stride 64
+    has_whole_frames = getattr(config, "whole_frames", 0) > 0
+    toy, size = (toy_with_detail, (32, 48)) if has_whole_frames else (toy_of, size)
     torch.manual_seed(0)
-    method = build_method(config, toy_of(temporal, len(classes)), classes)
+    method = build_method(config, toy(temporal, len(classes)), classes)
     if config.other_teacher:
         method.set_teacher(VideoNetwork(ToyFrame(len(classes)), NoMemory()))
     source, target = method.source_needs, method.target_needs
@@ -92,6 +111,9 @@ def train(
         sides = [
             None if needs is None else toy_clip(needs, min(2, batch), size, seed=step) for needs in (source, target)
         ]
+        if has_whole_frames:
+            whole = tuple(toy_clip(target, 1, (64, 96), seed=step + k) for k in range(min(2, batch)))
+            sides[1] = replace(sides[1], uncropped=whole)
         terms = method.step(step, STEPS + 1, *sides).terms
         loss = torch.stack(list(terms.values())).sum()
         loss.backward()
@@ -115,7 +137,7 @@ def main() -> None:
     curves = {}
     for experiment in EXPERIMENTS:
         params = check_params(experiment_text(experiment))
-        curves[experiment] = {recipe: train(*setting(params, recipe))[0] for recipe in trained_recipes(params)}
+        curves[experiment] = {name: train(*setting(params, each))[0] for name, each in trained_recipes(params).items()}
     changes = sorted(_changes(before, curves), reverse=True)
     if changes and changes[0][0] > TOLERANCE and f"TRAINING {TRAINING}" in stored():
         sys.exit(f"{changes[0][1]} has other losses: raise TRAINING in crossfade/versions.py first")

@@ -8,10 +8,11 @@ from helpers.loss_curves import EXPERIMENTS, FILE, STREET, TOLERANCE, setting, t
 from helpers.toy_network import CLASSES, ToyFrame, toy_clip, toy_video
 
 from crossfade.config.experiments import experiment_text
+from crossfade.config.presets import preset
 from crossfade.config.schema import check_params
 from crossfade.data.clip import ClipNeeds
 from crossfade.data.transforms.photometric import CAFFE_MEAN_RGB, NO_PHOTOMETRIC, wrapped
-from crossfade.methods import build_method
+from crossfade.methods import build_method, method_config
 from crossfade.models.temporal.base import NoMemory
 from crossfade.models.video_network import VideoNetwork
 
@@ -40,7 +41,7 @@ TERMS = {
     "tps_deep": {"source", "source_aux", "target", "target_aux"},
     "stcl": {"source", "source_aux"} | FUSED,
     "dinov2_stcl": {"target_fused", "self_training", "self_training_aux"},  # the last step is one of T~
-    "detail_stcl": {"target_fused", "self_training", "self_training_aux"},  # the last step is one of T~
+    "base_detail_stcl": {"target_fused", "self_training", "self_training_aux"},  # the last step is one of T~
     **dict.fromkeys(("quadmix", "quadmix_mit_b5"), QUADMIX),
     "source_only_mit_b5": SUPERVISED,
     "etc": {"source", "source_aux", "source_temporal"},
@@ -101,8 +102,10 @@ def trained():
 def test_every_recipe_has_the_losses_that_it_had(experiment, trained):
     """The same bits on one machine, and nearly the same on any other; an intended change takes a raised `TRAINING`."""
     params, known = check_params(experiment_text(experiment)), json.loads(FILE.read_text("utf-8"))[experiment]
-    assert known.keys() == set(trained_recipes(params)), "recipes have changed: type make golden"
-    for recipe, expected in known.items():
+    recipes = trained_recipes(params)
+    assert known.keys() == recipes.keys(), "recipes have changed: type make golden"
+    for curve, expected in known.items():
+        recipe = recipes[curve]
         losses, terms = trained(*setting(params, recipe))
         assert losses == pytest.approx(expected, rel=TOLERANCE), recipe
         if experiment == "street_stcl_parts":
@@ -112,7 +115,7 @@ def test_every_recipe_has_the_losses_that_it_had(experiment, trained):
         elif experiment not in ("street_field", "street_dinov2") and known.keys() != STREET.keys():
             config = params.recipe(recipe).method
             beside = {"source", "source_aux"} if config.name == "self_training" and config.source_weight > 0 else set()
-            expected_terms = (TERMS | (PANEL if experiment == "panel" else {}))[recipe]
+            expected_terms = (TERMS | (PANEL if experiment == "panel" else {}))[curve]
             if config.name == "self_training" and config.classes == 0:
                 expected_terms = WHOLE
             if getattr(setting(params, recipe)[1], "dice_weight", 0) > 0:
@@ -120,6 +123,13 @@ def test_every_recipe_has_the_losses_that_it_had(experiment, trained):
                     {"self_training": "target_dice", "stcl": "self_training_dice"}.get(config.name, "supervised_dice")
                 }
             assert terms == expected_terms | beside, recipe
+
+
+def test_the_curve_named_detail_stcl_is_that_of_the_default_recipe(trained):
+    curves, params = json.loads(FILE.read_text("utf-8")), check_params(experiment_text("street_dinov2"))
+    assert [experiment for experiment, known in curves.items() if "detail_stcl" in known] == ["street_dinov2"]
+    assert params.recipe("detail_stcl").method == method_config(preset("recipes", "detail_stcl")["method"])
+    assert trained(*setting(params, "detail_stcl"))[1] == {"target_fused", "whole_frames"}
 
 
 def test_denominator_all_counts_ignored_pixels():
