@@ -107,7 +107,15 @@ class PredictedFrame:
     classes: tuple[str, ...] = ()
 
     def detections(self) -> dict[str, Any]:
-        """Return the arguments of `supervision.Detections`: a mask for each class that is seen, except a background."""
+        """Return the arguments of `supervision.Detections`: a mask for each class that is seen, except a background.
+
+        Example:
+            >>> labels = np.array([[0, 1, 1], [0, 1, 1]], np.uint8)
+            >>> frame, confidence = np.zeros((2, 3, 3), np.uint8), np.ones((2, 3), np.float32)
+            >>> found = PredictedFrame(frame, labels, confidence, classes=("background", "fish")).detections()
+            >>> found["data"]["class_name"].tolist(), found["xyxy"].tolist()
+            (['fish'], [[1.0, 0.0, 2.0, 1.0]])
+        """
         rest = rest_class(self.classes)
         ids = np.array([k for k in np.unique(self.labels) if k != rest], int)
         masks = self.labels == ids[:, None, None]

@@ -48,7 +48,12 @@ sys.path.append(sys.argv[1])  # the project
 import stages.adapt, stages.evaluate
 """
 FUNCTIONS = {name: getattr(api, name) for name in api.__all__ if inspect.isfunction(getattr(api, name))}
-EXAMPLES = {**FUNCTIONS, "DomainPair.open": api.DomainPair.open, "Trainer": api.Trainer}
+EXAMPLES = {
+    **FUNCTIONS,
+    "DomainPair.open": api.DomainPair.open,
+    "PredictedFrame.detections": api.PredictedFrame.detections,
+}
+EXAMPLES |= {name: getattr(api, name) for name in ("Trainer", "Model", "Evaluation")}
 del EXAMPLES["adapt"]  # it needs a video and a teacher, and runs in tests/adaptation/test_third_party_models.py
 
 

@@ -135,6 +135,13 @@ class Evaluation:
         features: arrays for features.npz, from which the domain gap was measured.
         by_frame: for each labeled frame, its video's name and (3, K) pixel counts for the scored classes: true
             positives, labeled pixels and predicted pixels.
+
+    Example:
+        >>> pair = DomainPair.open(Workspace("."), "street")
+        >>> result = evaluate(load_model("tiny-random"), pair.evaluation, device="cpu")
+        >>> result.save("scores")
+        >>> list(result.per_class()[0]), Path("scores/classes.csv").is_file()
+        (['class', 'iou', 'true_share', 'predicted_share'], True)
     """
 
     metrics: dict[str, Any]

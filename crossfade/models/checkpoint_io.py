@@ -45,6 +45,12 @@ class Model:
         colors: (K, 3) uint8 RGB, one color for each class.
         description: the content of model.json, with the keys of the current version.
         folder: the folder that `crossfade.load_model` has read it from; None if there is none.
+
+    Example:
+        >>> import crossfade
+        >>> model = crossfade.load_model("tiny-random")
+        >>> model.colors.shape, model.steady, model.with_steady(True).steady
+        ((11, 3), False, True)
     """
 
     network: VideoNetwork
