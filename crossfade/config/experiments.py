@@ -29,10 +29,10 @@ EARLIER_HASHES = frozenset(
         "8256ea8cff6f6955b85b186123204a0dab9074c26af548f0d98605708a2a66d2",  # viper_cityscapes_dinov2, likewise
         "bceedfa99d8813abc730d059d35a67d5860d04691899b6b4529503f1b6f362d0",  # footage_source_free, without teachers
         "9ca0aeee75dbf1403ec67863da27fc63203387d853a98ba1698bf11fdea97750",  # panel, without teachers
-        "ecf35a38e9bae72d5e14028d0b9c23fe327be7e819ccd9bc4de90444ab252a76",  # viper_cityscapes_dinov2, 4d625e3e
-        "c89d7c08fa6eb69a0c34b8933d90e7c096d8fa15d199102a801337fd407986f4",  # synthia_cityscapes_dinov2, 4d625e3e
-        "7212b496399505b0939f468a894d303034e2dfe1a627d870b650af2ae4ee7f8f",  # viper_cityscapes_dinov2, c513a21c
-        "11b36d6c5864b05d800d2265ae86056af982e5c8d8beb9e95809726c65a7dccb",  # synthia_cityscapes_dinov2, c513a21c
+        "ecf35a38e9bae72d5e14028d0b9c23fe327be7e819ccd9bc4de90444ab252a76",  # viper_cityscapes_dinov2, 0.5.0
+        "c89d7c08fa6eb69a0c34b8933d90e7c096d8fa15d199102a801337fd407986f4",  # synthia_cityscapes_dinov2, 0.5.0
+        "7212b496399505b0939f468a894d303034e2dfe1a627d870b650af2ae4ee7f8f",  # viper_cityscapes_dinov2, 0.6.0
+        "11b36d6c5864b05d800d2265ae86056af982e5c8d8beb9e95809726c65a7dccb",  # synthia_cityscapes_dinov2, 0.6.0
     }
 )
 """Hashes of earlier versions of the experiments; a params.yaml that matches one has not been edited by the user."""
