@@ -9,6 +9,7 @@ labels. The rows are:
     adapted   that model
     clicks    the same after 40 answers of a simulated person (see benchmarks/persons.py)
     labels1   the same with `--labels` for one frame of the first half; labels4: for four, evenly spaced
+    distilled the small model that `--distill` adds to the adapted one; its time is that of adding it
     control   the same network, which trains on the source alone for as many steps
     tuned1    that network, which in place of adapting trains on the frame of labels1 alone; tuned4 likewise
     oracle    the same on all labels of the first half
@@ -50,6 +51,7 @@ from benchmarks.persons import answer_until, true_labels
 from benchmarks.retraining import OVER_TIME, train_over_time, train_supervised
 from benchmarks.unet import UNet
 from crossfade import visualization
+from crossfade.adaptation.layout import model_folder
 from crossfade.adaptation.teaching import open_lesson
 from crossfade.cli.command import run
 from crossfade.data.clip import IGNORE
@@ -62,7 +64,7 @@ from crossfade.labels.classes.class_list import typed_classes
 from crossfade.metrics.confusion import ConfusionMatrix
 
 ON_THE_SOURCE = ("control", "unet", "scenes", "tuned1", "tuned4", "oracle", "plain", *OVER_TIME)
-ROWS = ("adapted", *ON_THE_SOURCE, "clicks", "labels1", "labels4", "before")
+ROWS = ("adapted", *ON_THE_SOURCE, "clicks", "labels1", "labels4", "distilled", "before")
 MAX_SCORED, SHOWN, DEFAULT_MINUTES, ANSWERS = 50, 3, 3.0, 40
 
 
@@ -161,6 +163,10 @@ class Trial:
         self._copy_of_adapted(row)
         return self._by_commands(row, None, "--minutes", str(self.minutes), "--labels", str(folder))
 
+    def distilled(self) -> dict[str, Any]:
+        self._copy_of_adapted("distilled")
+        return self._by_commands("distilled", None, "--minutes", str(self.minutes), "--distill")
+
     def _copy_of_adapted(self, row: str) -> Path:
         self.result("adapted")
         if not (out := self.folder("models", row)).exists():
@@ -232,6 +238,7 @@ class Trial:
     def _predicted(self, row: str, checkout: Path | None) -> dict[str, Any]:
         shutil.rmtree(self.folder("masks", row), ignore_errors=True)  # of an interrupted run
         images, model = [image for image, _ in self.scored], self.folder("models", row)
+        model = model_folder(model, "distilled") if row == "distilled" else model
         if PAIRS[self.name].is_video:
             images = self.half.as_videos(self.folder("scored", "clips"))
         times = run_crossfade(checkout, "predict", *images, "--model", model, "--labels", self.folder("masks", row))

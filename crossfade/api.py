@@ -431,6 +431,7 @@ class _AdaptOptions(TypedDict, total=False):
     student: str | None
     budget: str | None
     flip: bool | None
+    distill: bool | None
 
 
 @overload
@@ -470,6 +471,7 @@ def adapt(
     student: str | None = None,
     budget: str | None = None,
     flip: bool | None = None,
+    distill: bool | None = None,
 ) -> AdaptedModel[Any]:
     """Adapt a model to unlabeled videos and estimate whether that made it better, or make one from class names.
 
@@ -503,6 +505,8 @@ def adapt(
         budget: "laptop", or "gpu" for more frames, more steps and a larger encoder; None: that of the last adaptation
             in `out`, or else that of the device.
         flip: whether frames may be flipped horizontally; None: unless the name of a class has a side, as "left line".
+        distill: also train a small, fast network on the adapted model's masks, into `models/distilled` of `out`; None:
+            as in the last adaptation there.
 
     Returns:
         The model with new weights, and a report. A new student is a `Model`, also if a module was given.
@@ -542,7 +546,7 @@ def adapt(
         paths, expanded(out), minutes, seed, Runtime(device=device), force=force, model=start,
         steps=steps, teacher=teacher, source=source, labels=labels,
         model_options=given if start is None else None, table=None if table is None else str(table), student=student,
-        budget=budget, flip=flip,
+        budget=budget, flip=flip, distill=distill,
     )  # fmt: skip
     frame = report.loaded.network.frame
     is_module = isinstance(model, nn.Module) and isinstance(frame, OwnModel)

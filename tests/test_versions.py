@@ -21,6 +21,8 @@ PRESET_HASHES = {
         "detail_stcl": "8eb4ca24",
         "base_detail_stcl": "daf88170",
         "dinov2_memory": "470722b6",
+        "mobilenet": "a3850403",
+        "distilled": "84729130",
     }
 }
 """The hash of each resolved preset, for the present value of PRESETS. A new preset needs no new number."""

@@ -12,7 +12,7 @@ import os
 import shlex
 import shutil
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
@@ -31,7 +31,7 @@ from crossfade.adaptation.config import RECIPE
 from crossfade.adaptation.footage import with_earlier_videos, write_history
 from crossfade.adaptation.forecast import Forecast
 from crossfade.adaptation.label_check import check_labels, source_labels
-from crossfade.adaptation.layout import HISTORY, PAGE, VIDEO
+from crossfade.adaptation.layout import HISTORY, PAGE, VIDEO, model_folder
 from crossfade.adaptation.layout import WORK as WORK
 from crossfade.adaptation.page import describe_teacher, show_teacher, write_before_after, write_first_look
 from crossfade.adaptation.params import SETTINGS, write_settings
@@ -42,7 +42,14 @@ from crossfade.adaptation.start import DEFAULT_MODEL as DEFAULT_MODEL
 from crossfade.adaptation.start import Start
 from crossfade.adaptation.steps import Work
 from crossfade.adaptation.verdict import Verdict
-from crossfade.adaptation.write import as_adapted, as_pretrained, keep_previous, write_models, write_teacher
+from crossfade.adaptation.write import (
+    as_adapted,
+    as_pretrained,
+    keep_previous,
+    write_distilled,
+    write_models,
+    write_teacher,
+)
 from crossfade.config.load import FILE as PARAMS
 from crossfade.config.students import BUDGETS
 from crossfade.data.dataset import fitted_size
@@ -55,6 +62,7 @@ from crossfade.datasets.footage.index import SELECTION
 from crossfade.datasets.given_labels import GivenLabels, Places, paths_of
 from crossfade.device import choose_device
 from crossfade.errors import UserError, unknown_name
+from crossfade.evaluation.tradeoff import Tradeoff
 from crossfade.io.files import expanded, read_json
 from crossfade.io.results import locked
 from crossfade.labels.classes.formats.typed import as_typed
@@ -70,7 +78,7 @@ from crossfade.training.config import Runtime
 
 _log = logging.getLogger(__name__)
 
-NOT_OF_THE_MODEL = ("minutes", "steps", "model", "teacher", "student", "flip")
+NOT_OF_THE_MODEL = ("minutes", "steps", "model", "teacher", "student", "flip", "distill")
 """The arguments that `crossfade.load_model` does not take, besides the labels."""
 RECIPES = (RECIPE,)
 """The key of `Adapted.verdicts`, unless the student is the one on DINOv2."""
@@ -93,6 +101,8 @@ class Adapted:
         loaded: the model of the folder, as `crossfade.load_model` returns it.
         without_source_model: the summary of an adaptation that had only classes; otherwise empty.
         beside_pretrained: the summary if the source model is the pretrained student; otherwise empty.
+        distilled: the folder of the small model, if one was asked for.
+        tradeoff: how that compares with the adapted model.
     """
 
     model: Path
@@ -105,6 +115,8 @@ class Adapted:
     loaded: Model
     without_source_model: str = ""
     beside_pretrained: str = ""
+    distilled: Path | None = field(default=None, repr=False)
+    tradeoff: Tradeoff | None = field(default=None, repr=False)
 
     @property
     def summary(self) -> str:
@@ -132,6 +144,7 @@ def adapt_footage(
     student: str | None = None,
     budget: str | None = None,
     flip: bool | None = None,
+    distill: bool | None = None,
 ) -> Adapted:
     """Adapt a model to videos and write it, with a page and a before/after video, to a folder.
 
@@ -158,7 +171,7 @@ def adapt_footage(
         teacher: "dinov2-small", "dinov2-base" or "dinov2-large", the name or folder of a model, or the options of any
             teacher; None: DINOv2-base for streets, and otherwise DINOv2-small.
         model_options: arguments of `crossfade.load_model`, such as `size` and `mean`, for a model given by its name.
-        source, labels, table, student, budget, flip: as in `crossfade.adapt`.
+        source, labels, table, student, budget, flip, distill: as in `crossfade.adapt`.
 
     Raises:
         UserError: a video cannot be read, `out` holds something else or another process works in it, there is too
@@ -168,7 +181,7 @@ def adapt_footage(
     typed = {
         "minutes": None if minutes == DEFAULT_MINUTES else minutes, "steps": steps, "model": model, "classes": classes,
         "model_options": model_options, "teacher": teacher, "source": source, "labels": labels, "table": table,
-        "student": student, "flip": flip,
+        "student": student, "flip": flip, "distill": distill,
     }  # fmt: skip
     earlier, values, data = _going_on(out, flat(typed))
     data = data.with_options(source, labels, table)
@@ -188,7 +201,7 @@ def adapt_footage(
         patterns, start, shape, _budget(budget, earlier or out, runtime), minutes=minutes, steps=steps, batches=batches,
         copies=out / WORK / "converted", other_shapes={each.size for each in opened.values()},
         labels=train_labels, table=source_table, teacher=values.get("teacher"), flip=values.get("flip"),
-        source=values.get("source"),
+        source=values.get("source"), distill=values.get("distill", False),
     )  # fmt: skip
     config = resolve(given)
     config.check_teachable(has_model)
@@ -234,12 +247,17 @@ def adapt_footage(
         before = start.model and replace(start.model, size=fitted_size(shape, start.model.size))
         after = as_adapted(trained, start, paths, pseudo_labels, work)
         before = as_pretrained(after, work) if is_pretrained else before
+        small = work.distill()
 
         forecast.announce("compare")
+        tradeoff = None
+        if small is not None:
+            tradeoff = Tradeoff.of(after, small, work.pair.evaluation, opened[paths[0]], runtime.device)
         findings, changes, predictions = compare(before, after, judging, paths, work, answered)
         title = paths[0].name + (f" and {len(paths) - 1} more" if len(paths) > 1 else "")
         footage = read_json(target.manifest.root / SELECTION)["sentences"] + located.sentences
         taught = describe_teacher(pseudo_labels.summary, config, has_model)
+        taught = " ".join([taught, *(tradeoff.sentences() if tradeoff else ())])
         used = learned(points, target.manifest, pseudo_labels.summary)
         with replacing_result(out) as new:
             filmed = None if is_pretrained else before  # it has no memory, so DINOv2 would read every frame
@@ -248,6 +266,8 @@ def adapt_footage(
             changes.save(new)
             loaded = write_models(new, before, after, start.given, work)
             write_teacher(new, fitted)
+            if small is not None:
+                write_distilled(new, small, after, work)
             write_settings(new / SETTINGS, config)
             shutil.copyfile(work.place.root / PARAMS, new / PARAMS)
             report = write_result(
@@ -263,6 +283,7 @@ def adapt_footage(
         out, out / PAGE, out / VIDEO, config.recipe, report.kept == "adapted",
         WithEarlierRecipes({config.recipe: report.verdict}), held_out if is_pretrained else shown.shares,
         loaded[report.kept], report.summary if before is None else "", report.summary if is_pretrained else "",
+        distilled=None if small is None else model_folder(out, "distilled"), tradeoff=tradeoff,
     )  # fmt: skip
 
 

@@ -116,7 +116,8 @@ def with_recorded(given: Mapping[str, Any], result: Path, as_a_whole: bool = Fal
     """Complete the `given` arguments by those of a result's last adaptation, and say which were taken.
 
     A call that names neither classes nor a model, or that goes on from the result `as_a_whole`, takes all that it
-    lacks. Any other says itself how to train, and takes only the source. For its labels, see `recorded_labels`.
+    lacks. Any other says itself how to train, and takes only the source and `distill`. For its labels, see
+    `recorded_labels`.
     """
     if (arguments := recorded_arguments(result, partly=True)) is None:
         return dict(given)
@@ -128,7 +129,7 @@ def with_recorded(given: Mapping[str, Any], result: Path, as_a_whole: bool = Fal
     taken = {
         name: value
         for name, value in known.items()
-        if name not in left and (is_silent or as_a_whole or (name == "source" and paths_of(value)))
+        if name not in left and (is_silent or as_a_whole or name == "distill" or (name == "source" and paths_of(value)))
     }
     if taken:
         print(f"as in the last adaptation of {result}: {' '.join(map(_as_option, taken, taken.values()))}", flush=True)

@@ -8,7 +8,7 @@ from pydantic import BaseModel
 
 from crossfade.adaptation.start import DEFAULT_MODEL as DEFAULT_MODEL
 from crossfade.config.experiments import experiment_text
-from crossfade.config.schema import Pretraining, check_params
+from crossfade.config.schema import Continued, Pretraining, check_params
 from crossfade.config.students import BUDGETS
 from crossfade.data.label_space import LabelSpace
 from crossfade.datasets.folder.config import OwnFolderConfig
@@ -51,6 +51,7 @@ class AdaptConfig:
         budget: the kind of machine that the sizes and numbers are meant for.
         flip: as in `Pair`.
         reasons: sentences on how the source's labels have chosen the size.
+        distilled: the entry of `continued` that distills the student into a small network, if that is asked for.
     """
 
     label_space: LabelSpace
@@ -70,6 +71,7 @@ class AdaptConfig:
     budget: str = BUDGETS[0]
     flip: bool | None = None
     reasons: Sequence[str] = ()
+    distilled: Continued | None = None
 
     @classmethod
     def of_recipe(cls, videos: Sequence[str]) -> Self:

@@ -35,6 +35,7 @@ STEPS = {
     "pretrain": "pretrain the student on the source",
     "label": "write pseudo-labels",
     "adapt": "train the student",
+    "distill": "distill it into a small network",
     "compare": "check the result and write the report",
 }
 TRANSFORMERS = {"dinov2": (12, 384), "dinov2-small": (12, 384), "dinov2-base": (12, 768), "dinov2-large": (24, 1024)}
@@ -86,6 +87,12 @@ class Forecast:
                 min(2 * config.memory.clips, kept / 2) * forward / _speedup(Precision.fastest(device))
                 + SECONDS_FOR_HEAD
             )
+        distill = {}
+        if (small := config.distilled) is not None and small.method.offline is not None:
+            network = Run.pretraining(work.pair, work.params, small.network, work.seed).built_network()
+            own = work.params.training_of(small.name)
+            step = own.batch * PASSES_PER_CROP * _forward_seconds(network, own.crop or config.size, device)
+            distill["distill"] = min(small.method.offline.frames, kept) * forward + own.steps * step
         return cls(
             {
                 "download": 2 * frames * _decoding_seconds(videos[0]) + prepare,  # each video is read twice
@@ -95,6 +102,7 @@ class Forecast:
                 + (written - labeled) * (encode + helped)
                 + sum(pretrain.values()),
                 "adapt": fit,
+                **distill,
                 "compare": PASSES_TO_COMPARE * forward / (1 if config.memory is None else 2),
             }
         )

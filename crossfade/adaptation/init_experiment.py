@@ -82,12 +82,12 @@ def own_experiment(source: Side, target: Side, classes: Path | None) -> tuple[st
 
 
 def plan_experiment(
-    source: Side, target: Side, classes: Path | None, on_gpu: bool = False, lean: bool = False
+    source: Side, target: Side, classes: Path | None, on_gpu: bool = False, lean: bool = False, distill: bool = False
 ) -> Experiment:
     """Plan the adaptation from labeled images to images or videos whose `labels`, if any, only serve for scores.
 
     `classes` is the file that lists the classes; with None, they are read from the source's files. `on_gpu` chooses the
-    budget. A `lean` experiment has only the default recipe and its control.
+    budget. A `lean` experiment has only the default recipe and its control; `distill` adds the small network.
 
     Raises:
         UserError: something is missing, or labels and classes do not fit.
@@ -116,7 +116,7 @@ def plan_experiment(
     folder, shapes = _target_folder(target, found, on_gpu)
     given = Given(
         [str(target.root)], replace(start, space=space), usual_shape(shapes), BUDGETS[on_gpu],
-        [source.root, *source.more_roots], table=OWN, other_shapes={*shapes}, source_labels=labels,
+        [source.root, *source.more_roots], table=OWN, other_shapes={*shapes}, source_labels=labels, distill=distill,
     )  # fmt: skip
     # Scripts that replace the recipes of a full project of images expect that nothing continues these.
     config = resolve(given).with_frames(trained, found.has_sequences if lean else found.has_videos)

@@ -3,7 +3,7 @@
 from pathlib import Path
 from typing import Any, Literal, final
 
-from crossfade.config.students import MEMORY_RECIPE
+from crossfade.config.students import DISTILLED, MEMORY_RECIPE, SMALL_NETWORK
 from crossfade.io.steps import inputs_of
 from crossfade.models.checkpoint_io import read_description
 from crossfade.pipeline.workspace import Workspace
@@ -21,8 +21,8 @@ PAGE, VIDEO = "index.html", "before_after.mp4"
 Choice = Literal["adapted", "source"]
 
 
-def model_folder(out: Path, which: Choice | Literal["teacher", "previous"]) -> Path:
-    """Return the folder of one of the two models of a result, of their teacher, or of the model that they replaced."""
+def model_folder(out: Path, which: Choice | Literal["teacher", "previous", "distilled"]) -> Path:
+    """Return the folder of one of the two models of a result, or of another one that it keeps beside them."""
     return out / MODELS / which
 
 
@@ -59,7 +59,7 @@ class ResultWorkspace(Workspace):
 
     def pretrained(self, pair: str, network: str, seed: int) -> Path:
         """See Workspace."""
-        return self.root / "pretrained"
+        return self.root / (network if network == SMALL_NETWORK else "pretrained")
 
     def teacher(self, pair: str, teacher: str, seed: int) -> Path:
         """See Workspace."""
@@ -75,7 +75,7 @@ class ResultWorkspace(Workspace):
 
     def model(self, pair: str, recipe: str, seed: int) -> Path:
         """See Workspace."""
-        return self.root / ("memory" if recipe == MEMORY_RECIPE else "student")
+        return self.root / {MEMORY_RECIPE: "memory", DISTILLED: DISTILLED}.get(recipe, "student")
 
 
 def teacher_inputs(teacher: Path) -> dict[str, Any]:

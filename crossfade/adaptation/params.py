@@ -18,7 +18,7 @@ from crossfade.config.load import FILE, parse, read_text
 from crossfade.config.presets import preset
 from crossfade.config.project import create_project
 from crossfade.config.schema import NO_SOURCE, Params, read_params
-from crossfade.config.students import MEMORY_RECIPE
+from crossfade.config.students import MEMORY_RECIPE, SMALL_NETWORK
 from crossfade.data.label_space import OWN
 from crossfade.datasets.places import make_portable, with_places, within_project
 from crossfade.errors import UserError
@@ -101,6 +101,12 @@ def sections_of(config: AdaptConfig, seed: int, network: str = NETWORK, target: 
     data_sets = ({SOURCE: _given(config.source)} if config.source else {}) | {target: _given(config.footage)}
     untrained = {"method": {"name": "supervised"}, "training": {"steps": 0}}
     memory = preset("recipes", MEMORY_RECIPE) | {"name": MEMORY_RECIPE, "start": config.recipe, "network": network}
+    continued = [memory | {"method": _given(config.memory)}] if config.memory else []
+    networks = {network: dict(config.network)}
+    if config.distilled is not None:
+        continued.append(_given(config.distilled))
+        own = {"pretraining": untrained} if config.source else {}  # without a source, no network is pretrained
+        networks[SMALL_NETWORK] = preset("networks", SMALL_NETWORK) | own
     pair: dict[str, Any] = {"source": SOURCE if config.source else NO_SOURCE, "target": target}
     pair |= {"label_space": space.name, "size": [*config.size]}
     pair |= {} if config.flip is None else {"flip": config.flip}
@@ -109,12 +115,12 @@ def sections_of(config: AdaptConfig, seed: int, network: str = NETWORK, target: 
         "pairs": {PAIR: pair},
         "data_sets": data_sets,
         "optical_flow": {name: {"estimator": "none"} for name in data_sets} | {target: _given(config.optical_flow)},
-        "networks": {network: dict(config.network)},
+        "networks": networks,
         "teachers": {TEACHER: _given(config.teacher)},
         "pretraining": _given(config.pretraining) if config.pretraining else untrained,
         "adaptation": _given(config.training),
         "recipes": {config.recipe: recipe},
-        "continued": [memory | {"method": _given(config.memory)}] if config.memory else [],
+        "continued": continued,
         "label_spaces": {OWN: listed(space)} if space.name == OWN else {},
     }
 

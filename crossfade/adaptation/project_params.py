@@ -8,7 +8,7 @@ from crossfade.adaptation.params import PAIR, TEACHER, as_text, sections_of
 from crossfade.config import paths, presets
 from crossfade.config.load import parse, read_text
 from crossfade.config.presets import merged, shortened
-from crossfade.config.students import CONTROL, DETAILED, DETAILED_ON_GPU, LITE, MEMORY_RECIPE, STUDENTS
+from crossfade.config.students import CONTROL, DETAILED, DETAILED_ON_GPU, LITE, STUDENTS
 from crossfade.data.dataset import fitted_size
 from crossfade.datasets.folder.config import OwnFolderConfig
 
@@ -46,8 +46,9 @@ def project_text(
         RECIPE: shortened(recipe, "recipes", config.recipe, SHOWN),
         CONTROL: shortened({"network": name, "training": sections["adaptation"]}, "recipes", CONTROL, SHOWN),
     }
-    after = {"start": RECIPE, "training": sections["adaptation"]}
-    sections["continued"] = [shortened(each | after, "recipes", MEMORY_RECIPE, ()) for each in sections["continued"]]
+    for k, each in enumerate(sections["continued"]):
+        after = {"start": RECIPE, "training": each.get("training", sections["adaptation"])}
+        sections["continued"][k] = shortened(each | after, "recipes", each["name"], SHOWN if "training" in each else ())
     teacher, kind = sections["teachers"][TEACHER], "dinov2_names"
     if config.teacher.source_model:
         teacher["source_model"], kind = STUDENTS[LITE].for_streets, "dinov2"
@@ -55,7 +56,8 @@ def project_text(
     others = _baselines(config)
     sections |= {key: others[key] for key in ("pretraining", "adaptation")}
     if not lean:
-        sections["networks"] = others["networks"] | {name: sections["networks"][name] | {"optional": True}}
+        optional = {key: each | {"optional": True} for key, each in sections["networks"].items()}
+        sections["networks"] = others["networks"] | optional
         sections["recipes"] = others["recipes"] | sections["recipes"] | (others["with_labels"] if has_oracle else {})
     return as_text(TITLE, sections)
 

@@ -7,7 +7,7 @@ from shlex import quote
 
 from markupsafe import Markup
 
-from crossfade.adaptation.layout import HISTORY, PAGE, WORK, Choice, model_folder
+from crossfade.adaptation.layout import HISTORY, MODELS, PAGE, WORK, Choice, model_folder
 from crossfade.adaptation.page import BeforeAfter, adaptation_page, replace_result, result_section, write_page
 from crossfade.adaptation.report import REPORT, Findings, Report
 from crossfade.adaptation.steps import PseudoLabels
@@ -51,7 +51,7 @@ def compared_folders(out: Path) -> tuple[Path, Path]:
 
 def replacing_result(out: Path) -> AbstractContextManager[Path]:
     """Yield the folder for a new result, which then replaces all of the earlier one in the locked folder `out`."""
-    models = [model_folder(Path(), which).as_posix() for which in ("adapted", "source", "teacher", "previous")]
+    models = [f"{MODELS}/{which}" for which in ("adapted", "source", "teacher", "previous", "distilled")]
     return replacing(out, [REPORT, *MODEL_FILES, *models, f"{WORK}/{HISTORY}"])
 
 

@@ -22,8 +22,18 @@ from crossfade.adaptation.params import START
 from crossfade.adaptation.start import Start, is_default_model
 from crossfade.config.paths import NO_SOURCE as NO_SOURCE
 from crossfade.config.presets import KEY, merged, preset, read_presets, resolved_network
-from crossfade.config.schema import Pretraining
-from crossfade.config.students import BUDGETS, DETAILED, DETAILED_ON_GPU, FROZEN, MEMORY_RECIPE, STUDENTS, Student
+from crossfade.config.schema import Continued, Pretraining
+from crossfade.config.students import (
+    BUDGETS,
+    DETAILED,
+    DETAILED_ON_GPU,
+    DISTILLED,
+    FROZEN,
+    MEMORY_RECIPE,
+    SMALL_NETWORK,
+    STUDENTS,
+    Student,
+)
 from crossfade.data.dataset import fitted_size, rows_to_store, shrinking_note
 from crossfade.data.survival import InputPlan
 from crossfade.datasets.folder.config import OwnFolderConfig
@@ -60,6 +70,8 @@ TEACHER_PIXELS = 480 * 640, 512 * 1024
 square of their number."""
 SOURCE_FRAMES_PER_TARGET = 25
 """So many frames of the user's source are indexed for each frame that the teacher labels."""
+DISTILLED_SCALE = 2 / 3
+"""The sides of the small network's input, as a share of the student's."""
 
 Values = dict[str, Any]
 
@@ -92,6 +104,7 @@ class Given:
     other_shapes: Collection[tuple[int, int]] = ()
     flip: bool | None = None
     source_labels: Sequence[NDArray[np.uint8]] = ()
+    distill: bool = False
 
     @property
     def fine_tuned(self) -> Model | None:
@@ -168,7 +181,15 @@ def resolve(given: Given) -> AdaptConfig:
     )
     config = config if given.detail is None else _with_detail(config, given.detail)
     factor = given.minutes / DEFAULT_MINUTES if given.steps is None else given.steps / config.steps
-    # A longer training gets more pseudo-labels too.
+    config = _scaled(config, given, factor)
+    if config.pretraining is not None and given.source_labels:
+        config = _fitted_to_source(config, given, recipe.size)
+    return replace(config, distilled=_distilled(config, values[DISTILLED], factor)) if given.distill else config
+
+
+def _scaled(config: AdaptConfig, given: Given, factor: float) -> AdaptConfig:
+    """Train for `factor` times as long, and on more frames if that is longer."""
+    start, teacher = given.start, config.teacher
     config = replace(config, teacher=updated(teacher, frames=round(teacher.frames * max(1.0, factor) ** 0.5)))
     if config.pretraining is None:  # a trial or the seconds of a frozen head leave no need for fewer steps
         steps = round(config.steps * max(1.0, factor))
@@ -177,8 +198,18 @@ def resolve(given: Given) -> AdaptConfig:
     assert isinstance(config.source, OwnFolderConfig)
     drawn = 2 * config.steps * config.training.batch  # indexing more frames than the trainings draw would be in vain
     source = updated(config.source, frames=max(drawn, config.source.frames or 0), sequences=False)
-    config = replace(config, source=source)
-    return _fitted_to_source(config, given, recipe.size) if given.source_labels else config
+    return replace(config, source=source)
+
+
+def _distilled(config: AdaptConfig, recipe: Values, factor: float) -> Continued:
+    """Fit the recipe of the small network to the student's size, and to a training that is `factor` times as long."""
+    recipe = copy.deepcopy(recipe)
+    offline, training = recipe["method"]["distillation"]["teacher"]["offline"], recipe["training"]
+    height, width = (32 * max(2, round(DISTILLED_SCALE * side / 32)) for side in config.size)
+    offline["frames"] = round(offline["frames"] * max(1.0, factor))
+    training["steps"] = max(1, round(training["steps"] * factor))
+    training["crop"] = [*map(min, training["crop"], (height, width))]
+    return Continued(name=DISTILLED, start=config.recipe, network=SMALL_NETWORK, size=(height, width), **recipe)
 
 
 def size_notes(config: AdaptConfig, shape: tuple[int, int]) -> list[str]:
@@ -245,7 +276,7 @@ def _values_of(recipe: AdaptConfig) -> Values:
     }
     values: Values = {name: part.model_dump(exclude_unset=True) for name, part in parts.items()}
     head, memory = (preset("recipes", name)["method"] for name in (STUDENTS[FROZEN].recipe, MEMORY_RECIPE))
-    return values | {"size": recipe.size, "head": head, "memory": memory}
+    return values | {"size": recipe.size, "head": head, "memory": memory, DISTILLED: preset("recipes", DISTILLED)}
 
 
 def _for_model(given: Given, values: Mapping[str, Any]) -> Values:

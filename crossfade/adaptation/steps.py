@@ -13,7 +13,7 @@ from crossfade.adaptation.layout import ResultWorkspace
 from crossfade.adaptation.params import NETWORK, PAIR, SOURCE, START, TEACHER, write_params
 from crossfade.adaptation.without_checksums import data_set_seems_whole
 from crossfade.config.schema import Params
-from crossfade.config.students import MEMORY_RECIPE
+from crossfade.config.students import DISTILLED, MEMORY_RECIPE
 from crossfade.data.dataset import STRETCHED, Domain, stretch
 from crossfade.data.estimate_optical_flow import estimate_data_set
 from crossfade.data.manifest import Manifest
@@ -143,6 +143,14 @@ class Work:
             _log.warning("%s; the student runs DINOv2 on every frame", read_json(memory / LEFT_OUT)["reason"])
         return replace(load_model(folder), folder=folder)
 
+    def distill(self) -> Model | None:
+        """Train the small network on the student's masks, if the settings ask for that."""
+        if self.config.distilled is None:
+            return None
+        folder = self._run_until(("adapt", DISTILLED))
+        shutil.rmtree(self.place.checkpoints(), ignore_errors=True)
+        return replace(load_model(folder), folder=folder)
+
     def steps_within(self, minutes: float) -> int:
         """Limit the steps to what fits into `minutes`; a resumed adaptation gets the same number again."""
         config, note = self.config, self.place.root / "steps.json"
@@ -171,10 +179,12 @@ class Work:
 
     def _run_until(self, last: Stage, **options: Any) -> Path:
         """Run a stage with some options, after those before it that have not run yet, and return its folder."""
-        stages = train.stages_of(self.place, self.params, self.params.recipe_names[-1])
+        stages = train.stages_of(self.place, self.params, last[1] if last[0] == "adapt" else self.config.recipe)
         for stage in [*(each for each in stages[: stages.index(last)] if each not in self._folders), last]:
-            is_copy = stage[0] == "pretrain" and self.config.pretraining is None
+            is_copy = stage[0] == "pretrain" and (stage[1] != NETWORK or self.config.pretraining is None)
             runtime = replace(self.runtime, track=self.runtime.track and not is_copy)
+            if last == ("adapt", DISTILLED):  # its two stages are one step for the user
+                runtime = replace(runtime, announce=lambda _: self.runtime.announce("distill"))
             own = options if stage == last else {}
             self._folders[stage] = train.run_stage(self.place, self.params, PAIR, stage, self.seed, runtime, **own)
         return self._folders[last]

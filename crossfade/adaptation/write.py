@@ -40,6 +40,21 @@ def write_teacher(new: Path, fitted: Path) -> None:
             shutil.copyfile(fitted / name, model_folder(new, "teacher") / name)
 
 
+def write_distilled(new: Path, small: Model, adapted: Model, work: Work) -> None:
+    """Write the distilled model beside the others, with the colors, words and licenses of the `adapted` one."""
+    assert small.folder is not None
+    known, run = adapted.description, read_run(small.folder)
+    trained_on = {key: small.description["trained_on"][key] for key in ("recipe", "initial_weights", "steps", "seed")}
+    description = dict(small.description) | {
+        "trained_on": {"target": known["trained_on"]["target"], "teacher": "the adapted model", **trained_on},
+        "licenses": known["licenses"],
+        "words": known["words"],
+        "run": {key: run[key] for key in RUN_KEYS},
+    }
+    small = replace(small, colors=adapted.colors, description=description)
+    _write_model(model_folder(new, "distilled"), small, None, work)
+
+
 def _write_model(folder: Path, model: Model, given: Model | None, work: Work) -> Model:
     """Write a model into a new folder and return it. One of another library is written as a copy of `given`."""
     if given is not None and isinstance(given.network.frame, OwnModel) and _is_own(model):

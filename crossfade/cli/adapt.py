@@ -65,6 +65,9 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "--flip", action=argparse.BooleanOptionalAction, help="mirror frames; default: unless classes are left or right"
     )
+    parser.add_argument(
+        "--distill", action=argparse.BooleanOptionalAction, help="also train a small, fast network on the model's masks"
+    )
     parser.add_argument("--seed", type=at_least(0), default=0, help="the random seed; default: 0")
     parser.add_argument("--force", action="store_true", help="keep the adapted model even if it seems worse")
     add_runtime(parser)
@@ -93,6 +96,7 @@ def main(options: argparse.Namespace) -> int:
         student=options.student,
         budget=options.budget,
         flip=options.flip,
+        distill=options.distill,
     )
     print_result(result)
     return 0
@@ -112,7 +116,11 @@ def print_result(result: "Adapted") -> None:
     for sentence in findings.warnings(result.model):
         print(sentence)
     print(result.summary)
+    if result.tradeoff is not None:
+        print(*result.tradeoff.sentences(), sep="\n")
     print(f"model:         {result.model}")
+    if result.distilled is not None:
+        print(f"the fast one:  {result.distilled}")
     if (previous := model_folder(result.model, "previous")).is_dir():
         print(f"the last one:  {previous}")
     print(f"report:        {result.page}")

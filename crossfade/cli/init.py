@@ -42,6 +42,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "--target-classes", metavar="FILE", help="the target's label mapping, if its ids differ from the source's"
     )
     own.add_argument("--lean", action="store_true", help="only the default recipe and its control")
+    own.add_argument("--distill", action="store_true", help="add a recipe that distills it into a small, fast network")
     add_budget(own, "laptop")
 
 
@@ -93,7 +94,7 @@ def _plan(options: argparse.Namespace) -> "Experiment":
     first, *more = {each.resolve(): each for each in options.source}.values()
     source = Side(first, options.source_labels, more_roots=more)
     target = Side(options.target, labels, options.target_classes, options.labels)
-    own = plan_experiment(source, target, options.classes, options.budget == "gpu", options.lean)
+    own = plan_experiment(source, target, options.classes, options.budget == "gpu", options.lean, options.distill)
     said = [*own.sentences]
     if own.street_space is not None:
         said += check_domains(load_named_model("street-lite0"), own.street_space, own.source, own.assumed_target)
@@ -106,7 +107,7 @@ def _uses_own_data(options: argparse.Namespace) -> bool:
     from crossfade.config.experiments import DEFAULT
 
     keys = ("source", "target", "classes", "source_labels", "target_labels", "target_classes", "labels", "budget")
-    given = options.lean or any(getattr(options, key) for key in keys)
+    given = options.lean or options.distill or any(getattr(options, key) for key in keys)
     if options.result is not None and (given or options.experiment != DEFAULT):
         raise UserError(
             "--from takes all from the result: leave out the other options, and edit params.yaml afterwards"

@@ -30,6 +30,14 @@ networks:
     trained_blocks: 6
     pretraining:
       training: &gpu_training {steps: 4000, batch: 8, crop: [448, 448], optimizer: {warmup: 150}}
+  mobilenet:           # the small network that `distilled` trains
+    kind: deeplab
+    encoder: mobilenetv4_conv_small
+    output_stride: 32
+    skips: [16, 8, 4]
+    channels: 48
+    skip_channels: 24
+    dilations: []
 
 teachers:
   dinov2:
@@ -118,6 +126,27 @@ recipes:               # params.yaml adds the `network`
     steady: true
     temporal: {kind: memory, patches: true}
     method: {name: memory}
+  distilled:           # the model of the recipe `start` labels the target once, and a small network learns these masks
+    steady: true
+    method:
+      name: etc
+      clips: target
+      weight: 0.0
+      source_weight: 0.0
+      dice_weight: 1.0
+      distillation:
+        teacher: {kind: recipe, offline: {frames: 120, scales: [1.0], flip: false, spatial_prior: 0.0, islands: 0.0}}
+      batch_norm: {statistics: moving, student: head}
+      geometric: {scale: [0.8, 1.25]}
+      photometric: {brightness: 0.15, contrast: 0.15, saturation: 0.15, hue: 0.01, gamma: 0.0, grayscale: 0.0, blur: 0.0, noise: 0.0}
+    training:
+      steps: 1200
+      batch: 4
+      crop: [192, 192]
+      balanced_crop: true
+      keep_aspect: true
+      precision: fp32
+      optimizer: {name: adamw, lr: 2.0e-4, encoder_multiplier: 1.0, head_multiplier: 40.0, frozen_stride: 0, warmup: 20, power: 1.0, clip_norm: 1.0}
 
 # What `adapt` and `init` change in the recipe of the experiment `footage`; no stage reads this section. Those that apply
 # override each other in this order, and a result's settings.yaml names them. `stcl` and `head` are the methods of the
@@ -154,5 +183,6 @@ adapt:
     training: {steps: 1200, batch: 8}   # as many crops as in the longest training that was measured on a CPU
     head: {steps: 3000, frames: 600, source_frames: 400}
     memory: {steps: 1200, clips: 96}
+    distilled: {method: {distillation: {teacher: {offline: {frames: 2400}}}}, training: {steps: 8000, batch: 16}}
   long:                # from 1,200 steps on, the towns keep a student from forgetting
     stcl: {guards: {start_share: 0.25}}

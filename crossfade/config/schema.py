@@ -266,10 +266,13 @@ class Continued(Recipe):
         start: the key in `recipes` whose model (of the same pair and seed) provides the initial weights. This recipe's
             `temporal` replaces that model's temporal module. With a teacher of kind "recipe", that model is the teacher
             instead, and training starts from the source model.
+        size: (height, width) at which this recipe's network reads frames, if not at the pair's. An `offline` teacher
+            still labels at the pair's.
     """
 
     name: str
     start: str
+    size: tuple[PositiveInt, PositiveInt] | None = Field(default=None, repr=False)
 
     @property
     def continues(self) -> bool:

@@ -1,7 +1,8 @@
 """ETC (Liu et al., ECCV 2020): train for temporal consistency, so that inference can stay per frame.
 
 The paper trains on one labeled domain. Only its cross-entropy needs labels, so the other terms also work on the
-unlabeled target.
+unlabeled target. A large teacher would take most of each step's time, so it can also label the target once, before the
+training (`offline`).
 
 The paper trains per-frame networks. For a multi-frame network, this method applies the temporal loss and the
 distillation to the final logits, after the temporal module, for the newest frame and its neighbors. Per-frame logits
@@ -11,10 +12,10 @@ that enter the final classifier.
 """
 
 from collections.abc import Iterable, Sequence
-from typing import Any, Literal, final
+from typing import Any, Literal, Self, final
 
 import torch
-from pydantic import Field, NonNegativeFloat, PositiveInt
+from pydantic import Field, NonNegativeFloat, PositiveInt, model_validator
 from torch import Tensor, nn
 
 from crossfade.data.clip import Clip, ClipNeeds
@@ -32,6 +33,7 @@ from crossfade.methods.components.batch_norm_policy import BatchNormConfig, Batc
 from crossfade.methods.components.ema_teacher import TeacherSource, frozen_copy, missing_teacher, update_ema
 from crossfade.methods.components.forward import FrameReading, check_features, needs_of, read_at, supervised_terms
 from crossfade.models.video_network import VideoNetwork, VideoOutput
+from crossfade.teachers.config import OfflineConfig
 from crossfade.validation import Section
 
 
@@ -56,13 +58,18 @@ class ConvLSTM(nn.Module):
 
 
 class DistillingTeacher(TeacherSource):
-    """The teacher that ETC distills from."""
+    """The teacher that ETC distills from.
+
+    Attributes:
+        offline: Null, or how another model labels the target before the training. The student then learns these masks.
+    """
 
     kind: Literal["frozen", "ema", "recipe", "model"] = "frozen"
+    offline: OfflineConfig | None = Field(default=None, repr=False)
 
 
 class DistillationConfig(Section):
-    """Options of ETC's knowledge distillation, which is off if all its weights are 0.
+    """Options of ETC's knowledge distillation, which is off if all its weights are 0 and no teacher is `offline`.
 
     Attributes:
         teacher: The source model ("frozen"), an EMA of the student ("ema"), or a separate model, which gets the frames
@@ -85,6 +92,19 @@ class DistillationConfig(Section):
     pool: PositiveInt = 2
     compat: bool = False
 
+    @model_validator(mode="after")
+    def _check_offline(self) -> Self:
+        if (offline := self.teacher.offline) is None:
+            return self
+        if self.on or not self.teacher.is_another:
+            raise ValueError(
+                "an `offline` teacher is another model, of which only the masks are kept: choose the kind recipe or "
+                "model, and set classes, pair, own and sequence to 0"
+            )
+        if offline.class_balance:
+            raise ValueError("etc does not weight the teacher's masks: remove `class_balance`, and set `dice_weight`")
+        return self
+
     @property
     def on(self) -> bool:
         """Whether any distillation term has a weight above 0."""
@@ -100,8 +120,7 @@ class ETCConfig(MethodConfig):
     """Options of `etc`.
 
     Attributes:
-        clips: The domains on which the temporal loss and the distillation are computed; the source is always
-            supervised.
+        clips: The domains on which the temporal loss and the distillation are computed.
         weight: Weight of the temporal loss.
         span: Frames between the newest frame and its neighbor (published: -3 to 2; here the neighbor comes before).
         compat: Whether the temporal loss also counts occluded pixels, as published.
@@ -111,6 +130,8 @@ class ETCConfig(MethodConfig):
         aux_weight: Weight of the auxiliary head's cross-entropy.
         geometric: Random flip and zoom of either domain.
         photometric: Color augmentation of either domain, the same for all frames of a clip.
+        source_weight: Weight of the loss on the source's labels. With 0 and `clips: target`, no source is read.
+        dice_weight: Weight of the Dice loss beside each cross-entropy.
     """
 
     name: Literal["etc"] = "etc"
@@ -124,12 +145,27 @@ class ETCConfig(MethodConfig):
     aux_weight: NonNegativeFloat = 0.4
     geometric: GeometricConfig = GeometricConfig()
     photometric: PhotometricConfig = PhotometricConfig()
+    source_weight: NonNegativeFloat = Field(default=1.0, repr=False)
+    dice_weight: NonNegativeFloat = Field(default=0.0, repr=False)
+
+    @model_validator(mode="after")
+    def _check_supervision(self) -> Self:
+        if not (self.source_weight or self.distillation.on or self.offline):
+            raise ValueError("with source_weight 0, nothing teaches the classes: raise it, or set up `distillation`")
+        if self.offline and self.clips == "source":
+            raise ValueError("an `offline` teacher labels the target: set `clips` to target or both")
+        return self
+
+    @property
+    def offline(self) -> OfflineConfig | None:
+        """See MethodConfig."""
+        return self.distillation.teacher.offline
 
     @property
     def other_teacher(self) -> TeacherSource | None:
         """The distillation teacher's options if it is a separate model, not a copy of the student; otherwise None."""
         distillation = self.distillation
-        return distillation.teacher if distillation.on and distillation.teacher.is_another else None
+        return distillation.teacher if (distillation.on or self.offline) and distillation.teacher.is_another else None
 
 
 @final
@@ -160,7 +196,7 @@ class ETC(Method):
     def source_needs(self) -> ClipNeeds | None:
         """Describe the labeled source clips, with neighboring frames if the temporal loss is computed on the source."""
         if self.config.clips == "target":
-            return needs_of(self.network, labels=True)
+            return needs_of(self.network, labels=True) if self.config.source_weight else None
         return self._with_neighbors(labels=True)
 
     @property
@@ -179,20 +215,27 @@ class ETC(Method):
         self.statistics.start(self.network, target)
 
     def step(self, step: int, total: int, source: Clip | None, target: Clip | None, draw: bool = False) -> StepOutput:
-        """Compute the source cross-entropy, and the temporal and distillation terms of each domain in `clips`."""
-        assert source is not None
-        p = self.config
+        """Compute the losses on labels and on the teacher's masks, and the other terms of each domain in `clips`."""
+        p, terms = self.config, dict[str, Tensor]()
         self.statistics.train_mode(self.network)
-        source = geometric(source, p.geometric)
-        shown = photometric(source, p.photometric)
-        weights = self.true_weight(source.labels_now)
-        output, terms = supervised_terms(self.network, shown, "source", p.aux_weight, weights)
-        if p.clips != "target":
-            terms |= self._temporal_terms("source", source, shown, output)
+        if source is not None:
+            source = geometric(source, p.geometric)
+            shown = photometric(source, p.photometric)
+            weights = self.true_weight(source.labels_now)
+            output, terms = supervised_terms(
+                self.network, shown, "source", p.aux_weight, weights, p.source_weight, dice_weight=p.dice_weight
+            )
+            if p.clips != "target":
+                terms |= self._temporal_terms("source", source, shown, output)
         if target is not None and p.clips != "source":
             target = geometric(target, p.geometric)
-            shown = photometric(target, p.photometric)
-            terms |= self._temporal_terms("target", target, shown, None)
+            shown, known = photometric(target, p.photometric), None
+            if p.offline is not None:
+                if target.labels is None:
+                    raise missing_teacher(p.distillation.teacher)
+                known, taught = supervised_terms(self.network, shown, "target", p.aux_weight, dice_weight=p.dice_weight)
+                terms |= taught
+            terms |= self._temporal_terms("target", target, shown, known)
         return StepOutput(terms)
 
     def after_step(self, step: int) -> None:
@@ -219,8 +262,14 @@ class ETC(Method):
         if d.pair + d.own + d.sequence > 0:
             check_features(network, "distillation")
 
+    @property
+    def _learns_single_frames(self) -> bool:
+        return self.config.offline is not None and not self.config.weight
+
     def _with_neighbors(self, labels: bool) -> ClipNeeds:
         """Describe clips that cover all neighbors and their inputs, with optical flow to the nearest neighbor."""
+        if self._learns_single_frames:
+            return needs_of(self.network, labels=labels)
         past = self.network.past + self.steps * self.config.span
         own = ClipNeeds.of(past, labels, optical_flow=self.network.uses_optical_flow)
         pair = (past, past - self.config.span)
@@ -232,6 +281,8 @@ class ETC(Method):
         The network gets the color-augmented `shown`, and occlusion weights are computed on the clean `clip`. `output`
         is the network's output for the newest frame, if that has been computed already.
         """
+        if self._learns_single_frames:
+            return {}
         p, last = self.config, clip.length - 1
         positions = [last - k * p.span for k in range(self.steps + 1)]
         readings = read_at(self.network, shown.frames, shown.optical_flow, positions, output)

@@ -2,10 +2,11 @@
 
 import hashlib
 import math
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
 from tempfile import TemporaryDirectory
+from typing import Any
 
 import cv2
 import numpy as np
@@ -24,6 +25,7 @@ from crossfade.evaluation.evaluator import Options, evaluate
 from crossfade.evaluation.keyframes import with_distances
 from crossfade.evaluation.labeled_frames import LabeledFrames, find_labeled_frames
 from crossfade.evaluation.result import DIFFERENCES, Evaluation
+from crossfade.evaluation.tradeoff import Tradeoff
 from crossfade.io.files import (
     DAMAGED_ZIP,
     atomic_folder,
@@ -128,7 +130,26 @@ def score(
     )
     miou, entropy = metrics["miou"], metrics["label_free"]["entropy"]
     said = f"no labels; entropy {entropy:.1%}" if miou is None else f"mIoU {miou:.1%}"
-    return "\n  ".join([f"{pair_name} {recipe} seed {seed}: {said}", *metrics.get("changes", {}).get("findings", ())])
+    findings = [*metrics.get("changes", {}).get("findings", ()), *_tradeoff(pair, folder, device)]
+    return "\n  ".join([f"{pair_name} {recipe} seed {seed}: {said}", *findings])
+
+
+def _recipe_of(run: Mapping[str, Any]) -> Mapping[str, Any]:
+    return dict(run.get("parameters", {}).get("recipe", {}))
+
+
+def _tradeoff(pair: DomainPair, folder: Path, device: str | None) -> list[str]:
+    """Compare a model that a recipe of another network has taught with that one; times belong in no output of DVC."""
+    run, domain = read_run(folder), pair.evaluation
+    if (start := _recipe_of(run).get("start")) is None:
+        return []
+    large = pair.workspace.model(pair.name, start, run["seed"])
+    if not large.is_dir():  # a machine of a cluster fetches only what this stage depends on
+        return []
+    if read_run(large).get("network") == run["network"]:
+        return []
+    video = (domain.image(clip, k) for clip in domain.videos for k in range(len(clip.frames)))
+    return Tradeoff.of(load_model(large), load_model(folder), domain, video, device).sentences()
 
 
 def _scored(
@@ -141,7 +162,8 @@ def _scored(
     options = Options(recipe=recipe) if recipe == Options.reference else Options(recipe, reference="source model")
     options = replace(options, title=f"evaluate {recipe}")
     shown = None if reference is None else reference.network
-    result = _evaluate_network(model, model.network, pair.evaluation, device, shown, options)
+    domain = pair.evaluation.at(model.size) if _recipe_of(run).get("size") else pair.evaluation
+    result = _evaluate_network(model, model.network, domain, device, shown, options)
     gap, features = measure_gaps(pair, reference, model, device) if pair.source and reference else ({}, {})
     facts = {"network": run["network"], "domain_gap": gap, "code": {"trained": run.get("code"), "scored": TRAINED_BY}}
     changes = None if result.metrics["frames"] else _changes(pair, reference, model, device)

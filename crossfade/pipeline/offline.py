@@ -1,7 +1,7 @@
 """The option `teacher.offline` of a method, which labels the target inside the training stage.
 
-It is an adapter for files that have the key, and for projects whose dvc.yaml lacks the stages `teach` and `label`. An
-entry of `teachers` does the same in stages of its own.
+It serves a teacher that another recipe has trained, and projects whose dvc.yaml lacks the stages `teach` and `label`.
+For any other, an entry of `teachers` does the same in stages of its own.
 """
 
 import logging
@@ -63,7 +63,7 @@ def runnable_recipe(root: Path, params: Params, name: str, size: tuple[int, int]
     if options is None:
         return recipe
     given = recipe.method.model_dump(exclude_unset=True)
-    if "teacher" not in given:  # ETC names its teacher elsewhere, and has no `offline`
+    if "teacher" not in given:  # ETC names its teacher elsewhere
         return recipe
     _log.warning("DVC does not notice a change in the teacher of '%s', because %s", name, WITHOUT_TEACHERS)
     given["teacher"] = as_offline(given["teacher"], options, size, root)

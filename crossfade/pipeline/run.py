@@ -3,7 +3,7 @@
 The same description is recorded in run.json, in the model card and in MLflow.
 """
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, Literal
 
@@ -54,6 +54,7 @@ class Run:
         train_labels: the number of labeled target frames that the run may use, if it is limited.
         teacher: a separate teacher model or its pseudo-labels; None if the student or its EMA is the teacher.
         steady: whether the resulting model uses temporal smoothing by default.
+        size: (H, W) at which its network reads frames, if not at the pair's.
     """
 
     stage: Literal["pretrain", "adapt"]
@@ -71,6 +72,7 @@ class Run:
     train_labels: int | None = None
     teacher: LoadedTeacher | None = None
     steady: bool = False
+    size: tuple[int, int] | None = field(default=None, repr=False)
 
     @staticmethod
     def pretraining(pair: DomainPair, params: Params, network: str, seed: int) -> "Run":
@@ -137,6 +139,7 @@ class Run:
         return Run(
             "adapt", pair, recipe_name, recipe.network, seed, model, recipe.method, training, parameters, start,
             pretrained, initial, recipe.train_labels, teacher, recipe.steady,
+            size=recipe.size if isinstance(recipe, Continued) else None,
         )  # fmt: skip
 
     def built_network(self) -> VideoNetwork:
@@ -208,6 +211,7 @@ class Run:
         if self.pretrained is not None:
             known["pretrained"] = self.pretrained["weights"]["sha256"]
             known |= {key: self.pretrained[key] for key in ("teacher",) if key in self.pretrained}
+        known |= {} if self.size is None else {"size": [*self.size]}
         return known if self.train_labels is None else known | {"train_labels": self.train_labels}
 
     @property

@@ -33,7 +33,7 @@ from crossfade.training.checkpoint import fingerprint, training_inputs
 from crossfade.training.config import Runtime
 from crossfade.training.diagnosis import PseudoLabelMonitor
 from crossfade.training.distributed import make_accelerator
-from crossfade.training.domains import Domains, TrainingPair, WithFewLabels, check_source, with_pseudo_labels
+from crossfade.training.domains import Domains, TrainingPair, WithFewLabels, check_source, resized, with_pseudo_labels
 from crossfade.training.mirror import mirrored
 from crossfade.training.trainer import Trainer
 
@@ -172,7 +172,8 @@ def method_and_domains(run: Run, trainer: Trainer) -> tuple[Method, TrainingPair
     if run.pair.source is None and run.train_labels is None and run.training.steps > 0:
         check_source(method)
     domains, teacher = _labeled_domains(run.pair, method, run.train_labels), _teacher(run, method, trainer)
-    return method, domains if teacher is None else _taught(method, domains, teacher)
+    domains = domains if teacher is None else _taught(method, domains, teacher)
+    return method, domains if run.size is None else resized(domains, run.size)
 
 
 def _teacher(run: Run, method: Method, trainer: Trainer) -> LoadedTeacher | None:
@@ -272,9 +273,9 @@ def train(run: Run, trainer: Trainer, method: Method, domains: TrainingPair) -> 
 
 def _write_model(run: Run, method: Method, trainer: Trainer) -> None:
     """Write a run's model folder, and log it. The run still has its provisional name."""
-    pair = run.pair
+    pair, size = run.pair, run.size or run.pair.config.size
     with atomic_folder(run.folder) as temporary:
-        save_model(temporary, method.deployed(), run.model, pair.label_space, pair.config.size, **run.card(method))
+        save_model(temporary, method.deployed(), run.model, pair.label_space, size, **run.card(method))
         write_run(temporary, trainer.accelerator.device, **run.facts(), mlflow_run=trainer.tracker.name)
     log_model(trainer.tracker, run.folder)
 

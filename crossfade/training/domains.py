@@ -82,6 +82,16 @@ def with_pseudo_labels(method: Method, pair: TrainingPair, target: Domain, by_an
     return Domains(pair.source or target, target, pair.class_pixels or pixels)
 
 
+def resized(pair: TrainingPair, size: tuple[int, int]) -> Domains:
+    """Return a pair's domains at another input size (H, W)."""
+    source = pair.source
+    if isinstance(source, WithFewLabels):
+        source = source._replace(source=source.source.at(size), target=source.target.at(size))
+    elif source is not None:
+        source = source.at(size)
+    return Domains(source, pair.target.at(size), pair.class_pixels)
+
+
 def check_source(method: Method) -> None:
     """Raise a UserError if a method needs a labeled source; with offline pseudo-labels, the target replaces it."""
     if method.source_needs is not None and not method.config.has_pseudo_labels:

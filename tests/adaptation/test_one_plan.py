@@ -97,6 +97,7 @@ def plan_of_adapt(monkeypatch, *words):
         ("video", "road tree", "--labels few", False),
         ("video", "background wire", "--budget gpu", False),
         ("frames", "soil tree weed", "", True),
+        ("video", "background wire", "--budget gpu --distill", False),
     ],
 )
 def test_the_plans_are_equal(kind, classes, words, lean, monkeypatch):

@@ -1,6 +1,7 @@
 """ETC as a method: its domains, its clips, and its teacher."""
 
 import copy
+from dataclasses import replace
 
 import pytest
 import torch
@@ -8,6 +9,7 @@ from helpers.toy_network import CLASSES, toy_clip, toy_video
 from helpers.unchanged import NO_GEOMETRIC
 
 from crossfade.data.transforms.photometric import NO_PHOTOMETRIC
+from crossfade.errors import UserError
 from crossfade.losses.temporal_consistency import temporal_loss
 from crossfade.methods import build_method
 from crossfade.methods.components.forward import run
@@ -138,3 +140,31 @@ def test_deployed_network_has_no_further_parameters():
     step(method)
     assert set(method.deployed().state_dict()) == keys
     assert method.deployed().past == 0
+
+
+OFFLINE = {"teacher": {"kind": "recipe", "offline": {}}}
+
+
+@pytest.mark.parametrize(("weight", "offsets", "more"), [(0.0, (0,), set()), (0.1, (-1, 0), {"target_temporal"})])
+def test_the_masks_of_an_offline_teacher_are_learned_without_a_source(weight, offsets, more):
+    method = build(clips="target", source_weight=0.0, weight=weight, dice_weight=1.0, distillation=OFFLINE)
+    assert (method.source_needs, method.target_needs.offsets) == (None, offsets)
+    terms = method.step(0, 1, None, toy_clip(replace(method.target_needs, labels=True))).terms
+    assert {*terms} == {"target", "target_aux", "target_dice", *more}
+    with pytest.raises(UserError, match="teacher of kind 'recipe' is missing"):
+        step(method)
+
+
+@pytest.mark.parametrize(
+    ("options", "message"),
+    [
+        ({"source_weight": 0.0}, "nothing teaches"),
+        ({"clips": "source", "distillation": OFFLINE}, "labels the target"),
+        ({"distillation": OFFLINE | {"classes": 1.0}}, "only the masks"),
+        ({"distillation": {"teacher": {"kind": "recipe", "offline": {"class_balance": 0.5}}}}, "does not weight"),
+        ({"batch_norm": {"statistics": "source", "student": "head"}}, "running averages"),
+    ],
+)
+def test_options_that_contradict_each_other_are_refused(options, message):
+    with pytest.raises(ValueError, match=message):
+        build(**options)

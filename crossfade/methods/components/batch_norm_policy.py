@@ -44,14 +44,15 @@ class BatchNormConfig(Section):
         source_share: Weight of the source statistics in "blend", in [0, 1); see `blend_statistics`.
         student: "batch": the student normalizes by batch statistics, as usual in training. "fixed": its statistics are
             frozen at their initial values. Its weights then adapt to these frozen statistics, so the teacher and the
-            deployed network keep them too.
+            deployed network keep them too. "head": only the encoder's are frozen, which suits a new head and small
+            batches.
         batches: The number of batches per domain over which statistics are estimated.
         momentum: Momentum with which the teacher's statistics track each batch of target frames, in (0, 1].
     """
 
     statistics: Literal["source", "target", "blend", "moving"] = "blend"
     source_share: float = Field(default=SOURCE_SHARE, ge=0.0, lt=1.0)
-    student: Literal["batch", "fixed"] = "batch"
+    student: Literal["batch", "fixed", "head"] = "batch"
     batches: PositiveInt = 20
     momentum: float = Field(default=0.05, gt=0.0, le=1.0)
 
@@ -59,6 +60,8 @@ class BatchNormConfig(Section):
     def _check_source_share(self) -> Self:
         if self.source_share != SOURCE_SHARE and self.statistics != "blend":
             raise ValueError(f"source_share has no effect with statistics: {self.statistics}; set statistics: blend")
+        if self.student == "head" and self.statistics != "moving":
+            raise ValueError("with student: head, the head keeps its running averages; set statistics: moving")
         return self
 
     @property
@@ -102,11 +105,16 @@ class BatchNormPolicy(nn.Module):
             estimate_between(network, target, self.config.batches, self.config.share)
 
     def train_mode(self, network: VideoNetwork) -> None:
-        """Put the trained modules in train mode; with `student: fixed`, BatchNorm layers stay in eval mode."""
+        """Put the trained modules in train mode, except for the BatchNorm layers that `student` freezes."""
         train_only(network, network.learners)
         if self.config.student == "fixed":
             for layer in batch_norms(network):
                 layer.eval()
+        elif self.config.student == "head":
+            pretrained = {*network.frame.parameter_groups()["encoder"]}
+            for layer in batch_norms(network):
+                if layer.weight in pretrained:
+                    layer.eval()
 
     def following(self, teacher: VideoNetwork) -> AbstractContextManager[None]:
         """Return a context in which the teacher's BatchNorm statistics track its input frames, if so configured."""

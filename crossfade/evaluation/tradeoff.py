@@ -1,0 +1,73 @@
+"""What a distilled model costs and gains, without labels: its agreement with the large model, and both speeds."""
+
+import time
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass
+from itertools import islice
+from typing import Self
+
+import numpy as np
+import torch
+
+from crossfade.data.dataset import Domain, fitted_size, resize_frame
+from crossfade.data.spacing import spread_evenly
+from crossfade.evaluation.changes import COMPARED_FRAMES
+from crossfade.inference.stream import Segmenter
+from crossfade.inference.together import segment_places
+from crossfade.metrics.confusion import ConfusionMatrix
+from crossfade.models.checkpoint_io import Model
+
+TIMED_FRAMES = 24
+"""Enough frames for a memory of key frames to carry most of them."""
+MIN_AGREEMENT = 0.5
+"""A class with less counts as lost."""
+
+
+@dataclass(frozen=True)
+class Tradeoff:
+    """A small model beside the large one that it has learned from.
+
+    Attributes:
+        frames: the number of held-out frames that they were compared on.
+        agreement: class → the IoU of their masks, in [0, 1]; None if the large model does not find it there.
+        speeds: the frames a second of the large and of the small model, without reading and writing files.
+    """
+
+    frames: int
+    agreement: Mapping[str, float | None]
+    speeds: tuple[float, float]
+
+    @classmethod
+    def of(cls, large: Model, small: Model, held_out: Domain, video: Iterable[np.ndarray], device: str | None) -> Self:
+        """Compare the masks on some frames of a domain, and the speeds on the first frames of a video."""
+        places = [(clip, k) for clip in held_out.videos for k in range(len(clip.frames))]
+        places = spread_evenly(places, COMPARED_FRAMES)
+        found, wanted = segment_places([small, large.without_memory()], held_out, places, device)
+        matrix = ConfusionMatrix(len(large.classes))
+        matrix.update(torch.from_numpy(found), torch.from_numpy(wanted))
+        ious, present = matrix.iou().tolist(), np.unique(wanted)
+        agreement = {name: ious[k] if k in present else None for k, name in enumerate(large.classes)}
+        frames = [resize_frame(each, fitted_size(each.shape[:2], large.size)) for each in islice(video, TIMED_FRAMES)]
+        return cls(len(places), agreement, (_speed(large, frames, device), _speed(small, frames, device)))
+
+    def sentences(self) -> list[str]:
+        """Give both speeds and each class's agreement, and name the classes that are lost or were not compared."""
+        known = {name: iou for name, iou in self.agreement.items() if iou is not None}
+        listed = ", ".join(f"{name} {iou:.0%}" for name, iou in known.items())
+        said = [
+            f"In PyTorch on this machine, the distilled model segments {self.speeds[1]:.1f} frames a second, and the "
+            f"adapted one {self.speeds[0]:.1f}.",
+            f"The IoU between their masks on {self.frames} of the held-out frames is: {listed}.",
+        ]
+        if lost := [name for name, iou in known.items() if iou < MIN_AGREEMENT]:
+            said.append(f"The distilled model loses {', '.join(lost)}: train for longer, or use the adapted model.")
+        if absent := [name for name in self.agreement if name not in known]:
+            said.append(f"Not compared, because the adapted model finds none there: {', '.join(absent)}.")
+        return said
+
+
+def _speed(model: Model, frames: Sequence[np.ndarray], device: str | None) -> float:
+    segmenter = Segmenter(model, device, runtime=None, overlap=True)
+    list(segmenter(frames[:1]))  # the first frame also converts the network
+    began = time.perf_counter()
+    return sum(1 for _ in segmenter(frames)) / (time.perf_counter() - began)

@@ -1,0 +1,85 @@
+"""`--distill`: a small network learns the adapted model's masks, in a result and in a project."""
+
+from pathlib import Path
+
+import pytest
+from helpers.quick_adaptation import make_quick, pan, write_video
+from helpers.toy_lines import draw_lines, write_source
+
+import crossfade as cf
+from crossfade.cli.main import main
+from crossfade.config.presets import read_presets
+from crossfade.config.schema import read_params
+from crossfade.evaluation.tradeoff import Tradeoff
+from crossfade.io.files import write_png
+from crossfade.models.weight_files import module_hash
+from crossfade.pipeline.evaluate import score
+from crossfade.pipeline.train import train_recipe
+from crossfade.pipeline.workspace import Workspace
+from crossfade.training.config import Runtime
+
+NAMES, SMALL = ("--classes", "water", "reef", "fish", "--steps", "3"), "mine/models/distilled"
+
+
+@pytest.fixture(autouse=True)
+def here(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    make_quick(monkeypatch)
+    networks, tiny = read_presets()["networks"], {"encoder": "test_efficientnet", "pretrained": False, "channels": 8}
+    monkeypatch.setitem(networks, "mobilenet", networks["mobilenet"] | tiny)
+    for week in (1, 2):
+        write_video(f"week{week}.mp4", pan(week, 24))
+
+
+def adapt(*words):
+    assert main(["adapt", *words, "--out", "mine", "--device", "cpu", "--workers", "1"]) == 0
+
+
+def weights(model):
+    return module_hash(cf.load_model(model).network)
+
+
+def test_a_finished_result_gets_a_small_model_which_follows_new_footage_until_it_is_dropped(capsys):
+    adapt("week1.mp4", *NAMES)
+    trained = Path("mine/.work/student/run.json").read_bytes()
+    adapt("week1.mp4", "--distill")
+    assert Path("mine/.work/student/run.json").read_bytes() == trained
+    for said in (capsys.readouterr().out, Path("mine/index.html").read_text()):
+        assert "The IoU between their masks" in said
+    large, small, first = cf.load_model("mine"), cf.load_model(SMALL), weights(SMALL)
+    assert (small.classes, small.colors.tolist(), small.network.memory) == (large.classes, large.colors.tolist(), None)
+    before, after = (cf.load_model(each).network.state_dict() for each in ("mine/.work/mobilenet", SMALL))
+    moved = {(".encoder." in key, "running" in key) for key in before if not before[key].equal(after[key])}
+    assert moved == {(True, False), (False, False), (False, True)}, "all but the encoder's statistics"
+    assert main(["predict", "week2.mp4", "--model", SMALL, "--labels", "masks"]) == 0
+    adapt("week2.mp4", *NAMES)
+    assert weights(SMALL) != first
+    adapt("week2.mp4", "--no-distill")
+    assert not Path(SMALL).exists()
+
+
+def test_a_project_from_the_result_trains_the_same_small_model_at_its_own_size():
+    adapt("week1.mp4", *NAMES, "--size", "96", "128", "--distill")
+    assert cf.load_model(SMALL).size == (64, 96)
+    assert main(["init", "project", "--from", "mine"]) == 0
+    place, params = Workspace(Path("project")), read_params(Path("project/params.yaml"))
+    assert weights(train_recipe(place, params, "own", "distilled", 0, Runtime(device="cpu"))) == weights(SMALL)
+    assert "The IoU between their masks" in score(place, params, "own", "distilled", 0, "cpu")
+
+
+def test_photos_are_distilled_with_a_source():
+    write_source(Path("sim"), (72, 96))
+    Path("sim/classes.txt").write_text("background\nwire\n")
+    for k in range(8):
+        write_png(Path(f"photos/{k}.png"), draw_lines(20 + k, (72, 96))[0])
+    adapt("photos", "--source", "sim", "--steps", "2", "--distill")
+    assert cf.load_model(SMALL).classes == cf.load_model("mine").classes
+    assert weights(SMALL) != weights("mine/.work/mobilenet")
+
+
+def test_a_lost_class_and_one_that_was_not_compared_are_named():
+    speeds, ious, lost, absent = Tradeoff(8, {"water": 0.9, "fish": 0.2, "diver": None}, (5.0, 40.0)).sentences()
+    assert "distilled model segments 40.0 frames a second, and the adapted one 5.0" in speeds
+    assert ious.endswith("water 90%, fish 20%.")
+    assert lost.startswith("The distilled model loses fish:")
+    assert absent.endswith(": diver.")
