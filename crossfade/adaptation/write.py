@@ -47,7 +47,8 @@ def write_distilled(new: Path, small: Model, adapted: Model, work: Work) -> None
     trained_on = {key: small.description["trained_on"][key] for key in ("recipe", "initial_weights", "steps", "seed")}
     description = dict(small.description) | {
         "trained_on": {"target": known["trained_on"]["target"], "teacher": "the adapted model", **trained_on},
-        "licenses": known["licenses"],
+        # The large model's encoder is no part of it.
+        "licenses": {name: terms for name, terms in known["licenses"].items() if not name.startswith("encoder ")},
         "words": known["words"],
         "run": {key: run[key] for key in RUN_KEYS},
     }
