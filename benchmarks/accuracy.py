@@ -10,6 +10,7 @@ labels. The rows are:
     clicks    the same after 40 answers of a simulated person (see benchmarks/persons.py)
     labels1   the same with `--labels` for one frame of the first half; labels4: for four, evenly spaced
     distilled the small model that `--distill` adds to the adapted one; its time is that of adding it
+    distilled4, distilled16   that model with other settings (see benchmarks/distilling.py)
     control   the same network, which trains on the source alone for as many steps
     tuned1    that network, which in place of adapting trains on the frame of labels1 alone; tuned4 likewise
     oracle    the same on all labels of the first half
@@ -22,7 +23,8 @@ labels. The rows are:
     scenes    that U-Net with its settings for whole scenes
     before    the same commands in the checkout `--before`
 
-Several `--minutes` give each row a line for each budget.
+Several `--minutes` give each row a line for each budget. Video also gets the IoU of what moves and the temporal
+consistency (TC). `--unseen` adds a line for each set of scenes that a pair's models have not learned.
 
 `sheets/` in the work folder gets some frames of each pair at their full size, with the masks of all rows. Several
 processes may share `--work` if they have other `--pairs`.
@@ -37,14 +39,16 @@ import time
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
-from itertools import product
+from itertools import pairwise, product
 from pathlib import Path
+from statistics import mean
 from typing import Any
 
 import numpy as np
 import torch
 
 from benchmarks.adapt import by_class, kept, spread
+from benchmarks.distilling import VARIANTS, train_variant
 from benchmarks.domain_sets import LabeledSet, add_arguments, find_sets
 from benchmarks.drives import print_table
 from benchmarks.persons import answer_until, true_labels
@@ -59,12 +63,21 @@ from crossfade.data.images import read_image, read_label
 from crossfade.data.label_space import OWN
 from crossfade.data.spacing import spread_evenly
 from crossfade.errors import UserError
-from crossfade.io.files import read_json, write_png
+from crossfade.inference.stream import estimated_optical_flow
+from crossfade.io.files import read_json, write_json, write_png
 from crossfade.labels.classes.class_list import typed_classes
 from crossfade.metrics.confusion import ConfusionMatrix
+from crossfade.metrics.temporal_consistency import count_agreement
+from crossfade.optical_flow.config import OpticalFlowConfig
 
 ON_THE_SOURCE = ("control", "unet", "scenes", "tuned1", "tuned4", "oracle", "plain", *OVER_TIME)
-ROWS = ("adapted", *ON_THE_SOURCE, "clicks", "labels1", "labels4", "distilled", "before")
+ROWS = ("adapted", *ON_THE_SOURCE, "clicks", "labels1", "labels4", "distilled", *VARIANTS, "before")
+WITHOUT_MODEL = ("unet", "scenes")
+MOVING = {
+    "person", "pedestrian", "bicyclist", "animal", "car", "vehicle", "boat", "racing gate", "apple", "orange", "banana",
+    "leaf",
+}  # fmt: skip
+"""The classes of things that move through the picture."""
 MAX_SCORED, SHOWN, DEFAULT_MINUTES, ANSWERS = 50, 3, 3.0, 40
 
 
@@ -75,18 +88,20 @@ class Pair:
     Attributes:
         tuned: whether settings were chosen with the labels of the target's first half.
         is_video: whether the target consists of clips, all of whose frames are scored.
+        unseen: sets with the same classes in other scenes.
     """
 
     source: str | None
     target: str
     tuned: bool = False
     is_video: bool = False
+    unseen: Sequence[str] = ()
 
 
 PAIRS = {
     "cables": Pair("cables_sim", "cables_real", True),
     "desk": Pair("desk_sim", "desk_real", True),
-    "camvid": Pair("idda", "camvid", True),
+    "camvid": Pair("idda", "camvid", True, unseen=["0001TP"]),
     "vessels": Pair("first_vessels", "later_vessels", True),
     "cityscapes": Pair("idda", "cityscapes"),
     "nuclei": Pair("nuclei_sim", "nuclei_real", True),
@@ -101,9 +116,13 @@ PAIRS = {
     "eyes": Pair("eyes_sim", "eyes_real", True),
     "gates": Pair("gates_sim", "gates_real", True, is_video=True),
     "camvid_clip": Pair("idda", "camvid_clip", is_video=True),
+    "belt": Pair("belt_sim", "belt_real", is_video=True),
     "xiph": Pair(None, "xiph", True, is_video=True),
     "cctv": Pair(None, "cctv", is_video=True),
     "davis": Pair(None, "davis", is_video=True),
+    "xiph_half": Pair(None, "some_xiph", True, is_video=True, unseen=["other_xiph"]),
+    "cctv_half": Pair(None, "some_cctv", is_video=True, unseen=["other_cctv"]),
+    "davis_half": Pair(None, "some_davis", is_video=True, unseen=["other_davis"]),
     "tabletop": Pair(None, "tabletop", True, is_video=True),
     "underwater": Pair(None, "underwater", True),
     "aerial": Pair(None, "aerial", True),
@@ -113,7 +132,10 @@ PAIRS = {
 
 @dataclass(frozen=True)
 class Trial:
-    """One pair with one seed and budget; each row returns its scores, and keeps its model and masks below `work`."""
+    """One pair with one seed and budget; each row returns its scores, and keeps its model and masks below `work`.
+
+    With `unseen`, the `target` is the set of that name, on which the finished models of the pair are only scored.
+    """
 
     name: str
     seed: int
@@ -121,14 +143,26 @@ class Trial:
     source: LabeledSet | None
     target: LabeledSet
     options: argparse.Namespace
+    unseen: str | None = None
 
     def title(self, row: str) -> str:
         budget = [] if self.minutes == DEFAULT_MINUTES or row == "before" else [f"{self.minutes:g}min"]
-        return "-".join([self.name, row, *budget, *["tune"] * self.options.tune, str(self.seed)])
+        scenes = ["on", self.unseen] if self.unseen else []
+        return "-".join([self.name, row, *scenes, *budget, *["tune"] * self.options.tune, str(self.seed)])
 
     def result(self, row: str) -> dict[str, Any]:
-        compute = partial(self._over_time, row) if row in OVER_TIME else getattr(self, row)
-        return kept(self.options.work / f"{self.title(row)}.json", compute)
+        file = self.options.work / f"{self.title(row)}.json"
+        found = kept(file, partial(self._measure, row))
+        if PAIRS[self.name].is_video and "tc" not in found:
+            write_json(file, found := found | self._video_scores(row, found["iou"]))
+        return found
+
+    def _measure(self, row: str) -> dict[str, Any]:
+        if self.unseen:
+            return self._predicted(row, self.options.before if row == "before" else None)
+        if row in VARIANTS:
+            return self._variant(row)
+        return self._over_time(row) if row in OVER_TIME else getattr(self, row)()
 
     @property
     def half(self) -> LabeledSet:
@@ -139,7 +173,7 @@ class Trial:
         return sorted(self.half.pairs if PAIRS[self.name].is_video else spread_evenly(self.half.pairs, MAX_SCORED))
 
     def folder(self, kind: str, row: str) -> Path:
-        return self.options.work / kind / self.title(row)
+        return self.options.work / kind / (replace(self, unseen=None) if kind == "models" else self).title(row)
 
     def adapted(self) -> dict[str, Any]:
         return self._by_commands("adapted", None, "--minutes", str(self.minutes))
@@ -166,6 +200,12 @@ class Trial:
     def distilled(self) -> dict[str, Any]:
         self._copy_of_adapted("distilled")
         return self._by_commands("distilled", None, "--minutes", str(self.minutes), "--distill")
+
+    def _variant(self, row: str) -> dict[str, Any]:
+        self.result("distilled")
+        result, labels = self.folder("models", "distilled"), self.folder("labels", "distilled")
+        trained = train_variant(result, self.folder("models", row), self.seed, VARIANTS[row], labels)
+        return self._predicted(row, None) | trained
 
     def _copy_of_adapted(self, row: str) -> Path:
         self.result("adapted")
@@ -251,6 +291,18 @@ class Trial:
         shown, iou = (matrix.counts.sum(1) > 0).numpy(), 100 * matrix.iou().numpy()
         return {"miou": float(iou[shown].mean()), "iou": np.where(shown, iou, None).tolist()}
 
+    def _video_scores(self, row: str, iou: Sequence[float | None]) -> dict[str, float]:
+        """The mean IoU of what moves, and the TC along Farnebäck's optical flow, which no model uses."""
+        between = estimated_optical_flow(OpticalFlowConfig(estimator="farneback"), "cpu")
+        matrix, shown = ConfusionMatrix(len(iou)), [k for k, value in enumerate(iou) if value is not None]
+        for before, now in pairwise(self.scored):
+            if before[0].parent == now[0].parent:
+                flow = between(*(read_image(image.parent, image.name) for image, _ in (now, before)))
+                masks = (torch.from_numpy(self.ids(row, *pair)).long()[None] for pair in (now, before))
+                count_agreement(matrix, "masked", *masks, flow)
+        moving = [iou[k] for k in shown if self.target.classes[k] in MOVING]
+        return {"tc": 100 * float(matrix.iou()[shown].nanmean())} | ({"moving": mean(moving)} if moving else {})
+
     def ids(self, row: str, image: Path, label: Path) -> np.ndarray:
         """The class ids of a scored frame by a row, or the "truth"."""
         clip = self.folder("masks", row) / image.parent.name  # only several clips get a folder each
@@ -288,6 +340,7 @@ def main(words: Sequence[str] | None = None) -> int:
     parser.add_argument("--seeds", nargs="+", type=int, default=[0])
     parser.add_argument("--minutes", nargs="+", type=float, default=[DEFAULT_MINUTES], help="budgets of `adapt`")
     parser.add_argument("--tune", action="store_true", help="score the first halves, to choose settings")
+    parser.add_argument("--unseen", action="store_true", help="also score on other scenes, where a pair has some")
     parser.add_argument("--before", type=Path, help="a checkout of an earlier version, for the row of that name")
     options = parser.parse_args(words)
     options.work = options.work.absolute()
@@ -300,19 +353,24 @@ def main(words: Sequence[str] | None = None) -> int:
         for row in rows:
             line = row if minutes == DEFAULT_MINUTES or row == "before" else f"{row}, --minutes {minutes:g}"
             results.setdefault(name, {})[line] = [trial.result(row) for trial in trials]
+            for other in pair.unseen if options.unseen and row not in WITHOUT_MODEL else ():
+                elsewhere = [replace(trial, target=sets[other], unseen=other) for trial in trials]
+                results[name][f"{line}, on {other}"] = [trial.result(row) for trial in elsewhere]
         trials[0].write_sheets(rows)
     print_tables(results, sets)
     return 0
 
 
 def print_tables(results: Mapping[str, Mapping[str, list[dict[str, Any]]]], sets: Mapping[str, LabeledSet]) -> None:
-    """For each pair, the mIoU, the seconds of both commands with the first seed, and the IoU by class."""
+    """For each pair, the scores, the seconds of both commands with the first seed, and the IoU by class."""
     for name, rows in results.items():
         title, lines = f"{name} (chose settings)" if PAIRS[name].tuned else name, []
+        columns = {"miou": "mIoU"} | ({"moving": "what moves", "tc": "TC"} if PAIRS[name].is_video else {})
         for row, runs in rows.items():
+            scores = (spread([each[key] for each in runs]) if key in runs[0] else "" for key in columns)
             times = (f"{runs[0][key]:.0f}" if key in runs[0] else "" for key in ("seconds", "predict_seconds"))
-            lines.append([row, spread([each["miou"] for each in runs]), *times, *by_class(runs)])
-        print_table([title, "mIoU", "adapt, s", "predict, s", *sets[PAIRS[name].target].classes], lines)
+            lines.append([row, *scores, *times, *by_class(runs)])
+        print_table([title, *columns.values(), "adapt, s", "predict, s", *sets[PAIRS[name].target].classes], lines)
 
 
 if __name__ == "__main__":

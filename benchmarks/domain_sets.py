@@ -14,7 +14,7 @@ from crossfade.data.clip import IGNORE
 from crossfade.data.images import read_image, read_label
 from crossfade.data.spacing import spread_evenly
 from crossfade.errors import UserError
-from crossfade.io.files import read_json, write_png
+from crossfade.io.files import atomic_folder, read_json, write_png
 
 FOLDERS = (
     "indoor_sim", "indoor_real", "desk_sim", "desk_real", "underwater", "aerial", "crops", "davis", "xiph", "cctv",
@@ -33,6 +33,8 @@ CAR_PARTS = ("background", "bumper", "glass", "door", "light", "hood", "mirror",
 CAR_SIZE, SOURCE_CARS, SOURCE_CROPS = (512, 512), 60, 8
 OWN_SOURCES = {"vessels": 14, "cracks": 30, "membranes": 8}
 """The sets whose first half gives so many frames of the source, and the rest of it the footage."""
+BELT = {"belt_sim": (False, 40, 1), "belt_real": (True, 6, 50)}
+"""The demo's conveyor belt: whether a set looks like footage, its clips, and the frames of each."""
 
 
 @dataclass(frozen=True)
@@ -54,6 +56,12 @@ class LabeledSet:
     def second_half(self) -> "LabeledSet":
         return replace(self, pairs=self.pairs[self.half or len(self.pairs) // 2 :], half=None)
 
+    def split_clips(self) -> tuple["LabeledSet", "LabeledSet"]:
+        """The first half of the clips, and the others."""
+        clips = sorted({image.parent for image, _ in self.pairs})
+        first = [pair for pair in self.pairs if pair[0].parent in clips[: (len(clips) + 1) // 2]]
+        return replace(self, pairs=first), replace(self, pairs=[pair for pair in self.pairs if pair not in first])
+
     def as_videos(self, folder: Path) -> list[Path]:
         """Link the images, and nothing else, into one folder for each folder that they are from."""
         for image, _ in self.pairs:
@@ -71,7 +79,12 @@ class LabeledSet:
 
 
 class _Sets(dict[str, LabeledSet]):
+    def __init__(self, work: Path) -> None:
+        self._work = work
+
     def __missing__(self, name: str) -> LabeledSet:
+        if name in BELT:
+            return _belt(self._work / name, *BELT[name])
         raise UserError(
             f"--domains has no set {name}: add it (python -m benchmarks.build_sets), or choose other --cases"
         )
@@ -85,7 +98,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 def find_sets(options: argparse.Namespace) -> dict[str, LabeledSet]:
     """The sets by name; one that `--domains` lacks is an error only when it is asked for."""
-    found = _Sets({name: _folder(options.domains / name) for name in FOLDERS if (options.domains / name).is_dir()})
+    found = _Sets(options.work.absolute())
+    found |= {name: _folder(options.domains / name) for name in FOLDERS if (options.domains / name).is_dir()}
     for name, drive in drives.find_drives(options).items():
         found[name] = LabeledSet(DRIVE_CLASSES, [*zip(drive.frames, drive.labels, strict=True)])
     for name, part, count in (("cars", "testset", 100), ("other_cars", "trainingset", SOURCE_CARS)):
@@ -98,6 +112,8 @@ def find_sets(options: argparse.Namespace) -> dict[str, LabeledSet]:
         if whole := found.get(name):
             found[f"first_{name}"] = replace(whole, pairs=whole.pairs[:count])
             found[f"later_{name}"] = replace(whole, pairs=whole.pairs[count:], half=len(whole.first_half.pairs) - count)
+    for name in found.keys() & {"cctv", "davis", "xiph"}:
+        found[f"some_{name}"], found[f"other_{name}"] = found[name].split_clips()
     found["camvid"] = replace(found["0016E5"], classes=drives.CLASSES.classes)
     found["camvid_clip"] = replace(found[drives.CLIP], classes=drives.CLASSES.classes)
     return found
@@ -112,6 +128,20 @@ def _folder(root: Path) -> LabeledSet:
         raise UserError(f"there are no images in {root / 'images'}: correct --domains")
     labels = [root / "labels" / image.relative_to(root / "images").with_suffix(".png") for image in images]
     return LabeledSet((root / "classes.txt").read_text().splitlines(), [*zip(images, labels, strict=True)])
+
+
+def _belt(root: Path, is_real: bool, clips: int, frames: int) -> LabeledSet:
+    if not root.is_dir():
+        from examples import render_belt  # no other set needs that folder
+
+        with atomic_folder(root) as new:
+            for clip in range(clips):
+                for k, (image, ids) in enumerate(render_belt.clip((1 + is_real, clip), frames, is_real)):
+                    name = f"clip{clip:02d}/{clip:02d}_{k:03d}.png"
+                    write_png(new / "images" / name, image)
+                    write_png(new / "labels" / name, ids)
+            (new / "classes.txt").write_text("\n".join(render_belt.CLASSES))
+    return _folder(root)
 
 
 def _car_parts(root: Path, count: int, folder: Path) -> LabeledSet:

@@ -1,0 +1,102 @@
+"""Train the small network of a result of `crossfade adapt --distill` again, with other settings."""
+
+import shutil
+import time
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import Any
+
+import yaml
+
+from crossfade.adaptation.footage import FOOTAGE
+from crossfade.adaptation.layout import WORK, ResultWorkspace
+from crossfade.adaptation.params import PAIR
+from crossfade.config.presets import merged
+from crossfade.config.schema import FILE, read_params
+from crossfade.config.students import DISTILLED, SMALL_NETWORK
+from crossfade.data.estimate_optical_flow import estimate_data_set
+from crossfade.data.manifest import Manifest
+from crossfade.models.checkpoint_io import save_model
+from crossfade.pipeline.domain_pair import DomainPair
+from crossfade.pipeline.index import index_pair
+from crossfade.pipeline.run import Run
+from crossfade.pipeline.train import method_and_domains, pretrain
+from crossfade.training.checkpoint import fingerprint
+from crossfade.training.config import Runtime
+from crossfade.training.trainer import Trainer
+
+
+@dataclass(frozen=True)
+class Variant:
+    """Changes of the result's params.yaml.
+
+    Attributes:
+        steps, frames: factors of the training steps, and of the frames that the large model labels.
+        recipe: merged into the recipe `distilled`, such as {"method": {"dice_weight": 0.0}, "size": [256, 352]}.
+        network: merged into its network, such as {"encoder": "tf_efficientnet_lite0"}.
+    """
+
+    steps: float = 1
+    frames: float = 1
+    recipe: Mapping[str, Any] = field(default_factory=dict)
+    network: Mapping[str, Any] = field(default_factory=dict)
+
+    def applied(self, params: str) -> str:
+        values = yaml.safe_load(params)
+        (recipe,) = (each for each in values["continued"] if each["name"] == DISTILLED)
+        training, offline = recipe["training"], recipe["method"]["distillation"]["teacher"]["offline"]
+        training["steps"] = round(self.steps * training["steps"])
+        offline["frames"] = round(self.frames * offline["frames"])
+        recipe |= merged(recipe, self.recipe)
+        return yaml.safe_dump(merged(values, {"networks": {SMALL_NETWORK: self.network}}), sort_keys=False)
+
+
+VARIANTS = {
+    "distilled4": Variant(steps=4, frames=4),
+    "distilled16": Variant(steps=16, frames=16),
+}
+"""Each is a row of the benchmark."""
+
+
+def train_variant(result: Path, out: Path, seed: int, variant: Variant, labels: Path) -> dict[str, float]:
+    """Write a variant's model to `out`, and return its steps, its frames, and the times of the training alone.
+
+    The result stays as it is. Variants that label the same frames in the same way share a folder in `labels`.
+    """
+    with TemporaryDirectory() as folder:
+        work, runtime = ResultWorkspace(Path(folder)), Runtime(device="cpu", title=out.name, track=False)
+        for part in (result / WORK).absolute().iterdir():
+            if work.root / part.name in (work.optical_flow(""), work.pair("")):
+                shutil.copytree(part, work.root / part.name)
+            elif part.name not in (FILE.name, SMALL_NETWORK, work.checkpoints().name):
+                (work.root / part.name).symlink_to(part)
+        (work.root / FILE).write_text(variant.applied((result / WORK / FILE).read_text()))
+        params = read_params(work.root / FILE)
+        if params.recipe(DISTILLED).method.weight:  # the temporal loss needs optical flow, which a result may lack
+            footage = Manifest.load(work.data(FOOTAGE))
+            estimate_data_set(footage, params.optical_flow[FOOTAGE], work.optical_flow(FOOTAGE))
+            index_pair(work, PAIR, params.pairs[PAIR], check_frames=False)
+        pretrain(work, params, PAIR, SMALL_NETWORK, seed, runtime)
+        run = Run.adaptation(pair := DomainPair(work, PAIR, params.pairs[PAIR]), params, DISTILLED, seed)
+        frames = sum(len(video.frames) for video in pair.target.videos)
+        if offline := run.method.offline:
+            frames = min(frames, offline.frames)
+            _share_labels(run, offline.model_dump(mode="json") | {"frames": frames}, labels)
+        method, domains = method_and_domains(run, trainer := Trainer(run.training, runtime))
+        began, used = time.perf_counter(), time.process_time()
+        trainer.fit(method, domains, seed)
+        times = {"seconds": time.perf_counter() - began, "cpu_seconds": time.process_time() - used}
+        save_model(out, method.deployed(), run.model, pair.label_space, run.size, **run.card(method))
+    return times | {"steps": run.training.steps, "frames": frames}
+
+
+def _share_labels(run: Run, settings: Mapping[str, Any], labels: Path) -> None:
+    inputs = {"settings": settings, "teacher": run.teacher.sha256, "data": run.facts()["data"]["target"]["data_hash"]}
+    if settings["start_weight"]:  # then the small network has a say in them
+        inputs["start"] = run.pretrained["weights"]
+    shared = labels.absolute() / fingerprint(inputs)
+    shared.mkdir(parents=True, exist_ok=True)
+    run.checkpoints.mkdir(parents=True)
+    run.offline_labels.symlink_to(shared)
