@@ -28,6 +28,13 @@ DRIVE_CLASSES = (
     "road sign or signal", "railing", "motor vehicle", "walking people", "cyclist",
 )  # fmt: skip
 """CamVid's classes under names that no street table has, so that no rendered town helps."""
+STREETS = {"0016E5": "camvid", "0001TP": "camvid_dusk", "CARLA": "carla_drive", drives.CLIP: "camvid_clip"}
+"""The sets in which the drives have CamVid's own class names."""
+MOVING = {
+    "person", "pedestrian", "bicyclist", "animal", "car", "vehicle", "boat", "racing gate", "apple", "orange", "banana",
+    "leaf",
+}  # fmt: skip
+"""The classes of things that move through the picture."""
 CAR_PARTS = ("background", "bumper", "glass", "door", "light", "hood", "mirror", "trunk", "wheel")
 """The car parts without their sides."""
 CAR_SIZE, SOURCE_CARS, SOURCE_CROPS = (512, 512), 60, 8
@@ -56,6 +63,10 @@ class LabeledSet:
     def second_half(self) -> "LabeledSet":
         return replace(self, pairs=self.pairs[self.half or len(self.pairs) // 2 :], half=None)
 
+    def read_ids(self, file: Path) -> np.ndarray:
+        ids = read_label(file.parent, file.name)
+        return np.where(ids < len(self.classes), ids, np.uint8(IGNORE))
+
     def split_clips(self) -> tuple["LabeledSet", "LabeledSet"]:
         """The first half of the clips, and the others."""
         clips = sorted({image.parent for image, _ in self.pairs})
@@ -73,8 +84,7 @@ class LabeledSet:
         for image, label in self.pairs:
             _link(image, folder / "images" / image.name)
             if not (file := folder / "labels" / label.name).is_file():
-                ids = read_label(label.parent, label.name)
-                write_png(file, np.where(ids < len(self.classes), ids, np.uint8(IGNORE)))
+                write_png(file, self.read_ids(label))
         return folder
 
 
@@ -86,24 +96,30 @@ class _Sets(dict[str, LabeledSet]):
         if name in BELT:
             return _belt(self._work / name, *BELT[name])
         raise UserError(
-            f"--domains has no set {name}: add it (python -m benchmarks.build_sets), or choose other --cases"
+            f"the set {name} is missing: give its folder by --domains, --camvid, --carla or --car-parts "
+            "(see benchmarks/README.md), or leave it out"
         )
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
-    drives.add_arguments(parser)
-    parser.add_argument("--domains", type=Path, required=True, help="sets with images/, labels/ and classes.txt")
-    parser.add_argument("--car-parts", type=Path, required=True, help="a clone of dsmlr/Car-Parts-Segmentation")
+    parser.add_argument("--domains", type=Path, help="sets with images/, labels/ and classes.txt")
+    parser.add_argument("--camvid", type=Path, help="CamVid in SegNet's layout")
+    parser.add_argument("--carla", type=Path, help="a drive of CARLA in that layout, as `val`")
+    parser.add_argument("--car-parts", type=Path, help="a clone of dsmlr/Car-Parts-Segmentation")
+    parser.add_argument("--work", type=Path, required=True, help="keeps models and scores, so that a run resumes")
 
 
 def find_sets(options: argparse.Namespace) -> dict[str, LabeledSet]:
-    """The sets by name; one that `--domains` lacks is an error only when it is asked for."""
+    """The sets by name; a missing one is an error only when it is asked for."""
     found = _Sets(options.work.absolute())
-    found |= {name: _folder(options.domains / name) for name in FOLDERS if (options.domains / name).is_dir()}
-    for name, drive in drives.find_drives(options).items():
+    if options.domains:
+        found |= {name: _folder(options.domains / name) for name in FOLDERS if (options.domains / name).is_dir()}
+    for name, drive in drives.find_drives(options.camvid, options.carla).items():
         found[name] = LabeledSet(DRIVE_CLASSES, [*zip(drive.frames, drive.labels, strict=True)])
-    for name, part, count in (("cars", "testset", 100), ("other_cars", "trainingset", SOURCE_CARS)):
-        found[name] = _car_parts(options.car_parts / part, count, options.work.absolute() / name)
+        found[STREETS[name]] = replace(found[name], classes=drives.CLASSES.classes)
+    if options.car_parts:
+        for name, part, count in (("cars", "testset", 100), ("other_cars", "trainingset", SOURCE_CARS)):
+            found[name] = _car_parts(options.car_parts / part, count, options.work.absolute() / name)
     if crops := found.get("crops"):
         found["first_crops"] = replace(crops, pairs=crops.pairs[:SOURCE_CROPS])
         # The first half has none of the source's frames.
@@ -114,8 +130,6 @@ def find_sets(options: argparse.Namespace) -> dict[str, LabeledSet]:
             found[f"later_{name}"] = replace(whole, pairs=whole.pairs[count:], half=len(whole.first_half.pairs) - count)
     for name in found.keys() & {"cctv", "davis", "xiph"}:
         found[f"some_{name}"], found[f"other_{name}"] = found[name].split_clips()
-    found["camvid"] = replace(found["0016E5"], classes=drives.CLASSES.classes)
-    found["camvid_clip"] = replace(found[drives.CLIP], classes=drives.CLASSES.classes)
     return found
 
 

@@ -2,8 +2,9 @@
 
 import argparse
 import contextlib
+import io
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import cached_property
 from itertools import groupby, pairwise
 from pathlib import Path
@@ -15,13 +16,13 @@ import torch
 from torch import Tensor
 
 import crossfade as cf
-from benchmarks.domain_sets import LabeledSet, find_sets
-from benchmarks.domains import STEPS, student_alone
+from benchmarks.domain_sets import MOVING, LabeledSet, find_sets
 from benchmarks.drives import CLASSES, CLIP, PREDICTED
+from crossfade.adaptation import adapt, compare, page
 from crossfade.adaptation.result import is_result
+from crossfade.adaptation.settings import resolve
 from crossfade.config.students import FROZEN
-from crossfade.data.clip import IGNORE
-from crossfade.data.images import read_image, read_label
+from crossfade.data.images import read_image
 from crossfade.frozen.encoder import find_frozen_vit
 from crossfade.frozen.features import FeatureCache
 from crossfade.inference.key_frames import KeyFrameTeacher
@@ -33,9 +34,10 @@ from crossfade.optical_flow.config import OpticalFlowConfig
 from crossfade.optical_flow.field import OpticalFlow
 
 STREET = "camvid"
-MOVING = {"xiph": ("person", "vehicle", "boat"), "cctv": ("person", "car"), "davis": ("person", "animal", "car")}
-"""The classes of things that move."""
-VIDEO_SETS = (*MOVING, STREET)
+BY_NAMES = ("xiph", "cctv", "davis")
+VIDEO_SETS = (*BY_NAMES, STREET)
+STEPS = {"lite0": 300}
+"""The recipe's steps, where the command would otherwise limit them by the clock."""
 
 
 class Scored(NamedTuple):
@@ -79,11 +81,11 @@ class VideoSet:
         return self.frames.first_half.as_videos(self.work / "frames" / self.name)
 
     def adapted(self, seed: int, student: str = FROZEN) -> Path:
-        """Return the result of `crossfade adapt`, under the name that `benchmarks.domains` gives it."""
+        """Return the result of `crossfade adapt` without a memory."""
         out = self.work / "adapted" / f"{self.name}-{'given' if student == FROZEN else student}-{seed}"
         if not is_result(out):
             classes, steps = None if self.is_street else self.frames.classes, STEPS.get(student)
-            with student_alone():
+            with _student_alone():
                 cf.adapt(
                     self.first_halves, classes=classes, out=out, student=student, seed=seed, steps=steps, force=True
                 )
@@ -94,8 +96,7 @@ class VideoSet:
         between, clips = estimated_optical_flow(OpticalFlowConfig(estimator="farneback"), "cpu"), []
         for _, (*pairs,) in groupby(sorted(self.frames.second_half.pairs), lambda pair: pair[0].parent):
             images = [read_image(image.parent, image.name) for image, _ in pairs]
-            labels = [torch.tensor(read_label(label.parent, label.name)) for _, label in pairs]
-            labels = [each.masked_fill(each >= len(self.frames.classes), IGNORE) for each in labels]
+            labels = [torch.from_numpy(self.frames.read_ids(label)) for _, label in pairs]
             clips.append(Scored(images, labels, [between(now, before) for before, now in pairwise(images)]))
         return clips[1::2] if self.other_scenes else clips
 
@@ -118,8 +119,20 @@ class VideoSet:
     def accuracy(self, matrix: ConfusionMatrix) -> dict[str, float]:
         """The mean IoU in percent of the classes that the labels show, and of those among them that move."""
         iou = 100 * matrix.iou().masked_fill(matrix.counts.sum(1) == 0, torch.nan)
-        moving = [name in MOVING.get(self.name, ("car", "pedestrian", "bicyclist")) for name in self.names]
+        moving = [name in MOVING for name in self.names]
         return {"miou": float(iou.nanmean()), "moving": float(iou[moving].nanmean())}
+
+
+@contextlib.contextmanager
+def _student_alone() -> Iterator[None]:
+    """Let an adaptation skip what changes no weight of the student: its memory, most of its page, and its messages."""
+    with (
+        patch.object(adapt, "resolve", lambda given: replace(resolve(given), memory=None)),
+        patch.object(page, "VIDEO_FRAMES", 1),
+        patch.multiple(compare, MAX_HELD_OUT_FRAMES=1, MAX_SOURCE_FRAMES=1),
+        contextlib.redirect_stdout(io.StringIO()),
+    ):
+        yield
 
 
 @contextlib.contextmanager

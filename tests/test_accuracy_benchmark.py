@@ -1,20 +1,29 @@
 """The rows of `python -m benchmarks.accuracy`, with tiny networks on a few frames."""
 
+import runpy
 import shutil
+import sys
+from collections import defaultdict
 from pathlib import Path
 
 import numpy as np
 import pytest
 from helpers.quick_adaptation import make_quick, pan
+from helpers.small_adaptation import small_model
 
 import crossfade as cf
-from benchmarks import accuracy, distilling, domain_sets
+from benchmarks import accuracy, domain_sets
+from benchmarks.rows import distilling, forgetting, trial, zero_shot
 from crossfade.cli.main import main as crossfade
 from crossfade.config.presets import read_presets
+from crossfade.data.images import read_label
+from crossfade.errors import UserError
+from crossfade.frozen.features import VARIABLE
 from crossfade.io.files import read_json, write_json, write_png
 from crossfade.models.weight_files import module_hash
+from crossfade.teachers.encoded import build_network
 
-DATA = ["--domains", "sets", "--camvid", "camvid", "--carla", "camvid", "--car-parts", "cars", "--work", "work"]
+DATA = ["--domains", "sets", "--camvid", "camvid", "--carla", "camvid", "--work", "work"]
 
 
 def in_this_process(checkout, *words):
@@ -27,18 +36,16 @@ def in_this_process(checkout, *words):
 def sets(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     make_quick(monkeypatch)
-    monkeypatch.setattr(accuracy, "run_crossfade", in_this_process)
+    monkeypatch.setattr(trial, "run_crossfade", in_this_process)
     networks, tiny = read_presets()["networks"], {"encoder": "test_efficientnet", "pretrained": False, "channels": 8}
     monkeypatch.setitem(networks, "mobilenet", networks["mobilenet"] | tiny)
     clips = [(f"sets/cctv/images/{name}/", f"sets/cctv/labels/{name}/") for name in "ab"]
     clips += [(f"camvid/train/{name}_", f"camvid/trainannot/{name}_") for name in ("0016E5", "0001TP")]
     for seed, (images, labels) in enumerate([*clips, ("camvid/val/", "camvid/valannot/")]):
-        for k, frame in enumerate(pan(seed, 24)):
+        for k, frame in enumerate(pan(seed, 64 if "0016E5" in images else 24)):
             write_png(Path(f"{images}{k:02d}.png"), frame)
             write_png(Path(f"{labels}{k:02d}.png"), (frame[..., 0] > 128).astype(np.uint8))
     Path("sets/cctv/classes.txt").write_text("water\nboat\n")
-    for part in ("testset", "trainingset"):
-        write_json(Path("cars", part, "annotations.json"), {"categories": [], "images": []})
 
 
 def measure(words):
@@ -78,8 +85,98 @@ def test_stored_masks_get_the_scores_of_video_without_a_model():
     assert result("cctv-adapted")["tc"] > 90 > 40 > result("cctv-distilled")["tc"]
 
 
-def test_the_belt_is_rendered_when_it_is_asked_for(monkeypatch):
+def test_the_belt_is_rendered_and_adapted_to_under_other_names(monkeypatch):
     monkeypatch.setattr(domain_sets, "BELT", {"belt_sim": (False, 4, 1), "belt_real": (True, 1, 16)})
-    measure("--pairs belt --rows adapted")
-    found = result("belt-adapted")
+    assert accuracy.main(["--work", "work", "--pairs", "belt", "--rows", "shuffled", "--student", "dinov2-small"]) == 0
+    found, model = result("belt-shuffled-dinov2-small"), cf.load_model("work/models/belt-shuffled-dinov2-small-0")
     assert found["moving"] == pytest.approx(np.mean([iou for iou in found["iou"][1:] if iou is not None]))
+    assert model.config.frame.kind == "frozen_vit"
+    assert model.classes.index("conveyor") > 0
+
+
+def test_next_week_goes_on_with_the_other_cameras():
+    measure("--pairs cctv_half --rows next_week")
+    read = Path("work/models/cctv_half-next_week-0/.work/paths.yaml").read_text()
+    assert "frames/cctv_half/a" in read
+    assert "frames/other_cctv/b" in read
+
+
+def test_siglip_reads_each_clip_without_an_adaptation(monkeypatch):
+    monkeypatch.setattr(
+        zero_shot, "build_network", lambda name, trained, *more: build_network("test_vit", False, *more)
+    )
+    for file in Path("sets/cctv/images").rglob("*.png"):
+        if int(file.stem) >= 4:
+            file.unlink()
+    measure("--pairs cctv --rows siglip")
+    assert len([*Path("work/masks/cctv-siglip-0").glob("[ab]/*.png")]) == 4
+    assert not Path("work/models").exists()
+
+
+def test_a_street_model_learns_from_picked_frames_and_has_a_teacher(capsys):
+    measure("--pairs street_day --rows teacher picked4 control")
+    assert len([*Path("work/labels/street_day-picked4-0").rglob("*.png")]) == 4
+    assert len(result("street_day-teacher")["iou"]) == 11
+    assert "These rows do not apply to street_day: control." in capsys.readouterr().out
+
+
+def test_the_masks_of_street_models_are_scored_in_the_classes_of_camvid(monkeypatch):
+    def perfect(checkout, *words):
+        for label in Path("camvid/trainannot").iterdir():
+            write_png(words[-1] / label.name, np.uint8([10, 3])[read_label(label.parent, label.name)])  # sky, wall
+        return {"seconds": 1.0}
+
+    monkeypatch.setattr(trial, "run_crossfade", perfect)
+    measure("--pairs street_dusk --rows street-lite0")
+    assert result("street_dusk-street-lite0")["miou"] == result("street_dusk-street-lite0")["boundary_iou"] == 100
+
+
+def test_each_part_against_forgetting_changes_the_model(monkeypatch):
+    monkeypatch.setattr(cf, "load_model", small_model)
+    measure(f"--pairs street_clip --steps 4 --rows {' '.join(forgetting.PARTS)}")
+    hashes = {read_json(file)["weights"]["sha256"] for file in Path("work/models").glob("*/model.json")}
+    assert len(hashes) == len(forgetting.PARTS)
+
+
+@pytest.mark.parametrize(
+    ("words", "message"),
+    [
+        ("--pairs car_parts", "the set cars is missing"),
+        ("--pairs cctv --rows before", "name it by --before"),
+        ("--student lite0", "only the default student has control"),
+    ],
+)
+def test_what_cannot_be_measured_is_refused(words, message):
+    with pytest.raises(UserError, match=message):
+        measure(words)
+
+
+@pytest.mark.parametrize(
+    ("command", "title"),
+    [
+        ("adapt --drives 0001TP --seeds 2 --steps 7", "street_dusk-teacher-on-carla_drive-7steps-2"),
+        ("adapt_parts --students whole", "street_clip-no_interpolation-0"),
+        ("adapt_labels --variants picked --seed 1", "street_day-picked4-300steps-1"),
+        ("baselines", "crops_by_names-siglip-0"),
+        ("domains --students lite0 --tune --before earlier", "drive-shuffled-lite0-300steps-tune-2"),
+        ("next_week --set davis", "davis_half-next_week-on-other_davis-0"),
+    ],
+)
+def test_a_released_command_runs_its_rows(command, title, monkeypatch, capsys):
+    def noted(each, row):
+        titles.append(each.title(row))
+        return {"miou": 1.0, "iou": []}
+
+    titles, (name, *words) = [], command.split()
+    write_json(Path("earlier/cctv-given-lite0-0.json"), {"student": {"miou": 12.3}})
+    monkeypatch.setenv(VARIABLE, "features")
+    monkeypatch.setattr(accuracy, "result", noted)
+    monkeypatch.setattr(accuracy, "find_sets", lambda options: defaultdict(lambda: domain_sets.LabeledSet([], [])))
+    monkeypatch.setattr(trial.Trial, "write_sheets", lambda self, rows: None)
+    monkeypatch.setattr(sys, "argv", [name, *DATA, *words])
+    with pytest.raises(SystemExit, match=r"^0$"):
+        runpy.run_module(f"benchmarks.{name}", run_name="__main__")
+    assert title in titles
+    said = capsys.readouterr()
+    assert "python -m benchmarks.accuracy --pairs" in said.err
+    assert ("| 12.3 |" in said.out) == ("--before" in words)

@@ -14,10 +14,11 @@ from helpers.toy_towns import SELF_TRAINING, TOWNS
 from torchvision.models.optical_flow import RAFT
 
 import crossfade as cf
-from benchmarks import gpu, systems
-from benchmarks.boundary_iou import boundary_counts
+from benchmarks.ablations import systems
 from benchmarks.measure import cost
-from benchmarks.retraining import OVER_TIME, train_over_time, train_supervised
+from benchmarks.rows.boundary_iou import boundary_counts
+from benchmarks.rows.retraining import OVER_TIME, train_over_time, train_supervised
+from benchmarks.speed import gpu
 from crossfade.config.schema import read_params
 from crossfade.models.checkpoint_io import load_model
 from crossfade.pipeline.train import train_recipe

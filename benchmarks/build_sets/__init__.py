@@ -1,4 +1,4 @@
-"""Build the folders that `benchmarks.domains` reads as `--domains` from public copies of the data sets.
+"""Build the folders that `benchmarks.accuracy` reads as `--domains` from public copies of the data sets.
 
     python -m benchmarks.build_sets CLONES OUT [--sets xiph cctv ...]
 

@@ -13,7 +13,7 @@ import torch
 from helpers import toy_lines, weights
 
 import crossfade as cf
-from benchmarks.retraining import train_supervised
+from benchmarks.rows.retraining import train_supervised
 from crossfade.adaptation import compare, page
 from crossfade.config.presets import preset
 from crossfade.data.label_space import load_label_space

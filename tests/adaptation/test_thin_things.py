@@ -5,7 +5,7 @@ from helpers.quick_adaptation import make_quick
 from helpers.toy_lines import CLASSES, draw_lines, write_source
 
 import crossfade as cf
-from benchmarks.retraining import train_supervised
+from benchmarks.rows.retraining import train_supervised
 from crossfade.io.files import write_png
 
 SIZE, FAINT = (64, 96), {"width": 3, "light": 0.15, "noise": 1}

@@ -11,7 +11,7 @@ import torch
 from helpers.toy_video import ColorReader, reader, video_on_disk
 from sklearn.metrics import jaccard_score
 
-from benchmarks import key_frames as benchmark
+from benchmarks.speed import key_frames as benchmark
 from crossfade.data.clip import IGNORE
 from crossfade.data.dataset import frames_in_order
 from crossfade.data.manifest import Frame, Manifest, Video

@@ -1,11 +1,11 @@
-"""The simulated person and the tables of `benchmarks.review`."""
+"""The simulated person and the tables of `benchmarks.ablations.review`."""
 
 import numpy as np
 import pytest
 from helpers.toy_review import scene
 
-from benchmarks import review
-from benchmarks.model_pairs import Pair
+from benchmarks.ablations import review
+from benchmarks.ablations.model_pairs import Pair
 
 
 @pytest.fixture(scope="module")

@@ -15,7 +15,7 @@ from helpers.tiny_sam import box, regions_of
 from helpers.toy_review import ask
 
 import crossfade as cf
-from benchmarks import persons
+from benchmarks.rows import persons
 from crossfade.adaptation import teaching
 from crossfade.adaptation.result import open_review
 from crossfade.adaptation.teaching import open_lesson

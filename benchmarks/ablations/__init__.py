@@ -1,0 +1,1 @@
+"""What single parts add: `python -m benchmarks.ablations.NAME`."""

@@ -1,0 +1,1 @@
+"""Released commands that run rows of `benchmarks.accuracy`."""

@@ -1,0 +1,4 @@
+from benchmarks.legacy.forward import baselines, forward
+
+if __name__ == "__main__":
+    raise SystemExit(forward(baselines))
