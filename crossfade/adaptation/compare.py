@@ -82,7 +82,7 @@ def compare(
     models = [model.without_memory() for model in whole]
     classes, domain = after.classes, work.pair.evaluation
     places = _compared_frames(domain, taught)
-    changes = Changes.of(models, domain, places, work.pair.class_pixels, device)
+    changes = Changes.of(models, domain, places, work.pair.class_pixels, device, work.pair.target)
     labels, reference, agreement = changes.labels, None, None
     if fitted is not None and (teacher := load_fitted(fitted, work.context)) is not None:
         referee = None if before is None else referee_on(work.pair, work.params, work.seed, teacher, work.context)
@@ -164,10 +164,11 @@ def judge(
     device: str | None = None,
     referee: Referee | None = None,
     source_pixels: Sequence[int] = (),
+    target: Domain | None = None,
 ) -> Verdict:
     """Give the verdict that the findings of `compare` would give, for two models with the classes of any domain."""
     places = _compared_frames(held_out)
-    changes = Changes.of([before, after], held_out, places, source_pixels, device)
+    changes = Changes.of([before, after], held_out, places, source_pixels, device, target)
     reference = _reference(teacher, referee, held_out, places, changes.labels[0])
     agreement = _mean_iou(changes.labels, reference, len(after.classes))
     return verdict_by_agreement(agreement, _left_out(reference, after.classes), changes.classes)

@@ -118,15 +118,15 @@ class Findings(Section):
     def warnings(self, out: Path) -> list[str]:
         """Name the classes that need a look, and say what to do about them in the result `out`."""
         found, folder = describe(self.classes), quote(str(out))
-        if self.left_out:
-            found.append(f"The agreement leaves out what the teacher hardly finds: {', '.join(self.left_out)}.")
+        unchecked = f"The agreement leaves out what the teacher hardly finds in the {self.frames} held-out frames"
+        notes = [f"{unchecked}: {', '.join(self.left_out)}."] if self.left_out else []
         advice = (
             f"If that is wrong for your footage, a few labeled frames help most: run `crossfade pick {folder} "
             "--frames 4 --out picked`, correct these masks, and adapt again with `--labels`."
         )
         if self.has_source_model:
             advice += f" `crossfade review {folder}` decides between the two models."
-        return [*found, advice] if found else []
+        return [*found, *notes, advice] if found else notes
 
     def class_table(self) -> Table:
         """Build the page's table of each class's area and steadiness."""

@@ -19,6 +19,7 @@ from crossfade.evaluation.result import DIFFERENCES, Strip
 from crossfade.inference.together import segment_places
 from crossfade.io.files import write_png
 from crossfade.models.checkpoint_io import Model
+from crossfade.teachers.select import varied_frames
 from crossfade.validation import Section
 
 COMPARED_FRAMES, SHOWN_FRAMES = 8, 4
@@ -56,12 +57,24 @@ class ClassChange(Section):
         shares: its share of the pixels.
         steadiness: 0 for a model that never predicts it; None if no model predicts enough of it to tell.
         source: its share of the source's labeled pixels; None without a source.
+        elsewhere: the adapted model's share in varied training frames; None unless some class was looked for there.
     """
 
     name: str
     shares: Scores
     steadiness: Scores | None = None
     source: float | None = None
+    elsewhere: float | None = None
+
+    @property
+    def expected(self) -> float:
+        """The share below which the class is hardly found."""
+        return min(LARGE_SHARE, MIN_OF_SOURCE * self.source) if self.source else MIN_CLASS_SHARE
+
+    @property
+    def is_missing(self) -> bool:
+        """Whether the adapted model hardly finds the class, wherever it has looked."""
+        return max(self.shares.after, self.elsewhere or 0.0) < self.expected
 
     def counts(self, share: float | None) -> bool:
         """Tell whether an area is more than a few stray pixels; a class that is tiny in the source needs less."""
@@ -76,9 +89,8 @@ class ClassChange(Section):
             and larger > MAX_FACTOR * min(before, after)
         ):
             found["Shrunk" if after < before else "Grown"] = f"from {_percent(before)} to {_percent(after)}"
-        expected = min(LARGE_SHARE, MIN_OF_SOURCE * self.source) if self.source else MIN_CLASS_SHARE
-        if after < expected:
-            who = " by either model" if before is not None and before < expected else ""
+        if self.is_missing:
+            who = " by either model" if before is not None and before < self.expected else ""
             found[f"Hardly found{who}"] = _percent(after) + (f"; source {_percent(self.source)}" if self.source else "")
         if self.steadiness and self.counts(after) and self.steadiness.after < MIN_STEADINESS:
             found["Unsteady between two scales"] = f"IoU {self.steadiness.after:.0%}"
@@ -107,14 +119,21 @@ class Changes:
         places: Sequence[Place],
         source_pixels: Sequence[int] = (),
         device: str | None = None,
+        target: Domain | None = None,
     ) -> Self:
-        """Run one or two models, the adapted one last; `source_pixels` counts each class in the source's labels."""
+        """Run one or two models, the adapted one last; `source_pixels` counts each class in the source's labels.
+
+        The `places` need not show every scene, so a class that they lack is looked for in the rest of the `target`.
+        """
         sizes = (fitted_size(domain.size, model.size) for model in models)
         smaller = [
             replace(m, size=(round(SCALE * h), round(SCALE * w))) for m, (h, w) in zip(models, sizes, strict=True)
         ]
         labels, views = (segment_places(each, domain, places, device) for each in (models, smaller))
         classes = measure_classes(labels, views, models[-1].classes, source_pixels)
+        if target is not None and any(each.is_missing for each in classes):
+            ids = segment_places(models[-1:], target, varied_frames(target, COMPARED_FRAMES), device)
+            classes = [c.model_copy(update={"elsewhere": float((ids == k).mean())}) for k, c in enumerate(classes)]
         return cls(labels, classes, _most_different(labels, models[-1], domain, places))
 
     def save(self, folder: Path) -> None:

@@ -179,7 +179,8 @@ def _changes(pair: DomainPair, reference: Model | None, model: Model, device: to
     if reference is not None and module_hash(reference.network) != module_hash(model.network):
         models.insert(0, reference.without_memory())
     places = [(video, k) for video in pair.evaluation.videos for k in range(len(video.frames))]
-    return Changes.of(models, pair.evaluation, spread_evenly(places, COMPARED_FRAMES), pair.class_pixels, str(device))
+    places = spread_evenly(places, COMPARED_FRAMES)
+    return Changes.of(models, pair.evaluation, places, pair.class_pixels, str(device), pair.target)
 
 
 def score_folder(

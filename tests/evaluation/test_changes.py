@@ -1,6 +1,8 @@
 """What is said about each class without labels, and that a project says it too."""
 
+from dataclasses import replace
 from pathlib import Path
+from types import SimpleNamespace
 
 import numpy as np
 import pytest
@@ -8,7 +10,9 @@ import yaml
 from helpers.quick_adaptation import pan, write_video
 from pipeline.test_few_labels import PARAMS
 
+import crossfade as cf
 from crossfade.config.schema import check_params
+from crossfade.evaluation import changes
 from crossfade.evaluation.changes import ClassChange, describe, mean_steadiness, measure_classes
 from crossfade.io.files import read_json
 from crossfade.pipeline import evaluate
@@ -70,3 +74,13 @@ def test_a_project_without_labels_reports_its_classes(tmp_path, monkeypatch):
     assert all(sentence in said and sentence in page for sentence in changes["findings"])
     assert "Frames with the masks of adabn" in page
     assert "train_labels" in (report / "comparison.txt").read_text()
+
+
+@pytest.mark.parametrize(("in_training", "said"), [(1, []), (0, ["Hardly found: boat (0.0%)."])])
+def test_a_class_of_a_scene_that_is_not_held_out_is_not_called_missing(monkeypatch, in_training, said):
+    held_out, target = SimpleNamespace(size=(8, 8), shows=0), SimpleNamespace(shows=in_training)
+    monkeypatch.setattr(changes, "segment_places", lambda _, domain, *rest: np.full((1, 1, 8, 8), domain.shows))
+    for name in ("varied_frames", "_most_different"):
+        monkeypatch.setattr(changes, name, lambda *_: [])
+    model = replace(cf.load_model("street-lite0"), classes=("water", "boat"))
+    assert describe(changes.Changes.of([model], held_out, [], target=target).classes) == said
