@@ -19,7 +19,7 @@ from crossfade.review.predictions import fingerprint
 from crossfade.teachers.base import TeacherContext
 from crossfade.teachers.model import ModelOptions, ModelTeacher
 from crossfade.teachers.teach import TEACHER, load_fitted
-from crossfade.tracking.provenance import read_run
+from crossfade.tracking.provenance import is_untrained, read_run
 from crossfade.tracking.registry import CANDIDATE, CHAMPION, aliases, download_model, set_alias
 from crossfade.tracking.reviews import find_review
 
@@ -32,8 +32,8 @@ def promote(workspace: Workspace, params: Params, name: str, model: str | None =
 
     Without a `model`, which is named as for `crossfade.load_model`, that is the project's model of the recipe that was
     registered last, or else of the best one. The first version is compared with the model that its training started
-    from. If MLflow has a `crossfade review` of the two models, its answers decide. Otherwise the labels of the pair's
-    evaluation do, or without any, the agreement with a teacher, as in `crossfade adapt`.
+    from, if that had learned anything. If MLflow has a `crossfade review` of the two models, its answers decide.
+    Otherwise the labels of the pair's evaluation do, or without any, the agreement with a teacher, as in `adapt`.
 
     Returns:
         What was decided, and why.
@@ -54,6 +54,9 @@ def promote(workspace: Workspace, params: Params, name: str, model: str | None =
         before = download_model(rival := f"models:/{name}/{known[CHAMPION]}")
     else:
         rival = str(before := workspace.pretrained(name, run["network"], run["seed"]))
+        if is_untrained(before):
+            set_alias(name, CHAMPION, known[CANDIDATE])
+            return f"{name} version {known[CANDIDATE]} is the champion now: there is no earlier model to compare with."
     champion = load_model(before)
     if champion.classes != candidate.classes:
         if model is None:
@@ -105,5 +108,5 @@ def judge_on_pair(pair: DomainPair, params: Params, seed: int, before: Model, af
         except UserError as error:  # it cannot be downloaded, or knows none of the classes
             return Verdict.without_labels(0.0, (f"no teacher is fitted, and {name} cannot stand in: {error}",))
     referee = referee_on(pair, params, seed, teacher, context)
-    verdict = judge(before, after, teacher, pair.evaluation, None, referee, pair.class_pixels)
+    verdict = judge(before, after, teacher, pair.evaluation, None, referee, pair.class_pixels, pair.target)
     return replace(verdict, reasons=(*verdict.reasons, f"the teacher is {name}"))

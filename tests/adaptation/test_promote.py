@@ -34,6 +34,7 @@ def registry(monkeypatch, tmp_path):
     monkeypatch.setattr(promotion, "download_model", lambda address: address)
     monkeypatch.setattr(promotion, "read_run", lambda _: {"network": "lite0", "seed": 0})
     monkeypatch.setattr(Workspace, "pretrained", lambda *_: "start")
+    monkeypatch.setattr(promotion, "is_untrained", lambda folder: networks[folder] is None)
     monkeypatch.setattr(
         promotion, "load_model", lambda folder, *_: SimpleNamespace(network=networks[folder], classes=())
     )
@@ -56,6 +57,13 @@ def test_the_champion_is_replaced_by_a_better_model_only(registry):
     assert known["champion"] == "2"
 
 
+def test_a_first_version_claims_no_gain_over_an_untrained_network(registry):
+    known, networks = registry
+    networks["start"] = None
+    assert promotion.promote(Workspace(), None, "street").endswith("there is no earlier model to compare with.")
+    assert known["champion"] == "1"
+
+
 def test_a_promotion_without_a_review_says_how_to_check_it(registry):
     said = promotion.promote(Workspace(), None, "street")
     assert said.endswith("not checked. To check it: crossfade review models:/street@candidate VIDEO --beside start")
@@ -73,7 +81,7 @@ def test_the_answers_of_a_review_overrule_the_label_free_score(registry, monkeyp
 def test_a_pair_is_judged_by_its_first_fitted_teacher_or_else_by_a_bundled_model(tmp_path, monkeypatch):
     place, params = Workspace(tmp_path), SimpleNamespace(teachers=["unused", "fitted", "later"])
     pair = SimpleNamespace(
-        workspace=place, name="street", label_space=None, evaluation=None, source=None, class_pixels=()
+        workspace=place, name="street", label_space=None, evaluation=None, source=None, target=None, class_pixels=()
     )
     monkeypatch.setattr(promotion, "judge", lambda *given: Verdict.without_labels(1.0, (given[2],)))
     monkeypatch.setattr(promotion, "load_fitted", lambda folder, _: folder.name)
