@@ -37,7 +37,7 @@ EXTRA_SOURCE = 2
 RENUMBERING = 2
 """The version of how pseudo-labels are read; only classes whose ids are not their positions depend on it."""
 
-PRESETS = 5
+PRESETS = 6
 """The version of the teachers and recipes in config/presets.yaml; only projects that name a preset depend on it."""
 
 _RELEASED = {

@@ -10,19 +10,19 @@ from crossfade import versions
 from crossfade.config.presets import read_presets, with_presets
 
 PRESET_HASHES = {
-    5: {
+    6: {
         "dinov2_detail": "57cbda3f",
         "dinov2_base_detail": "8c288d92",
         "dinov2": "80278113",
         "dinov2_names": "2fd378bc",
         "dinov2_stcl": "00dd3e68",
         "dinov2_head": "ec10f187",
-        "detail_source": "ba8c012e",
+        "detail_source": "8692e1d2",
         "detail_stcl": "8eb4ca24",
         "base_detail_stcl": "daf88170",
         "dinov2_memory": "470722b6",
         "mobilenet": "a3850403",
-        "distilled": "84729130",
+        "distilled": "489edc58",
     }
 }
 """The hash of each resolved preset, for the present value of PRESETS. A new preset needs no new number."""

@@ -92,9 +92,10 @@ recipes:               # params.yaml adds the `network`
     method:
       <<: *on_source
       batch_norm: {statistics: source, student: fixed}
-    training: &detail_adaptation
+    training:
       <<: *detail_training
-      optimizer: {name: muon, lr: 1.0e-3, encoder_multiplier: 0.01, head_multiplier: 1.0, frozen_stride: 0, warmup: 10, clip_norm: 0.0}
+      optimizer: &slower {name: muon, lr: 1.0e-3, encoder_multiplier: 0.01, head_multiplier: 1.0, frozen_stride: 0, warmup: 10, clip_norm: 0.0}
+      seed_offset: 1000   # other crops than those of the pretraining
   detail_stcl:         # STCL's mixing for `dinov2_detail`, on pseudo-labels in which that network votes beside the teacher
     steady: true
     method:
@@ -117,7 +118,9 @@ recipes:               # params.yaml adds the `network`
       source_photometric: *source_colors
       mix_photometric: {brightness: 0.2, contrast: 0.2, saturation: 0.2, hue: 0.02, gamma: 0.1, grayscale: 0.0, blur: 0.0, noise: 0.0}
       batch_norm: {statistics: source, student: fixed}
-    training: *detail_adaptation
+    training:
+      <<: *detail_training
+      optimizer: *slower
   base_detail_stcl:    # the same for `dinov2_base_detail`, whose encoder learns, so that no features can be cached
     preset: detail_stcl
     method: {whole_frames: 0.0, self_training: 1.0, alignment: {kind: mmd, spans: [1]}}
@@ -145,7 +148,7 @@ recipes:               # params.yaml adds the `network`
       crop: [192, 192]
       balanced_crop: true
       keep_aspect: true
-      precision: fp32
+      precision: fastest
       optimizer: {name: adamw, lr: 2.0e-4, encoder_multiplier: 1.0, head_multiplier: 40.0, frozen_stride: 0, warmup: 20, power: 1.0, clip_norm: 1.0}
 
 # What `adapt` and `init` change in the recipe of the experiment `footage`; no stage reads this section. Those that apply

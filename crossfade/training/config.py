@@ -4,7 +4,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Literal, Self
 
-from pydantic import NonNegativeInt, PositiveInt, model_validator
+from pydantic import Field, NonNegativeInt, PositiveInt, model_validator
 
 from crossfade.training.diagnosis import DeployedModelProbe, PseudoLabelMonitor
 from crossfade.training.optim import OptimizerConfig
@@ -27,12 +27,15 @@ class TrainingConfig(Section):
         keep_aspect: whether each frame is resized to as many pixels as the pair's `size` in its own shape, as in
             `predict`, and not stretched to that size. It needs a `crop`.
         precision: "fp32"; "bf16", automatic mixed precision; or "fastest": that on a GPU with bfloat16, and on a CPU
-            int8 for the linear layers that do not learn, such as those of a frozen transformer. On a T4 or a
-            V100, it is float16 with a gradient scaler for `supervised`, `self_training` and `stcl`.
+            int8 for the linear layers that do not learn, such as those of a frozen transformer, also in an `offline`
+            teacher of the kind `recipe`. On a T4 or a V100, it is float16 with a gradient scaler for `supervised`,
+            `self_training` and `stcl`.
         deterministic: whether torch uses only deterministic algorithms. On a GPU this is slower, and it is refused
             before the first step for the methods `etc` and `davss`, STCL's `temporal_weight`, the network `psp` and a
             trainable plain vision transformer.
         optimizer: see OptimizerConfig.
+        seed_offset: is added to the run's seed. A training that continues another one on the same data needs it,
+            because it would otherwise draw the same crops again.
     """
 
     steps: NonNegativeInt = 300
@@ -44,6 +47,7 @@ class TrainingConfig(Section):
     precision: Literal["fp32", "bf16", "fastest"] = "fp32"
     deterministic: bool = False
     optimizer: OptimizerConfig = OptimizerConfig()
+    seed_offset: NonNegativeInt = Field(default=0, repr=False)
 
     @model_validator(mode="after")
     def _check_keep_aspect(self) -> Self:

@@ -104,7 +104,7 @@ class Trainer:
             inputs = training_inputs(method, self.config, seed, self.accelerator, further or {})
             with (
                 open_checkpoints(None if method.schedule else checkpoints, inputs, self.accelerator) as opened,
-                closing(_Training(self, method, pair, seed, opened)) as training,
+                closing(_Training(self, method, pair, seed + self.config.seed_offset, opened)) as training,
             ):
                 return training.run()
 

@@ -235,6 +235,15 @@ def test_sampling_weights_of_a_method_determine_the_source_clips():
     assert seen == {"train/toy/7"}
 
 
+def test_an_offset_gives_the_draws_of_another_seed():
+    def trained(seed, offset):
+        method, config = toy_training.toy_method(), TrainingConfig(steps=2, batch=2, seed_offset=offset)
+        Trainer(config, Runtime(device="cpu")).fit(method, toy_training.ToyPair(), seed)
+        return method.before.item()
+
+    assert trained(1, 0) != trained(1, 1000) == trained(1001, 0)
+
+
 def test_class_balance_without_class_frequencies_is_refused(tmp_path):
     domain = video_on_disk(tmp_path)
     method = build_method("supervised", reader(), CLASSES, class_balance=0.5)
