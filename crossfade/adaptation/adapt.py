@@ -257,12 +257,12 @@ def adapt_footage(
         title = paths[0].name + (f" and {len(paths) - 1} more" if len(paths) > 1 else "")
         footage = read_json(target.manifest.root / SELECTION)["sentences"] + located.sentences
         taught = describe_teacher(pseudo_labels.summary, config, has_model)
-        taught = " ".join([taught, *(tradeoff.sentences() if tradeoff else ())])
         used = learned(points, target.manifest, pseudo_labels.summary)
         with replacing_result(out) as new:
             filmed = None if is_pretrained else before  # it has no memory, so DINOv2 would read every frame
             shown = write_before_after(paths[0], filmed, after, new / VIDEO, runtime.device, paths[1:])
-            shown = replace(shown, differences=[PictureRow(strip.name, strip.panels) for strip in changes.strips])
+            differences = [PictureRow(strip.name, strip.panels) for strip in changes.strips]
+            shown = replace(shown, differences=differences, distilled=tradeoff.sentences() if tradeoff else ())
             changes.save(new)
             loaded = write_models(new, before, after, start.given, work)
             write_teacher(new, fitted)

@@ -57,6 +57,7 @@ class BeforeAfter:
             and after; None if few pixels can be followed.
         has_before: whether the video shows a source model; otherwise `flicker` has one value.
         smoothed: whether all models ran with temporal smoothing.
+        distilled: sentences that compare the distilled model, if there is one, with the adapted one.
     """
 
     video: Path
@@ -66,6 +67,7 @@ class BeforeAfter:
     flicker: tuple[float, ...] | None = None
     has_before: bool = True
     smoothed: bool = False
+    distilled: Sequence[str] = ()
 
 
 def write_first_look(videos: Sequence[Path], model: Model, out: Path, device: str | None) -> None:

@@ -96,15 +96,15 @@ def sections_of(config: AdaptConfig, seed: int, network: str = NETWORK, target: 
     """Build the content of params.yaml, with the places of the data, and with all presets written out."""
     space, method = config.label_space, _given(config.method)
     method["teacher"] = {**method["teacher"], "name": TEACHER}
-    recipe = {"network": network, "method": method, "steady": True}
-    recipe |= {"train_labels": config.teacher.train_labels} if config.teacher.train_labels else {}
+    labels = {"train_labels": config.teacher.train_labels} if config.teacher.train_labels else {}
+    recipe = {"network": network, "method": method, "steady": True, **labels}
     data_sets = ({SOURCE: _given(config.source)} if config.source else {}) | {target: _given(config.footage)}
     untrained = {"method": {"name": "supervised"}, "training": {"steps": 0}}
     memory = preset("recipes", MEMORY_RECIPE) | {"name": MEMORY_RECIPE, "start": config.recipe, "network": network}
     continued = [memory | {"method": _given(config.memory)}] if config.memory else []
     networks = {network: dict(config.network)}
     if config.distilled is not None:
-        continued.append(_given(config.distilled))
+        continued.append(_given(config.distilled) | labels)
         own = {"pretraining": untrained} if config.source else {}  # without a source, no network is pretrained
         networks[SMALL_NETWORK] = preset("networks", SMALL_NETWORK) | own
     pair: dict[str, Any] = {"source": SOURCE if config.source else NO_SOURCE, "target": target}

@@ -11,7 +11,7 @@ import torch
 
 from crossfade.data.dataset import Domain, fitted_size, resize_frame
 from crossfade.data.spacing import spread_evenly
-from crossfade.evaluation.changes import COMPARED_FRAMES
+from crossfade.evaluation.changes import COMPARED_FRAMES, MIN_CLASS_SHARE
 from crossfade.inference.stream import Segmenter
 from crossfade.inference.together import segment_places
 from crossfade.metrics.confusion import ConfusionMatrix
@@ -29,7 +29,7 @@ class Tradeoff:
 
     Attributes:
         frames: the number of held-out frames that they were compared on.
-        agreement: class → the IoU of their masks, in [0, 1]; None if the large model does not find it there.
+        agreement: class → the IoU of their masks, in [0, 1]; None if the large model hardly finds it there.
         speeds: the frames a second of the large and of the small model, without reading and writing files.
     """
 
@@ -45,8 +45,11 @@ class Tradeoff:
         found, wanted = segment_places([small, large.without_memory()], held_out, places, device)
         matrix = ConfusionMatrix(len(large.classes))
         matrix.update(torch.from_numpy(found), torch.from_numpy(wanted))
-        ious, present = matrix.iou().tolist(), np.unique(wanted)
-        agreement = {name: ious[k] if k in present else None for k, name in enumerate(large.classes)}
+        # A few stray pixels, which the small model is right to leave out, are not a lost class.
+        agreement = {
+            name: iou if (wanted == k).mean((1, 2)).max() >= MIN_CLASS_SHARE else None
+            for k, (name, iou) in enumerate(zip(large.classes, matrix.iou().tolist(), strict=True))
+        }
         frames = [resize_frame(each, fitted_size(each.shape[:2], large.size)) for each in islice(video, TIMED_FRAMES)]
         return cls(len(places), agreement, (_speed(large, frames, device), _speed(small, frames, device)))
 
@@ -62,7 +65,7 @@ class Tradeoff:
         if lost := [name for name, iou in known.items() if iou < MIN_AGREEMENT]:
             said.append(f"The distilled model loses {', '.join(lost)}: train for longer, or use the adapted model.")
         if absent := [name for name in self.agreement if name not in known]:
-            said.append(f"Not compared, because the adapted model finds none there: {', '.join(absent)}.")
+            said.append(f"Not compared, because the adapted model hardly finds them there: {', '.join(absent)}.")
         return said
 
 

@@ -11,6 +11,7 @@ from crossfade.data.dataset import Domain
 from crossfade.device import choose_device
 from crossfade.errors import DownloadError, NoVideoError, UserError, unknown_name
 from crossfade.frozen.features import FEATURES
+from crossfade.frozen.precision import in_int8
 from crossfade.io.environment import is_on
 from crossfade.io.files import atomic_folder, write_json
 from crossfade.methods import build_method
@@ -26,6 +27,7 @@ from crossfade.pipeline.teach import label, teach
 from crossfade.pipeline.teachers import LoadedTeacher
 from crossfade.pipeline.unrecorded_results import entered_into_graph, keep_until_recorded
 from crossfade.pipeline.workspace import LEFT_OUT, Workspace
+from crossfade.teachers.label import overrule_labels
 from crossfade.tracking.base import NoTracker, Tracker
 from crossfade.tracking.mlflow import open_tracker
 from crossfade.tracking.provenance import read_run, write_run
@@ -171,12 +173,15 @@ def method_and_domains(run: Run, trainer: Trainer) -> tuple[Method, TrainingPair
     method.share_features(run.pair.workspace.predictions / FEATURES)
     if run.pair.source is None and run.train_labels is None and run.training.steps > 0:
         check_source(method)
-    domains, teacher = _labeled_domains(run.pair, method, run.train_labels), _teacher(run, method, trainer)
+    # Labeled frames of the target join the source, or the teacher's masks if the method reads no source.
+    among_masks = run.train_labels if method.source_needs is None and run.method.offline else None
+    domains = _labeled_domains(run.pair, method, None if among_masks else run.train_labels)
+    teacher = _teacher(run, method, trainer, among_masks)
     domains = domains if teacher is None else _taught(method, domains, teacher)
     return method, domains if run.size is None else resized(domains, run.size)
 
 
-def _teacher(run: Run, method: Method, trainer: Trainer) -> LoadedTeacher | None:
+def _teacher(run: Run, method: Method, trainer: Trainer, train_labels: int | None) -> LoadedTeacher | None:
     """Return the run's teacher; one with the option `offline` is replaced by its pseudo-labels."""
     config, accelerator = run.method.offline, trainer.accelerator
     if config is None:
@@ -184,10 +189,14 @@ def _teacher(run: Run, method: Method, trainer: Trainer) -> LoadedTeacher | None
     if run.teacher is None and run.method.other_teacher is not None:  # an optional one that could not be downloaded
         config = config.for_start_model
     title = f"{run.title}: pseudo-labels" if accelerator.is_local_main_process else ""
+    teacher, folder, device = run.teacher, run.offline_labels, accelerator.device
+    if teacher and teacher.network and not teacher.kept and run.training.precision == "fastest":
+        teacher = replace(teacher, network=in_int8(teacher.network.to(device)))
     with accelerator.local_main_process_first():  # the other processes reuse its pseudo-labels
-        return offline_teacher(
-            run.teacher, method.network, run.pair.target, config, run.offline_labels, title, accelerator.device
-        )
+        teacher = offline_teacher(teacher, method.network, run.pair.target, config, folder, title, device)
+        if train_labels is None:
+            return teacher
+        return replace(teacher, target=overrule_labels(run.pair.target, run.pair.few_labels(train_labels), folder))
 
 
 def _taught(method: Method, domains: TrainingPair, teacher: LoadedTeacher) -> TrainingPair:

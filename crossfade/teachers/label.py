@@ -25,6 +25,7 @@ from crossfade.teachers.images import with_label_images
 from crossfade.teachers.referee import Referee
 from crossfade.teachers.refine import Refiner
 from crossfade.teachers.regions.outlines import Outlines
+from crossfade.teachers.select import labeled_frames
 from crossfade.versions import RENUMBERING
 
 MIN_TRACKED_SHARE = 0.7
@@ -65,6 +66,14 @@ def write_pseudo_labels(
                 _write(files[image], labels, domain, video)
                 bar.advance()
     return with_label_images(domain, {image: files[image] for image in wanted}, POSITIONS)
+
+
+def overrule_labels(domain: Domain, truth: Domain, folder: Path) -> Domain:
+    """Write the true labels of a few frames over the pseudo-labels in a folder, and return the domain with both."""
+    files = _files(domain, folder)
+    for video, k in labeled_frames(truth):
+        _write(files[video.frames[k].image], truth.label_of(video, k), domain, video)
+    return read_pseudo_labels(domain, folder)
 
 
 def propagate_labels(labeled: Domain, reach: int, folder: Path) -> int:

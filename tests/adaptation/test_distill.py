@@ -13,9 +13,11 @@ from crossfade.config.schema import read_params
 from crossfade.evaluation.tradeoff import Tradeoff
 from crossfade.io.files import write_png
 from crossfade.models.weight_files import module_hash
+from crossfade.pipeline import train
 from crossfade.pipeline.evaluate import score
 from crossfade.pipeline.train import train_recipe
 from crossfade.pipeline.workspace import Workspace
+from crossfade.teachers.select import labeled_frames
 from crossfade.training.config import Runtime
 
 NAMES, SMALL = ("--classes", "water", "reef", "fish", "--steps", "3"), "mine/models/distilled"
@@ -67,12 +69,23 @@ def test_a_project_from_the_result_trains_the_same_small_model_at_its_own_size()
     assert "The IoU between their masks" in score(place, params, "own", "distilled", 0, "cpu")
 
 
-def test_photos_are_distilled_with_a_source():
+def test_photos_are_distilled_with_a_source_and_a_labeled_frame(monkeypatch):
     write_source(Path("sim"), (72, 96))
     Path("sim/classes.txt").write_text("background\nwire\n")
     for k in range(8):
         write_png(Path(f"photos/{k}.png"), draw_lines(20 + k, (72, 96))[0])
-    adapt("photos", "--source", "sim", "--steps", "2", "--distill")
+    truth, taught, overrule = draw_lines(20, (72, 96))[1], [], train.overrule_labels
+    write_png(Path("labels/0.png"), truth)
+
+    def recorded(*arguments):
+        domain = overrule(*arguments)
+        taught.extend(domain.at(truth.shape).label_of(*place) for place in labeled_frames(domain))
+        return domain
+
+    monkeypatch.setattr(train, "overrule_labels", recorded)
+    adapt("photos", "--source", "sim", "--labels", "labels", "--steps", "2", "--distill")
+    assert len(taught) > 1
+    assert sum((ids & truth).sum() / (ids | truth).sum() > 0.6 for ids in taught) == 1
     assert cf.load_model(SMALL).classes == cf.load_model("mine").classes
     assert weights(SMALL) != weights("mine/.work/mobilenet")
 
