@@ -15,12 +15,13 @@ from crossfade.adaptation.footage import FOOTAGE, present_videos
 from crossfade.adaptation.layout import WORK
 from crossfade.config import paths
 from crossfade.config.load import FILE, parse, read_text
-from crossfade.config.presets import preset
+from crossfade.config.presets import preset, resolved_network
 from crossfade.config.project import create_project
 from crossfade.config.schema import NO_SOURCE, Params, read_params
-from crossfade.config.students import MEMORY_RECIPE, SMALL_NETWORK
+from crossfade.config.students import MEMORY_RECIPE, SMALL, SMALL_NETWORK
 from crossfade.data.label_space import OWN
 from crossfade.datasets.places import make_portable, with_places, within_project
+from crossfade.datasets.street.towns import street_classes
 from crossfade.errors import UserError
 from crossfade.io.files import atomic_path
 from crossfade.labels.classes.class_list import listed
@@ -106,7 +107,8 @@ def sections_of(config: AdaptConfig, seed: int, network: str = NETWORK, target: 
     if config.distilled is not None:
         continued.append(_given(config.distilled) | labels)
         own = {"pretraining": untrained} if config.source else {}  # without a source, no network is pretrained
-        networks[SMALL_NETWORK] = preset("networks", SMALL_NETWORK) | own
+        small = {"start": SMALL.for_streets} if all(street_classes(space)) else resolved_network(SMALL.network)
+        networks[SMALL_NETWORK] = small | own
     pair: dict[str, Any] = {"source": SOURCE if config.source else NO_SOURCE, "target": target}
     pair |= {"label_space": space.name, "size": [*config.size]}
     pair |= {} if config.flip is None else {"flip": config.flip}

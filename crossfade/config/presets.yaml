@@ -174,6 +174,10 @@ adapt:
     training: {optimizer: {encoder_multiplier: 0.1}}
   other_library:       # such a model has more to learn than one of crossfade's
     training: {steps: 800}
+  distilled_street:    # the small network starts from street-lite0, so it is only fine-tuned
+    distilled:
+      method: {batch_norm: {statistics: source, student: fixed}}
+      training: {optimizer: {head_multiplier: 3.0, frozen_stride: 8}}
   gpu:
     footage: {clips: 600}
     towns: {splits: {train: {videos: 400}}}

@@ -50,7 +50,7 @@ def test_a_finished_result_gets_a_small_model_which_follows_new_footage_until_it
         assert "The IoU between their masks" in said
     large, small, first = cf.load_model("mine"), cf.load_model(SMALL), weights(SMALL)
     assert (small.classes, small.colors.tolist(), small.network.memory) == (large.classes, large.colors.tolist(), None)
-    before, after = (cf.load_model(each).network.state_dict() for each in ("mine/.work/mobilenet", SMALL))
+    before, after = (cf.load_model(each).network.state_dict() for each in ("mine/.work/small", SMALL))
     moved = {(".encoder." in key, "running" in key) for key in before if not before[key].equal(after[key])}
     assert moved == {(True, False), (False, False), (False, True)}, "all but the encoder's statistics"
     assert main(["predict", "week2.mp4", "--model", SMALL, "--labels", "masks"]) == 0
@@ -87,7 +87,15 @@ def test_photos_are_distilled_with_a_source_and_a_labeled_frame(monkeypatch):
     assert len(taught) > 1
     assert sum((ids & truth).sum() / (ids | truth).sum() > 0.6 for ids in taught) == 1
     assert cf.load_model(SMALL).classes == cf.load_model("mine").classes
-    assert weights(SMALL) != weights("mine/.work/mobilenet")
+    assert weights(SMALL) != weights("mine/.work/small")
+
+
+def test_for_a_street_the_small_model_starts_from_the_bundled_one():
+    adapt("week1.mp4", "--classes", "road", "car", "sky", "--steps", "2", "--distill")
+    small = cf.load_model(SMALL)
+    assert small.classes == cf.load_model("mine").classes
+    assert small.description["trained_on"]["initial_weights"] == "model street-lite0"
+    assert weights(SMALL) != weights("mine/.work/small")
 
 
 def test_a_lost_class_and_one_that_was_not_compared_are_named():
