@@ -53,9 +53,19 @@ class Variant:
         return yaml.safe_dump(merged(values, {"networks": {SMALL_NETWORK: self.network}}), sort_keys=False)
 
 
+SOFT = {"teacher": {"offline": None}, "classes": 1.0}
 VARIANTS = {
     "distilled4": Variant(steps=4, frames=4),
     "distilled16": Variant(steps=16, frames=16),
+    "distilled_short": Variant(steps=1 / 12),
+    "distilled_few": Variant(frames=1 / 4),
+    "distilled_temporal": Variant(recipe={"method": {"weight": 0.1}}),
+    "distilled_source": Variant(recipe={"method": {"source_weight": 0.5}}),
+    # The large model reads every crop of these two, so they are short.
+    "distilled_soft": Variant(steps=1 / 12, recipe={"method": {"distillation": SOFT}}),
+    "distilled_affinities": Variant(steps=1 / 12, recipe={"method": {"distillation": SOFT | {"pair": 1.0}}}),
+    "distilled_lite0": Variant(network={"encoder": "tf_efficientnet_lite0"}),
+    "distilled_v3": Variant(network={"encoder": "mobilenetv3_small_100"}),
 }
 """Each is a row of the benchmark."""
 
@@ -74,7 +84,8 @@ def train_variant(result: Path, out: Path, seed: int, variant: Variant, labels: 
                 (work.root / part.name).symlink_to(part)
         (work.root / FILE).write_text(variant.applied((result / WORK / FILE).read_text()))
         params = read_params(work.root / FILE)
-        if params.recipe(DISTILLED).method.weight:  # the temporal loss needs optical flow, which a result may lack
+        config = params.recipe(DISTILLED).method
+        if config.weight or not config.offline:  # its clips need optical flow, which a result may lack
             footage = Manifest.load(work.data(FOOTAGE))
             estimate_data_set(footage, params.optical_flow[FOOTAGE], work.optical_flow(FOOTAGE))
             index_pair(work, PAIR, params.pairs[PAIR], check_frames=False)
