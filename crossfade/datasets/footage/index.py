@@ -102,7 +102,7 @@ def prepare(config: FootageConfig, folder: Path, workers: int = 1, *, score_all:
     # Labeled clips that are trained on may cover all of the footage, as they do a simulator's.
     is_covered = config.labels is not None and any(clip.video.split == "train" for clip in labeled)
     if len(found) < least and not is_covered:
-        raise _too_short_error(config, surveys, least)
+        raise _too_short_error(config, surveys, least, len(labeled))
     selected, splits = _select_batches(found, config, least - 1) if found else ([], [])
     splits = ["train"] * len(splits) if score_all else splits
     kept = [replace(clip.video, batch=config.batch_of(clip.source)) for clip in labeled]
@@ -233,8 +233,8 @@ def _find_unlabeled_clips(
     return parts
 
 
-def _too_short_error(config: FootageConfig, surveys: Sequence[Survey], least: int) -> TooShortError:
-    """Build the error for footage with fewer than `least` clips."""
+def _too_short_error(config: FootageConfig, surveys: Sequence[Survey], least: int, labeled: int) -> TooShortError:
+    """Build the error for footage with fewer than `least` clips beside the `labeled` ones."""
     first, *others = config.patterns
     footage = first + (f" and {len(others)} more" if others else "")
     longest = max(len(survey.times) for survey in surveys)
@@ -242,9 +242,10 @@ def _too_short_error(config: FootageConfig, surveys: Sequence[Survey], least: in
         return TooShortError(
             f"{footage} is too little: give at least {counted(least, 'photo')} without labels, or a video"
         )
+    taken = f", less the {counted(labeled, 'clip')} around labeled frames" if labeled else ""
     return TooShortError(
         f"{footage} is too short: {least * MIN_CLIP_FRAMES} frames without a cut are needed at {config.rate:g} "
-        f"frames a second, and the longest video has {longest}: add footage"
+        f"frames a second, and the longest video has {longest}{taken}: add footage"
     )
 
 
