@@ -60,46 +60,50 @@ validation:
 
 nav:
   - Home: index.md
-  - Get started:
-      - Install: install.md
-      - From videos to a model: own-footage.md
-      - From a simulator to a table: simulator-to-table.md
-      - Next week: next-week.md
-      - Thirty runs on a cluster: clusters.md
-  - How to:
-      - Check and improve a model:
-          - Did it help?: verdict.md
-          - Learn from a few labels: few-labels.md
-      - Use a model:
-          - Predict and deploy: deploy.md
-          - Load a model: use-a-model.md
-      - Run experiments:
-          - Your own data: own-data.md
-          - Published data sets: data-sets.md
-          - Bundled experiments: experiments.md
-          - params.yaml: params.md
-          - Compare runs: compare.md
-          - Extend: extend.md
+  - Manual:
+      - The pipeline:
+          - install.md
+          - simulator-to-table.md
+      - Data:
+          - own-data.md
+          - data-sets.md
+      - How it works:
+          - recipe.md
+          - Methods: methods/index.md
+      - Experiments:
+          - params.md
+          - experiments.md
+          - extend.md
       - Machines:
-          - GPUs: gpu.md
-          - Kubernetes and servers: servers.md
-          - Failures and resuming: reliability.md
-  - Results:
-      - Accuracy: results.md
-      - Speed: speed.md
-  - Methods:
-      - The default recipe: recipe.md
-      - All methods: methods/index.md
-      - STCL: methods/stcl.md
-      - Self-training and teachers: methods/self-training.md
-      - Video networks: methods/video-networks.md
+          - clusters.md
+          - gpu.md
+          - reliability.md
+      - Measurements:
+          - results.md
+          - speed.md
+      - One model:
+          - own-footage.md
+          - few-labels.md
+      - Deployment:
+          - deploy.md
+          - serve.md
   - Reference:
-      - Concepts and files: reference/concepts.md
-      - Command line: reference/command-line.md
-      - Formats and unusual files: reference/formats.md
-      - Keys of params.yaml: reference/params.md
-      - Environment variables: environment.md
+      - reference/concepts.md
+      - reference/command-line.md
+      - reference/params.md
+      - reference/formats.md
+      - reference/adapt.md
+      - reference/loading.md
+      - reference/prediction.md
+      - reference/machines.md
+      - reference/environment.md
+      - Kubernetes and servers: servers.md
       - Changelog: changelog.md
+      - Methods in detail:
+          - reference/recipe.md
+          - methods/stcl.md
+          - methods/self-training.md
+          - methods/video-networks.md
       - Options:
           - Experiments: reference/training.md
           - Data sets: reference/datasets.md

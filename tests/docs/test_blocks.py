@@ -22,12 +22,10 @@ from crossfade.pretrained import IMPORTERS
 from tasks.graph import read_graph
 
 NEEDS = {
-    ". .venv/bin/activate": "a shell",
     "cd": "a shell",
     "crossfade adapt": "minutes: tests/adaptation/test_adapt.py",
     "crossfade pick": "an adaptation: tests/adaptation/test_pick.py",
     "crossfade review": "a person at a browser: tests/review/test_command.py",
-    "crossfade evaluate own/detail_stcl/seed-0 --frames": "the project of docs/simulator-to-table.md",
     "crossfade compare": "results of all recipes: tests/test_smallest.py",
     "crossfade predict drive.mp4 --model unet": "a model of smp: tests/adaptation/test_model_families.py",
     "crossfade promote": "registered models: tests/adaptation/test_promote.py",
@@ -74,7 +72,8 @@ def project(tmp_path_factory) -> Path:
     recipes = PARAMS["recipes"] | {"stcl": {"network": "tiny", "method": METHOD}}
     (folder / "params.yaml").write_text(yaml.safe_dump(PARAMS | {"recipes": recipes}, sort_keys=False))
     (folder / "drives").mkdir()
-    for name in ("drive.mp4", "belt.mp4", "dive.mp4", "drives/1.mp4"):
+    folder.with_name("footage").mkdir()
+    for name in ("drive.mp4", "../footage/drive.mp4", "dive.mp4", "drives/1.mp4"):
         with VideoWriter(folder / name, 8.0) as writer:
             for _ in range(3):
                 writer.add(np.indices(SIZE, np.uint8)[[0, 1, 0]].transpose(1, 2, 0).copy())
@@ -110,7 +109,7 @@ def run(words: list[str], project: Path) -> None:
         assert verb != "train" or options.recipe in params.recipe_names
     else:
         small = ["tiny-random" if "/seed-" in word and "street/" not in word else word for word in arguments]
-        models = "adapted", "reefs", "reefs/models/distilled", "imported/tmanet", "street-lite0"
+        models = "adapted", "reefs", "adapted/models/distilled", "street-lite0"
         small = ["tiny-random" if word in models else word for word in small]
         small = [str(project / word.strip("/")) if word.startswith("/") else word for word in small]
         assert main([verb, *small]) == 0

@@ -16,11 +16,12 @@ from helpers.manual import PAGES, PARAMS, PROJECT, SIZE
 from safetensors.numpy import load_file
 
 from crossfade.cli.main import main
+from crossfade.config.presets import merged
 from crossfade.config.schema import check_params, read_params
 from crossfade.data.video.reader import open_frames
 from crossfade.errors import DownloadError
 
-EXPECTED = {"use-a-model": r"0\.\d+$", "verdict": r"Verdict\(answer='no clear difference'"}
+EXPECTED = {"deploy": r"\(64, 96\)$", "loading": r"0\.\d+$", "adapt": r"Verdict\(answer='no clear difference'"}
 """The beginning of what the Python of each page prints last."""
 
 EXAMPLES, EXTEND = PROJECT / "examples", PROJECT / "docs/extend.md"
@@ -68,6 +69,15 @@ def test_the_method_of_the_manual_trains(tmp_path):
     assert any((before[name] != after[name]).any() for name in before if name.endswith("weight"))
 
 
+def test_the_parameters_of_the_manual_are_valid_with_the_recipe_that_distills():
+    whole, added = (
+        yaml.safe_load(re.search(r"```yaml\n(.*?)```", (PROJECT / "docs" / page).read_text(), flags=re.DOTALL)[1])
+        for page in ("params.md", "reference/recipe.md")
+    )
+    params = check_params(yaml.safe_dump(merged(whole, added), sort_keys=False))
+    assert [*params.recipe_names] == ["detail_stcl", "detail_source", "distilled"]
+
+
 def test_the_thirty_runs_are_a_valid_experiment_for_the_belt(monkeypatch):
     monkeypatch.syspath_prepend(EXAMPLES)
     params = check_params((EXAMPLES / "thirty_runs.yaml").read_text())
@@ -104,7 +114,7 @@ def test_the_python_of_a_page_runs(page, project, monkeypatch, capsys):
     monkeypatch.setenv("CROSSFADE_DEVICE", "cpu")
     (source,) = re.findall(r"```python\n(.*?)```", page.read_text(), flags=re.DOTALL)
     frames = np.random.default_rng(0).integers(0, 255, (3, *SIZE, 3), dtype=np.uint8)
-    source = re.sub(r'"street/\w+/seed-0"', '"tiny-random"', source)
+    source = re.sub(r'"street/\w+/seed-0"|"adapted"', '"tiny-random"', source)
     source = source.replace('"drive.mp4"', "FRAMES").replace("steps=300", "steps=1, batch=2")
     source = source.replace("pair.classes)", "pair.classes, batch_norm={'batches': 1})")
     exec(compile(source, str(page), "exec"), {"FRAMES": list(frames)})

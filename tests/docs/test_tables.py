@@ -46,7 +46,7 @@ def test_every_key_of_params_yaml_is_explained(models):
 
 
 def test_every_experiment_is_listed_once():
-    listed = [name for row in rows("experiments.md", "# Experiments") for name in names(row[1])]
+    listed = [name for row in rows("experiments.md", "# Bundled experiments") for name in names(row[1])]
     superseded = {"street_hard", "street_stcl_parts"}  # by those on CamVid; they were released, and keep working
     assert sorted(name for name in listed if name in experiment_names()) == sorted({*experiment_names()} - superseded)
 
@@ -68,8 +68,9 @@ def cells(page: str, heading: str) -> dict[str, dict[str, str]]:
 
 def test_the_headline_table_has_the_figures_of_the_results():
     results = cells("results.md", "## From a simulator") | cells("results.md", "## From class names")
-    for name, _, *figures in rows("../README.md", "## What it gains"):
-        assert figures == [results[name].get(title, "") for title in ("U-Net", "control", "adapted")]
+    for name, _, tuned, *figures in rows("../README.md", "## What it gains"):
+        assert figures == [results[name].get(title, "") for title in ("control", "adapted")]
+        assert tuned == ("no" if results[name]["tuned here"] == "nothing" else "yes")
 
 
 def test_every_method_has_a_row():
@@ -77,14 +78,14 @@ def test_every_method_has_a_row():
 
 
 def test_every_kind_of_data_set_has_a_row():
-    assert {names(row[0])[0] for row in rows("data-sets.md", "# Data sets")} == set(DATASETS)
+    assert {names(row[0])[0] for row in rows("data-sets.md", "# Published data sets")} == set(DATASETS)
 
 
 def test_environment_variables_are_read():
     code = "".join(
         path.read_text() for folder in ("crossfade", "tasks", "flows") for path in (DOCS.parent / folder).rglob("*.py")
     )
-    named = {name for row in rows("environment.md", "# Environment variables") for name in names(row[0])}
+    named = {name for row in rows("reference/environment.md", "# Environment variables") for name in names(row[0])}
     ours = {name for name in named if name.startswith("CROSSFADE_")}
     assert ours == set(re.findall(r'"(CROSSFADE_[A-Z_]+)"', code))
 

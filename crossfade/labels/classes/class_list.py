@@ -1,7 +1,7 @@
 """The user's own classes: names, with the ids and colors that they have in label images.
 
 A project holds such a list in params.yaml (`label_spaces`) or in a file. `read_classes` is the one reader of these
-files for all commands; docs/own-data.md lists the forms that it reads.
+files for all commands; docs/reference/formats.md lists the forms that it reads.
 """
 
 import os
