@@ -14,7 +14,7 @@ from crossfade.data.clip import IGNORE
 from crossfade.data.images import read_image, read_label
 from crossfade.data.spacing import spread_evenly
 from crossfade.errors import UserError
-from crossfade.io.files import read_json, write_png
+from crossfade.io.files import atomic_folder, read_json, write_png
 
 FOLDERS = (
     "indoor_sim", "indoor_real", "desk_sim", "desk_real", "underwater", "aerial", "crops", "davis", "xiph", "cctv",
@@ -28,11 +28,20 @@ DRIVE_CLASSES = (
     "road sign or signal", "railing", "motor vehicle", "walking people", "cyclist",
 )  # fmt: skip
 """CamVid's classes under names that no street table has, so that no rendered town helps."""
+STREETS = {"0016E5": "camvid", "0001TP": "camvid_dusk", "CARLA": "carla_drive", drives.CLIP: "camvid_clip"}
+"""The sets in which the drives have CamVid's own class names."""
+MOVING = {
+    "person", "pedestrian", "bicyclist", "animal", "car", "vehicle", "boat", "racing gate", "apple", "orange", "banana",
+    "leaf",
+}  # fmt: skip
+"""The classes of things that move through the picture."""
 CAR_PARTS = ("background", "bumper", "glass", "door", "light", "hood", "mirror", "trunk", "wheel")
 """The car parts without their sides."""
 CAR_SIZE, SOURCE_CARS, SOURCE_CROPS = (512, 512), 60, 8
 OWN_SOURCES = {"vessels": 14, "cracks": 30, "membranes": 8}
 """The sets whose first half gives so many frames of the source, and the rest of it the footage."""
+BELT = {"belt_sim": (False, 40, 1), "belt_real": (True, 6, 50)}
+"""The demo's conveyor belt: whether a set looks like footage, its clips, and the frames of each."""
 
 
 @dataclass(frozen=True)
@@ -54,6 +63,16 @@ class LabeledSet:
     def second_half(self) -> "LabeledSet":
         return replace(self, pairs=self.pairs[self.half or len(self.pairs) // 2 :], half=None)
 
+    def read_ids(self, file: Path) -> np.ndarray:
+        ids = read_label(file.parent, file.name)
+        return np.where(ids < len(self.classes), ids, np.uint8(IGNORE))
+
+    def split_clips(self) -> tuple["LabeledSet", "LabeledSet"]:
+        """The first half of the clips, and the others."""
+        clips = sorted({image.parent for image, _ in self.pairs})
+        first = [pair for pair in self.pairs if pair[0].parent in clips[: (len(clips) + 1) // 2]]
+        return replace(self, pairs=first), replace(self, pairs=[pair for pair in self.pairs if pair not in first])
+
     def as_videos(self, folder: Path) -> list[Path]:
         """Link the images, and nothing else, into one folder for each folder that they are from."""
         for image, _ in self.pairs:
@@ -65,31 +84,42 @@ class LabeledSet:
         for image, label in self.pairs:
             _link(image, folder / "images" / image.name)
             if not (file := folder / "labels" / label.name).is_file():
-                ids = read_label(label.parent, label.name)
-                write_png(file, np.where(ids < len(self.classes), ids, np.uint8(IGNORE)))
+                write_png(file, self.read_ids(label))
         return folder
 
 
 class _Sets(dict[str, LabeledSet]):
+    def __init__(self, work: Path) -> None:
+        self._work = work
+
     def __missing__(self, name: str) -> LabeledSet:
+        if name in BELT:
+            return _belt(self._work / name, *BELT[name])
         raise UserError(
-            f"--domains has no set {name}: add it (python -m benchmarks.build_sets), or choose other --cases"
+            f"the set {name} is missing: give its folder by --domains, --camvid, --carla or --car-parts "
+            "(see benchmarks/README.md), or leave it out"
         )
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
-    drives.add_arguments(parser)
-    parser.add_argument("--domains", type=Path, required=True, help="sets with images/, labels/ and classes.txt")
-    parser.add_argument("--car-parts", type=Path, required=True, help="a clone of dsmlr/Car-Parts-Segmentation")
+    parser.add_argument("--domains", type=Path, help="sets with images/, labels/ and classes.txt")
+    parser.add_argument("--camvid", type=Path, help="CamVid in SegNet's layout")
+    parser.add_argument("--carla", type=Path, help="a drive of CARLA in that layout, as `val`")
+    parser.add_argument("--car-parts", type=Path, help="a clone of dsmlr/Car-Parts-Segmentation")
+    parser.add_argument("--work", type=Path, required=True, help="keeps models and scores, so that a run resumes")
 
 
 def find_sets(options: argparse.Namespace) -> dict[str, LabeledSet]:
-    """The sets by name; one that `--domains` lacks is an error only when it is asked for."""
-    found = _Sets({name: _folder(options.domains / name) for name in FOLDERS if (options.domains / name).is_dir()})
-    for name, drive in drives.find_drives(options).items():
+    """The sets by name; a missing one is an error only when it is asked for."""
+    found = _Sets(options.work.absolute())
+    if options.domains:
+        found |= {name: _folder(options.domains / name) for name in FOLDERS if (options.domains / name).is_dir()}
+    for name, drive in drives.find_drives(options.camvid, options.carla).items():
         found[name] = LabeledSet(DRIVE_CLASSES, [*zip(drive.frames, drive.labels, strict=True)])
-    for name, part, count in (("cars", "testset", 100), ("other_cars", "trainingset", SOURCE_CARS)):
-        found[name] = _car_parts(options.car_parts / part, count, options.work.absolute() / name)
+        found[STREETS[name]] = replace(found[name], classes=drives.CLASSES.classes)
+    if options.car_parts:
+        for name, part, count in (("cars", "testset", 100), ("other_cars", "trainingset", SOURCE_CARS)):
+            found[name] = _car_parts(options.car_parts / part, count, options.work.absolute() / name)
     if crops := found.get("crops"):
         found["first_crops"] = replace(crops, pairs=crops.pairs[:SOURCE_CROPS])
         # The first half has none of the source's frames.
@@ -98,8 +128,8 @@ def find_sets(options: argparse.Namespace) -> dict[str, LabeledSet]:
         if whole := found.get(name):
             found[f"first_{name}"] = replace(whole, pairs=whole.pairs[:count])
             found[f"later_{name}"] = replace(whole, pairs=whole.pairs[count:], half=len(whole.first_half.pairs) - count)
-    found["camvid"] = replace(found["0016E5"], classes=drives.CLASSES.classes)
-    found["camvid_clip"] = replace(found[drives.CLIP], classes=drives.CLASSES.classes)
+    for name in found.keys() & {"cctv", "davis", "xiph"}:
+        found[f"some_{name}"], found[f"other_{name}"] = found[name].split_clips()
     return found
 
 
@@ -112,6 +142,20 @@ def _folder(root: Path) -> LabeledSet:
         raise UserError(f"there are no images in {root / 'images'}: correct --domains")
     labels = [root / "labels" / image.relative_to(root / "images").with_suffix(".png") for image in images]
     return LabeledSet((root / "classes.txt").read_text().splitlines(), [*zip(images, labels, strict=True)])
+
+
+def _belt(root: Path, is_real: bool, clips: int, frames: int) -> LabeledSet:
+    if not root.is_dir():
+        from examples import render_belt  # no other set needs that folder
+
+        with atomic_folder(root) as new:
+            for clip in range(clips):
+                for k, (image, ids) in enumerate(render_belt.clip((1 + is_real, clip), frames, is_real)):
+                    name = f"clip{clip:02d}/{clip:02d}_{k:03d}.png"
+                    write_png(new / "images" / name, image)
+                    write_png(new / "labels" / name, ids)
+            (new / "classes.txt").write_text("\n".join(render_belt.CLASSES))
+    return _folder(root)
 
 
 def _car_parts(root: Path, count: int, folder: Path) -> LabeledSet:

@@ -13,9 +13,11 @@ from crossfade.config.schema import read_params
 from crossfade.evaluation.tradeoff import Tradeoff
 from crossfade.io.files import write_png
 from crossfade.models.weight_files import module_hash
+from crossfade.pipeline import train
 from crossfade.pipeline.evaluate import score
 from crossfade.pipeline.train import train_recipe
 from crossfade.pipeline.workspace import Workspace
+from crossfade.teachers.select import labeled_frames
 from crossfade.training.config import Runtime
 
 NAMES, SMALL = ("--classes", "water", "reef", "fish", "--steps", "3"), "mine/models/distilled"
@@ -48,7 +50,7 @@ def test_a_finished_result_gets_a_small_model_which_follows_new_footage_until_it
         assert "The IoU between their masks" in said
     large, small, first = cf.load_model("mine"), cf.load_model(SMALL), weights(SMALL)
     assert (small.classes, small.colors.tolist(), small.network.memory) == (large.classes, large.colors.tolist(), None)
-    before, after = (cf.load_model(each).network.state_dict() for each in ("mine/.work/mobilenet", SMALL))
+    before, after = (cf.load_model(each).network.state_dict() for each in ("mine/.work/small", SMALL))
     moved = {(".encoder." in key, "running" in key) for key in before if not before[key].equal(after[key])}
     assert moved == {(True, False), (False, False), (False, True)}, "all but the encoder's statistics"
     assert main(["predict", "week2.mp4", "--model", SMALL, "--labels", "masks"]) == 0
@@ -67,14 +69,33 @@ def test_a_project_from_the_result_trains_the_same_small_model_at_its_own_size()
     assert "The IoU between their masks" in score(place, params, "own", "distilled", 0, "cpu")
 
 
-def test_photos_are_distilled_with_a_source():
+def test_photos_are_distilled_with_a_source_and_a_labeled_frame(monkeypatch):
     write_source(Path("sim"), (72, 96))
     Path("sim/classes.txt").write_text("background\nwire\n")
     for k in range(8):
         write_png(Path(f"photos/{k}.png"), draw_lines(20 + k, (72, 96))[0])
-    adapt("photos", "--source", "sim", "--steps", "2", "--distill")
+    truth, taught, overrule = draw_lines(20, (72, 96))[1], [], train.overrule_labels
+    write_png(Path("labels/0.png"), truth)
+
+    def recorded(*arguments):
+        domain = overrule(*arguments)
+        taught.extend(domain.at(truth.shape).label_of(*place) for place in labeled_frames(domain))
+        return domain
+
+    monkeypatch.setattr(train, "overrule_labels", recorded)
+    adapt("photos", "--source", "sim", "--labels", "labels", "--steps", "2", "--distill")
+    assert len(taught) > 1
+    assert sum((ids & truth).sum() / (ids | truth).sum() > 0.6 for ids in taught) == 1
     assert cf.load_model(SMALL).classes == cf.load_model("mine").classes
-    assert weights(SMALL) != weights("mine/.work/mobilenet")
+    assert weights(SMALL) != weights("mine/.work/small")
+
+
+def test_for_a_street_the_small_model_starts_from_the_bundled_one():
+    adapt("week1.mp4", "--classes", "road", "car", "sky", "--steps", "2", "--distill")
+    small = cf.load_model(SMALL)
+    assert small.classes == cf.load_model("mine").classes
+    assert small.description["trained_on"]["initial_weights"] == "model street-lite0"
+    assert weights(SMALL) != weights("mine/.work/small")
 
 
 def test_a_lost_class_and_one_that_was_not_compared_are_named():
