@@ -109,7 +109,7 @@ class PredictedFrame:
     def detections(self) -> dict[str, Any]:
         """Return the arguments of `supervision.Detections`: a mask for each class that is seen, except a background.
 
-        Example:
+        Examples:
             >>> labels = np.array([[0, 1, 1], [0, 1, 1]], np.uint8)
             >>> frame, confidence = np.zeros((2, 3, 3), np.uint8), np.ones((2, 3), np.float32)
             >>> found = PredictedFrame(frame, labels, confidence, classes=("background", "fish")).detections()
@@ -171,7 +171,7 @@ def load_model(
     Raises:
         UserError: there is no such model, its folder is damaged, or a module does not return class scores per pixel.
 
-    Example:
+    Examples:
         >>> model = load_model("tiny-random")
         >>> model.label_space, model.size, model.classes[:3]
         ('camvid11', (96, 128), ('sky', 'building', 'pole'))
@@ -191,7 +191,7 @@ def load_model(
 def describe(model: Model) -> str:
     """Describe a model's input size, normalization, output and classes, and where each setting comes from.
 
-    Example:
+    Examples:
         >>> module = nn.Conv2d(3, 2, 1)
         >>> print(describe(load_model(module, classes=["road", "sky"], size=(96, 128), mean=[0.5], std=[0.25])))
         model: Conv2d, 0.0 million parameters
@@ -283,7 +283,7 @@ def predict(
         UserError: the video cannot be read, a frame has the wrong shape or type, the device does not exist, or
             there is no teacher for key frames.
 
-    Example:
+    Examples:
         >>> frames = [np.zeros((48, 64, 3), np.uint8)] * 2
         >>> for result in predict(load_model("tiny-random"), frames, device="cpu"):
         ...     print(result.labels.shape, result.confidence.dtype, bool((result.confidence <= 1).all()))
@@ -384,7 +384,7 @@ def evaluate(
     Raises:
         UserError: the model has other classes than the labels, or a frame, a label or optical flow cannot be read.
 
-    Example:
+    Examples:
         >>> pair = DomainPair.open(Workspace("."), "street")
         >>> result = evaluate(load_model("tiny-random"), pair.evaluation, device="cpu")
         >>> 0 <= result.metrics["miou"] < 0.5
@@ -514,7 +514,7 @@ def adapt(
     Raises:
         UserError: the model or a video cannot be used, none of the classes is known, or `out` holds something else.
 
-    Example:
+    Examples:
         >>> module = nn.Sequential(nn.Conv2d(3, 8, 3, padding=1), nn.BatchNorm2d(8), nn.ReLU(), nn.Conv2d(8, 3, 1))
         >>> given = {"classes": ["road", "car", "sky"], "size": (48, 64)}
         >>> adapted = adapt(module, "drive.mp4", out="adapted", **given)  # doctest: +ELLIPSIS

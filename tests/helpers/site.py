@@ -14,7 +14,7 @@ def built_site(common: Path) -> Path:
     folder, built = common / "site", common / "site-is-built"
     with FileLock(common / "site.lock"):
         if not built.is_file():
-            command = [sys.executable, "-m", "mkdocs", "build", "--strict", "--quiet", "--site-dir", str(folder)]
+            command = [sys.executable, "-m", "mkdocs", "build", "--strict", "--site-dir", str(folder)]
             environment = {**os.environ, "NO_MKDOCS_2_WARNING": "1"}
             done = subprocess.run(command, cwd=PROJECT, env=environment, capture_output=True, text=True, check=False)
             assert done.returncode == 0, done.stdout + done.stderr
