@@ -74,7 +74,7 @@ def test_every_exported_name_exists_and_functions_are_documented():
         assert name in dir(crossfade)
     for name in ("load_model", "predict", "evaluate", "adapt", "build_method"):
         text = getattr(crossfade, name).__doc__
-        assert all(part in text for part in ("Args:", "Raises:", "Example:")), name
+        assert all(part in text for part in ("Args:", "Raises:", "Examples:")), name
     with pytest.raises(AttributeError, match="no attribute 'trainer'"):
         _ = crossfade.trainer
 

@@ -136,7 +136,7 @@ class Evaluation:
         by_frame: for each labeled frame, its video's name and (3, K) pixel counts for the scored classes: true
             positives, labeled pixels and predicted pixels.
 
-    Example:
+    Examples:
         >>> pair = DomainPair.open(Workspace("."), "street")
         >>> result = evaluate(load_model("tiny-random"), pair.evaluation, device="cpu")
         >>> result.save("scores")

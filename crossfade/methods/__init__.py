@@ -65,7 +65,7 @@ def build_method(
         pydantic.ValidationError: An option is unknown or its value is out of range.
         TypeError: Both validated options and further options are given.
 
-    Example:
+    Examples:
         >>> model = load_model("tiny-random")
         >>> method = build_method("self_training", model.network, model.classes)
         >>> method.rule

@@ -46,7 +46,7 @@ class Model:
         description: the content of model.json, with the keys of the current version.
         folder: the folder that `crossfade.load_model` has read it from; None if there is none.
 
-    Example:
+    Examples:
         >>> import crossfade
         >>> model = crossfade.load_model("tiny-random")
         >>> model.colors.shape, model.steady, model.with_steady(True).steady

@@ -51,7 +51,7 @@ class DomainPair:
         Raises:
             UserError: params.yaml has no such pair, or the pair has not been indexed and its data cannot be rendered.
 
-        Example:
+        Examples:
             >>> pair = DomainPair.open(Workspace("."), "street")
             >>> pair.classes[:3], len(pair.evaluation.videos) > 0
             (('sky', 'building', 'pole'), True)

@@ -56,7 +56,7 @@ class Trainer:
         runtime: the settings that cannot, such as the device and logging intervals.
         tracker: receives losses and figures from the first process.
 
-    Example:
+    Examples:
         >>> pair = DomainPair.open(Workspace("."), "street")
         >>> method = build_method("supervised", load_model("tiny-random").network, pair.classes)
         >>> Trainer(TrainingConfig(steps=2, batch=2), Runtime(device="cpu")).fit(method, pair, seed=0)
