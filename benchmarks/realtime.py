@@ -17,6 +17,7 @@ from functools import partial
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
+import numpy as np
 import onnx
 import torch
 from torch import Tensor
@@ -25,7 +26,7 @@ import crossfade as cf
 from benchmarks.drives import Drive, as_teacher, print_table, scores
 from crossfade.data.dataset import frame_to_tensor
 from crossfade.data.video.reader import open_frames
-from crossfade.inference.enlarging import labels_at
+from crossfade.inference.enlarging import label_map
 from crossfade.inference.export import export
 from crossfade.inference.exported import load_exported
 from crossfade.inference.graphs import Run
@@ -107,9 +108,9 @@ def _loaded(files: dict[str, Path]) -> Iterator[tuple[str, Run]]:
             yield f"{name}, {NAMES[runtime]}", load_onnx(file, [onnx.load(file).graph.input[0].name], runtime)
 
 
-def _labels(to_logits: Callable[[], list[Tensor]]) -> Tensor:
+def _labels(to_logits: Callable[[], list[Tensor]]) -> np.ndarray:
     """Compute class ids as `predict` does."""
-    return labels_at(to_logits()[0], SIZE, False)
+    return label_map(to_logits()[0], SIZE, False)
 
 
 def _peer_graphs(peer: Path, frame: Tensor, folder: Path) -> tuple[dict[str, Path], dict[str, Path]]:

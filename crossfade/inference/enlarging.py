@@ -1,15 +1,16 @@
 """Class ids and their confidence at the size of a frame, from logits at the stride of a network."""
 
-import cv2
+from functools import lru_cache
+from typing import NamedTuple
+
 import numpy as np
 import torch
-import torch.nn.functional as F
 from torch import Tensor
 
 from crossfade.models.frame.base import best_classes, upsample
 
-MAX_PIXELS = 1 << 18
-"""So many pixels are interpolated at once, which bounds the memory for a large photo."""
+MAX_VALUES = 1 << 18
+"""About so many values are interpolated at once, which bounds the memory for a large photo."""
 
 
 @torch.inference_mode()
@@ -17,39 +18,98 @@ def labels_at(logits: Tensor, size: tuple[int, int], align_corners: bool) -> Ten
     """Resize logits (B, K, h, w) to `size` and return the class ids (B, H, W), int64; see `VideoNetwork.enlarged`."""
     if logits.device.type != "cpu" or logits.shape[-2:] == size:
         return best_classes(upsample(logits, size, align_corners))
-    return torch.stack([_upsampled_argmax(maps, size, align_corners) for maps in logits.float()])
+    labels = [_upsampled_argmax(maps, size, align_corners) for maps in logits.float().numpy()]
+    return torch.from_numpy(np.stack(labels, dtype=np.int64))
 
 
-def _upsampled_argmax(maps: Tensor, size: tuple[int, int], align_corners: bool) -> Tensor:
-    """Return the argmax (H, W), int64, of K maps (K, h, w) after bilinear resizing to `size`.
+@torch.inference_mode()
+def label_map(logits: Tensor, size: tuple[int, int], align_corners: bool) -> np.ndarray:
+    """Return `labels_at` of one frame's logits (1, K, h, w) as (H, W) uint8, on a CPU without the detour over int64."""
+    if logits.device.type != "cpu":
+        return labels_at(logits, size, align_corners)[0].to("cpu", torch.uint8).numpy()
+    return _upsampled_argmax(logits[0].float().numpy(), size, align_corners).astype(np.uint8, copy=False)
 
-    A map that is the highest at four neighboring cells is the highest everywhere between them, so the maps are
-    interpolated only at the borders between classes.
+
+class _Spans(NamedTuple):
+    """A linear resizing along one axis, as N spans of pixels that lie between the same two values.
+
+    Attributes:
+        ends: (2, N), the indices of these values.
+        lengths: (N,), the number of pixels.
+        pixels: (P, N), their indices; a span with fewer than P repeats its last pixel.
+        weights: (P, N), the weight of the second value at each of them.
     """
-    (top, down), (left, right) = (
-        _interpolation_weights(length, wanted, align_corners)
-        for length, wanted in zip(maps.shape[1:], size, strict=True)
-    )
-    maps = F.pad(maps[None], (0, 1, 0, 1), mode="replicate")[0]
-    best = _argmax(maps.flatten(1).numpy()).astype(np.int16).reshape(maps.shape[1:])
-    first, stride = best[:-1, :-1], best.shape[1]
-    agreed = (first == best[1:, :-1]) & (first == best[:-1, 1:]) & (first == best[1:, 1:])
-    labels = np.where(agreed, first, np.int16(-1)).take(left, 1).take(top, 0).ravel()
-    borders, cells = np.flatnonzero(labels < 0), torch.from_numpy(cv2.transpose(maps.flatten(1).numpy()))
-    for first_place in range(0, len(borders), MAX_PIXELS):
-        places = borders[first_place : first_place + MAX_PIXELS]
-        row, column = np.divmod(places, size[1])
-        corner, y, x = (top * stride)[row] + left[column], down[row], right[column]
-        corners = np.stack((corner, corner + 1, corner + stride, corner + stride + 1), 1)
-        shares = np.stack(((1 - y) * (1 - x), (1 - y) * x, y * (1 - x), y * x), 1)
-        mixed = F.embedding_bag(
-            torch.from_numpy(corners),
-            cells,
-            per_sample_weights=torch.from_numpy(shares),
-            mode="sum",
-        )
-        labels[places] = _argmax(cv2.transpose(mixed.numpy()))
-    return torch.from_numpy(labels.astype(np.int64)).view(size)
+
+    ends: np.ndarray
+    lengths: np.ndarray
+    pixels: np.ndarray
+    weights: np.ndarray
+
+
+@lru_cache(16)
+def _spans(length: int, wanted: int, align_corners: bool) -> _Spans:
+    if align_corners:
+        places = np.arange(wanted) * ((length - 1) / max(wanted - 1, 1))
+    else:
+        places = (np.arange(wanted) + 0.5) * (length / wanted) - 0.5
+    before, starts, lengths = np.unique(np.floor(places).astype(np.intp), return_index=True, return_counts=True)
+    pixels = starts + np.minimum(np.arange(lengths.max())[:, None], lengths - 1)
+    ends = np.stack([before, before + 1]).clip(0, length - 1)
+    return _Spans(ends, lengths, pixels, (places[pixels] - before).astype(np.float32))
+
+
+def _upsampled_argmax(maps: np.ndarray, size: tuple[int, int], align_corners: bool) -> np.ndarray:
+    """Return the argmax (H, W) of K maps (K, h, w) after bilinear resizing to `size`.
+
+    A map that is the highest at the four corners of a cell is the highest everywhere in it, so the maps are
+    interpolated only in the cells at the borders between classes.
+    """
+    count, height, width = maps.shape
+    values = np.ascontiguousarray(maps).reshape(count, -1)
+    best = _argmax(values).reshape(height, width)
+    if best.shape == size:
+        return best
+    rows, columns = _spans(height, size[0], align_corners), _spans(width, size[1], align_corners)
+    winners = best.take(columns.ends, 1).take(rows.ends, 0)  # (2, rows, 2, columns)
+    labels = winners[0, :, 0].repeat(columns.lengths, 1).repeat(rows.lengths, 0)
+    borders = np.flatnonzero((winners != winners[:1, :, :1]).any((0, 2)))
+    at_once = max(1, MAX_VALUES // max(len(rows.pixels) * len(columns.pixels), count))
+    for first in range(0, len(borders), at_once):
+        y, x = np.divmod(borders[first : first + at_once], len(columns.lengths))
+        corners = (rows.ends.take(y, 1)[:, None] * width + columns.ends.take(x, 1)).reshape(4, -1)
+        pixels = rows.pixels.take(y, 1)[:, None] * size[1] + columns.pixels.take(x, 1)
+        down, right = rows.weights.take(y, 1), columns.weights.take(x, 1)
+        labels.ravel()[pixels] = _argmax_in_cells(values.take(corners, 1), best.take(corners), down, right)
+    return labels
+
+
+def _argmax_in_cells(values: np.ndarray, winners: np.ndarray, down: np.ndarray, right: np.ndarray) -> np.ndarray:
+    """Return the argmax (P, Q, N) in N cells, given the values (K, 4, N) at their corners and the argmax (4, N) there.
+
+    `down` (P, N) and `right` (Q, N) are the weights of `_Spans`. A class that is below another one at all four corners
+    wins nowhere in a cell, which leaves two classes in most cells.
+    """
+    cells = np.arange(values.shape[2])
+    is_left = np.ones_like(values[:, 0], bool)
+    for winner in winners:
+        is_left &= ~(values < np.ascontiguousarray(values[winner, :, cells].T)).all(1)
+
+    def next_class(cells: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
+        """Take the lowest class that is left in each of some cells, and interpolate it."""
+        classes = _argmax(is_left.take(cells, 1))
+        is_left[classes, cells] = False
+        corner, y, x = values[classes, :, cells].T.copy(), down.take(cells, 1)[:, None], right.take(cells, 1)
+        top, bottom = corner[::2, None] * (1 - x) + corner[1::2, None] * x
+        return classes, top * (1 - y) + bottom * y
+
+    (first, highest), (second, other) = next_class(cells), next_class(cells)
+    labels = first + (other > highest) * (second - first)  # the classes come in rising order, and `np.where` is slow
+    np.maximum(highest, other, out=highest)
+    while len(cells := np.flatnonzero(is_left.any(0))):
+        (classes, other), so_far = next_class(cells), highest.take(cells, 2)
+        labels[..., cells] = np.maximum(labels.take(cells, 2), (other > so_far) * classes)
+        highest[..., cells] = np.maximum(so_far, other)
+    return labels
 
 
 def _argmax(values: np.ndarray) -> np.ndarray:
@@ -58,16 +118,6 @@ def _argmax(values: np.ndarray) -> np.ndarray:
     ranks = np.arange(last, -1, -1, dtype=np.min_scalar_type(last))[:, None]
     found: np.ndarray = last - ((values == values.max(0)) * ranks).max(0)
     return found
-
-
-def _interpolation_weights(length: int, wanted: int, align_corners: bool) -> tuple[np.ndarray, np.ndarray]:
-    """For a linear resizing from `length` to `wanted` values, return each left index and its neighbor's weight."""
-    if align_corners:
-        places = np.arange(wanted) * ((length - 1) / max(wanted - 1, 1))
-    else:
-        places = ((np.arange(wanted) + 0.5) * (length / wanted) - 0.5).clip(0, length - 1)
-    before = places.astype(np.int32)
-    return before, (places - before).astype(np.float32)
 
 
 @torch.inference_mode()

@@ -11,7 +11,7 @@ from helpers.toy_training import ToyNetwork
 from helpers.toy_video import COLORS, reader, scene
 
 from crossfade.inference.averaging import AveragedStream, AveragingConfig, WindowedStream
-from crossfade.inference.enlarging import labels_at
+from crossfade.inference.enlarging import label_map, labels_at
 from crossfade.inference.runner import frame_logits
 from crossfade.inference.stream import estimated_optical_flow, stream
 from crossfade.models.frame.base import upsample
@@ -214,6 +214,18 @@ def test_labels_at_another_size_are_those_of_the_enlarged_logits(size, align_cor
     assert torch.equal(labels_at(logits, size, align_corners), upsample(logits, size, align_corners).argmax(1))
     logits[:, 3] = 9  # everywhere
     assert labels_at(logits, size, align_corners).unique().tolist() == [3]
+
+
+@pytest.mark.parametrize("classes", [1, 2, 40, 300])
+@pytest.mark.parametrize("grid", [(1, 1), (1, 7), (6, 9), (50, 4), (37, 53)])
+def test_enlarged_noise_has_the_best_class_everywhere_also_one_that_wins_at_no_corner(classes, grid, monkeypatch):
+    monkeypatch.setattr("crossfade.inference.enlarging.MAX_VALUES", 100 * classes)
+    torch.manual_seed(0)
+    logits, size = torch.randn(1, *grid, classes).permute(0, 3, 1, 2).requires_grad_(), (37, 53)
+    labels, full = labels_at(logits, size, False), upsample(logits.detach(), size)
+    torch.testing.assert_close(full.gather(1, labels[:, None])[:, 0], full.amax(1))
+    assert np.array_equal(label_map(logits, size, False), labels[0].byte())
+    assert torch.equal(labels_at(logits.repeat(1, 2, 1, 1), size, False), labels), "the first of equal classes wins"
 
 
 @pytest.mark.parametrize("validity", [True, False])
