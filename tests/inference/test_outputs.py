@@ -2,10 +2,12 @@
 
 import codecs
 import csv
+import io
 import re
 from dataclasses import replace
 from pathlib import Path
 
+import cv2
 import numpy as np
 import pandas as pd
 import pytest
@@ -19,6 +21,7 @@ import crossfade as cf
 from crossfade.cli.main import main
 from crossfade.data.video.writer import VideoWriter
 from crossfade.errors import UserError
+from crossfade.inference.outputs.masks import palette_png
 from crossfade.inference.outputs.polygons import regions_of
 from crossfade.inference.predict import Request, predict_video
 from crossfade.io.files import read_json, write_png
@@ -151,3 +154,14 @@ def test_a_mistake_leaves_nothing_behind(outputs, message):
     with pytest.raises(UserError, match=message):
         predict(**outputs)
     assert [*Path().iterdir()] == [Path("photos")]
+
+
+@pytest.mark.parametrize(("size", "classes"), [((1, 1), 1), ((5, 3), 2), ((300, 401), 256)])
+def test_pillow_reads_the_ids_of_a_mask_and_opencv_its_colors(size, classes):
+    random = np.random.default_rng(0)
+    labels, colors = random.integers(0, classes, size, np.uint8).T, random.integers(0, 256, (classes, 3), np.uint8)
+    content = palette_png(labels, colors)
+    Image.open(io.BytesIO(content)).verify()
+    assert np.array_equal(Image.open(io.BytesIO(content)), labels)
+    assert np.array_equal(cv2.imdecode(np.frombuffer(content, np.uint8), cv2.IMREAD_COLOR)[..., ::-1], colors[labels])
+    assert Image.open(io.BytesIO(content)).getpalette() == colors.ravel().tolist()

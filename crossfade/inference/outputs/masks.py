@@ -1,15 +1,16 @@
 """Write a PNG of class ids for each frame: as gray values, or as the indices of a palette."""
 
-import io
+import struct
+import zlib
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 from typing import TextIO, final
 
-from PIL import Image
+import numpy as np
 
 from crossfade.inference.inputs import InputFrames
-from crossfade.inference.outputs.base import Output, Segmented, Video, Write, put
+from crossfade.inference.outputs.base import Output, Video, Write, put
 from crossfade.io.files import png_bytes, write_json
 from crossfade.models.checkpoint_io import Model
 
@@ -38,14 +39,7 @@ class Masks(Output):
     @contextmanager
     def writer(self, folder: Path, lines: TextIO, video: Video) -> Iterator[Write]:
         """See Output."""
-
-        def write(frame: Segmented) -> None:
-            mask, content = Image.fromarray(frame.labels), io.BytesIO()
-            mask.putpalette(self._model.colors.tobytes())
-            mask.save(content, "PNG", bits=8)
-            put(folder / f"{frame.name}.png", content.getvalue())
-
-        yield write
+        yield lambda frame: put(folder / f"{frame.name}.png", palette_png(frame.labels, self._model.colors))
 
     def summarize(self, folder: Path, parts: Sequence[Path]) -> list[str]:
         """See Output."""
@@ -55,6 +49,28 @@ class Masks(Output):
         ]
         write_json(folder / CLASSES, {"classes": classes})
         return []
+
+
+def palette_png(labels: np.ndarray, colors: np.ndarray) -> bytes:
+    """Encode class ids (H, W) as a PNG with the palette `colors` (K, 3); both are uint8.
+
+    A row of a mask is nearly the row above it, so their difference is run-length encoded. That takes a third of the
+    time that Pillow needs, and OpenCV writes no palette.
+    """
+    height, width = labels.shape
+    bits, indexed_color, filter_up = 8, 3, 2  # as the PNG standard numbers them
+    rows = np.empty((height, 1 + width), np.uint8)
+    rows[:, 0], rows[0, 1:] = filter_up, labels[0]
+    np.subtract(labels[1:], labels[:-1], out=rows[1:, 1:])
+    compressor = zlib.compressobj(strategy=zlib.Z_RLE)
+    chunks = (
+        b"IHDR" + struct.pack(">IIBB3x", width, height, bits, indexed_color),
+        b"PLTE" + colors[:256].tobytes(),
+        b"IDAT" + compressor.compress(rows.data) + compressor.flush(),
+        b"IEND",
+    )
+    framed = ((len(chunk) - 4).to_bytes(4) + chunk + zlib.crc32(chunk).to_bytes(4) for chunk in chunks)
+    return b"\x89PNG\r\n\x1a\n" + b"".join(framed)
 
 
 def ids_by_name(model: Model) -> dict[str, list[int]]:
