@@ -24,9 +24,11 @@ from crossfade.errors import UserError
 from crossfade.frozen.encoder import find_frozen_vit
 from crossfade.frozen.precision import Precision, in_int8
 from crossfade.inference.averaging import ONCE, AveragingConfig
-from crossfade.inference.enlarging import confidence_at, labels_at
+from crossfade.inference.enlarging import confidence_at, label_map
+from crossfade.inference.enlarging import labels_at as labels_at  # programs import it from here
 from crossfade.inference.export import MIN_FRAMES_TO_EXPORT, MIN_FRAMES_TO_TRACE, runner_for
 from crossfade.inference.exported import OnnxFrameModel
+from crossfade.inference.folding import folded, is_foldable
 from crossfade.inference.graphs import Graphs
 from crossfade.inference.key_frames import Forward, Frame, KeyFrameTeacher, both_ways
 from crossfade.inference.motion import MotionTracker, as_logits
@@ -46,6 +48,9 @@ FRAMES_AHEAD = 3
 """Number of prepared frames that may wait for the network."""
 MAX_CONVERTED = 4
 """So many conversions of a network are kept for later videos; each is for one size."""
+MIN_FRAMES_IF_FOLDED = 30
+"""Takes the place of `MIN_FRAMES_TO_TRACE` for a folded network. Tracing a distilled one takes half a second, once for
+all videos of a size, so a single short clip loses little, and a folder of them gains."""
 INT8_NOTE = "the transformer ran in int8, as the teacher's does; --runtime torch computes in float32"
 STAGGER = 0.75
 """Least time between two frames of live video, as a share of `Prediction.seconds`. Without it, the workers of a slow
@@ -97,7 +102,8 @@ class Segmenter:
         optical_flow: as in `optical_flow_for`.
         averaging: the test-time augmentation.
         runtime: as in `runner_for`. With None, a network that uses its memory stays in PyTorch, in int8 on a CPU,
-            and without its memory, a network on a frozen transformer computes in 16 bits on a GPU.
+            and without its memory, a network on a frozen transformer computes in 16 bits on a GPU. On a CPU, a
+            network that `is_foldable` is folded, unless the runtime is "torch".
         confidence: also compute the probability of every label.
         teacher: segments key frames, which are carried both ways; a result then waits for the next key frame.
         overlap: run the network in a thread of its own, while the frames before are smoothed and labeled. A network
@@ -130,6 +136,7 @@ class Segmenter:
         self.averaging, self.runtime, self.confidence, self.teacher = averaging, runtime, confidence, teacher
         self.takes_threads = takes_threads(next(model.network.parameters()).device)
         self.overlap, self._optical_flow = overlap and self.takes_threads, optical_flow
+        self._folds = runtime != "torch" and self.device.type == "cpu" and is_foldable(model.network)
         self._computing = lru_cache(MAX_CONVERTED)(self._convert)
 
     def __call__(self, frames: Iterable[np.ndarray]) -> Generator[Prediction, None, None]:
@@ -169,6 +176,8 @@ class Segmenter:
         size, is_stateless = shape and fitted_size(shape, self.model.size), isinstance(network.temporal, NoMemory)
         at_once = most_workers() if self.overlap and is_stateless and count != 1 and can_run_in_threads(network) else 1
         length = max(least for least in (0, MIN_FRAMES_TO_TRACE, MIN_FRAMES_TO_EXPORT) if least <= (count or 0))
+        if self._folds and (count or 0) >= MIN_FRAMES_IF_FOLDED:
+            length = max(length, MIN_FRAMES_TO_TRACE)
         computes = self._computing(remembers, size if self.averaging.scales == (1.0,) else None, length, at_once)
         precision = None if remembers else self._gpu_precision
         runner = Runner(computes, self.device, self.averaging, size, at_once, background, precision)
@@ -180,7 +189,11 @@ class Segmenter:
         network = self.model.network if remembers else self.model.network.without_memory()
         if remembers and self.runtime is None and not isinstance(network.frame, OnnxFrameModel):
             return self._in_int8
-        return runner_for(network, size, length, self.runtime, at_once)
+        return runner_for(self._folded if self._folds else network, size, length, self.runtime, at_once)
+
+    @cached_property
+    def _folded(self) -> VideoNetwork:
+        return folded(self.model.network)
 
     @cached_property
     def _gpu_precision(self) -> Precision | None:
@@ -390,7 +403,7 @@ class _Labeler:
 
     def _prediction(self, image: np.ndarray, logits: Tensor, seconds: float, runtime: str, read: float) -> Prediction:
         full = (image.shape[0], image.shape[1])
-        labels = labels_at(logits, full, self._align_corners)[0].to("cpu", torch.uint8).numpy()
+        labels = label_map(logits, full, self._align_corners)
         confidence = confidence_at(logits, full, self._align_corners)[0].cpu().numpy() if self._confidence else None
         return Prediction(image, labels, confidence, seconds, runtime, read=read)
 
