@@ -91,12 +91,13 @@ def test_shrinking_differs_from_that_of_training_by_rounding_alone(shape):
 @pytest.mark.parametrize(
     ("count", "options", "is_advised"), [(100, {}, True), (99, {}, False), (100, {"runtime": "torch"}, False)]
 )
-def test_a_long_video_begins_with_advice(count, options, is_advised, tmp_path, capsys):
+def test_a_long_video_begins_with_advice(count, options, is_advised, tmp_path, capsys, monkeypatch):
+    monkeypatch.setattr(speed_advice, "MIN_PARAMETERS_TO_DISTILL", 1)
     with VideoWriter(tmp_path / "drive.mp4", 2) as writer:
         for frame in frames(count):
             writer.add(frame)
     predict_video(Request(tmp_path / "drive.mp4", toy(), tmp_path / "out.mp4", device="cpu", **options))
-    assert capsys.readouterr().err.startswith("note: int8 is faster on a CPU: run `crossfade export") == is_advised
+    assert capsys.readouterr().err.startswith("note: a distilled model is several times as fast") == is_advised
 
 
 def test_advice_names_what_is_not_installed_and_only_what_applies(tmp_path, monkeypatch):
@@ -105,12 +106,16 @@ def test_advice_names_what_is_not_installed_and_only_what_applies(tmp_path, monk
     assert speed_advice.speed_advice(toy(fusion=True).network) is None
     monkeypatch.setattr("platform.machine", lambda: "x86_64")
     monkeypatch.setattr(speed_advice, "missing_packages", lambda *names: [*names])
-    assert "`pip install onnx onnxscript onnxruntime openvino` and" in speed_advice.speed_advice(toy().network)
-    for advice in (speed_advice.speed_advice(toy(fusion=True).network), speed_advice.speed_advice(toy().network, True)):
-        assert advice.endswith("pip install onnx onnxscript onnxruntime")
+    for small in (toy(), toy(fusion=True)):
+        assert speed_advice.speed_advice(small.network).endswith("pip install onnx onnxscript onnxruntime")
+    monkeypatch.setattr(speed_advice, "MIN_PARAMETERS_TO_DISTILL", 1)
+    assert "`crossfade adapt` with --distill" in speed_advice.speed_advice(toy().network)
+    assert speed_advice.speed_advice(toy().network, True).endswith("pip install onnx onnxscript onnxruntime")
     assert speed_advice.speed_advice(graph) is None
     graph.frame.is_int8 = True
     assert speed_advice.speed_advice(graph).endswith("pip install openvino")
+    monkeypatch.setattr("platform.machine", lambda: "aarch64")
+    assert speed_advice.speed_advice(graph) is None
 
 
 @pytest.mark.parametrize(("device", "alone"), [("mps", True), ("cuda", False)])
