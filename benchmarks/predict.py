@@ -3,8 +3,10 @@
     python -m benchmarks.predict command VIDEO --model MODEL --work FOLDER
     python -m benchmarks.predict profile VIDEO --model MODEL --work FOLDER
     python -m benchmarks.predict memory VIDEO --model MODEL --work FOLDER
+    python -m benchmarks.predict paired VIDEO --model DISTILLED --work FOLDER --large MODEL --checkout DIR --peer DIR
 
-The video is encoded again as H.264 of 960x540, and the model is exported beforehand. Temporal smoothing is on.
+For the first three, the video is encoded again as H.264 of 960x540, and the model is exported beforehand. Temporal
+smoothing is on. `paired` takes video and models as they are, and times whole commands, with their imports.
 """
 
 import argparse
@@ -27,6 +29,7 @@ from torch import Tensor
 import crossfade as cf
 from benchmarks.drives import print_table
 from benchmarks.measure import cost, median_and_range
+from benchmarks.paired import HEADER, paired_rows, peer_commands, predicting
 from benchmarks.realtime import RUNTIMES, exported
 from crossfade import visualization
 from crossfade.cli.command import keep_freed_memory
@@ -34,7 +37,7 @@ from crossfade.data.dataset import fitted_size
 from crossfade.data.video.reader import open_frames
 from crossfade.data.video.writer import VideoWriter
 from crossfade.inference.averaging import ONCE
-from crossfade.inference.enlarging import labels_at
+from crossfade.inference.enlarging import label_map
 from crossfade.inference.export import runner_for
 from crossfade.inference.exported import load_exported
 from crossfade.inference.predict import Request, predict_video
@@ -52,13 +55,22 @@ RUNS, FRAMES = 5, 90
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("what", choices=("command", "profile", "memory"))
+    parser.add_argument("what", choices=("command", "profile", "memory", "paired"))
     parser.add_argument("video", type=Path)
     parser.add_argument("--model", default="street-lite0")
     parser.add_argument("--work", type=Path, required=True, help="keeps videos and graphs")
+    parser.add_argument("--large", type=Path, help="paired: the adapted model, which runs without its memory here")
+    parser.add_argument("--large-end", metavar="TIME", help="paired: where in the video that slow run ends")
+    parser.add_argument("--checkout", type=Path, help="paired: another checkout, which runs --large with any memory")
+    parser.add_argument("--peer", type=Path, help="paired: the DIR of `pip install --no-deps --target DIR ultralytics`")
     options = parser.parse_args()
+    if options.what == "paired" and not options.large and (options.checkout or not options.peer):
+        parser.error("paired needs --large or --peer, and --checkout needs --large")
     keep_freed_memory()
     options.work.mkdir(parents=True, exist_ok=True)
+    if options.what == "paired":
+        print_paired(options)
+        return
     video, model = encoded(options.video, FRAMES, options.work), cf.load_model(options.model).with_steady(True)
     graphs = exported(replace(model, size=fitted_size(SHOWN, model.size)), video, options.work)
     if options.what == "command":
@@ -67,6 +79,25 @@ def main() -> None:
         print_profile(load_exported(graphs["int8"]), video)
     else:
         print_memory(graphs["int8"], [video, encoded(options.video, 10 * FRAMES, options.work)])
+
+
+def print_paired(options: argparse.Namespace) -> None:
+    """Compare the whole `predict --masks` of a distilled model with the commands that the options name."""
+    video, model, others = options.video, cf.load_model(options.model), {}
+    if model.folder is None:
+        raise SystemExit("benchmark: paired needs the folder of a model as --model")
+    frames = open_frames(video)
+    size = fitted_size(frames.size, model.size)
+    if options.checkout:
+        memory = "without a memory" if cf.load_model(options.large).network.memory is None else "with its memory"
+        others[f"other checkout, large model {memory}"] = predicting(video, options.large, checkout=options.checkout)
+    if options.large:
+        end = ["--end", options.large_end] if options.large_end else []
+        others["large model on every frame"] = predicting(video, options.large, "--no-memory", *end)
+    if options.peer:
+        others |= peer_commands(options.peer, video, size, options.work)
+    print(f"{frames.count} frames of {frames.size}, small networks at {size}, threads: {torch.get_num_threads()}\n")
+    print_table(HEADER, [*paired_rows(predicting(video, model.folder), others, options.work)])
 
 
 def encoded(video: Path, count: int, folder: Path) -> Path:
@@ -154,7 +185,7 @@ def _profile(model: Model, video: Path) -> dict[str, float]:
             with timed("smoothing"):
                 logits = frame_logits(stream, frame, None, "cpu")
             with timed("class ids"):
-                labels = labels_at(logits, SHOWN, model.network.align_corners)[0].to(torch.uint8).numpy()
+                labels = label_map(logits, SHOWN, model.network.align_corners)
             with timed("overlay"):
                 shown = visualization.overlay(image, labels, model.colors)
             with timed("encoding"):
