@@ -27,10 +27,10 @@ import torch
 from torch import Tensor
 
 import crossfade as cf
-from benchmarks.drives import print_table
 from benchmarks.measure import cost, median_and_range
 from benchmarks.paired import HEADER, paired_rows, peer_commands, predicting
 from benchmarks.realtime import RUNTIMES, exported
+from benchmarks.tables import print_table
 from crossfade import visualization
 from crossfade.cli.command import keep_freed_memory
 from crossfade.data.dataset import fitted_size

@@ -23,7 +23,8 @@ import torch
 from torch import Tensor
 
 import crossfade as cf
-from benchmarks.drives import Drive, as_teacher, print_table, scores
+from benchmarks.drives import Drive, as_teacher, scores
+from benchmarks.tables import print_table
 from crossfade.data.dataset import frame_to_tensor
 from crossfade.data.video.reader import open_frames
 from crossfade.inference.enlarging import label_map
