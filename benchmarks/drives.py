@@ -8,7 +8,6 @@ from typing import Any
 import numpy as np
 import torch
 
-from benchmarks.tables import print_table  # noqa: F401 (realtime.py and predict.py import it from here)
 from crossfade.data.dataset import Domain
 from crossfade.data.images import image_size
 from crossfade.data.label_space import OWN, LabelSpace, load_label_space

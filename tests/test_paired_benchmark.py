@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from benchmarks.paired import Command, paired_rows, predicting
+from benchmarks.speed.paired import Command, paired_rows, predicting
 from crossfade.cli.main import verb_parser
 
 

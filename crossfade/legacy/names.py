@@ -177,7 +177,9 @@ NAMES = {
     ),
     "datasets.folder.labels:COMPARED": Kept("labels.masks.reader:SAMPLED_LABELS"),
     "datasets.folder.labels:DARK": Kept("labels.masks.reader:GRAY_ID_LIMIT"),
-    "evaluation.keyframes:IntervalPoint": Kept("legacy.kept.keyframes:IntervalPoint", "see benchmarks/speed/key_frames.py"),
+    "evaluation.keyframes:IntervalPoint": Kept(
+        "legacy.kept.keyframes:IntervalPoint", "see benchmarks/speed/key_frames.py"
+    ),
     "evaluation.keyframes:accuracy_by_interval": Kept(
         "legacy.kept.keyframes:accuracy_by_interval", "see benchmarks/speed/key_frames.py"
     ),

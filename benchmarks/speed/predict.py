@@ -1,9 +1,9 @@
 """How fast `crossfade predict` is as a whole, where its time goes, and how its memory grows.
 
-    python -m benchmarks.predict command VIDEO --model MODEL --work FOLDER
-    python -m benchmarks.predict profile VIDEO --model MODEL --work FOLDER
-    python -m benchmarks.predict memory VIDEO --model MODEL --work FOLDER
-    python -m benchmarks.predict paired VIDEO --model DISTILLED --work FOLDER --large MODEL --checkout DIR --peer DIR
+    python -m benchmarks.speed predict command VIDEO --model MODEL --work FOLDER
+    python -m benchmarks.speed predict profile VIDEO --model MODEL --work FOLDER
+    python -m benchmarks.speed predict memory VIDEO --model MODEL --work FOLDER
+    python -m benchmarks.speed predict paired VIDEO --model SMALL --work FOLDER --large MODEL --checkout DIR --peer DIR
 
 For the first three, the video is encoded again as H.264 of 960x540, and the model is exported beforehand. Temporal
 smoothing is on. `paired` takes video and models as they are, and times whole commands, with their imports.
@@ -28,8 +28,8 @@ from torch import Tensor
 
 import crossfade as cf
 from benchmarks.measure import cost, median_and_range
-from benchmarks.paired import HEADER, paired_rows, peer_commands, predicting
-from benchmarks.realtime import RUNTIMES, exported
+from benchmarks.speed.paired import HEADER, paired_rows, peer_commands, predicting
+from benchmarks.speed.realtime import RUNTIMES, exported
 from benchmarks.tables import print_table
 from crossfade import visualization
 from crossfade.cli.command import keep_freed_memory

@@ -1,7 +1,7 @@
 """The speed and the accuracy of a model in each CPU runtime, in float and in int8.
 
-    python -m benchmarks.realtime speed --frames VIDEO [--model MODEL] [--peer FILE.onnx]
-    python -m benchmarks.realtime accuracy --camvid DIR --drive 0016E5 [--model MODEL]
+    python -m benchmarks.speed realtime speed --frames VIDEO [--model MODEL] [--peer FILE.onnx]
+    python -m benchmarks.speed realtime accuracy --camvid DIR --drive 0016E5 [--model MODEL]
 
 `speed` times one thread on frames of 480x640. `--peer` is another network as an ONNX file that maps such a frame to
 class ids; benchmarks/README.md says how to make one. `accuracy` calibrates on the first half of a drive, without its
