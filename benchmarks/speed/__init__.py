@@ -9,20 +9,20 @@ from unittest.mock import patch
 BENCHMARKS = {
     "predict": ("predict", "`crossfade predict` on one video: its speed, its profile and its memory"),
     "realtime": ("realtime", "a network in each CPU runtime, in float and in int8"),
-    "footage": ("speed.footage", "`crossfade predict` on labeled clips, with and without the memory"),
-    "choices": ("speed.choices", "mIoU against frames a second, for each student and runtime"),
-    "live": ("speed.live", "the delay and the dropped frames of a stream"),
-    "key_frames": ("speed.key_frames", "a model with DAVSS, by the interval of its key frames"),
-    "adapt_speed": ("speed.adapt_speed", "`crossfade adapt` step by step, and its teacher in each precision"),
-    "photos": ("speed.photos", "`adapt` and `predict` for some photos, and for ten times as many"),
-    "teaching": ("speed.teaching", "the response times of the page on which a person corrects the teacher"),
-    "data": ("speed.run data", "reading frames, shards and manifests"),
-    "fork_server": ("speed.fork_server", "the start of a stage, with and without the fork server"),
-    "scale": ("speed.scale", "the disk and the memory of a pipeline at full size"),
-    "gpu": ("speed.gpu", "training and inference on a GPU"),
-    "run": ("speed.run", "data, key frames and live video in one table, which needs no data set"),
+    "footage": ("footage", "`crossfade predict` on labeled clips, with and without the memory"),
+    "choices": ("choices", "mIoU against frames a second, for each student and runtime"),
+    "live": ("live", "the delay and the dropped frames of a stream"),
+    "key_frames": ("key_frames", "a model with DAVSS, by the interval of its key frames"),
+    "adapt_speed": ("adapt_speed", "`crossfade adapt` step by step, and its teacher in each precision"),
+    "photos": ("photos", "`adapt` and `predict` for some photos, and for ten times as many"),
+    "teaching": ("teaching", "the response times of the page on which a person corrects the teacher"),
+    "data": ("run data", "reading frames, shards and manifests"),
+    "fork_server": ("fork_server", "the start of a stage, with and without the fork server"),
+    "scale": ("scale", "the disk and the memory of a pipeline at full size"),
+    "gpu": ("gpu", "training and inference on a GPU"),
+    "run": ("run", "data, key frames and live video in one table, which needs no data set"),
 }
-"""For each name: the module in `benchmarks` with its first arguments, and what it measures."""
+"""For each name: the module with its first arguments, and what it measures."""
 
 
 def main(words: Sequence[str] | None = None) -> None:
@@ -34,4 +34,4 @@ def main(words: Sequence[str] | None = None) -> None:
     module, *first = BENCHMARKS[options.name][0].split()
     with patch.object(sys, "argv", [module, *first, *options.arguments]):
         # As the main module, it can be found by the processes that it spawns.
-        runpy.run_module(f"benchmarks.{module}", run_name="__main__", alter_sys=True)
+        runpy.run_module(f"benchmarks.speed.{module}", run_name="__main__", alter_sys=True)
