@@ -1,41 +1,17 @@
-"""How the tests start, their order, and what all share. Being here, it lets every folder import the helpers."""
+"""How the tests start, and what all share. Being here, it lets every folder import the helpers."""
 
 import gc
 import os
 import sys
 from collections.abc import Iterator
-from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
 import pytest
+from helpers.durations import Durations
 from helpers.site import built_site
-from helpers.slow_files import slow_files
 
 from crossfade.cli.command import collect_garbage_rarely, keep_freed_memory
-
-SLOWEST = (
-    *(
-        "test_system_calls",
-        "test_results_of_commands",
-        "test_files",
-    ),  # they fork, which takes longer the more memory a process has gathered
-    "test_gain",
-    "test_benchmark",
-    "test_smallest",
-    "test_browser",
-    "test_from_weights",
-    "test_export",
-    "test_published_recipes",
-    "test_methods",
-    "test_adapt",
-    "test_dry_run",
-    "test_third_party_models",
-    "test_street_varied",
-    "test_trainer",
-)
-"""The files that take longest, in this order."""
 
 SHARED = pytest.StashKey[dict[str, str]]()
 """What all workers have in common: the folder of the fixture `common`."""
@@ -51,33 +27,23 @@ os.environ["PATH"] = f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PAT
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
-    parser.addoption("--quick", action="store_true", help="leave out the files of helpers/slow_files.py")
+    parser.addoption("--store-durations", action="store_true", help="update tests/durations.json for the files run")
     parser.addoption("--with-weights", action="store_true", help="fail, not skip, without those of make weights")
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    slow = slow_files()
-    if config.option.quick:  # they are not even imported
-        config.option.ignore = [*(config.option.ignore or ()), *map(str, slow)]
+    config.pluginmanager.register(Durations(config, Path(__file__).with_name("durations.json")))
 
 
 def pytest_xdist_setupnodes(config: pytest.Config, specs: list) -> None:
-    """Create the workers' common folder, and build the documentation site while they start."""
-    stack = ExitStack()
-    config.add_cleanup(stack.close)
-    common = stack.enter_context(TemporaryDirectory())
-    config.stash[SHARED] = {"common": common}
-    if config.args_source is config.ArgsSource.TESTPATHS and not (config.option.keyword or config.option.quick):
-        stack.enter_context(ThreadPoolExecutor()).submit(built_site, Path(common))  # `site` repeats a failure
+    """Create the workers' common folder."""
+    common = TemporaryDirectory()
+    config.add_cleanup(common.cleanup)
+    config.stash[SHARED] = {"common": common.name}
 
 
 def pytest_configure_node(node) -> None:
     node.workerinput |= node.config.stash[SHARED]
-
-
-def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    """Start the slowest files first: a process runs whole files, and the others would wait for one that starts late."""
-    items.sort(key=lambda item: SLOWEST.index(item.path.stem) if item.path.stem in SLOWEST else len(SLOWEST))
 
 
 def pytest_collection_finish() -> None:

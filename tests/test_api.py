@@ -23,6 +23,8 @@ from crossfade.errors import UserError
 from crossfade.inference.enlarging import confidence_at, labels_at
 from crossfade.training.config import Runtime
 
+pytestmark = pytest.mark.slow
+
 WITHOUT_PIPELINE = """
 import sys
 

@@ -24,6 +24,8 @@ from crossfade.pipeline.train import train_recipe
 from crossfade.pipeline.workspace import Workspace
 from crossfade.training.config import Runtime
 
+pytestmark = pytest.mark.slow
+
 
 def test_peak_memory_is_that_of_the_calls_alone():
     measured = cost(allocating, 64)

@@ -25,6 +25,8 @@ from crossfade.pipeline.train import train_recipe
 from crossfade.pipeline.workspace import Workspace
 from crossfade.training.config import Runtime
 
+pytestmark = pytest.mark.slow
+
 ROOT = Path(__file__).resolve().parents[1]
 EXAMPLES = ["new_dataset", "new_frame_model", "new_method", "new_metric", "new_teacher", "new_temporal_module"]
 METHOD = {"name": "confident_entropy", "threshold": 0.3, "class_balance": 0.0, "batch_norm": {"batches": 1}}

@@ -22,7 +22,7 @@ from crossfade.data.label_space import load_label_space
 from crossfade.io.files import read_json, sha256, write_png
 from crossfade.pretrained import IMPORTERS
 
-pytestmark = pytest.mark.timeout(600)
+pytestmark = [pytest.mark.slow, pytest.mark.timeout(600)]
 SIZE = (64, 128)
 SPLITS = {"train": {"videos": 1, "frames": 10}}  # DTERN reads nine frames back
 LOOKS = {"plain": 1, "camera": 2}

@@ -23,6 +23,8 @@ import stages
 from crossfade.models.checkpoint_io import load_model
 from stages import adapt
 
+pytestmark = pytest.mark.medium
+
 ROOT = Path(__file__).resolve().parents[1]
 BIN = Path(sys.executable).parent
 

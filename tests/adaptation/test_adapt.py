@@ -49,6 +49,8 @@ from crossfade.teachers.foundation import FoundationTeacher
 from crossfade.teachers.teach import load_fitted
 from crossfade.training.config import Runtime
 
+pytestmark = pytest.mark.slow
+
 ROOT = Path(__file__).resolve().parents[2]
 ADAPT = ["adapt", "drive.mp4", "--out", "adapted", "--device", "cpu", "--workers", "1"]
 EXTRAS = ("dvc", "prefect", "mlflow")

@@ -20,6 +20,8 @@ from crossfade.datasets.footage.files import find_videos, listing, open_videos
 from crossfade.errors import UserError
 from crossfade.review.predictions import Predictions
 
+pytestmark = pytest.mark.slow
+
 WIDE = [cv2.resize(np.random.default_rng(seed).integers(0, 255, (5, 24, 3), np.uint8), (576, 72)) for seed in (0, 1)]
 PANS = {
     name: [wide[:, 3 * t : 3 * t + 96] for t in range(30)] for name, wide in zip(("front", "rear"), WIDE, strict=True)

@@ -5,6 +5,8 @@ import torch
 
 from crossfade.adaptation.coverage import FramePatches, most_covering
 
+pytestmark = pytest.mark.slow
+
 
 def frames(*scenes):
     """Make a frame for each (number of its scene, uncertainty). Frames of one scene differ only by noise."""

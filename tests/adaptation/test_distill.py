@@ -18,6 +18,8 @@ from crossfade.pipeline.train import train_recipe
 from crossfade.pipeline.workspace import Workspace
 from crossfade.training.config import Runtime
 
+pytestmark = pytest.mark.slow
+
 NAMES, SMALL = ("--classes", "water", "reef", "fish", "--steps", "3"), "mine/models/distilled"
 
 

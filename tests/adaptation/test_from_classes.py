@@ -23,6 +23,8 @@ from crossfade.review.predictions import PREDICTIONS, Predictions
 from crossfade.review.session import Review
 from crossfade.teachers.regions.sam import RegionFinder
 
+pytestmark = pytest.mark.slow
+
 CLASSES = ["water", "reef = coral, rock", "<b>fish</b>: a small fish"]
 NAMES = ("water", "reef", "<b>fish</b>")
 OPTIONS = ["--out", "adapted", "--device", "cpu", "--workers", "1", "--steps", "4"]

@@ -22,6 +22,8 @@ from crossfade.metrics.confusion import ConfusionMatrix
 from crossfade.renderer.render import render_video
 from crossfade.teachers.foundation_options import FoundationOptions
 
+pytestmark = pytest.mark.slow
+
 SIZE, STREET = (192, 256), load_label_space("cityscapes19")
 SCORED = {"road": "asphalt", "building": "house facade", "vegetation": "foliage", "sky": "clouds", "car": "automobile"}
 """The large classes, with names that no street table has."""

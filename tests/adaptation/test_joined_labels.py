@@ -19,6 +19,8 @@ from crossfade.pipeline.prepare import make_data_set, prepare_pair
 from crossfade.pipeline.versions import update_versions
 from crossfade.pipeline.workspace import Workspace
 
+pytestmark = pytest.mark.slow
+
 INIT = ["init", "mine", "--source", "sim", "--target", "data/footage"]
 
 

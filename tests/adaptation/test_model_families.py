@@ -18,6 +18,8 @@ from torch import nn
 import crossfade as cf
 from crossfade.data.dataset import resize_frame
 
+pytestmark = pytest.mark.slow
+
 NAMES = ("road", "car", "sky", "building")
 SIZE = (64, 96)
 MEAN, STD = (0.2, 0.5, 0.7), (0.4, 0.2, 0.3)

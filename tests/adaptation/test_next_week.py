@@ -29,6 +29,8 @@ from crossfade.teachers.foundation_options import FoundationOptions
 from crossfade.teachers.select import varied_frames
 from crossfade.training.config import Runtime
 
+pytestmark = pytest.mark.slow
+
 CLASSES = ["water", "reef = coral, rock", "fish: a small fish"]
 NAMES = ("water", "reef", "fish")
 ANSWER = {"frame": 0, "seconds": 0, "x": 0.5, "y": 0.5}

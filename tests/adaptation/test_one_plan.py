@@ -34,6 +34,8 @@ from crossfade.pipeline.workspace import Workspace
 from crossfade.training.config import Runtime
 from tasks.warm import warm_python
 
+pytestmark = pytest.mark.slow
+
 SHAPE = (72, 96)
 ADAPT = ["adapt", "footage", "--source", "sim", "--out", "result", "--device", "cpu", "--workers", "1"]
 INIT = ["init", "mine", "--source", "sim", "--target", "footage"]

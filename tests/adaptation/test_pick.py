@@ -22,6 +22,8 @@ from crossfade.models.frame.frozen_vit import FrozenViT
 from tests.helpers.exports import cvat_export, label_studio_export
 from tests.helpers.small_adaptation import make_small
 
+pytestmark = pytest.mark.slow
+
 VIDEOS = {"front/my drive.mp4": 30.0, "rear/my drive.mp4": 12.0}
 """Two videos of one name, and their frame rates. The adaptation reads only some frames of the first."""
 SPACE = load_label_space("cityscapes19")

@@ -12,6 +12,8 @@ from crossfade.frozen.precision import Precision
 from crossfade.teachers.regions import sam
 from crossfade.training.trainer import Trainer
 
+pytestmark = pytest.mark.slow
+
 OWN = Precision.fastest(torch.device("cpu"))
 PRECISIONS = [Precision(), Precision(bf16=True), *(replace(OWN, int8=True, bf16=bf16) for bf16 in (False, True))]
 SHAPE = (72, 96)

@@ -16,6 +16,8 @@ from crossfade.errors import DownloadError
 from crossfade.io.files import write_json
 from crossfade.pipeline.workspace import Workspace
 
+pytestmark = pytest.mark.slow
+
 
 def by_numbers(before, after):
     return Verdict.without_labels(after.network - before.network, ("a reason",))

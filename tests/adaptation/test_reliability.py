@@ -28,6 +28,8 @@ from crossfade.review.predictions import Predictions
 from crossfade.teachers.answers.file import read_answers
 from crossfade.training.config import Runtime
 
+pytestmark = pytest.mark.slow
+
 VIDEOS = ("front/drive.mp4", "rear/drive.mp4", "frames")
 """Two videos of one name, and a folder of frames."""
 ANSWERED = 24

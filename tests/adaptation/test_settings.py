@@ -14,6 +14,8 @@ from crossfade.errors import UserError
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
 from crossfade.models.frame import FrameModelConfig
 
+pytestmark = pytest.mark.slow
+
 
 def settings(model=None, student=None, classes=None, size=None, **options):
     start = Start.of(model, {"classes": classes, "size": size}, student, None)

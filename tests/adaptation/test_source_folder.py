@@ -12,6 +12,8 @@ from crossfade.adaptation.start import Start
 from crossfade.config.students import LITE
 from crossfade.data.label_space import load_label_space
 
+pytestmark = pytest.mark.slow
+
 STREET = load_label_space("cityscapes19").classes
 
 

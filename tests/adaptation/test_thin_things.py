@@ -1,12 +1,15 @@
 """The default recipe beside its control, with a random encoder, so that the teacher is blind to thin lines."""
 
 import numpy as np
+import pytest
 from helpers.quick_adaptation import make_quick
 from helpers.toy_lines import CLASSES, draw_lines, write_source
 
 import crossfade as cf
 from benchmarks.retraining import train_supervised
 from crossfade.io.files import write_png
+
+pytestmark = pytest.mark.slow
 
 SIZE, FAINT = (64, 96), {"width": 3, "light": 0.15, "noise": 1}
 

@@ -17,6 +17,8 @@ from crossfade import api
 from crossfade.cli.main import main
 from crossfade.errors import UserError
 
+pytestmark = pytest.mark.slow
+
 NAMES = ("Road", "car", "tree", "lane marking")
 SIZE = (48, 64)
 ADAPT = ["adapt", "drive.mp4", "--out", "adapted", "--device", "cpu", "--workers", "1", "--model"]

@@ -10,6 +10,8 @@ from crossfade.evaluation.changes import ClassChange, Scores
 from crossfade.io.files import read_json
 from crossfade.review.estimate import Estimate
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.mark.parametrize(
     ("gain", "words"), [(5.0, "better"), (2.5, "probably better"), (1.0, "no clear difference"), (-4.5, "worse")]

@@ -35,6 +35,8 @@ from crossfade.review.predictions import PREDICTIONS, Predictions
 from crossfade.teachers.answers.file import Answer, write_answers
 from crossfade.teachers.referee import Referee
 
+pytestmark = pytest.mark.medium
+
 SHAPE = (144, 192)
 OPTIONS = ["--device", "cpu", "--workers", "1", "--steps", "3"]
 

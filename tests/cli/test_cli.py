@@ -21,6 +21,8 @@ from crossfade.models.checkpoint_io import save_model
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
 from crossfade.models.frame import FrameModelConfig
 
+pytestmark = pytest.mark.slow
+
 SIZE = (32, 48)
 
 

@@ -15,6 +15,8 @@ import pytest
 from crossfade.cli import command
 from crossfade.errors import UserError
 
+pytestmark = pytest.mark.slow
+
 SECRET = "https://ann:s3@cret@server:5000/api"
 
 

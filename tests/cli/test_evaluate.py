@@ -25,6 +25,8 @@ from crossfade.pipeline.train import adapt, pretrain
 from crossfade.pipeline.workspace import Workspace
 from crossfade.training.config import Runtime
 
+pytestmark = pytest.mark.slow
+
 SIZE = (32, 48)
 PAIR = {"source": "drawn", "target": "toy", "label_space": "camvid11", "size": list(SIZE), "source_split": "val"}
 PAIR |= {"adapt_on": ["val"], "evaluate_on": "val"}

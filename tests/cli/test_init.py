@@ -13,6 +13,8 @@ import yaml
 from crossfade.cli.main import main
 from crossfade.config.experiments import experiment_text
 
+pytestmark = pytest.mark.slow
+
 ROOT = Path(__file__).resolve().parents[2]
 FILES = {
     "params.yaml", "paths.yaml", "dvc.yaml", "prefect.yaml", ".gitignore", ".dvcignore", ".dvc/config",

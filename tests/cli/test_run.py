@@ -12,6 +12,8 @@ from crossfade.cli.main import main, verb_parser
 from crossfade.config.experiments import experiment_text
 from crossfade.errors import UserError
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def project(tmp_path, monkeypatch):

@@ -1,11 +1,14 @@
 """`crossfade train` in its smallest form: results, and reuse of finished work."""
 
+import pytest
 import yaml
 from test_smallest import SMALLEST
 
 from crossfade.cli.main import main
 from crossfade.models.checkpoint_io import load_model
 from crossfade.pipeline.workspace import Workspace
+
+pytestmark = pytest.mark.slow
 
 
 def times(folder):

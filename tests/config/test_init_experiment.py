@@ -22,6 +22,8 @@ from crossfade.pipeline.run import Run
 from crossfade.pipeline.workspace import Workspace
 from crossfade.teachers.names.phrases import class_phrases
 
+pytestmark = pytest.mark.slow
+
 IDS = np.repeat(np.array([[1, 2, 7, 0]], np.uint8), 64, 0).repeat(32, 1)
 """ground, plants, sky, void."""
 

@@ -13,6 +13,8 @@ from crossfade.models.checkpoint_io import load_model
 from crossfade.optical_flow.archive import OpticalFlowArchive
 from crossfade.training.checkpoint import Checkpoints
 
+pytestmark = pytest.mark.slow
+
 BYTES = 100
 """Places in a file at which a bit is flipped."""
 

@@ -28,7 +28,7 @@ from crossfade.models.checkpoint_io import load_model, save_model
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
 from crossfade.pipeline.named_models import load_named_model
 
-pytestmark = pytest.mark.usefixtures("needs_strace")
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("needs_strace")]
 
 SIZES = {1: (32, 48), 2: (48, 64), 3: (64, 80)}
 """The input size by which each version of a result is known."""

@@ -10,11 +10,14 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
+import pytest
 import yaml
 
 from crossfade.config.experiments import experiment_text
 from crossfade.config.schema import check_params
 from crossfade.errors import UserError
+
+pytestmark = pytest.mark.slow
 
 ACCEPTED = Path(__file__).with_name("accepted_parameters.txt")
 VALUES = {

@@ -49,7 +49,11 @@ register_optimizer_step_post_hook(_note)
 """
 """Added to the stages: writes a line for every step of a training."""
 
-pytestmark = [pytest.mark.timeout(0), pytest.mark.skipif(not WHOLE, reason="takes an hour: make crash")]
+pytestmark = [
+    pytest.mark.slow,
+    pytest.mark.timeout(0),
+    pytest.mark.skipif(not WHOLE, reason="takes an hour: make crash"),
+]
 
 
 @pytest.fixture(scope="module")

@@ -4,6 +4,8 @@ import pytest
 from helpers.share import WHOLE
 from test_smallest import PARAMS, call, changed, clone, kill_repro, runs, working_in, write
 
+pytestmark = pytest.mark.slow
+
 __all__ = ["clone"]  # the fixture
 
 POINTS = {

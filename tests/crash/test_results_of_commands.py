@@ -20,7 +20,7 @@ from crossfade.data import manifest_io
 from crossfade.io import lease
 from crossfade.review.server import ReviewServer
 
-pytestmark = pytest.mark.usefixtures("needs_strace")
+pytestmark = [pytest.mark.slow, pytest.mark.forks, pytest.mark.usefixtures("needs_strace")]
 
 
 class Trial(NamedTuple):

@@ -18,7 +18,7 @@ from crash.tracing import ERRORS, NAME, REMOVE, SYNC, WRITE, Call, found, restor
 from crossfade.datasets.street import dataset
 from crossfade.renderer.render import render_video
 
-pytestmark = pytest.mark.usefixtures("needs_strace")
+pytestmark = [pytest.mark.slow, pytest.mark.forks, pytest.mark.usefixtures("needs_strace")]
 
 
 @pytest.fixture(scope="module", autouse=True)

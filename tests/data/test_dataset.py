@@ -17,6 +17,8 @@ from crossfade.data.manifest import Frame, Reading, Video
 from crossfade.data.sampler import StepSampler, batches, collate
 from crossfade.errors import UserError
 
+pytestmark = pytest.mark.slow
+
 PAIR = {"offsets": (-1, 0), "optical_flow": ((1, 0),)}
 
 

@@ -15,6 +15,8 @@ from crossfade.legacy.kept.optical_flow_score import score_against_truth
 from crossfade.optical_flow.archive import OpticalFlowArchive, OpticalFlowWriter
 from crossfade.optical_flow.config import OpticalFlowConfig
 
+pytestmark = pytest.mark.slow
+
 SIZE = (48, 64)
 STEP = 2
 """Pixels by which the picture moves to the right from frame to frame."""

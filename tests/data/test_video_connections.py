@@ -39,7 +39,7 @@ from crossfade.data.video.live_writer import LiveFileWriter, StreamWriter
 from crossfade.data.video.reader import open_frames
 from crossfade.errors import UserError
 
-pytestmark = pytest.mark.filterwarnings("error::UserWarning")
+pytestmark = [pytest.mark.slow, pytest.mark.filterwarnings("error::UserWarning")]
 
 FRAMES = [gray(k) for k in range(20)]
 

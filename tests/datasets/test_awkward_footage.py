@@ -26,6 +26,8 @@ from crossfade.errors import UserError
 from crossfade.inference.notes import video_notes
 from crossfade.io.files import read_json
 
+pytestmark = pytest.mark.slow
+
 needs_ffmpeg = pytest.mark.skipif(shutil.which("ffmpeg") is None, reason="ffmpeg is not installed")
 
 

@@ -29,6 +29,8 @@ from crossfade.optical_flow.config import OpticalFlowConfig
 from crossfade.pipeline.index import index_pair
 from crossfade.pipeline.workspace import Workspace
 
+pytestmark = pytest.mark.slow
+
 RATE = 12.0
 SHARED = DATA / "footage"
 

@@ -25,6 +25,8 @@ from crossfade.pipeline.workspace import SOURCE, TARGET, Workspace
 from crossfade.training.config import Runtime
 from crossfade.training.domains import dataset_for
 
+pytestmark = pytest.mark.slow
+
 SIZE = (64, 96)
 TRAINING = {"steps": 2, "batch": 2}
 BATCH_NORM = {"batches": 1}

@@ -17,6 +17,8 @@ from crossfade.datasets.frames_with_labels import open_footage
 from crossfade.inference.inputs import find_inputs
 from crossfade.io.files import read_json, write_png
 
+pytestmark = pytest.mark.slow
+
 TRIP = [f"IMG_{k}.jpg" for k in range(7)]
 LAYOUTS = {
     "trip": TRIP,

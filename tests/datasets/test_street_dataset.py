@@ -12,6 +12,8 @@ from crossfade.datasets.street.dataset import StreetConfig, prepare
 from crossfade.io.files import sha256
 from crossfade.optical_flow.archive import OpticalFlowArchive
 
+pytestmark = pytest.mark.slow
+
 PARAMETERS = StreetConfig.model_validate(
     {
         "look": "camera",

@@ -21,6 +21,8 @@ from crossfade.io.files import write_png
 from crossfade.pretrained import IMPORTERS
 from tasks.graph import read_graph
 
+pytestmark = pytest.mark.slow
+
 NEEDS = {
     ". .venv/bin/activate": "a shell",
     "cd": "a shell",

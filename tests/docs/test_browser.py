@@ -15,6 +15,7 @@ axe = pytest.importorskip("axe_core_python.sync_playwright")
 
 CHROMIUM = next(filter(None, map(shutil.which, ("chromium", "chromium-browser", "google-chrome"))), None)
 pytestmark = [
+    pytest.mark.slow,
     pytest.mark.skipif(CHROMIUM is None, reason="no browser: install the package chromium"),
     pytest.mark.timeout(600),
 ]

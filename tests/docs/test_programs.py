@@ -20,6 +20,8 @@ from crossfade.config.schema import check_params, read_params
 from crossfade.data.video.reader import open_frames
 from crossfade.errors import DownloadError
 
+pytestmark = pytest.mark.slow
+
 EXPECTED = {"use-a-model": r"0\.\d+$", "verdict": r"Verdict\(answer='no clear difference'"}
 """The beginning of what the Python of each page prints last."""
 

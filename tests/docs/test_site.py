@@ -7,6 +7,8 @@ from urllib.parse import unquote, urlsplit
 
 import pytest
 
+pytestmark = pytest.mark.slow
+
 PROJECT = Path(__file__).parents[2]
 LOADS = {("script", "src"), ("link", "href"), ("img", "src"), ("video", "src"), ("source", "src"), ("iframe", "src")}
 NOT_LOADED = {"canonical", "next", "prev", "alternate", "edit"}  # kinds of <link> that a browser does not load

@@ -24,6 +24,8 @@ from crossfade.inference.runner import frame_logits
 from crossfade.models.temporal.davss import DAVSS, DAVSSModuleConfig
 from crossfade.models.video_network import VideoNetwork
 
+pytestmark = pytest.mark.slow
+
 DISTANCES = (0, 1, 3, 7)
 
 

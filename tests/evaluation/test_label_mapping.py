@@ -21,6 +21,8 @@ from crossfade.labels.classes.class_list import read_classes
 from crossfade.labels.classes.id_table import table_for
 from crossfade.pipeline.evaluate import score_labeled
 
+pytestmark = pytest.mark.slow
+
 CITY = load_label_space("cityscapes19")
 SHOWN = [CITY.classes.index(name) for name in ("road", "sidewalk", "building", "sky", "vegetation")]
 STRIPES = np.repeat(np.arange(5), (24, 8, 20, 6, 6))[:, None].repeat(64, 1)

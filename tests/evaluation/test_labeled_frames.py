@@ -17,6 +17,8 @@ from crossfade.models.checkpoint_io import load_model, save_model
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
 from crossfade.models.frame import FrameModelConfig
 
+pytestmark = pytest.mark.slow
+
 SIZE, COUNT = (48, 64), 8
 
 

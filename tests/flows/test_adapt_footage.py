@@ -16,6 +16,8 @@ from crossfade.config.experiments import experiment_text
 from crossfade.errors import UserError
 from crossfade.models.shipped import shipped_models
 
+pytestmark = pytest.mark.slow
+
 ROOT = Path(__file__).resolve().parents[2]
 mlflow = pytest.importorskip("mlflow")
 

@@ -12,6 +12,8 @@ import pytest
 import flows
 from flows import benchmark
 
+pytestmark = pytest.mark.slow
+
 
 def test_a_second_flow_waits_and_says_for_whom(tmp_path, monkeypatch, capsys):
     monkeypatch.setattr(flows, "HOME", tmp_path)

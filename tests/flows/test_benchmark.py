@@ -26,6 +26,8 @@ from tasks.server import THIS_MACHINE, ask_no_proxy_for
 from tasks.stage import run_stage
 from tasks.threads import Threads
 
+pytestmark = pytest.mark.slow
+
 ROOT = Path(__file__).resolve().parents[2]
 BIN = Path(sys.executable).parent
 

@@ -18,6 +18,8 @@ from flows.benchmark import benchmark
 from flows.predict import predict
 from tasks.graph import Resources
 
+pytestmark = pytest.mark.slow
+
 ROOT = Path(__file__).resolve().parents[2]
 COMPOSE = ROOT / "deploy/compose.yaml"
 KUBERNETES = "1.33"

@@ -4,10 +4,13 @@ import shutil
 import subprocess
 from pathlib import Path
 
+import pytest
 from helpers.slow_project import create, settings
 
 from tasks.exchange import pack, pack_inputs, pull, push, unpack
 from tasks.graph import REPRO, is_done, read_graph
+
+pytestmark = pytest.mark.slow
 
 GRAPH = """
   versions: {cmd: mkdir none && echo 1 > versions.json, outs: [versions.json: {cache: false}, none: {cache: false}]}

@@ -18,6 +18,8 @@ from crossfade.io.files import sha256, write_json
 from crossfade.models.checkpoint_io import save_model
 from crossfade.tracking.registry import WEIGHTS_TAG, register_model, set_alias
 
+pytestmark = pytest.mark.slow
+
 ROOT = Path(__file__).resolve().parents[2]
 
 

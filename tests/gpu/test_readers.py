@@ -15,6 +15,8 @@ from crossfade.training.config import Runtime, TrainingConfig
 from crossfade.training.diagnosis import DeployedModelProbe
 from crossfade.training.trainer import Trainer
 
+pytestmark = pytest.mark.slow
+
 
 def names(clips, count):
     return [clip.names for clip in islice(clips, count)]

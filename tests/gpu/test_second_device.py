@@ -17,6 +17,8 @@ import torchgen
 import yaml
 from helpers import on_second_device
 
+pytestmark = pytest.mark.slow
+
 TESTS = Path(__file__).parents[1]
 CASES = on_second_device.recipes()
 TOGETHER = ("probes", "bf16", "resumed", "deterministic", "inference", "adapt", "from_classes", "with_detail")

@@ -26,6 +26,8 @@ from crossfade.models.checkpoint_io import Model
 from crossfade.models.temporal.base import NoMemory
 from crossfade.models.video_network import VideoNetwork
 
+pytestmark = pytest.mark.slow
+
 onnx = pytest.importorskip("onnx")
 SIZE = (96, 128)
 SHAPES = [(96, 128), (180, 320), (320, 180), (70, 100), (60, 250), (300, 420)]

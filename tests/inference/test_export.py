@@ -19,6 +19,8 @@ from crossfade.models.factory import VideoNetworkConfig, build_video_network
 from crossfade.models.frame import FRAME_MODELS, FrameModelConfig
 from crossfade.optical_flow.field import OpticalFlow
 
+pytestmark = pytest.mark.slow
+
 SIZE = (32, 48)
 TEMPORAL_MODULES = {
     "none": {},

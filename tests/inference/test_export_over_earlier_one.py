@@ -19,6 +19,8 @@ from crossfade.models.factory import VideoNetworkConfig, build_video_network
 from crossfade.models.temporal.base import NoMemory
 from crossfade.models.video_network import VideoNetwork
 
+pytestmark = pytest.mark.slow
+
 pytest.importorskip("onnxruntime")
 FRAME = np.zeros((32, 48, 3), np.uint8)
 MODEL = Model(VideoNetwork(ToyFrame(4), NoMemory()).eval(), (32, 48), SPACE.name, SPACE.classes, SPACE.colors, {})

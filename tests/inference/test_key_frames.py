@@ -31,6 +31,8 @@ from crossfade.models.checkpoint_io import Model, load_model, save_model
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
 from crossfade.pipeline.result_teacher import TEACHER_FOLDERS, key_frame_teacher
 
+pytestmark = pytest.mark.slow
+
 SIZE, SPEED = (96, 128), 4
 
 

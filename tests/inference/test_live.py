@@ -39,6 +39,8 @@ from crossfade.models.checkpoint_io import Model
 from crossfade.models.temporal.base import NoMemory
 from crossfade.models.video_network import VideoNetwork
 
+pytestmark = pytest.mark.slow
+
 SIZE, RATE = (48, 64), 30
 needs_ffmpeg = pytest.mark.skipif(shutil.which("ffmpeg") is None, reason="needs the program ffmpeg")
 

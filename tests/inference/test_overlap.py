@@ -21,6 +21,8 @@ from crossfade.inference.stream import Segmenter, live_predictions, segment
 from crossfade.models.checkpoint_io import Model
 from crossfade.threads import overlapped
 
+pytestmark = pytest.mark.slow
+
 SIZE = (32, 48)
 
 

@@ -27,6 +27,8 @@ from crossfade.io.files import read_json, write_png
 from crossfade.models.checkpoint_io import save_model
 from crossfade.models.starting_weights import with_classes
 
+pytestmark = pytest.mark.slow
+
 FRAMES, CLASSES = squares(10)
 
 

@@ -21,6 +21,8 @@ from crossfade.models.shipped import shipped_models
 from crossfade.models.third_party import SETTINGS, save_own_model
 from crossfade.pipeline.named_models import model_folder
 
+pytestmark = pytest.mark.slow
+
 SIZE, SPEED = (96, 128), 4
 
 

@@ -25,6 +25,8 @@ from crossfade.models.factory import VideoNetworkConfig, build_video_network
 from crossfade.models.frame import FrameModelConfig
 from crossfade.models.frame.merged_classes import ClassMerging
 
+pytestmark = pytest.mark.slow
+
 onnx = pytest.importorskip("onnx")
 pytest.importorskip("onnxruntime")
 SIZE = (72, 104)

@@ -16,6 +16,8 @@ from crossfade.io import files as io
 from crossfade.io.files import atomic_folder, atomic_path, expanded
 from crossfade.models.weight_files import read_state
 
+pytestmark = [pytest.mark.slow, pytest.mark.forks]
+
 CHANGES = {"open", "os.mkdir", "os.remove", "os.rename", "os.rmdir", "shutil.rmtree"}
 
 

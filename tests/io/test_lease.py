@@ -11,6 +11,8 @@ from crossfade.errors import UserError
 from crossfade.io import lease as module
 from crossfade.io.lease import has_ended, lease, this_process
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture(autouse=True)
 def _impatient(monkeypatch):

@@ -22,6 +22,8 @@ from crossfade.errors import UserError
 from crossfade.labels.assignment import by_picture
 from crossfade.labels.exports.shapes import to_runs
 
+pytestmark = pytest.mark.slow
+
 space = test_reader.space
 NAMES, SHOWN, LENGTH = ["road", "sky", "car"], (6, 12, 18), 24
 

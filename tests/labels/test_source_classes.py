@@ -15,6 +15,8 @@ from crossfade.errors import UserError
 from crossfade.labels.classes.class_list import ClassList, find_classes, read_classes
 from crossfade.labels.exports.shapes import to_runs
 
+pytestmark = pytest.mark.slow
+
 space = test_reader.space
 NAMES = ["road", "sky", "car"]
 

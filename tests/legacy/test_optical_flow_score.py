@@ -15,6 +15,8 @@ from crossfade.optical_flow.config import OpticalFlowConfig
 from crossfade.optical_flow.estimators import build_estimator
 from crossfade.optical_flow.formats import read_flo, read_kitti
 
+pytestmark = pytest.mark.slow
+
 PAIRS = DATA / "motion_pairs"
 
 

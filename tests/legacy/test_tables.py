@@ -14,6 +14,8 @@ from crossfade.legacy import kept
 from crossfade.legacy.modules import MODULES, REMOVED, present_module
 from crossfade.legacy.names import CALLS, MEMBERS, NAMES, RESULTS
 
+pytestmark = pytest.mark.slow
+
 PACKAGE = Path(crossfade.__file__).parent
 TODAY = """
 import sys

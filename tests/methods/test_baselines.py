@@ -10,6 +10,8 @@ from crossfade.methods.components.adversarial import MIN_INPUT_SIDE, Discriminat
 from crossfade.methods.tps import TPSConfig
 from crossfade.optical_flow.field import OpticalFlow
 
+pytestmark = pytest.mark.slow
+
 
 def build(name, temporal="none", **raw):
     torch.manual_seed(0)

@@ -17,6 +17,8 @@ from crossfade.models.batch_norm import (
 )
 from crossfade.models.frame import FrameModelConfig, build_frame_model
 
+pytestmark = pytest.mark.slow
+
 
 def network():
     torch.manual_seed(0)

@@ -14,6 +14,8 @@ from crossfade.models.temporal.davss import DAVSS, DAVSSModuleConfig
 from crossfade.models.video_network import VideoNetwork
 from crossfade.optical_flow.field import OpticalFlow
 
+pytestmark = pytest.mark.slow
+
 
 def build(raw=None, **arguments):
     torch.manual_seed(0)

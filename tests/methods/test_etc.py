@@ -14,6 +14,8 @@ from crossfade.losses.temporal_consistency import temporal_loss
 from crossfade.methods import build_method
 from crossfade.methods.components.forward import run
 
+pytestmark = pytest.mark.slow
+
 ALL = {"classes": 1.0, "pair": 1.0, "own": 1.0, "sequence": 1.0}
 
 

@@ -28,6 +28,8 @@ from crossfade.training.config import Runtime, TrainingConfig
 from crossfade.training.domains import Domains
 from crossfade.training.trainer import Trainer
 
+pytestmark = pytest.mark.slow
+
 NETWORK = {"kind": "frozen_vit", "encoder": "test_vit", "pretrained": False}
 TEACHER = {"kind": "pseudo_labels", "name": "any"}
 

@@ -13,6 +13,8 @@ from crossfade.models.temporal.memory.carriers import CARRIERS
 from crossfade.models.temporal.memory.light_branch import LightBranch
 from crossfade.models.weight_files import module_hash
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.mark.parametrize("carrier", CARRIERS)
 def test_a_carrier_brings_classes_that_only_the_key_frame_tells(carrier):

@@ -16,6 +16,8 @@ from crossfade.methods.base import Method, MethodConfig
 from crossfade.methods.components.cross_domain_mixing import LongTailBank
 from crossfade.methods.components.forward import supervised_terms
 
+pytestmark = pytest.mark.slow
+
 SMALL = {"advent": {"width": 8}, "da_vsn": {"width": 8}}
 TEMPORAL_KINDS = ("none", "fusion", "tmanet", "dtern", "davss")
 REFUSES = {(name, "davss") for name, method in METHODS.items() if not method.trains_key_frames}

@@ -16,6 +16,8 @@ from crossfade.methods import build_method, method_config
 from crossfade.models.temporal.base import NoMemory
 from crossfade.models.video_network import VideoNetwork
 
+pytestmark = pytest.mark.medium
+
 SUPERVISED = {"supervised", "supervised_aux"}
 FUSED = {"source_fused", "target_fused", "self_training", "self_training_aux", "alignment_mmd"}
 MIXED, WHOLE = {"mixed", "mixed_aux"}, {"target", "target_aux"}

@@ -22,6 +22,8 @@ from crossfade.methods.components.pseudo_labels import (
 from crossfade.models.weight_files import module_hash
 from crossfade.optical_flow.field import OpticalFlow
 
+pytestmark = pytest.mark.slow
+
 
 def stcl(temporal="fusion", names=CLASSES, frame=ToyFrame, **raw):
     torch.manual_seed(0)

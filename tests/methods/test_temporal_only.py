@@ -15,6 +15,8 @@ from crossfade.models.factory import VideoNetworkConfig, build_video_network
 from crossfade.models.frame.frozen_vit import FrozenViT
 from crossfade.models.weight_files import module_hash
 
+pytestmark = pytest.mark.slow
+
 FRAME = {"kind": "frozen_vit", "encoder": "test_vit", "pretrained": False, "channels": 16}
 MODULES = {kind: {"kind": "residual", "inner": {"kind": kind, **TOY[kind]}} for kind in ("tmanet", "dtern")}
 MODULES["fusion"] = "fusion"

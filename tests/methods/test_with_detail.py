@@ -31,6 +31,8 @@ from crossfade.training.config import Runtime, TrainingConfig
 from crossfade.training.domains import Domains, with_pseudo_labels
 from crossfade.training.trainer import Trainer
 
+pytestmark = pytest.mark.slow
+
 TINY = {"encoder": "test_vit", "pretrained": False, "channels": 16}
 SHORT = {"steps": 2, "batch": 2, "crop": [32, 32]}
 RECIPE = preset("recipes", "detail_stcl")

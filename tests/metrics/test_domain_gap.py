@@ -12,6 +12,8 @@ from crossfade.metrics.domain_gap import (
     proxy_a_distance,
 )
 
+pytestmark = pytest.mark.slow
+
 
 def cloud(seed: int, count: int = 200, shift: float = 0.0, size: int = 6) -> np.ndarray:
     return (np.random.default_rng(seed).standard_normal((count, size)) + shift * np.eye(1, size)).astype(np.float32)

@@ -17,6 +17,8 @@ from crossfade.optical_flow.field import OpticalFlow
 from crossfade.pretrained import IMPORTERS
 from crossfade.pretrained.convert import converted
 
+pytestmark = pytest.mark.slow
+
 TOLERANCE = 1e-4
 
 

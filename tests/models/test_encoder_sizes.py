@@ -7,6 +7,8 @@ from helpers.shallow import shorten_encoders
 from crossfade.errors import UserError
 from crossfade.models.frame import FrameModelConfig, build_frame_model
 
+pytestmark = pytest.mark.slow
+
 ANY_SIZE = [
     "convnext_atto",
     "swin_tiny_patch4_window7_224",

@@ -13,6 +13,8 @@ from crossfade.models.frame import FrameModelConfig, build_frame_model
 from crossfade.pretrained import IMPORTERS
 from crossfade.pretrained.convert import converted
 
+pytestmark = pytest.mark.slow
+
 
 def built(file, **config):
     return build_frame_model(FrameModelConfig(**config, encoder_weights=str(file)), 5)

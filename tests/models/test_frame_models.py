@@ -17,6 +17,8 @@ from crossfade.models.shipped import model_path
 from crossfade.models.temporal import TemporalModuleConfig, build_temporal_module
 from crossfade.models.temporal.score_fusion import ScoreFusion, ScoreFusionConfig
 
+pytestmark = pytest.mark.slow
+
 SMALL = {
     "deeplab": {"encoder": "tf_efficientnet_lite0", "pretrained": False, "channels": 16, "skip_channels": 8},
     "deeplab_v2": {},

@@ -12,6 +12,8 @@ from crossfade.models.frame.hrda import HRDA, HRDAConfig, _paste_crops
 from crossfade.models.temporal.base import NoMemory
 from crossfade.models.video_network import VideoNetwork
 
+pytestmark = pytest.mark.slow
+
 INNER = {"kind": "deeplab", "pretrained": False, "channels": 16, "skip_channels": 8}
 
 

@@ -14,6 +14,8 @@ from crossfade.models.factory import VideoNetworkConfig, build_video_network
 from crossfade.models.frame import FrameModelConfig, build_frame_model
 from crossfade.training.optim import OptimizerConfig, build_optimizer
 
+pytestmark = pytest.mark.slow
+
 VITS = ["vit_small_patch14_dinov2", "vit_small_patch16_dinov3", "vit_tiny_patch16_224"]
 SIZE = (64, 96)
 

@@ -11,6 +11,8 @@ from crossfade.models.checkpoint_io import WEIGHTS, read_description
 from crossfade.models.shipped import shipped_models
 from crossfade.renderer.render import render_video
 
+pytestmark = pytest.mark.slow
+
 SHA256 = {
     "street-lite0": "bf8870903d17dc4be914ed0d85175ecc1873707490b41da2e07d827109f9ee9c",
     "street-dinov2": "adce87263f0e1a4268f61d0d2228dd92172c11577e43372d2a6913f3a861cfda",

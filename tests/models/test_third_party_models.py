@@ -25,6 +25,8 @@ from crossfade.models.frame.third_party import OwnModel, OwnModelConfig
 from crossfade.models.starting_weights import with_classes
 from crossfade.models.third_party import is_own, own_model, save_own_model, trained_own_model, write_start
 
+pytestmark = pytest.mark.slow
+
 NAMES = ("road", "car", "sky", "tree", "person")
 IMAGE = np.random.default_rng(0).integers(0, 256, (100, 160, 3), np.uint8)
 MEAN, STD = (0.485, 0.456, 0.406), (0.229, 0.224, 0.225)

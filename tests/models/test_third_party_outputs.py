@@ -16,6 +16,8 @@ from crossfade.models.checkpoint_io import load_model
 from crossfade.models.settings_summary import assumptions
 from crossfade.models.third_party import save_own_model, write_start
 
+pytestmark = pytest.mark.slow
+
 NAMES, SIZE = ("car", "road", "sky"), (64, 96)
 PLAIN = {"size": SIZE, "mean": (0, 0, 0), "std": (1, 1, 1)}
 FRAME = smooth_frame(SIZE)

@@ -19,6 +19,8 @@ from crossfade.models.checkpoint_io import load_model
 from crossfade.models.settings_summary import assumptions
 from crossfade.models.third_party import SETTINGS, save_own_model
 
+pytestmark = pytest.mark.slow
+
 transformers = pytest.importorskip("transformers")
 NAMES, SIZE = ("road", "car", "sky"), (64, 96)
 SIDES = {"height": 64, "width": 96}

@@ -13,6 +13,8 @@ from crossfade.pipeline import versions
 from crossfade.pipeline.config_check import check
 from crossfade.pipeline.workspace import Workspace
 
+pytestmark = pytest.mark.slow
+
 PARAMS = TOWNS | {
     "pairs": {"own": TOWNS["pairs"]["town"] | {"target": "footage"}},
     "data_sets": {"plain": TOWNS["data_sets"]["plain"], "footage": {"kind": "footage"}},

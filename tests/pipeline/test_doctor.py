@@ -21,6 +21,8 @@ from crossfade.optical_flow.field import OpticalFlow
 from crossfade.pipeline.doctor import examine, find_misalignment
 from crossfade.pipeline.workspace import Workspace
 
+pytestmark = pytest.mark.slow
+
 SPLITS = {
     "plain": {"train": {"videos": 2, "frames": 3}},
     "camera": {"train": {"videos": 1, "frames": 3}, "val": {"videos": 1, "frames": 3}},

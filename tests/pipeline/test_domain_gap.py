@@ -14,6 +14,8 @@ from crossfade.pipeline import evaluate
 from crossfade.pipeline.evaluate import category_features, measure_gap, measure_gaps
 from crossfade.pipeline.workspace import Workspace
 
+pytestmark = pytest.mark.slow
+
 
 def test_vectors_are_mean_embeddings_of_a_class_in_a_frame(tmp_path):
     found = category_features(reader().eval(), video_on_disk(tmp_path), labels=True)

@@ -14,6 +14,8 @@ from crossfade.pipeline import domain_pair, prepare
 from crossfade.pipeline.domain_pair import DomainPair
 from crossfade.pipeline.workspace import SOURCE, TARGET, Workspace
 
+pytestmark = pytest.mark.slow
+
 STREET = {"kind": "street", "size": [48, 64]}
 VIDEO = {"videos": 1, "frames": 2}
 PARAMS = {

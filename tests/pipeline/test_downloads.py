@@ -17,6 +17,8 @@ from crossfade.pipeline.versions import update_versions
 from crossfade.pipeline.workspace import LEFT_OUT, STAND_IN, Workspace
 from stages import versions
 
+pytestmark = pytest.mark.slow
+
 PARAMS = TOWNS | {
     "seeds": [0, 1],
     "networks": {"own": NETWORK | {"pretrained": True, "optional": True}},

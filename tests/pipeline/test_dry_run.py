@@ -11,6 +11,8 @@ from crossfade.methods.components.ema_teacher import frozen_copy
 from crossfade.models.factory import build_video_network
 from crossfade.pipeline.doctor import _build, dry_run
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture(autouse=True, scope="module")
 def _built_once():

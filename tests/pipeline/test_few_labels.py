@@ -16,6 +16,8 @@ from crossfade.pipeline.workspace import Workspace
 from crossfade.training.config import Runtime
 from crossfade.training.domains import MostlyFewLabels, WithFewLabels, dataset_for
 
+pytestmark = pytest.mark.slow
+
 STREET = {"kind": "street", "size": [48, 64]}
 NETWORK = {
     "kind": "deeplab",

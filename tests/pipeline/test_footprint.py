@@ -13,6 +13,8 @@ from crossfade.models.factory import build_video_network
 from crossfade.pipeline import footprint
 from crossfade.training.config import TrainingConfig
 
+pytestmark = pytest.mark.slow
+
 SIZE = (256, 512)
 PAIR = Pair(**TOWNS["pairs"]["town"] | {"size": SIZE})
 TRAINING = TrainingConfig(steps=1, batch=2)

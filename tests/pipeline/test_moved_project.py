@@ -18,6 +18,8 @@ from crossfade.pipeline.index import is_indexed
 from crossfade.pipeline.versions import update_versions
 from crossfade.pipeline.workspace import Workspace
 
+pytestmark = pytest.mark.slow
+
 PARAMS = TOWNS | {
     "pairs": {"own": TOWNS["pairs"]["town"] | {"source": "inside", "target": "outside"}},
     "data_sets": {name: {"kind": "folder", "table": "cityscapes19"} for name in ("inside", "outside")},

@@ -22,6 +22,8 @@ from crossfade.training.checkpoint import Checkpoints
 from crossfade.training.config import Runtime
 from stages import needs as stage
 
+pytestmark = pytest.mark.slow
+
 METHOD = SELF_TRAINING | {"teacher": {"kind": "pseudo_labels", "name": "vit"}}
 RAW = TOWNS | {
     "networks": {"wide": TOWNS["networks"]["large"] | {"channels": 128}},

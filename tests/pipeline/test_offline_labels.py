@@ -27,6 +27,8 @@ from crossfade.teachers.model import KeptPredictions
 from crossfade.teachers.refine import joint_scores, spatial_prior
 from crossfade.training.config import Runtime
 
+pytestmark = pytest.mark.slow
+
 OFFLINE = SELF_TRAINING | {"teacher": {"kind": "frozen", "offline": {}}, "source_weight": 0.0}
 RECIPES = {"first": {"network": "small", "method": OFFLINE}}
 SECOND = {"name": "second", "start": "first", "network": "small", "method": OFFLINE}

@@ -20,6 +20,8 @@ from crossfade.pipeline.versions import update_versions
 from crossfade.pipeline.workspace import Workspace
 from stages import download
 
+pytestmark = pytest.mark.slow
+
 OWN = {"kind": "footage", "clip_frames": 3, "labels": {"folder": "labels", "table": "cityscapes19"}}
 PARAMS = TOWNS | {
     "pairs": {"own": TOWNS["pairs"]["town"] | {"target": "footage"}},

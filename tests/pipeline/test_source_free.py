@@ -16,6 +16,8 @@ from crossfade.pipeline.train import train_recipe
 from crossfade.pipeline.workspace import Workspace
 from crossfade.training.config import Runtime
 
+pytestmark = pytest.mark.slow
+
 ADABN = {"name": "adabn", "batch_norm": {"statistics": "blend", "batches": 1}}
 SELF_TRAINING = {"name": "self_training", "batch_norm": {"batches": 1}}
 OFFLINE = SELF_TRAINING | {"teacher": {"kind": "frozen", "offline": {"scales": [1.0]}}}

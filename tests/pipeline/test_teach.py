@@ -26,6 +26,8 @@ from crossfade.teachers.teach import fitted_version
 from crossfade.tracking.provenance import read_run
 from crossfade.training.config import Runtime
 
+pytestmark = pytest.mark.slow
+
 CPU = Runtime(device="cpu")
 TAUGHT = {"kind": "pseudo_labels", "name": "vit", "class_balance": 0.25}
 STCL = {"name": "stcl", "teacher": TAUGHT, "batch_norm": {"batches": 1}}

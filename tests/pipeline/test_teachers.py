@@ -21,6 +21,8 @@ from crossfade.pipeline.workspace import Workspace
 from crossfade.tracking.provenance import read_run
 from crossfade.training.config import Runtime
 
+pytestmark = pytest.mark.slow
+
 OPTIONAL = {"optional": True, "offline": {"scales": [1.0], "start_weight": 0.5, "class_balance": 0.5}}
 ETC = {"name": "etc", "batch_norm": {"batches": 1}, "distillation": {"teacher": "recipe", "classes": 1.0}}
 PARAMS = TOWNS | {

@@ -21,6 +21,8 @@ from crossfade.pipeline.workspace import LEFT_OUT, Workspace
 from crossfade.training.config import Runtime
 from crossfade.training.domains import dataset_for
 
+pytestmark = pytest.mark.slow
+
 PARAMS = Path(__file__).resolve().parents[2] / "crossfade/config/experiments/street.yaml"
 WIDE = ClipNeeds((-2, -1, 0), ((1, 0), (2, 1), (2, 0)))
 

@@ -14,6 +14,8 @@ from crossfade.training.checkpoint import Checkpoints
 from crossfade.training.config import Runtime, TrainingConfig
 from crossfade.training.trainer import Trainer
 
+pytestmark = pytest.mark.slow
+
 LOCK = """schema: '2.0'
 stages:
   adapt@street-stcl-0:

@@ -17,6 +17,8 @@ from crossfade.optical_flow.field import OpticalFlow
 from crossfade.pretrained import IMPORTERS
 from crossfade.pretrained.convert import _resolve_label_space
 
+pytestmark = pytest.mark.slow
+
 CITYSCAPES = load_label_space("cityscapes19").classes
 
 

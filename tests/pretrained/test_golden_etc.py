@@ -14,6 +14,8 @@ from crossfade.optical_flow.field import OpticalFlow
 from crossfade.pretrained import IMPORTERS
 from crossfade.pretrained.convert import converted, import_weights
 
+pytestmark = pytest.mark.slow
+
 TOLERANCE = 1e-5
 SIZE = (97, 193)
 MEAN, STD = torch.tensor([0.485, 0.456, 0.406]).view(3, 1, 1), torch.tensor(IMAGENET_STD).view(3, 1, 1)

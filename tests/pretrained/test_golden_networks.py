@@ -16,6 +16,8 @@ from crossfade.optical_flow.field import OpticalFlow
 from crossfade.pretrained import IMPORTERS
 from crossfade.pretrained.convert import converted
 
+pytestmark = pytest.mark.slow
+
 TOLERANCE = 1e-5
 MEAN, STD = torch.tensor([0.485, 0.456, 0.406]).view(3, 1, 1), torch.tensor([0.229, 0.224, 0.225]).view(3, 1, 1)
 

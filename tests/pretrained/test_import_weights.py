@@ -15,6 +15,8 @@ from crossfade.models.weight_files import read_state
 from crossfade.pretrained import IMPORTERS
 from crossfade.pretrained.convert import converted, import_weights
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture(scope="module")
 def tps():

@@ -9,6 +9,8 @@ from crossfade.optical_flow.field import OpticalFlow
 from crossfade.pretrained import IMPORTERS
 from crossfade.pretrained.convert import converted
 
+pytestmark = pytest.mark.slow
+
 SYSTEMS = {
     "advent": ("layer6", 19, None),
     "da_vsn": ("layer6", 15, pushed),

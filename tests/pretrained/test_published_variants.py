@@ -9,6 +9,8 @@ from crossfade.models.checkpoint_io import load_model
 from crossfade.pretrained import IMPORTERS
 from crossfade.pretrained.convert import converted, import_weights
 
+pytestmark = pytest.mark.slow
+
 
 def test_tmanet_of_camvid_reads_four_frames_and_has_a_void_class(tmp_path):
     keys = key_list("tmanet_camvid")

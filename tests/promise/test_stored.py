@@ -18,6 +18,8 @@ from crossfade.config.schema import read_params
 from crossfade.data.manifest import Manifest
 from crossfade.optical_flow.archive import OpticalFlowArchive
 
+pytestmark = pytest.mark.medium
+
 HERE = Path(__file__).parent
 
 

@@ -7,6 +7,8 @@ import pytest
 from crossfade.renderer.class_ids import FENCE, SKY, VEGETATION
 from crossfade.renderer.render import RenderedFrame, render_video
 
+pytestmark = pytest.mark.slow
+
 SIZE = (96, 128)
 
 

@@ -11,6 +11,8 @@ from crossfade.renderer.raster import barycentric, perspective, rasterize
 from crossfade.renderer.render import render_video
 from crossfade.renderer.sensor import block_code
 
+pytestmark = pytest.mark.slow
+
 
 def digest(look: str, seed: int) -> str:
     hashed = hashlib.sha256()

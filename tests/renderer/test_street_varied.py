@@ -14,6 +14,8 @@ from crossfade.renderer.scene import make_scene
 from crossfade.renderer.vehicles import SHAPES, round_car
 from crossfade.renderer.view import camera_at, look, project
 
+pytestmark = pytest.mark.slow
+
 SIZE = (96, 128)
 
 

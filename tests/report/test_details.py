@@ -16,6 +16,8 @@ from crossfade.report import print_table, read_results, write_report
 from crossfade.report.details import detail_tables, rankings
 from crossfade.report.figures import read_clouds
 
+pytestmark = pytest.mark.slow
+
 SPACE = LabelSpace("toy3", CLASSES, COLORS, {})
 
 

@@ -24,6 +24,8 @@ from crossfade.report.figures import confusion_figure, figure_image
 from crossfade.report.markdown import markdown
 from crossfade.report.tables import result_sentence, results_table
 
+pytestmark = pytest.mark.slow
+
 
 def test_mean_spread_and_gap_over_seeds(tmp_path):
     found, _ = write(tmp_path, pictures=False)

@@ -7,6 +7,8 @@ from helpers.toy_review import scene
 from benchmarks import review
 from benchmarks.model_pairs import Pair
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture(scope="module")
 def pair():

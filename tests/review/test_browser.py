@@ -8,6 +8,8 @@ from crossfade.review.estimate import MIN_ANSWERS
 from crossfade.review.session import Review
 from crossfade.teachers.answers.file import read_answers
 
+pytestmark = pytest.mark.slow
+
 axe = pytest.importorskip("axe_core_python.sync_playwright")
 
 ZOOM = "document.getElementById('zoom').toDataURL()"

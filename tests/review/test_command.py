@@ -25,6 +25,8 @@ from crossfade.review.server import ReviewServer
 from crossfade.teachers.answers.file import read_answers, write_answers
 from crossfade.tracking.reviews import find_review
 
+pytestmark = pytest.mark.slow
+
 ADAPT = ["--out", "adapted", "--device", "cpu", "--workers", "1", "--force"]
 
 

@@ -13,6 +13,8 @@ from crossfade.review.server import ReviewServer
 from crossfade.review.session import Review
 from crossfade.teachers.answers.file import mark_taught, read_answers, write_answers
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def toy(tmp_path):

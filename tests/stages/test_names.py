@@ -8,6 +8,8 @@ from pathlib import Path
 import pytest
 import yaml
 
+pytestmark = pytest.mark.slow
+
 ROOT = Path(__file__).resolve().parents[2]
 NAMES = ("a;touch X;#", "$(touch X)", "`touch X`", "a'\ntouch X\n'", "--help")
 

@@ -1,7 +1,11 @@
 """The first video of the demo."""
 
+import pytest
+
 from crossfade.data.video.reader import open_frames
 from stages import preview
+
+pytestmark = pytest.mark.slow
 
 
 def test_the_preview_is_written_once(tmp_path, monkeypatch, capsys):

@@ -12,6 +12,8 @@ from dvc.repo import Repo
 from crossfade.io.files import part_of
 from tasks.graph import _repair
 
+pytestmark = pytest.mark.slow
+
 ROOT = Path(__file__).resolve().parents[2]
 
 

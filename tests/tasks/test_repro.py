@@ -12,6 +12,8 @@ from helpers.slow_project import create, settings
 
 from tasks.repro import modify_lock, release_known
 
+pytestmark = pytest.mark.slow
+
 LONG = {"label_spaces": {"a very long name of a key, so that its value": "0123456789abcdef" * 4}}
 ENTRIES = {
     "index@street": {

@@ -12,6 +12,8 @@ from tasks.engine import Engine, Log
 from tasks.graph import GraphError, Resources, is_done, read_graph, release
 from tasks.stage import run_stage
 
+pytestmark = pytest.mark.slow
+
 DVC = Path(sys.executable).with_name("dvc")
 GRAPH = """
 stages:

@@ -13,6 +13,8 @@ from tasks.engines import EngineError, choose
 from tasks.graph import Resources, Stage
 from tasks.threads import Threads, visible_gpus
 
+pytestmark = pytest.mark.slow
+
 
 def stage(name, gpus, after=()):
     return Stage(name, after, (), (), Resources(gpu=gpus), local=False, alone=False)

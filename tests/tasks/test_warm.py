@@ -18,7 +18,10 @@ from tasks.graph import Resources, Stage
 from tasks.threads import Threads
 from tasks.warm import warm_python
 
-pytestmark = pytest.mark.skipif(torch.accelerator.is_available(), reason="beside a GPU, all modules start cold")
+pytestmark = [
+    pytest.mark.slow,
+    pytest.mark.skipif(torch.accelerator.is_available(), reason="beside a GPU, all modules start cold"),
+]
 
 PROGRAM = """
 import json, os, select, signal, sys, time

@@ -22,6 +22,8 @@ from crossfade.teachers.foundation_options import FoundationOptions
 from crossfade.teachers.select import varied_frames
 from crossfade.teachers.teach import fit_teacher, label_target
 
+pytestmark = pytest.mark.slow
+
 FRAME = 256 * 12 * 18 * 2
 """The bytes of the features of one frame."""
 

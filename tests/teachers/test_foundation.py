@@ -28,6 +28,8 @@ from crossfade.teachers.foundation import FoundationTeacher
 from crossfade.teachers.foundation_options import FoundationOptions
 from crossfade.teachers.select import varied_frames
 
+pytestmark = pytest.mark.slow
+
 TINY = VideoNetworkConfig(frame=FrameModelConfig(kind="frozen_vit", encoder="test_vit", pretrained=False))
 
 

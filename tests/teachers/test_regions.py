@@ -30,6 +30,8 @@ from crossfade.teachers.regions.outlines import Outlines
 from crossfade.teachers.rules import Rules
 from crossfade.teachers.teach import fit_teacher, fitted_version, label_target
 
+pytestmark = pytest.mark.slow
+
 
 def square(first, last):
     mask = torch.zeros(32, 32, dtype=torch.bool)

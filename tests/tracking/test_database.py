@@ -10,6 +10,8 @@ import pytest
 
 from crossfade.tracking.database import create_database
 
+pytestmark = pytest.mark.slow
+
 mlflow = pytest.importorskip("mlflow")
 
 

@@ -21,6 +21,8 @@ from crossfade.tracking.mlflow import MlflowTracker, open_tracker
 from crossfade.tracking.send import Sender
 from crossfade.tracking.spool import Spool, spools
 
+pytestmark = pytest.mark.slow
+
 mlflow = pytest.importorskip("mlflow")
 
 

@@ -20,6 +20,8 @@ from crossfade.models.weight_files import module_hash
 from crossfade.tracking import registry
 from crossfade.tracking.model import WEIGHTS_TAG, upload_model
 
+pytestmark = pytest.mark.slow
+
 PICTURE = np.kron(np.eye(2, 3, dtype=np.uint8), np.full((16, 16), 255, np.uint8))
 JPEG = cv2.imencode(".jpg", PICTURE)[1].tobytes()
 TEXT = base64.b64encode(JPEG).decode()

@@ -18,6 +18,8 @@ from crossfade.tracking.registry import download_model
 from crossfade.tracking.relocation import follow_project
 from crossfade.tracking.spool import SPOOLS, spools
 
+pytestmark = pytest.mark.slow
+
 mlflow = pytest.importorskip("mlflow")
 
 

@@ -13,6 +13,8 @@ from mlflow.store.artifact.mlflow_artifacts_repo import MlflowArtifactsRepositor
 from crossfade.tracking import send
 from crossfade.tracking.spool import Spool, new_path
 
+pytestmark = pytest.mark.slow
+
 FILE = "/api/2.0/mlflow-artifacts/artifacts/run/weights"
 
 

@@ -35,6 +35,8 @@ from crossfade.training.domains import Domains
 from crossfade.training.optim import OptimizerConfig
 from crossfade.training.trainer import Trainer
 
+pytestmark = pytest.mark.slow
+
 SHIPPED = Path(__file__).resolve().parents[2] / "crossfade/config/experiments/street.yaml"
 
 

@@ -26,6 +26,8 @@ from crossfade.training.domains import Domains
 from crossfade.training.save_points import SavePoints
 from crossfade.training.trainer import Trainer
 
+pytestmark = pytest.mark.slow
+
 TESTS = Path(__file__).resolve().parents[1]
 
 

@@ -25,6 +25,8 @@ from crossfade.teachers.foundation_options import FoundationOptions
 from crossfade.teachers.regions.outlines import Outlines
 from crossfade.teachers.rules import Rules
 
+pytestmark = pytest.mark.slow
+
 RED, GREEN, BLUE = range(3)
 CONFIG = FoundationOptions(
     **TEACHER | {"size": (128, 192), "head": {"source_steps": 60, "target_steps": 0, "batch": 64}}
