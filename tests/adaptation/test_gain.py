@@ -21,6 +21,7 @@ from crossfade.io.files import write_png
 from crossfade.metrics.confusion import ConfusionMatrix
 from crossfade.renderer.render import render_video
 from crossfade.teachers.foundation_options import FoundationOptions
+from examples import render_belt
 
 pytestmark = pytest.mark.slow
 
@@ -124,3 +125,36 @@ def test_thin_lines_are_learned_down_to_the_pixel_and_nearly_as_well_as_by_the_c
     found = [np.stack([cf.predict(model, image, device="cpu").labels for image in images]) for model in models]
     adapted, control, coarse = ((labels & truth).sum() / (labels | truth).sum() for labels in found)
     assert adapted > max(0.6, 2 * coarse, 0.9 * control)
+
+
+def draw_belt(seed, is_real):
+    """A frame of the demo's simulator or of its footage in yellow haze, and its labels, at half of their size."""
+    ((image, labels),) = render_belt.clip((is_real, seed), 1, is_real)
+    if is_real:
+        image = (0.4 * image + (110, 90, 40)).astype(np.uint8)
+    return cv2.resize(image, None, fx=0.5, fy=0.5, interpolation=cv2.INTER_AREA), labels[::2, ::2].copy()
+
+
+def test_the_default_recipe_beats_its_control_across_a_domain_gap(tmp_path):
+    """The simulator has plain colors and even light, and the footage has textures, stains, shadows and haze."""
+    size, classes = (144, 192), [*render_belt.CLASSES]
+    for k in range(8):
+        for part, picture in zip(("images", "labels"), draw_belt(k, False), strict=True):
+            write_png(tmp_path / f"sim/{part}/{k}.png", picture)
+        write_png(tmp_path / f"real/{k}.png", draw_belt(k, True)[0])
+    teacher = FoundationOptions(encoder="dinov2-small", size=(288, 384), head={"source_steps": 60, "target_steps": 10})
+    options = {"source": tmp_path / "sim", "size": size, "teacher": teacher, "steps": 30, "device": "cpu"}
+    adapted = cf.adapt(tmp_path / "real", classes=classes, out=tmp_path / "out", **options).model
+    train_supervised(tmp_path / "out", tmp_path / "control", seed=0)
+    control = cf.load_model(tmp_path / "control")
+
+    def score(model, is_real):
+        matrix = ConfusionMatrix(len(classes))
+        for image, truth in (draw_belt(90 + k, is_real) for k in range(8)):
+            matrix.update(torch.tensor(cf.predict(model, image, device="cpu").labels), torch.tensor(truth))
+        return 100 * matrix.miou()
+
+    at_home, before, after = score(control, False), score(control, True), score(adapted, True)
+    assert adapted.description["trained_on"]["recipe"] == "detail_stcl"
+    assert at_home > before + 10  # the control has learned the source, and fails because of the gap
+    assert after > before + 3  # three seeds gain 4.5 to 6.6 points
