@@ -9,7 +9,7 @@ import sqlite3
 import subprocess
 import sys
 import time
-from contextlib import chdir, closing
+from contextlib import ExitStack, chdir, closing
 from functools import partial
 from pathlib import Path
 
@@ -18,6 +18,7 @@ import pytest
 import yaml
 from dvc.repo import Repo
 from helpers.small_adaptation import TEACHER
+from helpers.warm import warm_path
 
 import stages
 from crossfade.models.checkpoint_io import load_model
@@ -180,12 +181,12 @@ def test_every_stage_runs_one_command():
 
 
 @pytest.mark.timeout(1500)
-def test_the_whole_graph(clone, common):
-    python = partial(call, clone, "python", "-m")
+def test_the_whole_graph(clone, request):
+    cold = partial(call, clone, "python", "-m")
     write(clone, SMALLEST | {"continued": []})
     finished = "artifacts/checkpoints/pretrain/*/*/*/finished-*.json"
     kill_repro(clone, lambda: [*clone.glob(finished)])  # DVC has not recorded the model yet
-    assert "resumed at step 3 of 3" in python("dvc", "repro", "evaluate@street-stcl-0")
+    assert "resumed at step 3 of 3" in cold("dvc", "repro", "evaluate@street-stcl-0")
     metrics = json.loads((clone / "artifacts/metrics/street/stcl/seed-0.json").read_text())
     needed = {"miou", "iou", "pixel_accuracy", "temporal_consistency", "frames_per_second", "checkpoint"}
     assert needed <= metrics.keys()
@@ -204,9 +205,7 @@ def test_the_whole_graph(clone, common):
 
     # Prefect runs exactly what is missing; after that DVC finds nothing to do.
     write(clone, SMALLEST)
-    if (common / "prefect").is_dir():  # the tests of flows have left a database, which takes seconds to create
-        shutil.copytree(common / "prefect", clone / ".prefect")
-    flow = python("flows.benchmark", "--workers", "2")
+    flow = cold("flows.benchmark", "--workers", "2")
     assert ran(flow) == {"continue@street-recipe0-0", "evaluate_continued@street-recipe0-0", "compare@street"}
     assert "Traceback" not in flow
     assert changed(clone) == set()
@@ -225,13 +224,17 @@ def test_the_whole_graph(clone, common):
     assert changed(clone) == {"continue@street-recipe0-0", "compare@street"}  # the evaluation follows a new model
     write(clone, SMALLEST)
 
+    # So far, DVC has started its stages as it does for a user. From here on, they are spared the imports.
+    request.addfinalizer((server := ExitStack()).close)
+    python = partial(cold, PATH=server.enter_context(warm_path(environment(clone))))
+
     # Edits that change no result repeat nothing, in whatever way the project is run.
     for name, old, new in EDITS:
         text = (clone / name).read_text()
         assert old in text, name
         (clone / name).write_text(text.replace(old, new, 1))
     assert ran(python("dvc", "repro")) == {"versions"}
-    assert not ran(python("flows.benchmark", "--workers", "2"))
+    assert not ran(cold("flows.benchmark", "--workers", "2"))
     models = {file: file.stat().st_mtime_ns for file in clone.glob("artifacts/*/street/**/model.safetensors")}
     assert len(models) == 3
     python("crossfade.cli.main", "train", "--pair", "street", "--recipe", "longer")

@@ -56,6 +56,7 @@ def place(tmp_path_factory):
     cv2.setNumThreads(1)
     with pytest.MonkeyPatch.context() as patch:
         make_quick(patch)
+        patch.setattr(os, "fsync", lambda _: None)  # no test here disturbs a sync, and what is written survives a kill
         patch.setattr(compare, "in_background", in_turn)
         patch.setattr(manifest_io, "MIN_FILE_AGE_SECONDS", 0.0)  # or the clock would decide what is written
         patch.setattr(ReviewServer, "serve_forever", last_answer)

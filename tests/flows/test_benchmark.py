@@ -101,7 +101,7 @@ def refused(monkeypatch, capsys):
 
 
 @pytest.fixture(scope="module")
-def first(project, common):
+def first(project):
     """Run without $HOME and by a user who is not in /etc/passwd, as in many containers, if that can be had here."""
     unnamed = ["unshare", "--user", "--map-user=54321", "env", "-u", "HOME", "-u", "USER", "-u", "LOGNAME"]
     if not shutil.which("unshare") or subprocess.run([*unnamed, "true"], capture_output=True, check=False).returncode:
@@ -109,9 +109,7 @@ def first(project, common):
     proxy = dict.fromkeys(("http_proxy", "HTTP_PROXY", "https_proxy"), "http://127.0.0.1:9")
     proxy["ALL_PROXY"] = "socks5://127.0.0.1:9"
     command = [*unnamed, sys.executable, "-m", "flows.benchmark", "--workers", "4", "--gpus", "2"]
-    done = call(project, *command, CUDA_VISIBLE_DEVICES="5,7", **proxy)
-    shutil.copytree(project / ".prefect", common / "prefect.part").rename(common / "prefect")  # for test_smallest
-    return done
+    return call(project, *command, CUDA_VISIBLE_DEVICES="5,7", **proxy)
 
 
 def test_a_failure_stops_only_its_dependents_and_is_named(project, first):

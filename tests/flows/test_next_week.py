@@ -19,6 +19,7 @@ from helpers.local_mlflow import mlflow_server
 from helpers.quick_adaptation import pan, write_video
 from helpers.slow_project import BIN, settings
 from helpers.toy_lines import write_source
+from helpers.warm import warm_path
 
 import crossfade as cf
 from crossfade.data.manifest import Manifest
@@ -77,6 +78,7 @@ def test_from_init_to_a_served_model(tmp_path, monkeypatch, empty_database):
         database = f"sqlite:///{shutil.copy(empty_database, tmp_path / 'mlflow.db')}"
         uri = f"http://127.0.0.1:{servers.enter_context(mlflow_server(tmp_path, database))}"
         variables = settings(MLFLOW_TRACKING_URI=uri, CROSSFADE_TRACKING="on", PYTHONPATH="")
+        cold, variables["PATH"] = variables["PATH"], servers.enter_context(warm_path(variables))
         monkeypatch.setenv("MLFLOW_TRACKING_URI", uri)
         client = mlflow.MlflowClient(uri)
 
@@ -129,6 +131,7 @@ def test_from_init_to_a_served_model(tmp_path, monkeypatch, empty_database):
         assert (tags["dvc_experiment"], tags["mlflow.runName"]) == ("more", "dinov2_stcl seed-0 (more)")
 
         # The second week's video is trained on, by a worker.
+        variables["PATH"] = cold  # its flow has a fork server of its own
         write_video(tmp_path / "elsewhere/footage/week2.mp4", pan(2, 36))
         monkeypatch.setenv("PREFECT_HOME", str(home := tmp_path / "prefect"))
         variables |= {"PREFECT_API_URL": servers.enter_context(server(home)), "PREFECT_HOME": str(home)}
