@@ -20,6 +20,8 @@ from crossfade.pipeline.workspace import Workspace
 from crossfade.teachers.select import labeled_frames
 from crossfade.training.config import Runtime
 
+pytestmark = pytest.mark.slow
+
 NAMES, SMALL = ("--classes", "water", "reef", "fish", "--steps", "3"), "mine/models/distilled"
 
 

@@ -20,7 +20,7 @@ from crossfade.data import manifest_io
 from crossfade.io import lease
 from crossfade.review.server import ReviewServer
 
-pytestmark = pytest.mark.usefixtures("needs_strace")
+pytestmark = [pytest.mark.slow, pytest.mark.forks, pytest.mark.usefixtures("needs_strace")]
 
 
 class Trial(NamedTuple):
@@ -56,6 +56,7 @@ def place(tmp_path_factory):
     cv2.setNumThreads(1)
     with pytest.MonkeyPatch.context() as patch:
         make_quick(patch)
+        patch.setattr(os, "fsync", lambda _: None)  # no test here disturbs a sync, and what is written survives a kill
         patch.setattr(compare, "in_background", in_turn)
         patch.setattr(manifest_io, "MIN_FILE_AGE_SECONDS", 0.0)  # or the clock would decide what is written
         patch.setattr(ReviewServer, "serve_forever", last_answer)

@@ -21,6 +21,8 @@ from crossfade.io.files import write_png
 from crossfade.pretrained import IMPORTERS
 from tasks.graph import read_graph
 
+pytestmark = pytest.mark.slow
+
 NEEDS = {
     "cd": "a shell",
     "crossfade adapt": "minutes: tests/adaptation/test_adapt.py",

@@ -21,6 +21,8 @@ from crossfade.config.schema import check_params, read_params
 from crossfade.data.video.reader import open_frames
 from crossfade.errors import DownloadError
 
+pytestmark = pytest.mark.slow
+
 EXPECTED = {"deploy": r"\(64, 96\)$", "loading": r"0\.\d+$", "adapt": r"Verdict\(answer='no clear difference'"}
 """The beginning of what the Python of each page prints last."""
 
