@@ -65,7 +65,7 @@ lint: $(READY)   ## check style and types
 	ruff check . && ruff format --check . && mypy
 
 docs: $(READY)   ## build the documentation site: site/index.html
-	NO_MKDOCS_2_WARNING=1 mkdocs build --strict --quiet
+	NO_MKDOCS_2_WARNING=1 mkdocs build --strict
 
 model: $(READY)   ## train the models that come with crossfade again, for seven hours
 	crossfade use street_model && crossfade train --pair street_model --recipe calibrated
@@ -78,7 +78,7 @@ model: $(READY)   ## train the models that come with crossfade again, for seven 
 	crossfade export artifacts/pretrained/street_model_dinov2_base/seed-0/dinov2 --format head --out $(SHIPPED)/street-dinov2-base
 
 bench: $(READY)   ## run the benchmarks that need no data, print one table
-	python -m benchmarks.run
+	python -m benchmarks.speed run
 
 ui: $(READY)   ## serve MLflow's comparison of all runs at http://127.0.0.1:5000
 	@cd $(PROJECT) && MLFLOW_TRACKING_URI=sqlite:///mlflow.db python -m crossfade.tracking.relocation

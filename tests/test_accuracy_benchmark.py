@@ -23,6 +23,8 @@ from crossfade.io.files import read_json, write_json, write_png
 from crossfade.models.weight_files import module_hash
 from crossfade.teachers.encoded import build_network
 
+pytestmark = pytest.mark.slow
+
 DATA = ["--domains", "sets", "--camvid", "camvid", "--carla", "camvid", "--work", "work"]
 
 
