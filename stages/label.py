@@ -1,6 +1,7 @@
 """Write a teacher's pseudo-labels of the target → artifacts/pretrained/<pair>/seed-<n>/<teacher>.<network>.labels/."""
 
-from crossfade.pipeline.teach import label
+from crossfade.config.schema import read_params
+from crossfade.pipeline.teach import are_learned, label
 from crossfade.pipeline.workspace import Workspace
 from stages import arguments, load, run, runtime
 from stages.needs import check_needs
@@ -12,8 +13,10 @@ def main() -> None:
     params = load(options)
     place = Workspace()
     check_needs(place.pseudo_labels(options.pair, options.teacher, options.network, options.seed), options.device)
-    folder = label(place, params, options.pair, options.teacher, options.network, options.seed, runtime(options))
-    print(f"wrote {folder}")
+    names = options.teacher, options.network
+    shown = are_learned(read_params(), *names)  # the recipes decide only what is printed, so they are no dependency
+    folder = label(place, params, options.pair, *names, options.seed, runtime(options), shown)
+    print(f"wrote {folder}" + ("" if shown else ", from which no recipe learns"))
 
 
 if __name__ == "__main__":

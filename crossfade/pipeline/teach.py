@@ -184,6 +184,12 @@ def label(
     return folder
 
 
+def are_learned(params: Params, teacher: str, network: str) -> bool:
+    """Tell whether a recipe trains on a teacher's pseudo-labels for a network; DVC writes them for every network."""
+    sources = (each.method.other_teacher for each in map(params.recipe, params.recipe_names) if each.network == network)
+    return any(source is not None and source.name == teacher for source in sources)
+
+
 def teacher_context(pair: DomainPair, runtime: Runtime, workers: int = 1) -> TeacherContext:
     """Return the classes, folders and device with which the teachers of a pair work."""
     place, device = pair.workspace, choose_device(runtime.device)

@@ -15,6 +15,7 @@ from crossfade.io.files import write_png
 from crossfade.models.weight_files import module_hash
 from crossfade.pipeline import train
 from crossfade.pipeline.evaluate import score
+from crossfade.pipeline.teach import are_learned
 from crossfade.pipeline.train import train_recipe
 from crossfade.pipeline.workspace import Workspace
 from crossfade.teachers.select import labeled_frames
@@ -67,6 +68,7 @@ def test_a_project_from_the_result_trains_the_same_small_model_at_its_own_size()
     assert cf.load_model(SMALL).size == (64, 96)
     assert main(["init", "project", "--from", "mine"]) == 0
     place, params = Workspace(Path("project")), read_params(Path("project/params.yaml"))
+    assert [name for name in params.networks if are_learned(params, "dinov2", name)] == ["student"]
     assert weights(train_recipe(place, params, "own", "distilled", 0, Runtime(device="cpu"))) == weights(SMALL)
     assert "The IoU between their masks" in score(place, params, "own", "distilled", 0, "cpu")
 
