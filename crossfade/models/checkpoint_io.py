@@ -217,7 +217,7 @@ def halve_model(folder: Path, out: Path, with_encoder: bool = True) -> None:
     loaded for the first time.
 
     Raises:
-        UserError: `folder` is not a model folder or damaged, a weight is too large, `out` holds something else or
+        UserError: `folder` is not a model folder or damaged, a weight is not finite, `out` holds something else or
             cannot be written, or the encoder would be left out although it was trained.
     """
     check_model_folder(out)
@@ -228,12 +228,12 @@ def halve_model(folder: Path, out: Path, with_encoder: bool = True) -> None:
             f"the encoder of {folder} is not a frozen pretrained one that can be downloaded, so it cannot be left out: "
             "use --format half"
         )
-    tensors = {
-        name: value.half() if value.is_floating_point() else value
+    tensors = {  # a tensor that would overflow, as a BatchNorm's variance can, keeps its type
+        name: value.half() if value.is_floating_point() and value.half().isfinite().all() else value
         for name, value in _read_weights(folder, description).items()
         if with_encoder or not name.startswith(ENCODER)
     }
-    check_finite(tensors, f"{out} is not written")  # float16 overflows above 65504
+    check_finite(tensors, f"{out} is not written")
     with atomic_path(out / WEIGHTS) as temporary:
         temporary.write_bytes(save(tensors))
     description["weights"] = {"file": WEIGHTS, "sha256": sha256(out / WEIGHTS)}

@@ -42,6 +42,14 @@ def test_other_label_space(saved):
         load_model(saved[0], load_label_space("cityscapes19"))
 
 
+def test_a_tensor_that_is_too_large_for_float16_is_not_halved(saved, tmp_path):
+    model = load_model(saved[0])
+    torch.nn.init.constant_(next(model.network.parameters()), 1e5)
+    save_model(tmp_path / "large", model.network, model.config, load_label_space("camvid11"), model.size)
+    halve_model(tmp_path / "large", tmp_path / "half")
+    assert (next(load_model(tmp_path / "half").network.parameters()) == 1e5).all()
+
+
 def test_damaged_weights(saved):
     weights = saved[0] / "model.safetensors"
     assert is_whole(saved[0])
