@@ -72,7 +72,7 @@ def promote(workspace: Workspace, params: Params, name: str, model: str | None =
         verdict = _by_labels(pair, champion, candidate) or judge_on_pair(pair, params, run["seed"], champion, candidate)
     command = shlex.join(["crossfade", "review", f"models:/{name}@{CANDIDATE}", "VIDEO", "--beside", rival])
     checked = f"The gain in mIoU is not checked. To check it: {command}"
-    checked = f"The gain is {verdict.points} points of mIoU." if verdict.checked else checked
+    checked = f"The gain is {verdict.points} points of mIoU over {rival}." if verdict.checked else checked
     if verdict.deploy:
         set_alias(name, CHAMPION, known[CANDIDATE])
     outcome = "is the champion now" if verdict.deploy else "is not promoted"

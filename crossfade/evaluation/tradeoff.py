@@ -63,7 +63,10 @@ class Tradeoff:
             f"The IoU between their masks on {self.frames} of the held-out frames is: {listed}.",
         ]
         if lost := [name for name, iou in known.items() if iou < MIN_AGREEMENT]:
-            said.append(f"The distilled model loses {', '.join(lost)}: train for longer, or use the adapted model.")
+            said.append(
+                f"The distilled model loses {', '.join(lost)}: use the adapted model, or try more --minutes (in a "
+                "project, more `training.steps` and a larger `size` under `continued`)."
+            )
         if absent := [name for name in self.agreement if name not in known]:
             said.append(f"Not compared, because the adapted model hardly finds them there: {', '.join(absent)}.")
         return said
