@@ -137,11 +137,10 @@ def test_promote_compares_two_models_as_adapt_does(out):
     config = AdaptConfig.of_recipe([ADAPT[1]])
     context = TeacherContext(config.label_space, Path(), out / ".work/cache", torch.device("cpu"))
     before, after = (load_model(out / "models" / which) for which in ("source", "adapted"))
-    held_out = Domain(Manifest.load(out / ".work/footage"), None, config.label_space, after.size, ("val",))
+    footage, teacher = Manifest.load(out / ".work/footage"), load_fitted(out / ".work/teacher", context)
+    held_out, target = (Domain(footage, None, config.label_space, after.size, (split,)) for split in ("val", "train"))
     pixels = read_json(out / ".work/pairs/own/source.json")["class_pixels"]
-    verdict = judge(
-        before, after, load_fitted(out / ".work/teacher", context), held_out, source_pixels=[*pixels.values()]
-    )
+    verdict = judge(before, after, teacher, held_out, source_pixels=[*pixels.values()], target=target)
     assert verdict == Report.read(out).verdict
     assert verdict.reasons[0].startswith("agreement with the teacher on held-out frames goes from")
 

@@ -109,7 +109,8 @@ def test_the_plans_are_equal(kind, classes, words, lean, monkeypatch):
     assert main([*INIT, *words.split(), *["--lean"] * lean]) == 0
     project, result = read_params(Path("mine/params.yaml")), plan_of_adapt(monkeypatch, *words.split())
     assert whole(project, "detail_stcl") == whole(result, result.recipe_names[0])
-    assert project.training_of(project.recipes["detail_stcl"].control) == project.training_of("detail_stcl")
+    on_new_crops = project.training_of("detail_stcl").model_copy(update={"seed_offset": 1000})
+    assert project.training_of(project.recipes["detail_stcl"].control) == on_new_crops
     assert ([*project.recipes] == ["detail_stcl", "detail_source"]) == (len(project.networks) == 1) == lean
 
 

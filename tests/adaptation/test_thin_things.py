@@ -9,7 +9,7 @@ import crossfade as cf
 from benchmarks.rows.retraining import train_supervised
 from crossfade.io.files import write_png
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.medium
 
 SIZE, FAINT = (64, 96), {"width": 3, "light": 0.15, "noise": 1}
 
