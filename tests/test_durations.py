@@ -28,7 +28,7 @@ FILES = {
     "test_both.py": "def test_a(): pass\n@pytest.mark.slow\ndef test_b(): pass",
     "test_fails.py": "def test_a(): pass\ndef test_b(): assert False",
     "test_new.py": "def test_a(): pass\ndef test_b(): pass",
-    "test_skips.py": "def test_a(): pytest.skip()",
+    "test_skips.py": "def test_a(): pytest.skip()",  # a sample: a file that skips must keep its stored time
 }
 STORED = {
     "slow": {"test_both.py": 90},

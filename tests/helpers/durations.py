@@ -17,6 +17,7 @@ class Durations:
 
     def __init__(self, config: pytest.Config, file: Path) -> None:
         option = config.option
+        # These options run only a part of a file, whose time would be stored as that of the whole.
         selects = any(config.getoption(name, None) for name in ("keyword", "maxfail", "lf", "deselect"))
         if option.store_durations and (selects or any("::" in each for each in config.args)):
             raise pytest.UsageError("--store-durations needs whole files: leave out -k, -x, --lf, --deselect and ::")
