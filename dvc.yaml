@@ -155,6 +155,7 @@ stages:
     deps:
       - artifacts/pairs/${item.pair}
       - artifacts/pretrained/${item.pair}/seed-${item.seed}
+      - artifacts/models/${item.pair}/${item.recipe.start}/seed-${item.seed}
       - artifacts/models/${item.pair}/${item.recipe.name}/seed-${item.seed}
     outs:
       - artifacts/evaluations/${item.pair}/${item.recipe.name}/seed-${item.seed}

@@ -34,12 +34,14 @@ class Variant:
 
     Attributes:
         steps, frames: factors of the training steps, and of the frames that the large model labels.
-        recipe: merged into the recipe `distilled`, such as {"method": {"dice_weight": 0.0}, "size": [256, 352]}.
+        sides: factor of the input's height and width.
+        recipe: merged into the recipe `distilled`, such as {"method": {"dice_weight": 0.0}}.
         network: merged into its network, such as {"encoder": "tf_efficientnet_lite0"}.
     """
 
     steps: float = 1
     frames: float = 1
+    sides: float = 1
     recipe: Mapping[str, Any] = field(default_factory=dict)
     network: Mapping[str, Any] = field(default_factory=dict)
 
@@ -49,6 +51,7 @@ class Variant:
         training, offline = recipe["training"], recipe["method"]["distillation"]["teacher"]["offline"]
         training["steps"] = round(self.steps * training["steps"])
         offline["frames"] = round(self.frames * offline["frames"])
+        recipe["size"] = [32 * round(self.sides * side / 32) for side in recipe["size"]]
         recipe |= merged(recipe, self.recipe)
         return yaml.safe_dump(merged(values, {"networks": {SMALL_NETWORK: self.network}}), sort_keys=False)
 
@@ -59,6 +62,9 @@ VARIANTS = {
     "distilled16": Variant(steps=16, frames=16),
     "distilled_short": Variant(steps=1 / 12),
     "distilled_few": Variant(frames=1 / 4),
+    "distilled_large": Variant(sides=3 / 2),
+    "distilled_small": Variant(sides=3 / 4),
+    "distilled_stride2": Variant(network={"skips": [16, 8, 4, 2]}),
     "distilled_temporal": Variant(recipe={"method": {"weight": 0.1}}),
     "distilled_source": Variant(recipe={"method": {"source_weight": 0.5}}),
     # The large model reads every crop of these two, so they are short.

@@ -130,7 +130,7 @@ def score(
     )
     miou, entropy = metrics["miou"], metrics["label_free"]["entropy"]
     said = f"no labels; entropy {entropy:.1%}" if miou is None else f"mIoU {miou:.1%}"
-    findings = [*metrics.get("changes", {}).get("findings", ()), *_tradeoff(pair, folder, device)]
+    findings = [*metrics.get("changes", {}).get("findings", ()), *metrics.get("tradeoff", ())]
     return "\n  ".join([f"{pair_name} {recipe} seed {seed}: {said}", *findings])
 
 
@@ -138,13 +138,13 @@ def _recipe_of(run: Mapping[str, Any]) -> Mapping[str, Any]:
     return dict(run.get("parameters", {}).get("recipe", {}))
 
 
-def _tradeoff(pair: DomainPair, folder: Path, device: str | None) -> list[str]:
-    """Compare a model that a recipe of another network has taught with that one; times belong in no output of DVC."""
+def _tradeoff(pair: DomainPair, folder: Path, device: str) -> list[str]:
+    """Compare a model that a recipe of another network has taught with that recipe's model."""
     run, domain = read_run(folder), pair.evaluation
     if (start := _recipe_of(run).get("start")) is None:
         return []
     large = pair.workspace.model(pair.name, start, run["seed"])
-    if not large.is_dir():  # a machine of a cluster fetches only what this stage depends on
+    if not large.is_dir():  # on a cluster, if the project's dvc.yaml does not list it among this stage's `deps`
         return []
     if read_run(large).get("network") == run["network"]:
         return []
@@ -170,6 +170,8 @@ def _scored(
     if changes is not None:
         classes = [each.model_dump(mode="json") for each in changes.classes]
         facts["changes"] = {"classes": classes, "findings": describe(changes.classes)}
+    if tradeoff := _tradeoff(pair, folder, str(device)):
+        facts["tradeoff"] = tradeoff
     return replace(result, metrics=result.metrics | facts, features=features), changes
 
 

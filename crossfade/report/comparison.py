@@ -266,11 +266,12 @@ def read_results(
     rows = [_read_recipe(metrics / name, seeds) for name in ordered]
     if not rows:
         raise UserError(f"{metrics} has no metrics: evaluate a recipe of the pair '{pair}' first (dvc repro)")
+    caveats = [*_missing_seeds_note(rows), *_code_versions_note(rows), *_smoothing_note(rows)]
     return Comparison(
         pair=pair,
         recipes=[row for row in rows if row.runs],
         left_out=[row for row in rows if not row.runs],
-        notes=[*notes, *_missing_seeds_note(rows), *_code_versions_note(rows), *_smoothing_note(rows)],
+        notes=[*notes, *caveats, *_tradeoff_notes(rows)],
         title=title or pair,
         published=published,
     )
@@ -347,6 +348,12 @@ def _smoothing_note(recipes: Sequence[Recipe]) -> list[str]:
     """Return a note that names the recipes evaluated with temporal smoothing, which raises their TC."""
     names = [recipe.name for recipe in recipes if any(metrics.get("steady") for metrics in recipe.runs.values())]
     return [f"Evaluated with temporal smoothing along optical flow (steady): {', '.join(names)}."] if names else []
+
+
+def _tradeoff_notes(recipes: Sequence[Recipe]) -> list[str]:
+    """Return a note for each distilled model, with its speed and the classes that it loses, for the lowest seed."""
+    distilled = [recipe for recipe in recipes if recipe.runs and "tradeoff" in recipe.first]
+    return [f"{recipe.name}, seed {min(recipe.runs)}: {' '.join(recipe.first['tradeoff'])}" for recipe in distilled]
 
 
 def _join_names(names: set[str]) -> str:

@@ -18,6 +18,7 @@ from crossfade.pipeline.evaluate import score
 from crossfade.pipeline.teach import are_learned
 from crossfade.pipeline.train import train_recipe
 from crossfade.pipeline.workspace import Workspace
+from crossfade.report import read_results
 from crossfade.teachers.select import labeled_frames
 from crossfade.training.config import Runtime
 
@@ -71,6 +72,9 @@ def test_a_project_from_the_result_trains_the_same_small_model_at_its_own_size()
     assert [name for name in params.networks if are_learned(params, "dinov2", name)] == ["student"]
     assert weights(train_recipe(place, params, "own", "distilled", 0, Runtime(device="cpu"))) == weights(SMALL)
     assert "The IoU between their masks" in score(place, params, "own", "distilled", 0, "cpu")
+    note = read_results("own", place.pair_metrics("own"), ["distilled"]).notes[-1]
+    assert note.startswith("distilled, seed 0: ")
+    assert "The IoU between their masks" in note
 
 
 def test_photos_are_distilled_with_a_source_and_a_labeled_frame(monkeypatch):
