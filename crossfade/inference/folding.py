@@ -11,6 +11,7 @@ from torch.nn.utils import fuse_conv_bn_eval
 from crossfade.inference.export import TOLERANCE
 from crossfade.models.frame.deeplab_v3plus import DeepLab
 from crossfade.models.frame.load_timm import load_timm
+from crossfade.models.frame.merged_classes import MergedClasses
 from crossfade.models.temporal.base import NoMemory
 from crossfade.models.video_network import VideoNetwork
 
@@ -19,7 +20,12 @@ _log = logging.getLogger(__name__)
 
 def is_foldable(network: VideoNetwork) -> bool:
     """Tell whether a network is a DeepLab without a temporal module, as a distilled one is."""
-    return isinstance(network.frame, DeepLab) and isinstance(network.temporal, NoMemory)
+    return _deeplab(network) is not None and isinstance(network.temporal, NoMemory)
+
+
+def _deeplab(network: VideoNetwork) -> DeepLab | None:
+    frame = network.frame.inner if isinstance(network.frame, MergedClasses) else network.frame
+    return frame if isinstance(frame, DeepLab) else None
 
 
 @torch.no_grad()
@@ -29,16 +35,17 @@ def folded(network: VideoNetwork) -> VideoNetwork:
     Layers are paired in the order in which they were declared. An encoder may call them in another order, so the copy
     is compared with the network, which is returned itself if they differ.
     """
-    assert isinstance(network.frame, DeepLab)
+    deeplab = _deeplab(network)
+    assert deeplab is not None
     result = copy.deepcopy(network)
     for module in [*result.modules()]:
         _fold_children(module)
-    shape = network.frame.encoder.body.default_cfg["input_size"]  # some encoders take no other
+    shape = deeplab.encoder.body.default_cfg["input_size"]  # some encoders take no other
     frame = torch.rand(1, *shape, generator=torch.Generator().manual_seed(0))
-    expected, found = (each.segmented(frame).logits for each in (network, result))
+    expected, found = (each.segmented(frame).embedding for each in (network, result))
     if (found - expected).abs().max() <= TOLERANCE * expected.abs().max():
         return result
-    _log.info("BatchNorm is not folded into the convolutions, because that would change the logits")
+    _log.info("BatchNorm is not folded into the convolutions, because that would change the output")
     return network
 
 

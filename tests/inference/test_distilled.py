@@ -22,11 +22,12 @@ from crossfade.data.video.reader import open_frames
 from crossfade.data.video.writer import VideoWriter
 from crossfade.inference import stream
 from crossfade.inference.export import export
-from crossfade.inference.folding import folded
+from crossfade.inference.folding import folded, is_foldable
 from crossfade.inference.stream import MIN_FRAMES_IF_FOLDED, Segmenter, segment
 from crossfade.io.files import read_json
 from crossfade.models.checkpoint_io import load_model, save_model
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
+from crossfade.models.frame.merged_classes import ClassMerging, MergedClasses
 
 SIZE = (64, 96)
 
@@ -73,6 +74,13 @@ def test_a_copy_is_folded_and_no_random_number_is_used_up(model):
     assert not has_batch_norm(folded(model.network))
     assert has_batch_norm(model.network)
     assert torch.equal(torch.get_rng_state(), state)
+
+
+def test_a_street_model_whose_classes_are_merged_is_folded_too(model):
+    network = copy.deepcopy(model.network)
+    network.frame = MergedClasses(network.frame, ClassMerging(classes=len(SPACE.classes), merged=((0, 1), (), ())))
+    assert is_foldable(network)
+    assert not has_batch_norm(folded(network))
 
 
 def test_layers_that_run_in_another_order_are_not_folded(model):
