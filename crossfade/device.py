@@ -29,14 +29,14 @@ _log = logging.getLogger(__name__)
 def choose_device(name: str | None = None) -> torch.device:
     """Return the torch device with this name ("cpu", "cuda", "cuda:1", "mps") after checking that it works.
 
-    Without a name, the device is a CUDA GPU, else Apple's GPU, else the CPU. A stage or a Slurm job that was assigned a
-    GPU by CUDA_VISIBLE_DEVICES never falls back to the CPU. Any other process does, with a warning if the machine has a
-    GPU that torch cannot use.
+    Without a name, it is CROSSFADE_DEVICE, else a CUDA GPU, else Apple's GPU, else the CPU. A stage or a Slurm job that
+    was assigned a GPU by CUDA_VISIBLE_DEVICES never falls back to the CPU. Any other process does, with a warning if
+    the machine has a GPU that torch cannot use.
 
     Raises:
         UserError: torch cannot use the device or the assigned GPU. The message gives torch's reason.
     """
-    name = name or _default_device()
+    name = name or os.environ.get("CROSSFADE_DEVICE") or _default_device()
     try:
         device = torch.device(name)
         if device == torch.device("cuda") and "LOCAL_RANK" in os.environ:  # else all processes use the first

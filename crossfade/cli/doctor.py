@@ -1,7 +1,6 @@
 """`crossfade doctor`: check the device, the data and recipes of pairs, and whether DVC can start."""
 
 import argparse
-import os
 from pathlib import Path
 
 from crossfade.cli.options import a_path
@@ -65,7 +64,7 @@ def _check_device() -> int:
     from crossfade.device import choose_device, device_name
 
     try:
-        print(f"device: {device_name(choose_device(os.environ.get('CROSSFADE_DEVICE')))}")
+        print(f"device: {device_name(choose_device())}")
     except UserError as error:
         print(f"error: {error}")
         return 1

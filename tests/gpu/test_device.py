@@ -27,7 +27,7 @@ def old_driver(monkeypatch, tmp_path):
     monkeypatch.setattr(torch.backends.mps, "is_available", lambda: False)
     monkeypatch.setattr(torch.cuda, "init", init)
     monkeypatch.setattr(device, "NVIDIA_DRIVER", tmp_path / "driver")
-    for name in ("CUDA_VISIBLE_DEVICES", *device.JOB_VARIABLES):
+    for name in ("CROSSFADE_DEVICE", "CUDA_VISIBLE_DEVICES", *device.JOB_VARIABLES):
         monkeypatch.delenv(name, raising=False)
     device._warn_once.cache_clear()
 
@@ -66,6 +66,14 @@ def test_a_named_device_is_refused_with_torchs_reason(name):
         choose_device(name)
     assert str(error.value.__cause__).strip()[:25] in str(error.value)
     assert "\n" not in str(error.value)
+
+
+def test_the_variable_overrules_a_gpu_and_a_name_overrules_the_variable(monkeypatch):
+    monkeypatch.setattr(torch.backends.mps, "is_available", lambda: True)
+    monkeypatch.setenv("CROSSFADE_DEVICE", "cpu")
+    assert choose_device().type == "cpu"
+    monkeypatch.setenv("CROSSFADE_DEVICE", "cuda:99")
+    assert choose_device("cpu").type == "cpu"
 
 
 def test_apples_gpu_is_chosen_where_there_is_one(monkeypatch):
