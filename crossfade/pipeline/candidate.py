@@ -4,7 +4,6 @@ from pathlib import Path
 
 from crossfade.config.schema import Params
 from crossfade.errors import UserError
-from crossfade.metrics.numbers import NUMBERS
 from crossfade.models.checkpoint_io import DESCRIPTION, read_description
 from crossfade.pipeline.compare import read_comparison
 from crossfade.pipeline.domain_pair import DomainPair
@@ -47,9 +46,9 @@ def _default(pair: DomainPair, params: Params, registered: list[dict[str, str]])
     trained = [name for name, folder in folders.items() if (folder / DESCRIPTION).is_file()]
     if not trained:
         raise UserError(f"no model of {pair.name} is trained or registered: run dvc repro first")
-    best = sorted(read_comparison(pair.workspace, params, pair.name).best(NUMBERS["miou"]))
+    best = read_comparison(pair.workspace, params, pair.name).leader
     taught = [name for name in trained if name in params.recipes and params.recipes[name].method.has_pseudo_labels]
-    recipe = best[0] if best else (taught or trained)[-1]
+    recipe = best.name if best else (taught or trained)[-1]
     why = "has the highest mIoU" if best else "is the last recipe" + " that a teacher teaches" * bool(taught)
     print(f"assumed: {recipe}, which {why}; --model {pair.name}/RECIPE/seed-N chooses another", flush=True)
     return folders[recipe]

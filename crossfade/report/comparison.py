@@ -216,6 +216,12 @@ class Comparison:
         """
         return {a.name: [b.name for b in self.recipes if _is_clearly_better(a, b, number)] for a in self.recipes}
 
+    @property
+    def leader(self) -> Recipe | None:
+        """Return the recipe with the highest mean mIoU, excluding the oracle; None without labels."""
+        scored = [recipe for recipe in self.recipes if recipe.miou.seeds and recipe.name != ORACLE]
+        return max(scored, key=lambda recipe: recipe.miou.mean, default=None)
+
     def best(self, number: Number) -> set[str]:
         """Return the names of the best recipes in a metric, excluding the oracle.
 

@@ -154,6 +154,14 @@ def test_different_versions_of_the_code_are_noted(tmp_path):
     assert "trained by different versions of the code: stcl, oracle (new); adabn (old)" in note
 
 
+def test_the_leader_has_the_highest_mean_even_if_others_are_as_good_within_their_spread():
+    scores = {"control": (0.4, 0.6), "stcl": (0.5, 0.6), "oracle": (0.9, 0.9), "unscored": (None, None)}
+    rows = [Recipe(name, {seed: {"miou": miou} for seed, miou in enumerate(both)}) for name, both in scores.items()]
+    assert Comparison("toy", rows).best(NUMBERS["miou"]) == {"control", "stcl"}
+    assert Comparison("toy", rows).leader.name == "stcl"
+    assert Comparison("toy", rows[2:]).leader is None
+
+
 def test_steady_recipes_are_noted(tmp_path):
     found, _ = write(tmp_path, pictures=False)
     for path in (found / "stcl").glob("seed-*.json"):
