@@ -91,16 +91,16 @@ class Adapted:
     Attributes:
         model: the model folder; it holds the adapted model, unless the verdict is against that one.
         page: index.html, with the reasons, the video and the classes' shares.
-        video: the first video before and after the adaptation, side by side; only after it if the source model is the
-            pretrained student.
+        video: the first video before and after the adaptation, side by side; only after it if the source model was
+            trained here.
         recipe: the recipe of the adapted model.
         deployed: whether `model` holds it.
         verdicts: recipe → how its model compares with the source model.
         shares: class → its share of the pixels of the first video before and after, in [0, 1]; before is 0 without a
-            source model. With the pretrained student, they are those of the held-out frames.
+            source model. If that was trained here, they are those of the held-out frames.
         loaded: the model of the folder, as `crossfade.load_model` returns it.
         without_source_model: the summary of an adaptation that had only classes; otherwise empty.
-        beside_pretrained: the summary if the source model is the pretrained student; otherwise empty.
+        beside_pretrained: the summary if the source model was trained here; otherwise empty.
         distilled: the folder of the small model, if one was asked for.
         tradeoff: how that compares with the adapted model.
     """

@@ -1,7 +1,7 @@
 """Compare the adapted model with the source model without labels, on clips that no training has seen.
 
 If there is no source model, the adapted model is measured alone, and a review compares it with its teacher. If the
-source model is the pretrained student, the teacher is not asked: it would side with the model that has learned from it.
+source model was trained here, the teacher is not asked: it would side with the model that has learned from it.
 """
 
 from collections.abc import Callable, Sequence
@@ -74,7 +74,7 @@ def compare(
 ) -> tuple[Findings, Changes, Predictions]:
     """Compare two models with the teacher in the folder `fitted`; also return their predictions, for a review.
 
-    `fitted` is None if `before` is the pretrained student.
+    `fitted` is None if `before` was trained here.
     Clips with a frame among `taught`, on which the teacher has learned from answers, are used only if no other is left.
     A memory of key frames buys speed, which the findings do not weigh, so only the review sees what it predicts.
     """
@@ -145,7 +145,7 @@ def log_findings(trained: Path, findings: Findings, changes: Changes, out: Path,
 def referee_on(
     pair: DomainPair, params: Params, seed: int, teacher: Teacher, context: TeacherContext
 ) -> Referee | None:
-    """Let a pretrained student with a detail branch vote on held-out frames, as it does in the pseudo-labels.
+    """Let a source model with a detail branch vote on held-out frames, as it does in the pseudo-labels.
 
     The teacher alone would prefer a model that draws thin things as badly as it does itself.
     """

@@ -94,7 +94,7 @@ class Findings(Section):
 
     @property
     def favored(self) -> Choice:
-        """The model to keep without a review. In doubt, a given model stays, and a pretrained student does not."""
+        """The model to keep without a review. In doubt, a given model stays, and one trained here does not."""
         return "adapted" if (self.verdict.answer != "worse" if self.pretrained else self.verdict.deploy) else "source"
 
     @property

@@ -29,7 +29,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--out", type=a_path, required=True, metavar="DIR", help="the model folder to write")
     parser.add_argument(
         "--model",
-        help="the source model; default: street-lite0, none with --classes, the pretrained student with --source",
+        help="the source model; default: street-lite0, none with --classes, trained on --source if that is given",
     )
     add_model_options(parser, "the classes to learn (fish 'weed = dandelion, thistle'), or those of --model")
     parser.add_argument(

@@ -1,4 +1,4 @@
-"""Train a copy of the pretrained student on the source in the target's look, as a candidate for the pseudo-labels.
+"""Train a copy of the source model on the source in the target's look, as a candidate for the pseudo-labels.
 
 The look helps on some pairs and harms on others, so it is no part of the pretraining, and the referee weighs both.
 The copy trains for as long as the control does, so it stands in for the control where the two domains look alike.

@@ -22,7 +22,7 @@ from crossfade.models.frame.merged_classes import MergedClasses
 from crossfade.models.video_network import VideoNetwork
 from crossfade.teachers.base import TeacherContext
 
-PRETRAINED, RESTYLED = "the pretrained student", "the restyled student"
+PRETRAINED, RESTYLED = "the source model", "the restyled source model"
 """The student that has seen only the source, and the one that has also seen it in the target's look."""
 TAUGHT, REDRAWN = "the teacher", "the redrawn teacher"
 CLASS_BALANCE, RAREST = 0.25, 1e-3

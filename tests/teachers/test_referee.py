@@ -68,7 +68,7 @@ def domain(tmp_path):
 def test_whoever_misses_a_class_or_contradicts_itself_is_outvoted(domain, student, teacher):
     referee = judged(student, teacher, domain)
     assert (referee.labels(sure(teacher(2)), (domain.videos[0], 2)) != scene(2)).sum() <= CORNERS
-    assert ("the pretrained student 100" if student is right else "the teacher 100") in referee.note
+    assert ("the source model 100" if student is right else "the teacher 100") in referee.note
 
 
 @pytest.mark.parametrize(("student", "teacher"), [(right, too_large), (too_large, right)])
