@@ -1,6 +1,6 @@
 """Tells batches of labels apart, in which one id may mean different classes. `LabelReader` joins them by name."""
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from dataclasses import replace
 from pathlib import Path
 
@@ -28,6 +28,16 @@ def with_own_lists(labels: Mapping[Key, Label], place: Path) -> Mapping[Key, Lab
 def in_batch(label: Label, batch: Batch) -> Label:
     """Put a label into a batch, unless it has a nearer list of classes."""
     return label if label.batch and label.batch.table else replace(label, batch=batch)
+
+
+def joined(*groups: Collection[Label]) -> list[Label]:
+    """Join the labels for scores and those to train on. If only some come from exports, each group is a batch."""
+    labels = [label for group in groups for label in group]
+    if len(groups) < 2 or len({label.annotation is None for label in labels if label.batch is None}) < 2:
+        return labels
+    return [
+        replace(label, batch=label.batch or Batch(next(iter(group)).path.parent)) for group in groups for label in group
+    ]
 
 
 def by_batch(labels: Iterable[Label]) -> dict[Batch, list[Label]]:

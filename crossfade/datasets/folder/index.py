@@ -37,6 +37,7 @@ from crossfade.errors import UserError
 from crossfade.io.files import expanded
 from crossfade.labels.assignment.frames import Frames, Place
 from crossfade.labels.assignment.match import match_at
+from crossfade.labels.batches import joined
 from crossfade.labels.classes.class_list import CLASS_LIST_NAMES
 from crossfade.labels.exports import EXPORTS
 from crossfade.labels.files.kinds import Sorted, label_pictures, sort_pictures
@@ -160,7 +161,8 @@ def _with_train_labels(
     found += [("train", [image]) for image in few.images if image.path in few.labels]
     labels = {image: label for image, label in files.labels.items() if image in held_out} | dict(few.labels)
     notes = [*files.notes, f"to train on: {label_count(few.matched.values())}"]
-    return Files(files.root, files.images, labels, {**files.matched, **few.matched}, notes), found
+    matched = {label.path: label for label in joined(files.matched.values(), few.matched.values())}
+    return Files(files.root, files.images, labels, matched, notes), found
 
 
 def find_files(config: OwnFolderConfig) -> Files:

@@ -40,6 +40,7 @@ from crossfade.datasets.footage.survey import Stretch, Survey, find_stretches, s
 from crossfade.datasets.spec import DatasetSpec
 from crossfade.errors import UserError
 from crossfade.io.files import jpeg_bytes, png_bytes, write_json, write_zip
+from crossfade.labels.batches import joined
 from crossfade.labels.masks.reader import LabelReader
 from crossfade.labels.matches import Matches, counted
 from crossfade.labels.subset import describe_scored_labels
@@ -287,7 +288,7 @@ def _write_labeled_clips(
     """
     given = filter(None, (config.labels, config.train_labels))
     matches = {labels: match_footage(labels, [*footage], [*footage.values()]) for labels in given}
-    reader = LabelReader([label for found in matches.values() for label in found.labels.values()], table)
+    reader = LabelReader(joined(*(found.labels.values() for found in matches.values())), table)
     for sentence in (*(note for found in matches.values() for note in found.notes), *reader.sentences()):
         print(f"{folder.name}: {sentence}")
     scored: list[LabeledClip] = []
