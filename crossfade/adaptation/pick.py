@@ -1,13 +1,14 @@
-"""Picks the frames of an adaptation that are most worth labeling, and writes them for labeling (`crossfade pick`).
+"""Picks the frames that are most worth labeling, and writes them for labeling (`crossfade pick`).
 
-Everything comes from the `.work` folder of the result, so the teacher is not fitted again and its features are cached.
+Everything comes from a result's `.work` or a project's `artifacts`, with the fitted teacher and its cached features.
 Only frames of the training clips are picked. The held-out clips stay unseen, so that they can still judge the model.
 """
 
 from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
-from dataclasses import dataclass
+from contextlib import chdir, contextmanager
+from dataclasses import dataclass, field
 from functools import partial
+from itertools import product
 from pathlib import Path
 from typing import final
 
@@ -21,17 +22,22 @@ from crossfade.adaptation.coverage import FramePatches, most_covering
 from crossfade.adaptation.footage import FOOTAGE, recorded_videos, thumbnail_of, video_number
 from crossfade.adaptation.layout import WORK, teacher_inputs
 from crossfade.adaptation.without_checksums import data_set_seems_whole, labels_seem_whole, teacher_seems_whole
+from crossfade.config.schema import read_params
 from crossfade.data.dataset import Domain, Place, frame_to_tensor
 from crossfade.data.folders import is_hidden
-from crossfade.data.images import is_photo
+from crossfade.data.images import is_photo, split_ref
 from crossfade.data.label_space import IGNORE, OWN, LabelSpace, label_space_names, load_label_space, usual_colors
-from crossfade.data.manifest import Manifest
+from crossfade.data.manifest import Manifest, Video
 from crossfade.data.manifest_io import read_about
 from crossfade.data.spacing import spread_evenly
 from crossfade.data.thumbnails import same_picture, thumbnail
 from crossfade.data.video.identity import find_video, possible_paths
 from crossfade.data.video.reader import FolderFrames, FrameSource, open_frames
 from crossfade.data.video.tracks import name_of
+from crossfade.datasets.folder.config import OwnFolderConfig
+from crossfade.datasets.folder.index import find_files, footage_of
+from crossfade.datasets.footage.config import FootageConfig
+from crossfade.datasets.footage.files import open_videos
 from crossfade.device import choose_device
 from crossfade.errors import UserError
 from crossfade.io.results import creating, locked, recover, replacing
@@ -40,13 +46,17 @@ from crossfade.labels.classes.synonyms import with_synonyms
 from crossfade.labels.exports.tasks import IMAGES, write_tasks
 from crossfade.models.checkpoint_io import is_whole
 from crossfade.models.shipped import shipped_models
+from crossfade.pipeline.domain_pair import indexed_pair
 from crossfade.pipeline.named_models import load_named_model
+from crossfade.pipeline.teach import are_learned, teacher_context
+from crossfade.pipeline.workspace import TARGET, Workspace
 from crossfade.progress import ProgressBar
 from crossfade.teachers.base import Teacher, TeacherContext
 from crossfade.teachers.label import read_pseudo_labels
 from crossfade.teachers.model import ModelOptions, ModelTeacher
 from crossfade.teachers.select import varied_frames
 from crossfade.teachers.teach import SOURCE_MODEL_AVERAGING, fitted_options, load_fitted, teacher_code
+from crossfade.training.config import Runtime
 
 MAX_CANDIDATES = 120
 """At most this many of the teacher's frames are compared, which bounds time and memory."""
@@ -54,6 +64,7 @@ GRID = (30, 40)
 """Rows and columns of patches for a teacher that has no features."""
 STEPS = {FOOTAGE: data_set_seems_whole, "teacher": teacher_seems_whole, "labels": labels_seem_whole}
 """The steps of the adaptation that are read, each with the check of a folder without checksums."""
+REPEAT = "repeat crossfade adapt, or dvc repro in a project, and then pick"
 
 
 @dataclass(frozen=True)
@@ -61,9 +72,9 @@ class PickedFrame:
     """A frame to label.
 
     Attributes:
-        video: the video file or the folder of frames.
+        video: the video file, the photo or the folder of frames.
         index: the frame's number in it, counted from 0.
-        name: the name, without a suffix, by which `crossfade adapt --labels` finds the frame again.
+        name: the name, without a suffix, by which `--labels` finds the frame again.
         uncertainty: the teacher's mean uncertainty in the frame, from 0 to 1.
     """
 
@@ -77,7 +88,7 @@ def pick_frames(result: Path, count: int, device: str | None = None) -> list[tup
     """Choose the frames whose labels would teach most; see `crossfade.adaptation.coverage` for the rule.
 
     Args:
-        result: the folder that `crossfade adapt` wrote.
+        result: the folder that `crossfade adapt` wrote, or a project; there, its first pair, teacher and seed count.
         count: the number of frames.
         device: where the teacher runs; None chooses a GPU if there is one.
 
@@ -112,6 +123,11 @@ def write_picked(result: Path, count: int, out: Path, device: str | None = None)
     return [found[place] for place in chosen]
 
 
+def is_project(folder: Path) -> bool:
+    """Tell a project from a result of `crossfade adapt`, which has a params.yaml too."""
+    return (folder / "dvc.yaml").is_file() and not (folder / WORK).is_dir()
+
+
 def _check_empty(out: Path) -> None:
     recover(out)
     if out.exists() and (not out.is_dir() or not all(is_hidden(path.name) for path in out.iterdir())):
@@ -134,11 +150,16 @@ def _filling(out: Path) -> Iterator[Path]:
 @contextmanager
 def _opened(result: Path, device: str | None) -> Iterator["_Adaptation"]:
     """Lock and open an adaptation; raises UserError unless its steps are whole and belong together."""
+    if is_project(result):
+        with chdir(result):  # the paths in its files are relative to it
+            adaptation = _of_project(Workspace(Path.cwd()), device)
+        yield adaptation
+        return
     work = result / WORK
     if not work.is_dir():
         raise UserError(
-            f"{result} is not a result of `crossfade adapt` with its folder {WORK}: run `crossfade adapt VIDEO "
-            "--out` with this folder, and let it finish"
+            f"{result} is not a result of `crossfade adapt` with its folder {WORK}, nor a project: give the --out of a "
+            "finished `crossfade adapt`, or the folder with dvc.yaml"
         )
     with locked(result):
         for step, seems_whole in STEPS.items():
@@ -147,41 +168,84 @@ def _opened(result: Path, device: str | None) -> Iterator["_Adaptation"]:
         is_current = read_about(work / FOOTAGE)["content"] in teacher_inputs(work / "teacher")["data"]
         if not is_current or inputs_of(work / "labels")["teacher"] != inputs_of(work / "teacher"):
             raise UserError(f"the last adaptation in {result} was interrupted: repeat crossfade adapt, and then pick")
-        yield _Adaptation(result, device)
+        yield _of_result(result, device)
+
+
+def _of_result(result: Path, device: str | None) -> "_Adaptation":
+    work = result / WORK
+    inputs, rate = teacher_inputs(work / "teacher"), inputs_of(work / FOOTAGE)["options"]["rate"]
+    manifest, space = Manifest.load(work / FOOTAGE), _label_space(inputs["classes"])
+    height, width = inputs["size"]
+    target = Domain(manifest.with_labels_of(()), None, space, (height, width), ("train",))
+    videos = [
+        find_video(*video, result, partial(_begins_with_clip, manifest, rate, number))
+        for number, video in enumerate(recorded_videos(result))
+    ]
+    context = TeacherContext(space, Path(), work / "cache", choose_device(device))
+    teacher, seen = _load_teacher(result, inputs["version"], context), inputs["teacher"]["frames"]
+    return _Adaptation(target, manifest.split("train"), teacher, seen, work / "labels", videos, rate)
+
+
+def _of_project(workspace: Workspace, device: str | None) -> "_Adaptation":
+    params = read_params()
+    pair, seed = next(iter(params.pairs)), params.seeds[0]
+    data = params.data_sets[params.pairs[pair].target]
+    taught = [each for each in product(params.teachers, params.networks) if are_learned(params, *each)]
+    if not taught or not isinstance(data, OwnFolderConfig | FootageConfig):
+        raise UserError(
+            f"pick needs a target of your own and a recipe with a teacher, and the pair '{pair}' lacks one of them: "
+            "create a project with `crossfade init --source DIR --target DIR`, or choose some varied frames yourself"
+        )
+    name, network = taught[0]
+    fitted, labels = workspace.teacher(pair, name, seed), workspace.pseudo_labels(pair, name, network, seed)
+    advice = f"run `dvc repro label@{pair}-{name}-{network}-{seed}` in {workspace.root}, and then pick"
+    if (
+        any(map(find_damage, (fitted, labels)))
+        or inputs_of(labels).get("teacher") != inputs_of(fitted)
+        or inputs_of(fitted)["data"][TARGET]["data_hash"]
+        != read_about(workspace.data(params.pairs[pair].target))["content"]
+    ):
+        raise UserError(f"the pseudo-labels are missing, damaged or out of date: {advice}")
+    domains = indexed_pair(workspace, params, pair)
+    if (teacher := load_fitted(fitted, teacher_context(domains, Runtime(device=device)))) is None:
+        raise UserError(f"the teacher could not be downloaded: {advice}")
+    print(f"picking for the pair {pair}, with the teacher {name} of seed {seed}")
+    footage = footage_of(data, find_files(data)) if isinstance(data, OwnFolderConfig) else data
+    videos = [path.absolute() for path in open_videos(footage.patterns)[0]] if footage else []
+    clips, seen = domains.labeled_target.videos, params.teachers[name].frames
+    return _Adaptation(domains.target, clips, teacher, seen, labels, videos, data.rate)
 
 
 @final
+@dataclass
 class _Adaptation:
-    """The videos, the training clips and the teacher of a finished adaptation."""
+    """The videos, the training clips and the teacher of a result or a project.
 
-    def __init__(self, result: Path, device: str | None) -> None:
-        work = result / WORK
-        inputs = teacher_inputs(work / "teacher")
-        self._rate: float = inputs_of(work / FOOTAGE)["options"]["rate"]
-        manifest, space = Manifest.load(work / FOOTAGE), _label_space(inputs["classes"])
-        height, width = inputs["size"]
-        self._clips = manifest.split("train")
-        self.target = Domain(manifest.with_labels_of(()), None, space, (height, width), ("train",))
-        self._pseudo_labeled = read_pseudo_labels(self.target, work / "labels")
-        self._seen: int = inputs["teacher"]["frames"]
-        self._uncertainty: dict[Place, float] = {}
-        self._videos = [
-            find_video(*video, result, partial(self._begins_with_clip, number))
-            for number, video in enumerate(recorded_videos(result))
-        ]
-        context = TeacherContext(space, Path(), work / "cache", choose_device(device))
-        self._teacher = _load_teacher(result, inputs["version"], context)
+    Attributes:
+        clips: those of `target` that are not scored, with any true labels.
+        seen: how many frames the teacher has read.
+        videos: what the clips were cut from, at `rate` frames a second.
+    """
+
+    target: Domain
+    clips: Sequence[Video]
+    teacher: Teacher
+    seen: int
+    pseudo_labels: Path
+    videos: Sequence[Path]
+    rate: float
+    _uncertainty: dict[Place, float] = field(default_factory=dict)
 
     def choose(self, count: int) -> list[Place]:
         """Choose among the frames that the teacher has read, or among more if these would leave no choice."""
-        pairs = list(zip(self.target.videos, self._clips, strict=True))
+        splits = {clip.split for clip in self.clips}
+        pairs = list(zip((clip for clip in self.target.videos if clip.split in splits), self.clips, strict=True))
         labeled = [(clip, k) for clip, own in pairs for k, frame in enumerate(own.frames) if frame.label is not None]
         free = tuple(clip for clip, own in pairs if all(frame.label is None for frame in own.frames))
         available = sum(len(clip.frames) for clip in free)
         if not 1 <= count <= available:
             raise UserError(f"{count} frames cannot be picked: the adaptation trained on {available} unlabeled ones")
-        names = {clip.name for clip in free}
-        places = [place for place in varied_frames(self.target, self._seen) if place[0].name in names]
+        places = [place for place in varied_frames(self.target, self.seen) if place[0] in free]
         places = spread_evenly(places, MAX_CANDIDATES)
         if len(places) < 2 * count:
             places = spread_evenly([(clip, k) for clip in free for k in range(len(clip.frames))], 2 * count)
@@ -195,51 +259,62 @@ class _Adaptation:
 
     def mask(self, place: Place) -> NDArray[np.uint8]:
         """Return the pseudo-labels of a frame, completed by the teacher's prediction where there are none."""
-        clip, k = self._pseudo_labeled.videos[self.target.videos.index(place[0])], place[1]
-        predicted = self._teacher.predict(self.target, place).argmax(0).to("cpu", torch.uint8).numpy()
-        known = predicted if clip.frames[k].label is None else self._pseudo_labeled.label_of(clip, k)
+        pseudo_labeled = read_pseudo_labels(self.target, self.pseudo_labels)
+        clip, k = pseudo_labeled.videos[self.target.videos.index(place[0])], place[1]
+        predicted = self.teacher.predict(self.target, place).argmax(0).to("cpu", torch.uint8).numpy()
+        known = predicted if clip.frames[k].label is None else pseudo_labeled.label_of(clip, k)
         return np.where(known == IGNORE, predicted, known)
 
     def originals(self, places: Sequence[Place]) -> Iterator[tuple[Place, PickedFrame, NDArray[np.uint8]]]:
         """Find frames of the clips in the videos, and yield each with its full-size image, in the videos' order."""
-        for number, path in enumerate(self._videos):
+        manifest = self.target.manifest
+        images = [manifest.root / frame.image for clip in manifest.videos for frame in clip.frames]
+        if not split_ref(str(images[0]))[1]:  # a project reads images in place
+            for clip, k in places:
+                path = manifest.root / (ref := clip.frames[k].image)
+                frame = PickedFrame(path, 0, _distinct_name(path, images), self._uncertainty[clip, k])
+                yield (clip, k), frame, manifest.image(ref)
+            return
+        if max(video_number(clip) for clip, _ in places) >= len(self.videos):
+            raise UserError(f"some videos are gone since the adaptation: {REPEAT}")
+        for number, path in enumerate(self.videos):
             wanted = [place for place in places if video_number(place[0]) == number]
-            for place, index, source, image in self._read(path, wanted) if wanted else ():
-                name = _name(path, source, index, self._videos)
+            for place, index, source, image in _read(manifest, self.rate, path, wanted) if wanted else ():
+                name = _name(path, source, index, self.videos)
                 yield place, PickedFrame(path, index, name, self._uncertainty[place]), image
-
-    def _read(
-        self, video: Path, places: Sequence[Place]
-    ) -> Iterator[tuple[Place, int, FrameSource, NDArray[np.uint8]]]:
-        """Yield frames of the clips from their video, with their indices; raises UserError if it shows others."""
-        wanted, source = {clip.frames[k].time: (clip, k) for clip, k in places}, open_frames(video, partly=True)
-        for index, seconds, image in source.sampled(self._rate):
-            if (place := wanted.pop(round(seconds, 6), None)) is not None:
-                if not same_picture(thumbnail_of(place, self.target.manifest), thumbnail(image)):
-                    break
-                yield place, index, source, image
-                if not wanted:
-                    return
-        raise UserError(
-            f"the frames of {video} have changed since the adaptation: repeat crossfade adapt, and then pick"
-        )
-
-    def _begins_with_clip(self, number: int, video: Path) -> bool:
-        """Return whether a video has the first frame that was kept of the video with a number."""
-        first = [(clip, 0) for clip in self.target.manifest.videos if video_number(clip) == number][:1]
-        try:
-            return not first or bool([*self._read(video, first)])
-        except UserError:  # it only has the name of the video
-            return False
 
     @torch.no_grad()
     def _patches(self, place: Place) -> FramePatches:
-        probabilities = self._teacher.predict(self.target, place).cpu()
-        features = self._teacher.embed(self.target, place)
+        probabilities = self.teacher.predict(self.target, place).cpu()
+        features = self.teacher.embed(self.target, place)
         if features is None:  # patches then resemble each other by their classes and their color
             _, frame = frame_to_tensor(self.target.image(*place), self.target.size)
             features = F.adaptive_avg_pool2d(torch.cat([probabilities.sqrt(), frame[0]]), GRID)
         return FramePatches.of(features, probabilities)
+
+
+def _read(
+    clips: Manifest, rate: float, video: Path, places: Sequence[Place]
+) -> Iterator[tuple[Place, int, FrameSource, NDArray[np.uint8]]]:
+    """Yield frames of the clips from their video, with their indices; raises UserError if it shows others."""
+    wanted, source = {clip.frames[k].time: (clip, k) for clip, k in places}, open_frames(video, partly=True)
+    for index, seconds, image in source.sampled(rate):
+        if (place := wanted.pop(round(seconds, 6), None)) is not None:
+            if not same_picture(thumbnail_of(place, clips), thumbnail(image)):
+                break
+            yield place, index, source, image
+            if not wanted:
+                return
+    raise UserError(f"the frames of {video} have changed since the adaptation: {REPEAT}")
+
+
+def _begins_with_clip(clips: Manifest, rate: float, number: int, video: Path) -> bool:
+    """Return whether a video has the first frame that was kept of the video with a number."""
+    first = [(clip, 0) for clip in clips.videos if video_number(clip) == number][:1]
+    try:
+        return not first or bool([*_read(clips, rate, video, first)])
+    except UserError:  # it only has the name of the video
+        return False
 
 
 def _load_teacher(result: Path, version: str, context: TeacherContext) -> Teacher:
@@ -266,13 +341,18 @@ def _label_space(classes: Sequence[str]) -> LabelSpace:
 
 
 def _name(video: Path, source: FrameSource, index: int, videos: Sequence[Path]) -> str:
-    """Name a frame after its video, with as many of the folders above that as tell it from the other videos."""
+    """Name a frame after its video and its place in that."""
     if isinstance(source, FolderFrames) and len(videos) == 1:
         return source.name(index)
+    return _distinct_name(video, videos) + ("" if is_photo(video) else f"_{source.name(index)}")
+
+
+def _distinct_name(video: Path, videos: Sequence[Path]) -> str:
+    """Name a video or a photo, with as many of the folders above it as tell it from the others."""
     paths = {path: name_of(path).parts for path in videos}
     parts, others = paths.pop(video), paths.values()
     depth = next((n for n in range(1, len(parts)) if all(other[-n:] != parts[-n:] for other in others)), 1)
-    return "_".join(parts[-depth:] if is_photo(video) else [*parts[-depth:], source.name(index)])
+    return "_".join(parts[-depth:])
 
 
 def _enlarged(label: NDArray[np.uint8], size: tuple[int, int]) -> NDArray[np.uint8]:

@@ -1,4 +1,4 @@
-"""`crossfade pick`: pick the frames of an adaptation that are most worth labeling, for CVAT or Label Studio."""
+"""`crossfade pick`: pick the frames that are most worth labeling, for CVAT or Label Studio."""
 
 import argparse
 from shlex import quote
@@ -8,7 +8,7 @@ from crossfade.cli.options import a_path, add_device, at_least, columns
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     """Declare the options of `crossfade pick`."""
-    parser.add_argument("result", type=a_path, metavar="ADAPTED", help="the folder that `crossfade adapt` wrote")
+    parser.add_argument("result", type=a_path, metavar="FOLDER", help="a result of `crossfade adapt`, or a project")
     parser.add_argument("--frames", type=at_least(1), default=4, metavar="N", help="how many frames; default: 4")
     parser.add_argument("--out", type=a_path, required=True, metavar="DIR", help="a new folder for frames and masks")
     add_device(parser)
@@ -16,15 +16,18 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 def main(options: argparse.Namespace) -> int:
     """Write the frames with the teacher's masks, list them, and say how to open them in each tool."""
-    from crossfade.adaptation.pick import write_picked
+    from crossfade.adaptation.pick import is_project, write_picked
     from crossfade.labels.exports.tasks import CVAT, IMAGES, LABEL_STUDIO
 
     out = options.out
     frames = write_picked(options.result, options.frames, out, options.device)
     rows = [(f"{frame.name}.jpg", frame.video.name, str(frame.index), f"{frame.uncertainty:.2f}") for frame in frames]
     print(f"The picked frames are in {out / IMAGES}, and the most useful one is listed first:")
-    for line in columns([("picture", "video", "frame", "teacher's uncertainty"), *rows]):
+    for line in columns([("picture", "from", "frame", "teacher's uncertainty"), *rows]):
         print(f"  {line}")
+    command = (
+        "`crossfade init` command for a new folder," if is_project(options.result) else "`crossfade adapt` command"
+    )
     print(f"""\
 To correct the teacher's masks in CVAT:
   1. Create a task from the pictures, and paste {out / CVAT / "labels.json"} into the tab "Raw" of its labels.
@@ -39,5 +42,5 @@ To correct them in Label Studio:
 {out / LABEL_STUDIO / "tasks.json"}.
   3. Under Settings > Cloud Storage, add {out.absolute() / IMAGES} as local files, without syncing.
   4. Correct the masks, submit each task, and export the project as JSON.
-Then repeat your `crossfade adapt` command with --labels and the exported file.""")
+Then repeat your {command} with --labels and the exported file.""")
     return 0
