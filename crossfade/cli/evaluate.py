@@ -104,15 +104,19 @@ def _evaluate_on_frames(options: argparse.Namespace, names: Sequence[str]) -> "t
 
 def _write_sheet(labeled: "LabeledFrames", folder: Path) -> None:
     """Write an image of sample frames with their labels; an unwritable folder only causes a notice."""
+    from crossfade.adaptation.layout import WORK
+    from crossfade.config.load import FILE
     from crossfade.io.files import write_png
     from crossfade.labels.overview import SHEET
 
+    has_own = (folder / FILE).is_file() or (folder / WORK).is_dir()  # a project, or a result of `adapt`
+    file = folder / (f"evaluated_{SHEET}" if has_own else SHEET)
     try:
-        write_png(folder / SHEET, labeled.sheet())
+        write_png(file, labeled.sheet())
     except UserError as error:
         print(f"no preview of the labels was written: {error}")
     else:
-        print(f"check the labels on {folder / SHEET}")
+        print(f"check the labels on {file}")
 
 
 def _evaluate_on_pair(options: argparse.Namespace, names: Sequence[str]) -> "tuple[list[Evaluation], Sequence[str]]":

@@ -21,7 +21,7 @@ from crossfade.evaluation.agreement import agreement, classes_in, describe_contr
 from crossfade.evaluation.label_mapping import MAPPING_ADVICE, guess_table, scored_space
 from crossfade.inference.predict import FOLDER_RATE
 from crossfade.io.files import expanded, write_png
-from crossfade.labels.classes.class_list import find_classes
+from crossfade.labels.classes.class_list import find_classes, find_classes_beside
 from crossfade.labels.classes.id_table import IdTable, binary_table, read_table
 from crossfade.labels.masks.reader import LabelReader
 from crossfade.labels.matches import Label
@@ -185,10 +185,10 @@ def find_labeled_frames(
 
 def _find_class_list(frames: Path, labels: Path | None) -> Path | None:
     """Find a list of classes in the folder of the labels, in that of the frames, or in the one that holds both."""
-    folders = [frames] if labels is None else [labels, frames]
-    if labels is not None and labels.absolute().parent == frames.absolute().parent:
-        folders.append(labels.parent)
-    return next(filter(None, map(find_classes, folders)), None)
+    found = (labels and find_classes(labels)) or find_classes(frames)
+    if found is None and labels is not None and labels.absolute().parent == frames.absolute().parent:
+        return find_classes_beside(labels)
+    return found
 
 
 def _mapping_name(reader: LabelReader) -> str:

@@ -255,6 +255,18 @@ def find_classes(folder: Path) -> Path | None:
     )
 
 
+def find_classes_beside(labels: Path) -> Path | None:
+    """Find a list of classes in the folder above `labels`. One in a neighboring folder describes that folder's labels.
+
+    Only Virtual KITTI keeps its lists in a neighbor, which has the same scenes as the labels.
+    """
+    file = find_classes(labels.parent)
+    if file is None or file.parent == labels.parent:
+        return file
+    _, *scene, name = file.relative_to(labels.parent).parts
+    return file if name == "colors.txt" and scene and labels.joinpath(*scene).is_dir() else None
+
+
 def list_in(folder: Path) -> Path | None:
     """Return the file directly in a folder that by its name can only be a list of classes."""
     return next((file for name in _CERTAIN_NAMES if (file := folder / name).is_file()), None)
