@@ -1,7 +1,7 @@
 """Estimate the optical flow of one data set → artifacts/optical_flow/<data set>/."""
 
 from crossfade.data.estimate_optical_flow import estimate_data_set
-from crossfade.data.manifest import Manifest
+from crossfade.data.manifest import Manifest, are_stills
 from crossfade.device import choose_device
 from crossfade.pipeline.workspace import Workspace
 from stages import arguments, load, run
@@ -18,7 +18,8 @@ def main() -> None:
     config = params.optical_flow[options.data_set]
     device = str(choose_device(options.device)) if config.estimator == "raft" else "cpu"  # the others use no GPU
     estimate_data_set(manifest, config, folder, options.workers, device)
-    made = "no optical flow is needed" if config.estimator == "none" else f"optical flow by {config.estimator}"
+    is_needed = config.estimator != "none" and not are_stills(manifest.videos)
+    made = f"optical flow by {config.estimator}" if is_needed else "no optical flow is needed"
     print(f"{options.data_set}: {made}; wrote {folder}")
 
 

@@ -121,7 +121,7 @@ def write_before_after(
         {name: tuple(after.colors[k].tolist()) for k, name in enumerate(after.classes) if k != rest},
         flicker.shares(),
         before is not None,
-        smoothed=True,
+        smoothed=not source.are_photos,
     )
 
 

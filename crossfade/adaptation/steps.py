@@ -111,9 +111,7 @@ class Work:
             source = self._data_set(SOURCE, {"options": options_of(config.source)})
             _check_frames(source, config, "--source has single images: give it frames of videos")
             if config.pretraining is None and (factor := stretch(source.videos[0].size, config.size)) > STRETCHED:
-                _log.warning(
-                    "the source is stretched %.1f times to the videos' aspect ratio: crop it to theirs", factor
-                )
+                _log.warning("the source is stretched %.1f times to the target's aspect ratio: crop it to that", factor)
             estimate_data_set(replace(source, videos=()), self.params.optical_flow[SOURCE], place.optical_flow(SOURCE))
         needed = _needing_optical_flow(footage, config)
         estimate_data_set(needed, config.optical_flow, place.optical_flow(FOOTAGE), self.workers)

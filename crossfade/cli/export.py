@@ -65,7 +65,7 @@ def main(options: argparse.Namespace) -> int:
     elif model.network.memory is not None:
         print(f"{options.out.name} segments any frame; the other graphs are its memory, which makes video faster")
     if model.steady:
-        print("the model uses temporal smoothing, which is not in the graph: the graph predicts as with --no-steady")
+        print("on video, the model uses temporal smoothing, which is not in the graph: it predicts as with --no-steady")
     if agreement := exported.agreement:
         worst = min(agreement.iou, key=agreement.iou.__getitem__)
         print(

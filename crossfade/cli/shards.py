@@ -20,6 +20,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 def main(options: argparse.Namespace) -> int:
     """Write one archive for each video of the source and the target domain."""
+    from crossfade.data.manifest import are_stills
     from crossfade.data.shards import shards_folder, write_shards
     from crossfade.pipeline.domain_pair import DomainPair
     from crossfade.pipeline.workspace import Workspace
@@ -29,6 +30,7 @@ def main(options: argparse.Namespace) -> int:
         domain = pair.indexed(side)
         folder = shards_folder(options.folder, facts["data_hash"], pair.config.size)
         written = sum(new for _, new in write_shards(domain, folder, options.workers))
-        print(f"{facts['data_set']}: {len(domain.videos)} videos in {folder}, {written} of them new")
+        noun = "images" if are_stills(domain.videos) else "videos"
+        print(f"{facts['data_set']}: {len(domain.videos)} {noun} in {folder}, {written} of them new")
     print(f"to use them: export CROSSFADE_SHARDS={options.folder}")
     return 0

@@ -19,7 +19,7 @@ from numpy.typing import NDArray
 from crossfade.data.dataset import resize_frame
 from crossfade.data.files import FileState, file_states, have_changed, note_files
 from crossfade.data.images import split_ref
-from crossfade.data.manifest import Manifest, Video, optical_flow_file
+from crossfade.data.manifest import Manifest, Video, are_stills, optical_flow_file
 from crossfade.data.manifest_io import hash_cache, hash_files
 from crossfade.data.published_optical_flow import Published, check_published
 from crossfade.data.room import check_disk, free_disk
@@ -138,7 +138,8 @@ def estimate_data_set(
             advice = f"set a smaller `size` or fewer `spans` in optical_flow.{manifest.data_set}"
             check_disk(folder, missing_bytes(manifest, config, folder), "the optical flow", advice)
         title, done = f"optical flow of {manifest.data_set}", len(jobs) - len(missing)
-        with ProgressBar(title, len(jobs), completed=done, shown=after_each is None) as bar:
+        shown = after_each is None and not are_stills(manifest.videos)
+        with ProgressBar(title, len(jobs), completed=done, shown=shown) as bar:
             for _ in _run(missing, workers):
                 (after_each or bar.advance)()
     made = {f"{job.video.split}/{job.video.name}": job for job in jobs}

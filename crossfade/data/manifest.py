@@ -8,7 +8,7 @@ move with it.
 import hashlib
 import json
 import os
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import asdict, dataclass, field, replace
 from functools import partial
@@ -71,6 +71,11 @@ class Reading:
     labels: LabelForm = "ids"
     crop_bottom: int = 0
     ego_class: int | None = None
+
+
+def are_stills(videos: Iterable[Video]) -> bool:
+    """Tell whether all are single images, such as photos, to which nothing about video applies."""
+    return all(len(video.frames) == 1 for video in videos)
 
 
 def optical_flow_file(folder: Path, video: Video) -> Path:

@@ -11,7 +11,7 @@ import torch
 from torch import Tensor
 
 from crossfade.data.dataset import STRETCHED, Domain, VideoFrame, fitted_size, frames_in_order, stretch
-from crossfade.data.manifest import Video
+from crossfade.data.manifest import Video, are_stills
 from crossfade.data.spacing import spread_evenly
 from crossfade.data.video.sizes import usual_shape
 from crossfade.device import device_name
@@ -117,7 +117,7 @@ def evaluate(
         "frames_per_second": speed.rates() | {"device": device_name(device)},
         "frames": len(by_frame),
         "checkpoint": dict(checkpoint or {}),
-        **({"steady": True} if steady else {}),
+        **({"steady": True} if steady and not are_stills(domain.videos) else {}),
     }
     return Evaluation(
         metrics={name: _as_json(metric.compute()) for name, metric in metrics.items()} | facts,

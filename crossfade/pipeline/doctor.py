@@ -26,6 +26,7 @@ from crossfade.data.manifest import UNLABELED, Manifest, optical_flow_file
 from crossfade.data.spacing import evenly_spaced, spread_irregularly
 from crossfade.errors import UserError, unknown_name
 from crossfade.io.files import expanded
+from crossfade.labels.matches import counted
 from crossfade.methods import Method, MethodConfig, build_method
 from crossfade.models.factory import VideoNetworkConfig, WithoutInitialization, build_video_network
 from crossfade.optical_flow.archive import OpticalFlowArchive
@@ -141,16 +142,17 @@ def examine(
 
 def _examine_shape(report: Report, domain: Domain) -> None:
     """Warn if resizing a domain's frames to the pair's training size distorts their aspect ratio strongly."""
-    height, width = domain.size
-    for rows, columns in sorted({video.size for video in domain.videos}):
-        factor = stretch((rows, columns), domain.size)
-        if factor > STRETCHED:
-            report.add(
-                "shape",
-                f"frames of {domain.manifest.data_set} are {columns} pixels wide and {rows} high, resized to {width} "
-                f"by {height}: their aspect ratio changes by a factor of {factor:.1f} (`size` is [height, width])",
-                "warning",
-            )
+    sizes = [video.size for video in domain.videos for _ in video.frames]
+    stretched = [(factor, size) for size in sizes if (factor := stretch(size, domain.size)) > STRETCHED]
+    if stretched:
+        (factor, (rows, columns)), (height, width) = max(stretched), domain.size
+        report.add(
+            "shape",
+            f"{len(stretched)} of {len(sizes)} frames of '{domain.manifest.data_set}' are stretched for training; the "
+            f"worst are {columns} pixels wide and {rows} high, resized to {width} by {height}: their aspect ratio "
+            f"changes by a factor of {factor:.1f} (`size` is [height, width])",
+            "warning",
+        )
 
 
 def _examine_files(report: Report, domain: Domain, optical_flow: Path) -> None:
@@ -178,10 +180,10 @@ def _examine_frames(report: Report, domain: Domain, labeled: bool, sample: int |
                 counts += count_classes(one, (video.split,), space)
             except UserError as error:
                 report.add("label", str(error))
-    report.looked_at.append(
-        f"{name}: {len(domain.videos)} videos, {len(frames)} frames ({'+'.join(domain.splits)}); {len(looked)} of them "
-        "decoded"
-    )
+    images = sum(len(video.frames) == 1 for video in domain.videos)
+    kinds = {"video": len(domain.videos) - images, "frame": len(frames) - images, "image": images}
+    content = ", ".join(counted(number, noun) for noun, number in kinds.items() if number)
+    report.looked_at.append(f"{name}: {content} ({'+'.join(domain.splits)}); {len(looked)} of them decoded")
     if labeled and manifest.labels == UNLABELED:
         report.add("label", f"the source '{name}' has no labels: choose another source for the pair")
     elif labeled:
@@ -194,9 +196,9 @@ def _examine_frames(report: Report, domain: Domain, labeled: bool, sample: int |
 
 
 def _examine_time(report: Report, domain: Domain, max_gap: float) -> None:
-    """Warn of frames without a neighbor that is near enough in time for optical flow."""
+    """Warn of frames of videos without a neighbor that is near enough in time for optical flow."""
     alone = 0
-    for video in domain.videos:
+    for video in (video for video in domain.videos if len(video.frames) > 1):
         near = [b.time - a.time <= max_gap + 1e-6 for a, b in pairwise(video.frames)]
         alone += sum(not (left or right) for left, right in zip([False, *near], [*near, False], strict=True))
     if alone:
