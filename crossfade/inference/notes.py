@@ -104,6 +104,8 @@ def _model_notes(request: Request, frames: FrameSource | LiveVideo) -> Iterator[
                 f"{name} uses temporal smoothing: the predictions of neighboring frames are blended along optical "
                 "flow; --no-steady turns that off"
             )
+            if isinstance(frames, FrameSource) and frames.rate is None:
+                yield "assumed: a folder's pictures are consecutive frames; for unrelated photos, give --no-steady"
         elif model is not None and model.steady and frames.rate is not None:
             yield f"{name} runs without temporal smoothing, because the frames of this video are too far apart in time"
     if request.model.network.uses_optical_flow and request.optical_flow == "none":
