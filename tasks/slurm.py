@@ -249,11 +249,16 @@ def _job_id(submitted: subprocess.CompletedProcess[str]) -> str:
 
 
 def _hint(number: str, job: _Job) -> str | None:
-    """Return a notice for a job that is held or waits for unavailable nodes; otherwise None."""
+    """Return a notice for a job that is held, waits for unavailable nodes or fits on none; otherwise None."""
     if "held" in job.reason.lower():
         return f"job {number} is held ({job.reason}); it can start after: scontrol release {number}"
     if UNAVAILABLE.search(job.reason):
         return f"job {number} waits for nodes that are down, drained or reserved ({job.reason}): see sinfo"
+    if job.reason == "PartitionConfig":
+        return (
+            f"job {number} asks for more than its partition offers ({job.reason}): compare scontrol show job {number} "
+            "with sinfo --Node --long, and give a lower cpus-per-task or mem in --on"
+        )
     return None
 
 

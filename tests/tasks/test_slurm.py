@@ -107,6 +107,13 @@ def test_a_job_waits_for_nodes_that_are_down(answers, reason):
     assert answers["canceled"] == []
 
 
+def test_a_job_that_fits_on_no_node_says_so(answers):
+    answers["sbatch"], answers["squeue"] = [""], [*[("PENDING", "PartitionConfig")] * 2, ("COMPLETED", "None")]
+    (line,) = slurm.Slurm().run(STAGE)
+    assert line.startswith("job 1 asks for more than its partition offers (PartitionConfig)")
+    assert answers["canceled"] == []
+
+
 @pytest.mark.parametrize(
     ("nodes", "options", "cores", "gib"),
     [
