@@ -91,6 +91,8 @@ def project(tmp_path_factory) -> Path:
 def run(words: list[str], project: Path) -> None:
     """Run a command of crossfade in its smallest form, or fail."""
     verb, arguments = words[0], words[1:]
+    if verb in ("doctor", "shards"):  # the small pair stands in for the published one
+        arguments = ["street" if word == "viper_cityscapes" else word for word in arguments]
     options = verb_parser(verb).parse_args(arguments)
     if verb == "use":
         other = project.with_name("other")

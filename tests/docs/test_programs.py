@@ -28,7 +28,7 @@ EXPECTED = {"deploy": r"\(64, 96\)$", "loading": r"0\.\d+$", "adapt": r"Verdict\
 
 EXAMPLES, EXTEND = PROJECT / "examples", PROJECT / "docs/extend.md"
 NOTEBOOK = EXAMPLES / "walkthrough.ipynb"
-TINY = PARAMS["networks"]["tiny"]
+TINY = {"kind": "detailed_vit", "encoder": "test_vit", "pretrained": False, "channels": 16}
 
 
 @pytest.fixture(scope="module")
@@ -59,14 +59,16 @@ def test_the_notebook_runs(project, monkeypatch, capsys):
 
 
 def test_the_method_of_the_manual_trains(tmp_path):
-    """The module and the recipe are taken from the page as they stand there."""
+    """The module and the recipe are taken from the page as they stand there, and stages are frozen as by `init`."""
     page = EXTEND.read_text()
     (tmp_path / "min_entropy.py").write_text(re.findall(r"```python\n(.*?)```", page, flags=re.DOTALL)[0])
     section = yaml.safe_load(re.findall(r"```yaml\n(.*?)```", page, flags=re.DOTALL)[0])
-    (tmp_path / "params.yaml").write_text(yaml.safe_dump(PARAMS | section | {"networks": {"lite0": TINY}}))
+    section["networks"] = {"dinov2_small": TINY}
+    section["adaptation"] = PARAMS["adaptation"] | {"optimizer": {"frozen_stride": 4}}
+    (tmp_path / "params.yaml").write_text(yaml.safe_dump(PARAMS | section))
     train = ["train", "--pair", "street", "--recipe", "min_entropy", "--device", "cpu", "--workers", "1"]
     subprocess.run([sys.executable, "-m", "crossfade.cli.main", *train], cwd=tmp_path, check=True)
-    before = load_file(tmp_path / "artifacts/pretrained/street/seed-0/lite0/model.safetensors")
+    before = load_file(tmp_path / "artifacts/pretrained/street/seed-0/dinov2_small/model.safetensors")
     after = load_file(tmp_path / "artifacts/models/street/min_entropy/seed-0/model.safetensors")
     assert any((before[name] != after[name]).any() for name in before if name.endswith("weight"))
 
