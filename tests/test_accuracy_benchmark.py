@@ -74,6 +74,8 @@ def test_variants_of_the_distilled_model_share_pseudo_labels_and_are_scored_on_o
     first = Path("work/models/cctv_half-distilled-0")
     distilling.train_variant(first, Path("same"), 0, distilling.Variant(), Path("labels"))
     assert module_hash(cf.load_model("same").network) == module_hash(cf.load_model(first / "models/distilled").network)
+    distilling.train_variant(first, Path("pasted"), 0, distilling.VARIANTS["distilled_pasted"], Path("labels"))
+    assert module_hash(cf.load_model("pasted").network) != module_hash(cf.load_model("same").network)
 
 
 def test_stored_masks_get_the_scores_of_video_without_a_model():

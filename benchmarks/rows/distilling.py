@@ -3,7 +3,7 @@
 import shutil
 import time
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any
@@ -16,8 +16,11 @@ from crossfade.adaptation.params import PAIR
 from crossfade.config.presets import merged
 from crossfade.config.schema import FILE, read_params
 from crossfade.config.students import DISTILLED, SMALL_NETWORK
+from crossfade.data.clip import Clip
 from crossfade.data.estimate_optical_flow import estimate_data_set
 from crossfade.data.manifest import Manifest
+from crossfade.methods.base import Method, StepOutput
+from crossfade.methods.components.mixing import class_mask, pick_classes, present_classes
 from crossfade.models.checkpoint_io import save_model
 from crossfade.pipeline.domain_pair import DomainPair
 from crossfade.pipeline.index import index_pair
@@ -35,6 +38,7 @@ class Variant:
     Attributes:
         steps, frames: factors of the training steps, and of the frames that the large model labels.
         sides: factor of the input's height and width.
+        pasted: whether half of the target's crops get half of the classes of another crop, as in ClassMix.
         recipe: merged into the recipe `distilled`, such as {"method": {"dice_weight": 0.0}}.
         network: merged into its network, such as {"encoder": "tf_efficientnet_lite0"}.
     """
@@ -42,6 +46,7 @@ class Variant:
     steps: float = 1
     frames: float = 1
     sides: float = 1
+    pasted: bool = False
     recipe: Mapping[str, Any] = field(default_factory=dict)
     network: Mapping[str, Any] = field(default_factory=dict)
 
@@ -57,16 +62,17 @@ class Variant:
 
 
 SOFT = {"teacher": {"offline": None}, "classes": 1.0}
+NO_SOURCE = {"method": {"source_weight": 0.0}}
 VARIANTS = {
     "distilled4": Variant(steps=4, frames=4),
     "distilled16": Variant(steps=16, frames=16),
     "distilled_short": Variant(steps=1 / 12),
     "distilled_few": Variant(frames=1 / 4),
-    "distilled_large": Variant(sides=3 / 2),
     "distilled_small": Variant(sides=3 / 4),
-    "distilled_stride2": Variant(network={"skips": [16, 8, 4, 2]}),
+    "distilled_pasted": Variant(pasted=True),
     "distilled_temporal": Variant(recipe={"method": {"weight": 0.1}}),
-    "distilled_source": Variant(recipe={"method": {"source_weight": 0.5}}),
+    "distilled_no_source": Variant(recipe=NO_SOURCE),
+    "distilled_large": Variant(sides=3 / 2, recipe=NO_SOURCE),
     # The large model reads every crop of these two, so they are short.
     "distilled_soft": Variant(steps=1 / 12, recipe={"method": {"distillation": SOFT}}),
     "distilled_affinities": Variant(steps=1 / 12, recipe={"method": {"distillation": SOFT | {"pair": 1.0}}}),
@@ -102,11 +108,26 @@ def train_variant(result: Path, out: Path, seed: int, variant: Variant, labels: 
             frames = min(frames, offline.frames)
             _share_labels(run, offline.model_dump(mode="json") | {"frames": frames}, labels)
         method, domains = method_and_domains(run, trainer := Trainer(run.training, runtime))
+        if variant.pasted:
+            _paste_classes(method, len(pair.classes))
         began, used = time.perf_counter(), time.process_time()
         trainer.fit(method, domains, seed)
         times = {"seconds": time.perf_counter() - began, "cpu_seconds": time.process_time() - used}
         save_model(out, method.deployed(), run.model, pair.label_space, run.size, **run.card(method))
     return times | {"steps": run.training.steps, "frames": frames}
+
+
+def _paste_classes(method: Method, classes: int) -> None:
+    plain = method.step
+
+    def step(step: int, total: int, source: Clip | None, target: Clip, draw: bool = False) -> StepOutput:
+        frames, labels = target.frames.roll(1, 0), target.labels.roll(1, 0)
+        mask = class_mask(labels, pick_classes(present_classes(labels, classes), "half"))
+        mask[::2] = False
+        frames, labels = frames.where(mask[:, :, None], target.frames), labels.where(mask, target.labels)
+        return plain(step, total, source, replace(target, frames=frames, labels=labels, uncropped=()), draw)
+
+    method.step = step
 
 
 def _share_labels(run: Run, settings: Mapping[str, Any], labels: Path) -> None:

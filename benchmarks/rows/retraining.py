@@ -1,4 +1,4 @@
-"""Train the pretrained student of a result of `crossfade adapt` in other ways, for as many steps as it was adapted."""
+"""Train the source model of a result of `crossfade adapt` in other ways, for as many steps as it was adapted."""
 
 import shutil
 from dataclasses import replace

@@ -122,7 +122,9 @@ def with_recorded(given: Mapping[str, Any], result: Path, as_a_whole: bool = Fal
     if (arguments := recorded_arguments(result, partly=True)) is None:
         return dict(given)
     known = arguments.from_here()
-    is_silent = not given.keys() & {"classes", "model"} and bool(known.keys() & {"classes", "model", "source"})
+    # For a result of videos alone, a bare call is a whole command, which released programs use to get the defaults.
+    goes_on = bool(known.keys() & {"classes", "model", "source"}) or "distill" in given
+    is_silent = goes_on and not given.keys() & {"classes", "model"}
     left = {"seed", "force", "labels", "table", *given} | ({"minutes"} if "steps" in known else set())
     left |= {"minutes", "steps"} if given.keys() & {"minutes", "steps"} else set()
     left |= {"model", "mean", "std", "bgr"} if "classes" in given else set()

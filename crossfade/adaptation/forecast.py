@@ -91,7 +91,8 @@ class Forecast:
         if (small := config.distilled) is not None and small.method.offline is not None:
             network = Run.pretraining(work.pair, work.params, small.network, work.seed).built_network()
             own = work.params.training_of(small.name)
-            step = own.batch * PASSES_PER_CROP * _forward_seconds(network, own.crop or config.size, device)
+            crops = own.batch * (2 if "distilled_source" in config.presets else 1)
+            step = crops * PASSES_PER_CROP * _forward_seconds(network, own.crop or config.size, device)
             distill["distill"] = min(small.method.offline.frames, kept) * forward + own.steps * step
         return cls(
             {

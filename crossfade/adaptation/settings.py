@@ -144,6 +144,7 @@ def applying_presets(given: Given) -> list[str]:
         "other_model": frame is not None,
         "transformer": frame is not None and any(isinstance(layer, nn.LayerNorm) for layer in frame.modules()),
         "other_library": isinstance(frame, OwnModel),
+        "distilled_source": given.distill and bool(paths_of(given.source)),
         "distilled_street": given.distill and all(street_classes(start.space)),
         "gpu": given.budget == "gpu",
     }

@@ -112,7 +112,7 @@ recipes:               # params.yaml adds the `network`
       mixing: {directions: [S->S, S->T], long_tail: 0}
       feature_blend: {level: "off"}
       alignment: {kind: "off"}
-      color_transfer_probability: 0.0   # the look enters through the restyled student, where the referee judges it
+      color_transfer_probability: 0.0   # the look enters through the restyled source model, where the referee judges it
       augment: by_domain
       source_geometric: {scale: [0.9, 1.4]}
       source_photometric: *source_colors
@@ -174,6 +174,8 @@ adapt:
     training: {optimizer: {encoder_multiplier: 0.1}}
   other_library:       # such a model has more to learn than one of crossfade's
     training: {steps: 800}
+  distilled_source:    # the user's source shows more scenes than a little footage does; it doubles the time of a step
+    distilled: {method: {source_weight: 0.5}}
   distilled_street:    # the small network starts from street-lite0, so it is only fine-tuned
     distilled:
       method: {batch_norm: {statistics: source, student: fixed}}

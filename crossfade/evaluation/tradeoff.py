@@ -64,8 +64,8 @@ class Tradeoff:
         ]
         if lost := [name for name, iou in known.items() if iou < MIN_AGREEMENT]:
             said.append(
-                f"The distilled model loses {', '.join(lost)}: use the adapted model, or try more --minutes (in a "
-                "project, more `training.steps` and a larger `size` under `continued`)."
+                f"The distilled model loses {', '.join(lost)}: use the adapted model, or add footage that shows more "
+                "of these classes."
             )
         if absent := [name for name in self.agreement if name not in known]:
             said.append(f"Not compared, because the adapted model hardly finds them there: {', '.join(absent)}.")

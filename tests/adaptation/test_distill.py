@@ -7,9 +7,11 @@ from helpers.quick_adaptation import make_quick, pan, write_video
 from helpers.toy_lines import draw_lines, write_source
 
 import crossfade as cf
+from crossfade.adaptation.arguments import record_arguments, with_recorded
 from crossfade.cli.main import main
 from crossfade.config.presets import read_presets
 from crossfade.config.schema import read_params
+from crossfade.datasets.given_labels import GivenLabels
 from crossfade.evaluation.tradeoff import Tradeoff
 from crossfade.io.files import write_png
 from crossfade.models.weight_files import module_hash
@@ -77,13 +79,30 @@ def test_a_project_from_the_result_trains_the_same_small_model_at_its_own_size()
     assert "The IoU between their masks" in note
 
 
-def test_photos_are_distilled_with_a_source_and_a_labeled_frame(monkeypatch):
-    write_source(Path("sim"), (72, 96))
-    Path("sim/classes.txt").write_text("background\nwire\n")
+@pytest.fixture
+def truth():
+    """Writes photos, and returns the label of the first."""
     for k in range(8):
         write_png(Path(f"photos/{k}.png"), draw_lines(20 + k, (72, 96))[0])
-    truth, taught, overrule = draw_lines(20, (72, 96))[1], [], train.overrule_labels
-    write_png(Path("labels/0.png"), truth)
+    write_png(Path("labels/0.png"), label := draw_lines(20, (72, 96))[1])
+    return label
+
+
+@pytest.mark.usefixtures("truth")
+def test_the_small_model_learns_from_the_source_and_a_labeled_frame_too(monkeypatch):
+    write_source(Path("sim"), (72, 96))
+    Path("sim/classes.txt").write_text("background\nwire\n")
+    trained, fit = [], train.train
+    monkeypatch.setattr(train, "train", lambda *arguments: trained.append(arguments[2:]) or fit(*arguments))
+    adapt("photos", "--source", "sim", "--labels", "labels", "--steps", "2", "--distill")
+    method, domains = trained[-1]
+    assert (method.config.name, method.source_needs.labels) == ("etc", True)
+    assert len(labeled_frames(domains.source.target)) == 1 < len(labeled_frames(domains.source.source))
+    assert weights(SMALL) != weights("mine/.work/small")
+
+
+def test_without_a_source_a_labeled_frame_replaces_the_large_models_mask(truth, monkeypatch):
+    taught, overrule = [], train.overrule_labels
 
     def recorded(*arguments):
         domain = overrule(*arguments)
@@ -91,7 +110,8 @@ def test_photos_are_distilled_with_a_source_and_a_labeled_frame(monkeypatch):
         return domain
 
     monkeypatch.setattr(train, "overrule_labels", recorded)
-    adapt("photos", "--source", "sim", "--labels", "labels", "--steps", "2", "--distill")
+    whole = "--size", *map(str, truth.shape)  # a smaller one would lose the wires
+    adapt("photos", "--classes", "background", "wire", "--labels", "labels", "--steps", "2", "--distill", *whole)
     assert len(taught) > 1
     assert sum((ids & truth).sum() / (ids | truth).sum() > 0.6 for ids in taught) == 1
     assert cf.load_model(SMALL).classes == cf.load_model("mine").classes
@@ -104,6 +124,12 @@ def test_for_a_street_the_small_model_starts_from_the_bundled_one():
     assert small.classes == cf.load_model("mine").classes
     assert small.description["trained_on"]["initial_weights"] == "model street-lite0"
     assert weights(SMALL) != weights("mine/.work/small")
+
+
+def test_adding_it_keeps_the_options_of_a_result_that_was_made_from_videos_alone():
+    record_arguments(Path("mine"), "laptop", {"steps": 7}, GivenLabels())
+    assert with_recorded({"distill": True}, Path("mine")) == {"steps": 7, "distill": True}
+    assert with_recorded({}, Path("mine")) == {}
 
 
 def test_a_lost_class_and_one_that_was_not_compared_are_named():

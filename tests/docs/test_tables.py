@@ -67,7 +67,7 @@ def cells(page: str, heading: str) -> dict[str, dict[str, str]]:
 
 
 def test_the_headline_table_has_the_figures_of_the_results():
-    results = cells("results.md", "## From a simulator") | cells("results.md", "## From class names")
+    results = cells("results.md", "## From a labeled source") | cells("results.md", "## From class names")
     for name, _, tuned, *figures in rows("../README.md", "## What it gains"):
         assert figures == [results[name].get(title, "") for title in ("control", "adapted")]
         assert tuned == ("no" if results[name]["tuned here"] == "nothing" else "yes")
