@@ -67,7 +67,7 @@ def main(options: argparse.Namespace) -> int:
     place = options.pair or options.labels or options.frames[0]
     print("\n".join(_summary(f"{' and '.join(names)} on {place}", [one.metrics for one in results], unscored)))
     for name, one in zip(names, results, strict=True):
-        if one.metrics.get("steady"):
+        if one.metrics.get("steady") and not one.metrics.get("nothing_to_smooth"):
             print(f"{name} is evaluated with temporal smoothing; --no-steady turns that off")
     if options.beside is not None:
         found = difference(*results)

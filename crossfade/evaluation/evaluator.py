@@ -117,7 +117,8 @@ def evaluate(
         "frames_per_second": speed.rates() | {"device": device_name(device)},
         "frames": len(by_frame),
         "checkpoint": dict(checkpoint or {}),
-        **({"steady": True} if steady and not are_stills(domain.videos) else {}),
+        **({"steady": True} if steady else {}),
+        **({"nothing_to_smooth": True} if steady and are_stills(domain.videos) else {}),
     }
     return Evaluation(
         metrics={name: _as_json(metric.compute()) for name, metric in metrics.items()} | facts,

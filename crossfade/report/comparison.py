@@ -352,7 +352,11 @@ def _code_versions_note(recipes: Sequence[Recipe]) -> list[str]:
 
 def _smoothing_note(recipes: Sequence[Recipe]) -> list[str]:
     """Return a note that names the recipes evaluated with temporal smoothing, which raises their TC."""
-    names = [recipe.name for recipe in recipes if any(metrics.get("steady") for metrics in recipe.runs.values())]
+    names = [
+        recipe.name
+        for recipe in recipes
+        if any(metrics.get("steady") and not metrics.get("nothing_to_smooth") for metrics in recipe.runs.values())
+    ]
     return [f"Evaluated with temporal smoothing along optical flow (steady): {', '.join(names)}."] if names else []
 
 
