@@ -247,7 +247,8 @@ def test_the_whole_graph(clone, request):
     write(clone, edited)
     assert "adapt@street-stcl-0" in changed(clone)
     python("crossfade.cli.main", "train", "--pair", "street", "--recipe", "stcl")
-    assert changed(clone) == {"evaluate@street-stcl-0", "continue@street-recipe0-0", "compare@street"}
+    readers = {"evaluate@street-stcl-0", "continue@street-recipe0-0", "evaluate_continued@street-recipe0-0"}
+    assert changed(clone) == readers | {"compare@street"}
 
     # A teacher has stages and a run of its own, between the pretraining and its student.
     edited["teachers"] = {"vit": TEACHER | {"towns": 0}}
