@@ -92,6 +92,7 @@ class Comparison:
         size: the networks' input size (H, W), if it is known.
         controls: {recipe: the recipe over which its gain is taken}; `source_only` for those that are not listed.
         networks: {recipe: its network}, for metrics files that do not name it.
+        own_sizes: {recipe: its input size}, for those that do not use `size`.
     """
 
     pair: str
@@ -103,6 +104,7 @@ class Comparison:
     size: tuple[int, int] | None = None
     controls: Mapping[str, str] = field(default_factory=dict)
     networks: Mapping[str, str] = field(default_factory=dict)
+    own_sizes: Mapping[str, tuple[int, int]] = field(default_factory=dict)
 
     def recipe(self, name: str) -> Recipe | None:
         """Return the recipe with this name, or None if it has no results."""

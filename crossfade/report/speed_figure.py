@@ -55,8 +55,9 @@ def speed_figure(comparison: Comparison) -> "Figure | None":
 def speed_caption(comparison: Comparison) -> str:
     """Say what the points are, and on which device and at which input size the speed was measured."""
     size = "" if comparison.size is None else " of {}×{} (height × width)".format(*comparison.size)
+    own = "".join(f"The recipe {name} reads {h}×{w}. " for name, (h, w) in comparison.own_sizes.items())
     return (
-        f"mIoU against speed, means over seeds. One frame{size} at a time, on {comparison.devices}. "
+        f"mIoU against speed, means over seeds. One frame{size} at a time, on {comparison.devices}. {own}"
         "Other work on the machine lowers the speed."
     )
 

@@ -15,12 +15,13 @@ from crossfade.datasets.given_labels import GivenLabels
 from crossfade.evaluation.tradeoff import Tradeoff
 from crossfade.io.files import write_png
 from crossfade.models.weight_files import module_hash
-from crossfade.pipeline import train
+from crossfade.pipeline import compare, train
 from crossfade.pipeline.evaluate import score
 from crossfade.pipeline.teach import are_learned
 from crossfade.pipeline.train import train_recipe
 from crossfade.pipeline.workspace import Workspace
 from crossfade.report import read_results
+from crossfade.report.speed_figure import speed_caption
 from crossfade.teachers.select import labeled_frames
 from crossfade.training.config import Runtime
 
@@ -66,7 +67,7 @@ def test_a_finished_result_gets_a_small_model_which_follows_new_footage_until_it
     assert not Path(SMALL).exists()
 
 
-def test_a_project_from_the_result_trains_the_same_small_model_at_its_own_size():
+def test_a_project_from_the_result_trains_the_same_small_model_at_its_own_size(monkeypatch):
     adapt("week1.mp4", *NAMES, "--size", "96", "128", "--distill")
     assert cf.load_model(SMALL).size == (64, 96)
     assert main(["init", "project", "--from", "mine"]) == 0
@@ -74,7 +75,10 @@ def test_a_project_from_the_result_trains_the_same_small_model_at_its_own_size()
     assert [name for name in params.networks if are_learned(params, "dinov2", name)] == ["student"]
     assert weights(train_recipe(place, params, "own", "distilled", 0, Runtime(device="cpu"))) == weights(SMALL)
     assert "The IoU between their masks" in score(place, params, "own", "distilled", 0, "cpu")
-    note = read_results("own", place.pair_metrics("own"), ["distilled"]).notes[-1]
+    monkeypatch.setattr(compare, "read_results", lambda pair, folder, **_: read_results(pair, folder, ["distilled"]))
+    comparison = compare.read_comparison(place, params, "own")
+    assert "The recipe distilled reads 64×96." in speed_caption(comparison)
+    note = comparison.notes[-1]
     assert note.startswith("distilled, seed 0: ")
     assert "The IoU between their masks" in note
 
