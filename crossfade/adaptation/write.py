@@ -99,7 +99,7 @@ def as_adapted(trained: Model, start: Start, videos: Sequence[Path], labels: Pse
     names = ", ".join(video.name for video in videos[:10]) + (", …" if len(videos) > 10 else "")
     with_labels = "without labels" if config.footage.train_labels is None else "with the labels of a few frames"
     own = [config.source.root, *config.source.more_roots] if isinstance(config.source, OwnFolderConfig) else []
-    source = ", ".join(root.name for root in own) if own else "rendered towns"
+    source = ", ".join(root.name for root in own) if own else "rendered streets"
     student = work.place.model(PAIR, config.recipe, work.seed)
     trained_on = {
         **({} if config.source is None else {"source": f"{source}, with labels"}),

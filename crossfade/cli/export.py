@@ -76,7 +76,10 @@ def main(options: argparse.Namespace) -> int:
     elif exported.difference is None:
         print("the structure of the graphs was checked; install onnxruntime to compare their output, too")
     else:
-        print(f"over {exported.frames} frames they differ from the network by {exported.difference:.1e} of its logits")
+        print(
+            f"the exported logits differ from the network by {exported.difference:.1e} of their size, "
+            f"on {exported.frames} frames"
+        )
     return 0
 
 

@@ -288,7 +288,7 @@ class Fitting:
         rest = rest_class(self.context.label_space.classes)
         for k, name in enumerate(self.context.label_space.classes):
             parts = ["the source model"] if self.plan.asks_model else []
-            parts += ["rendered towns" if k in sources.rendered else "your labels"] if k in sources.shown else []
+            parts += ["rendered streets" if k in sources.rendered else "your labels"] if k in sources.shown else []
             parts += [sources.extra.title] if sources.extra and sources.parts[k] else []
             passed = bool(counts[k])
             text = " and ".join([*dict.fromkeys(parts), *(["its name"] if passed else [])]) or "nothing"

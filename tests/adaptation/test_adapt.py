@@ -114,7 +114,7 @@ def test_adapt_writes_a_model_and_resumes(out, capsys):
     assert video.rate == pytest.approx(8.0)
     card = (out / "README.md").read_text()
     assert "drive.mp4, without labels" in card
-    assert "rendered towns, with labels" in card
+    assert "rendered streets, with labels" in card
     assert "rendered by crossfade" in card
 
 
@@ -130,7 +130,7 @@ def test_smoothing_alone_is_no_difference_between_two_models(out):
 
 def test_the_rendered_source_is_not_called_the_users_labels(out):
     origins = load_model(out / "models/teacher").description["learned_from"]
-    assert origins["road"] == "rendered towns"
+    assert origins["road"] == "rendered streets"
 
 
 def test_promote_compares_two_models_as_adapt_does(out):

@@ -128,7 +128,7 @@ def test_the_classes_of_a_source_need_not_be_typed_and_their_ids_do_not_matter(v
     said = capsys.readouterr().out
     assert "assumed: the classes are those of sim/classes.txt" in said
     assert "  wall   your labels" in said
-    assert "towns" not in said
+    assert "rendered streets" not in said
     assert cf.load_model("adapted").classes == ("wall", "sofa", "lamp")
     assert Report.read(Path("adapted")).findings.pretrained
     write_source("other", (1, 255), "0 void\n1 wall\n255 sofa\n2 lamp\n")

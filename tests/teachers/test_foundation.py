@@ -114,7 +114,8 @@ def test_classes_of_a_street_keep_the_shipped_head_and_others_get_an_output(tmp_
     assert teacher.unknown == (3,)  # no label shows it
     assert torch.equal(teacher.frame.inner.classifier.weight[:19], street_head.frame.classifier.weight)
     assert (
-        load_model(tmp_path / "teacher").description["trained_on"]["source"] == "toy and 2 rendered towns, with labels"
+        load_model(tmp_path / "teacher").description["trained_on"]["source"]
+        == "toy and 2 rendered streets, with labels"
     )
 
 

@@ -55,4 +55,4 @@ def _map_classes(space: LabelSpace) -> list[int]:
     return [space.names.get(plain(name), IGNORE) for name in names]
 
 
-TOWNS = ExtraSource("rendered towns", len(load_label_space(LABELS).classes), street_classes, rendered_towns, HEADS)
+TOWNS = ExtraSource("rendered streets", len(load_label_space(LABELS).classes), street_classes, rendered_towns, HEADS)
