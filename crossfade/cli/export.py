@@ -77,7 +77,7 @@ def main(options: argparse.Namespace) -> int:
         print("the structure of the graphs was checked; install onnxruntime to compare their output, too")
     else:
         print(
-            f"the exported logits differ from the network by {exported.difference:.1e} of their size, "
+            f"the graphs differ from the network by {exported.difference:.1e} of the largest logit, "
             f"on {exported.frames} frames"
         )
     return 0
