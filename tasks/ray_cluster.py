@@ -7,7 +7,7 @@ import sys
 import threading
 import time
 from collections import defaultdict
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, nullcontext
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -15,7 +15,7 @@ from typing import Any, final
 
 from tasks.engine import POLL_SECONDS, Engine, EngineError, Log, environment
 from tasks.exchange import Parcel, pack, pack_inputs, pull, push, unpack
-from tasks.graph import Stage
+from tasks.graph import Resources, Stage
 from tasks.threads import Threads, ended_with_this
 
 STOP_TIMEOUT_SECONDS = 60.0
@@ -108,8 +108,10 @@ class Ray(Engine):
             if stage.is_done():
                 yield from self._here.call(push([stage.name]), dict(os.environ))
             return
-        nodes = (node["Resources"] for node in self._ray.nodes() if node["Alive"])
+        nodes = [node["Resources"] for node in self._ray.nodes() if node["Alive"]]
         needs = stage.resources.on((node.get("CPU", 0), node.get("GPU", 0)) for node in nodes)
+        if notice := waiting_notice(needs, nodes):
+            yield notice
         carried = {
             name: value for name, value in environment(needs.cpus).items() if name.startswith(INHERITED_PREFIXES)
         }
@@ -152,6 +154,18 @@ class Ray(Engine):
         deadline = time.monotonic() + STOP_TIMEOUT_SECONDS
         while self._running and time.monotonic() < deadline:
             time.sleep(0.1)
+
+
+def waiting_notice(needs: Resources, nodes: Sequence[Mapping[str, float]]) -> str | None:
+    """Return a notice if a request fits none of the nodes, given their resources; Ray then waits for a new one."""
+    wanted = {"GPU": needs.gpu, "CPU": needs.cpus, "memory": (needs.memory or 0) * 2**30}
+    if any(all(node.get(name, 0) >= amount for name, amount in wanted.items()) for node in nodes):
+        return None
+    memory = f", memory: {needs.memory:g}" if needs.memory else ""
+    return (
+        f"waiting for a larger node, because none has {{gpu: {needs.gpu}, cpus: {needs.cpus}{memory}}}: add one (see "
+        "ray status --verbose), or set lower values in this stage's `meta` in dvc.yaml and start again"
+    )
 
 
 def _run(stage: Stage, folder: str, printed: Any, variables: dict[str, str], inputs: Parcel | None) -> Parcel | None:
