@@ -156,7 +156,8 @@ def device_name(device: torch.device | str) -> str:
     device = torch.device(device)
     if device.type == "cuda":
         return torch.cuda.get_device_name(device)
-    return f"{_cpu_name()} ({torch.get_num_threads()} threads)" if device.type == "cpu" else str(device)
+    threads = torch.get_num_threads()
+    return f"{_cpu_name()} ({threads} thread{'s' * (threads != 1)})" if device.type == "cpu" else str(device)
 
 
 def _cpu_name() -> str:

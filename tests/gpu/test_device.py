@@ -122,3 +122,9 @@ def test_an_encoder_does_not_blame_the_image_size_for_errors_of_the_device(text)
 )
 def test_what_a_device_cannot_do_becomes_advice(error, advice):
     assert advice in message_for(error)
+
+
+@pytest.mark.parametrize(("threads", "ending"), [(1, "(1 thread)"), (2, "(2 threads)")])
+def test_the_name_of_a_cpu_counts_its_threads(monkeypatch, threads, ending):
+    monkeypatch.setattr(torch, "get_num_threads", lambda: threads)
+    assert device.device_name("cpu").endswith(ending)
