@@ -40,20 +40,23 @@ adaptation:
 
 recipes:
   source_only: {network: lite0, method: {name: supervised, domain: source}, training: {steps: 0}}
-  source_longer: {network: lite0, method: {name: supervised, domain: source}}   # the control: more steps, and no footage
-  adabn: {network: lite0, method: {name: adabn}}
-  advent: {network: lite0, method: {name: advent}}
-  self_training: {network: lite0, method: {name: self_training, teacher: &ema {decay: 0.97}}}
+  source_longer: {network: lite0, method: {name: supervised, domain: source}}   # a control: more steps, and no footage
+  adabn: {network: lite0, method: {name: adabn}}   # trains no weights, so its control is source_only
+  advent: {network: lite0, control: source_longer, method: {name: advent}}
+  self_training: {network: lite0, control: source_longer, method: {name: self_training, teacher: &ema {decay: 0.97}}}
   mic:
     network: lite0
+    control: source_longer
     method: {name: mic, teacher: *ema, threshold: 0.9, class_balance: 0.5, feature_distance: {things: [apple, orange, banana, leaf]}}
   stcl:                # on single frames, with its own EMA teacher
     network: lite0
+    control: source_longer
     method: {name: stcl, teacher: *ema, alignment: {spans: [1]}}
     training: {batch: 2}
   dinov2_stcl:         # twice the steps of the others, with half the batch
     preset: dinov2_stcl
     network: lite0
+    control: source_longer
     method: {guards: {start_share: 0.0}}
     training: {optimizer: {lr: 1.0e-3}}
   detail_source: {preset: detail_source, network: dinov2_small, training: *short}   # the control of the next one
