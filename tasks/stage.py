@@ -86,6 +86,7 @@ def run_stages(
 
     `before_last` is called while only the last stage may still be running.
     """
+    timeline = timeline or Timeline([stage.name for stage in stages])
     runs: dict[str, PrefectFuture[Any]] = {}
     try:
         for stage in stages:

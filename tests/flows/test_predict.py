@@ -49,6 +49,7 @@ def test_a_bad_video_fails_alone_and_the_command_finds_the_others_done(project, 
     done = subprocess.run(command, env=variables, capture_output=True, text=True, check=False)
     cause, count = done.stderr.splitlines()[-2:]
     assert (done.returncode, count) == (1, "error: 2 of 3 inputs are finished"), done.stderr
+    assert "2 of 3 stages are done" in done.stderr
     assert cause.startswith("error: day/bad.mp4: day/bad.mp4 holds no video that can be read")
     assert sorted(each.name for each in Path("masks").iterdir()) == ["a", "b c", "classes.json"]
     table = Path("a.csv").read_text()
