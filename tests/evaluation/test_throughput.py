@@ -7,6 +7,7 @@ from dataclasses import replace
 
 import cv2
 import pytest
+import torch
 from helpers.toy_video import reader, video_on_disk
 
 from crossfade.data.manifest import Manifest
@@ -42,7 +43,7 @@ def test_optical_flow_counts_only_for_networks_that_use_it(tmp_path):
     fusion = evaluate(reader(fusion=True), domain, checkpoint=LAST).metrics["frames_per_second"]
     assert 0 < fusion["with_both"] < fusion["with_optical_flow"] < fusion["network"]
     assert fusion["with_both"] < fusion["with_decoding"] < fusion["network"]
-    assert "threads" in fusion["device"]
+    assert f"({torch.get_num_threads()} thread" in fusion["device"]
     alone = evaluate(reader(), domain, checkpoint=LAST).metrics["frames_per_second"]
     assert alone["with_optical_flow"] == alone["network"]
     assert alone["with_both"] == alone["with_decoding"] < alone["network"]
