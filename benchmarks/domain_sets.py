@@ -20,7 +20,8 @@ FOLDERS = (
     "indoor_sim", "indoor_real", "desk_sim", "desk_real", "underwater", "aerial", "crops", "davis", "xiph", "cctv",
     "tabletop", "cables_sim", "cables_real", "vessels", "cracks", "membranes", "nuclei_sim", "nuclei_real", "idda",
     "cityscapes", "walls_sim", "walls_real", "octa_sim", "octa_real", "eyes_sim", "eyes_real", "gates_sim",
-    "gates_real",
+    "gates_real", "mito_sim", "mito_real", "polyps_sim", "polyps_real", "brain_sim", "brain_real", "people_sim",
+    "people_real",
 )  # fmt: skip
 """The sets in `--domains`."""
 DRIVE_CLASSES = (

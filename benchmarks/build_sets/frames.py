@@ -1,8 +1,10 @@
 """Read, resize and write the labeled frames of a set."""
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
+from hashlib import sha256
 from pathlib import Path
+from typing import TypeVar
 
 import cv2
 import numpy as np
@@ -13,6 +15,7 @@ from crossfade.errors import UserError
 from crossfade.io.files import atomic_folder, jpeg_bytes, png_bytes
 
 LONGEST_SIDE = 640
+Item = TypeVar("Item")
 
 
 @dataclass(frozen=True)
@@ -72,6 +75,17 @@ def _mapped(values: np.ndarray, classes: Mapping[int, int]) -> np.ndarray:
     for value, class_id in classes.items():
         ids[values == value] = class_id
     return ids
+
+
+def thinned(items: Sequence[Item], count: int) -> list[Item]:
+    """Take the first item of each of `count` equal parts."""
+    return [items[k] for k in np.unique(np.arange(count) * len(items) // count)]
+
+
+def distinct(frames: Iterable[LabeledFrame]) -> Iterator[LabeledFrame]:
+    """Keep the first of equal pictures, so that none is in both halves."""
+    first: dict[bytes, str] = {}
+    return (each for each in frames if first.setdefault(sha256(each.image.tobytes()).digest(), each.name) == each.name)
 
 
 def write_set(folder: Path, classes: Sequence[str], frames: Iterable[LabeledFrame], quality: int | None) -> None:

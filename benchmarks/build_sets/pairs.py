@@ -5,8 +5,7 @@ import csv
 import io
 import re
 import zlib
-from collections.abc import Iterable, Iterator, Sequence
-from hashlib import sha256
+from collections.abc import Iterator
 from pathlib import Path
 
 import cv2
@@ -14,7 +13,7 @@ import numpy as np
 from PIL import Image
 
 from benchmarks.build_sets.clones import folder_at, numbered_files_in
-from benchmarks.build_sets.frames import LabeledFrame, averaged, read_pixels, thresholded
+from benchmarks.build_sets.frames import LabeledFrame, averaged, distinct, read_pixels, thinned, thresholded
 from crossfade.data.label_space import IGNORE
 from crossfade.io.files import read_json
 
@@ -57,7 +56,7 @@ def _wall(file: Path) -> LabeledFrame:
 def octa_sim(clone: Path) -> Iterator[LabeledFrame]:
     """Read simulated angiograms (Kreitner et al., 2024), and draw their labels from the graphs of their vessels."""
     with folder_at(clone, OCTA_COMMIT, "datasets/synth_png") as renders:
-        for file in _thinned(numbered_files_in(renders, "*.png"), OCTA_RENDERS):
+        for file in thinned(numbered_files_in(renders, "*.png"), OCTA_RENDERS):
             gray = averaged(read_pixels(file, "L"), (OCTA_SIDE, OCTA_SIDE))
             ids = _large_vessels(clone / f"datasets/vessel_graphs/{file.stem}.csv")
             yield LabeledFrame(file.stem, np.dstack([gray] * 3), ids)
@@ -81,17 +80,17 @@ def _large_vessels(graph: Path) -> np.ndarray:
 def octa_real(clone: Path) -> Iterator[LabeledFrame]:
     """Read the scans of 3 mm of OCTA-500 (Li et al.), one of which is there twice."""
     files = numbered_files_in(clone, "dataset/OCTA500_3M/*/image/*.bmp")
-    return _distinct(thresholded(file.stem, file, file.parents[1] / "label" / file.name) for file in files)
+    return distinct(thresholded(file.stem, file, file.parents[1] / "label" / file.name) for file in files)
 
 
 def eyes_sim(clone: Path) -> Iterator[LabeledFrame]:
     """Read some of the renders of Öz et al., 2021."""
-    return map(_eye, _thinned(numbered_files_in(clone, "images/[0-9]*.jpg"), EYE_RENDERS))
+    return map(_eye, thinned(numbered_files_in(clone, "images/[0-9]*.jpg"), EYE_RENDERS))
 
 
 def eyes_real(clone: Path) -> Iterator[LabeledFrame]:
     """Read their photos, without copies and without those whose label does not tell the pupil from the iris."""
-    return _distinct(frame for frame in map(_eye, numbered_files_in(clone, "images/r*.jpg")) if PUPIL in frame.ids)
+    return distinct(frame for frame in map(_eye, numbered_files_in(clone, "images/r*.jpg")) if PUPIL in frame.ids)
 
 
 def _eye(file: Path) -> LabeledFrame:
@@ -106,14 +105,3 @@ def gates_real(clone: Path) -> Iterator[LabeledFrame]:
         for clip in GATE_CLIPS:
             for k in clip:
                 yield thresholded(f"{clip.start:03d}/{k:03d}", root / f"img_{k}.png", root / f"mask_{k}.png")
-
-
-def _thinned(files: Sequence[Path], count: int) -> list[Path]:
-    """Take the first file of each of `count` equal parts."""
-    return [files[k] for k in np.unique(np.arange(count) * len(files) // count)]
-
-
-def _distinct(frames: Iterable[LabeledFrame]) -> Iterator[LabeledFrame]:
-    """Keep the first of equal pictures, so that none is in both halves."""
-    first: dict[bytes, str] = {}
-    return (each for each in frames if first.setdefault(sha256(each.image.tobytes()).digest(), each.name) == each.name)

@@ -8,7 +8,7 @@ import cv2
 import numpy as np
 from scipy.io import loadmat
 
-from benchmarks.build_sets import pairs
+from benchmarks.build_sets import more_pairs, pairs
 from benchmarks.build_sets.clones import files_in
 from benchmarks.build_sets.drawn_gates import BACKDROPS, gates_sim
 from benchmarks.build_sets.frames import (
@@ -48,6 +48,9 @@ CITYSCAPES_FRAMES = (
 CAMVID = load_label_space("camvid11")
 WALLS, OCTA, GATES = (("background", name) for name in ("crack", "large blood vessel", "racing gate"))
 EYES = ("background", "sclera", "iris", "pupil")
+MITO, POLYPS, PEOPLE = (("background", name) for name in ("mitochondrion", "polyp", "person"))
+BRAIN = ("background", "cerebrospinal fluid", "gray matter", "white matter")
+ENDOSCOPY = "ViniciusSimm/Colo-Retal-Induscon2023"
 
 
 @dataclass(frozen=True)
@@ -264,6 +267,14 @@ SETS = {
     "gates_real": PublishedSet(
         "Sunyouh/ae4317_individual_assignment", pairs.gates_real, GATES, None, reads_history=True
     ),
+    "mito_sim": PublishedSet("unidesigner/groundtruth-drosophila-vnc", more_pairs.mito_sim, MITO, None),
+    "mito_real": PublishedSet("mental689/connectomics", more_pairs.mito_real, MITO, None),
+    "polyps_sim": PublishedSet(ENDOSCOPY, more_pairs.polyps_sim, POLYPS, None, reads_history=True),
+    "polyps_real": PublishedSet(ENDOSCOPY, more_pairs.polyps_real, POLYPS, None, reads_history=True),
+    "brain_sim": PublishedSet("shakex/Recurrent-Decoding-Cell", more_pairs.brain_sim, BRAIN, None),
+    "brain_real": PublishedSet("shakex/Recurrent-Decoding-Cell", more_pairs.brain_real, BRAIN, None),
+    "people_sim": PublishedSet("AnirudhNandan/FollowMe", more_pairs.people_sim, PEOPLE, None),
+    "people_real": PublishedSet("styczen/Advanced-vision-algorithms", more_pairs.people_real, PEOPLE, None),
     "idda": PublishedSet("lambdavi/SatDrive-SegFL", _idda, CAMVID.classes, 95),
     "cityscapes": PublishedSet(
         "cityscapes", _cityscapes, CAMVID.classes, 98, "leftImg8bit/ and gtFine/ from cityscapes-dataset.com"
