@@ -82,7 +82,7 @@ stages:
       - artifacts/pretrained/${item.pair}/seed-${item.seed}/${item.network}
     meta: {gpu: 1, max_cpus: 16, memory: 8, resumes: true}
 
-  # The next two write beside the pretrained networks, so that the recipes, which read that whole folder, follow them.
+  # The next three write beside the pretrained networks, so that the recipes, which read that whole folder, follow them.
   teach:
     matrix: {pair: "${pairs}", teacher: "${teachers}", seed: "${seeds}"}
     cmd: python -m stages.teach ${item}
@@ -96,6 +96,21 @@ stages:
       - artifacts/pretrained/${item.pair}/seed-${item.seed}/${item.teacher}.teacher
     meta: {gpu: 1, max_cpus: 16, memory: 8, resumes: true}   # from its feature cache
 
+  candidates:   # trains the students that vote beside a teacher, and stores the probabilities of all who vote
+    matrix: {pair: "${pairs}", teacher: "${teachers}", network: "${networks}", seed: "${seeds}"}
+    cmd: python -m stages.candidates ${item}
+    params:
+      - pairs.${item.pair}
+      - teachers.${item.teacher}
+      - artifacts/versions.json: [code.voting]
+    deps:
+      - artifacts/pairs/${item.pair}
+      - artifacts/pretrained/${item.pair}/seed-${item.seed}/${item.teacher}.teacher
+      - artifacts/pretrained/${item.pair}/seed-${item.seed}/${item.network}
+    outs:
+      - artifacts/pretrained/${item.pair}/seed-${item.seed}/${item.teacher}.${item.network}.candidates
+    meta: {gpu: 1, max_cpus: 16, memory: 8, resumes: true}
+
   label:
     matrix: {pair: "${pairs}", teacher: "${teachers}", network: "${networks}", seed: "${seeds}"}
     cmd: python -m stages.label ${item}
@@ -104,6 +119,7 @@ stages:
       - artifacts/pairs/${item.pair}
       - artifacts/pretrained/${item.pair}/seed-${item.seed}/${item.teacher}.teacher
       - artifacts/pretrained/${item.pair}/seed-${item.seed}/${item.network}
+      - artifacts/pretrained/${item.pair}/seed-${item.seed}/${item.teacher}.${item.network}.candidates
     outs:
       - artifacts/pretrained/${item.pair}/seed-${item.seed}/${item.teacher}.${item.network}.labels
     meta: {gpu: 1, max_cpus: 16, memory: 8}

@@ -25,8 +25,11 @@ TRAINING = 1
 TEACHING = 1
 """The version of fitted teachers and of their pseudo-labels."""
 
-VOTING = 11
-"""The version of how names, regions and a student label the target; teachers with names or regions depend on it."""
+NAMING = 11
+"""The version of how names and regions shape a teacher; only teachers that use them depend on it."""
+
+VOTING = 12
+"""The version of the candidates and of their vote; only the stages `candidates` and `label` depend on it."""
 
 CORRECTION = 4
 """The version of how answers correct a teacher; in a project, only answers about regions depend on it."""
@@ -43,8 +46,9 @@ PRESETS = 6
 _RELEASED = {
     "street 6": "be9d27589eaa776ab6f19ac27986b880952f2ed9055e73c94e56783925d9b409",
     "training 1": "04292d9d0720",
+    "naming 11": "voting 11",
 }
-"""The hashes that release 0.1.0 wrote into dvc.lock and run.json for these versions, so its results stay valid."""
+"""What releases wrote into dvc.lock and run.json for these versions, so their results stay valid."""
 
 
 RELEASED_LABEL_SPACES = {
@@ -75,7 +79,7 @@ RELEASED_LABEL_SPACES = {
 def name_of(what: str, number: int) -> str:
     """Return the string under which a code version is recorded, such as "index 1" for `what` "index" and `number` 1.
 
-    For a version that release 0.1.0 recorded as a hash, that hash is returned.
+    For a version that a release has recorded under another string, that one is returned.
     """
     name = f"{what} {number}"
     return _RELEASED.get(name, name)

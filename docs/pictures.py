@@ -48,16 +48,17 @@ STAGES = {
     "index": (3, 0, "validate the domain pair"),
     "pretrain": (0, 2, "train the source model"),
     "teach": (0, 1, "train and adapt the teacher"),
-    "label": (1, 1, "write pseudo-labels"),
+    "candidates": (1, 1, "train and run the voting models"),
+    "label": (2, 1, "write pseudo-labels"),
     "adapt": (1, 2, "adapt the model to the target"),
     "evaluate": (2, 2, "score it on held-out frames"),
     "compare": (3, 2, "write the table and the report"),
 }
 """The column, the row and the purpose of each stage in the diagram."""
 TOOLS = {
-    "DVC": "reruns the stages that are out of date",
-    "Prefect": "runs them in parallel, on one machine or a cluster",
-    "MLflow": "records and compares the runs",
+    "DVC": "reruns outdated stages",
+    "Prefect": "runs them in parallel",
+    "MLflow": "compares the runs",
 }
 ROAD_COLORS = {
     "sky": (90, 170, 255),
@@ -104,10 +105,10 @@ def pipeline_svg() -> str:
             f'<text x="{x + width / 2}" y="{y + down}" class="{style}">{html.escape(text)}</text>'
             for text, down, style in lines
         )
-        optional = ' class="optional"' if name in ("teach", "label") else ""
+        optional = ' class="optional"' if name in ("teach", "candidates", "label") else ""
         parts.append(f'<rect{optional} x="{x}" y="{y}" width="{width}" height="{height}" rx="8"/>{texts}')
     for k, (tool, job) in enumerate(TOOLS.items()):
-        x, y = corners["evaluate"][0] + 30, corners["label"][1] + 22 + 22 * k
+        x, y = corners["compare"][0], corners["label"][1] + 22 + 22 * k
         parts.append(f'<text x="{x}" y="{y}" class="tool"><tspan font-weight="bold">{tool}</tspan> {job}</text>')
     size = (corners["compare"][0] + width + 10, corners["compare"][1] + height + 10)
     title = f"The stages {', '.join(names)}"
@@ -134,9 +135,9 @@ def _arrows(corners: Mapping[str, tuple[int, int]]) -> Iterator[str]:
     x, y = corners["index"]
     for name in ("teach", "pretrain"):
         yield f"M{x + width / 2} {y + height}v{GAP / 2}H8V{corners[name][1] + height / 2}H{MARGIN - 2}"
-    (left, top), (x, y) = corners["pretrain"], corners["label"]
+    (left, top), (x, y) = corners["pretrain"], corners["candidates"]
     yield f"M{left + width / 2} {top}v{-GAP / 3}H{x + width / 4}V{y + height + 2}"
-    yield f"M{x + width / 2} {y + height}v{GAP - 2}"
+    yield f"M{corners['label'][0] + width / 2} {y + height}v{GAP / 3}H{x + width / 2}v{2 * GAP / 3 - 2}"
 
 
 def _instances(stage: Mapping[str, Any]) -> list[str]:

@@ -1,7 +1,8 @@
 """Write a teacher's pseudo-labels of the target → artifacts/pretrained/<pair>/seed-<n>/<teacher>.<network>.labels/."""
 
 from crossfade.config.schema import read_params
-from crossfade.pipeline.teach import are_learned, label
+from crossfade.pipeline.label import label
+from crossfade.pipeline.teach import are_learned
 from crossfade.pipeline.workspace import Workspace
 from stages import arguments, load, run, runtime
 from stages.needs import check_needs

@@ -10,7 +10,7 @@ def main() -> None:
     """Run the stage: `python -m stages.teach --pair NAME --teacher NAME --seed N`."""
     options = arguments(__doc__ or "", "pair", "teacher", "seed")
     params = load(options)
-    restore_outputs(options.device, only_after=Workspace().versions)  # another seed may lack a download
+    restore_outputs(options.device)  # only its `vote` may have changed, or another seed may lack a download
     check_needs(Workspace().teacher(options.pair, options.teacher, options.seed), options.device)
     folder = teach(Workspace(), params, options.pair, options.teacher, options.seed, runtime(options))
     print(f"wrote {folder}")

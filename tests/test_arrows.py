@@ -21,7 +21,7 @@ _CONFIG_FILES = {
     "config.published",
     "config.students",
 }
-_USES = {*_METHODS, "config.published", "training", "evaluation", "tracking", "report"}
+_USES = {*_METHODS, "config.published", "training", "evaluation", "tracking", "report", "vote"}
 _PIPELINE = {*_USES, *_CONFIG_FILES, "config.schema", "config.project", "pipeline"}
 
 ALLOWED = {
@@ -59,9 +59,10 @@ ALLOWED = {
     "config.extensions": {"errors"},
     "tracking": _BOTTOM,
     "training": {*_METHODS, "tracking"},
+    "vote": {*_METHODS, "training"},
     "evaluation": _METHODS,
     "report": {*_METHODS, "config.published", "evaluation"},
-    "config.schema": {*_METHODS, *_CONFIG_FILES, "training", "evaluation"},
+    "config.schema": {*_METHODS, *_CONFIG_FILES, "training", "evaluation", "vote"},
     "config.project": {"errors", "io", "config.experiments"},
     "config": set(),
     "pipeline": {*_USES, *_CONFIG_FILES, "config.schema"},

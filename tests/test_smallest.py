@@ -254,7 +254,7 @@ def test_the_whole_graph(clone, request):
     edited["teachers"] = {"vit": TEACHER | {"towns": 0}}
     edited["recipes"]["stcl"]["method"]["teacher"] = {"kind": "pseudo_labels", "name": "vit"}
     write(clone, edited)
-    taught = {"teach@street-vit-0", "label@street-vit-tiny-0", "adapt@street-stcl-0"}
+    taught = {"teach@street-vit-0", "candidates@street-vit-tiny-0", "label@street-vit-tiny-0", "adapt@street-stcl-0"}
     assert ran(python("dvc", "repro", "adapt@street-stcl-0")) == {"versions", *taught}
     assert ("teach vit seed-0", "FINISHED", False) in runs(clone)
     assert changed(clone).isdisjoint(taught)

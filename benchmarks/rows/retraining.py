@@ -27,8 +27,8 @@ from crossfade.models.checkpoint_io import load_model, save_model
 from crossfade.optical_flow.warp import warp_labels
 from crossfade.pipeline.domain_pair import DomainPair
 from crossfade.pipeline.index import index_pair
+from crossfade.pipeline.label import label
 from crossfade.pipeline.run import Run
-from crossfade.pipeline.teach import label
 from crossfade.pipeline.train import method_and_domains
 from crossfade.teachers.label import propagate_labels, read_pseudo_labels
 from crossfade.teachers.overview import labeled_places

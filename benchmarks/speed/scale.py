@@ -36,7 +36,7 @@ from crossfade.progress import readable
 from stages.needs import folder_of_copies
 
 NAME = "viper_cityscapes_dinov2"
-STAGES = ("optical_flow", "index", "pretrain", "teach", "label", "adapt")
+STAGES = ("optical_flow", "index", "pretrain", "teach", "candidates", "label", "adapt")
 FILES = {
     "optical flow": "artifacts/optical_flow/**/*",
     "features": "artifacts/checkpoints/predictions/features/*",

@@ -25,21 +25,30 @@ from crossfade.datasets.street.towns import TOWNS, rendered_towns
 from crossfade.evaluation.changes import COMPARED_FRAMES, MIN_CLASS_SHARE, Changes, Scores
 from crossfade.inference.together import segment_places
 from crossfade.metrics.confusion import ConfusionMatrix
-from crossfade.models.checkpoint_io import Model
+from crossfade.models.checkpoint_io import Model, load_model
+from crossfade.pipeline.candidates import can_vote
 from crossfade.pipeline.domain_pair import DomainPair
 from crossfade.pipeline.evaluate import record_changes
-from crossfade.pipeline.teach import pretrained_student
 from crossfade.review.predictions import Predictions, Reviewed, contents_of, fingerprint
 from crossfade.teachers.base import Teacher, TeacherContext
-from crossfade.teachers.candidates import PRETRAINED, Candidates, Student
-from crossfade.teachers.referee import Referee, class_ids
+from crossfade.teachers.config import VoteConfig
 from crossfade.teachers.teach import fitted_version, load_fitted
 from crossfade.threads import in_background
 from crossfade.tracking.mlflow import open_tracker
 from crossfade.tracking.provenance import read_run
+from crossfade.vote import CANDIDATES
+from crossfade.vote.base import SOURCE_MODEL
+from crossfade.vote.count import Vote
+from crossfade.vote.predictions import Predictor
+from crossfade.vote.student import Student
 
 MAX_HELD_OUT_FRAMES, MAX_SOURCE_FRAMES = COMPARED_FRAMES, 4
 """The largest numbers of held-out frames and of source frames that the two models are compared on."""
+VOTE = VoteConfig(candidates=("teacher", "refined_teacher", SOURCE_MODEL))
+"""The vote on held-out frames, among the candidates that need no training."""
+
+Voted = Callable[[Place], np.ndarray]
+"""Gives the class ids (H, W) that win that vote in a frame."""
 
 
 def _compared_frames(held_out: Domain, taught: Sequence[Place] = ()) -> list[Place]:
@@ -85,8 +94,8 @@ def compare(
     changes = Changes.of(models, domain, places, work.pair.class_pixels, device, work.pair.target)
     labels, reference, agreement = changes.labels, None, None
     if fitted is not None and (teacher := load_fitted(fitted, work.context)) is not None:
-        referee = None if before is None else referee_on(work.pair, work.params, work.seed, teacher, work.context)
-        reference = _reference(teacher, referee, domain, places, labels[0])
+        voted = None if before is None else vote_on(work.pair, work.params, work.seed, teacher, work.context)
+        reference = _reference(teacher, voted, domain, places, labels[0])
         agreement = _mean_iou(labels, reference, len(classes))
     if before is None:
         assert fitted is not None
@@ -142,18 +151,19 @@ def log_findings(trained: Path, findings: Findings, changes: Changes, out: Path,
         tracker.close()
 
 
-def referee_on(
-    pair: DomainPair, params: Params, seed: int, teacher: Teacher, context: TeacherContext
-) -> Referee | None:
-    """Let a source model with a detail branch vote on held-out frames, as it does in the pseudo-labels.
+def vote_on(pair: DomainPair, params: Params, seed: int, teacher: Teacher, context: TeacherContext) -> Voted | None:
+    """Let the first source model with a detail branch vote on held-out frames, as it does in the pseudo-labels.
 
     The teacher alone would prefer a model that draws thin things as badly as it does itself.
     """
-    network = pretrained_student(pair, params, seed)
-    if network is None or pair.source is None:
+    folders = (pair.workspace.pretrained(pair.name, name, seed) for name in params.networks)
+    if (folder := next((each for each in folders if can_vote(pair, each)), None)) is None:
         return None
-    candidates = Candidates({PRETRAINED: Student.of(network, context)}, pair.class_pixels)
-    return Referee.of(candidates, teacher, pair.evaluation, _compared_frames(pair.evaluation))
+    student, held_out = Student.of(load_model(folder, pair.label_space).network, context), pair.evaluation
+    candidates = {name: CANDIDATES[name]({SOURCE_MODEL: student}, pair.class_pixels) for name in VOTE.candidates}
+    predict = Predictor(candidates, teacher, held_out, student.coarse(held_out).size).predict
+    vote = Vote.of(VOTE, predict, _compared_frames(held_out), pair.class_pixels, held_out.size)
+    return lambda place: vote.winners(predict(place))
 
 
 def judge(
@@ -162,14 +172,14 @@ def judge(
     teacher: Teacher,
     held_out: Domain,
     device: str | None = None,
-    referee: Referee | None = None,
+    voted: Voted | None = None,
     source_pixels: Sequence[int] = (),
     target: Domain | None = None,
 ) -> Verdict:
     """Give the verdict that the findings of `compare` would give, for two models with the classes of any domain."""
     places = _compared_frames(held_out)
     changes = Changes.of([before, after], held_out, places, source_pixels, device, target)
-    reference = _reference(teacher, referee, held_out, places, changes.labels[0])
+    reference = _reference(teacher, voted, held_out, places, changes.labels[0])
     agreement = _mean_iou(changes.labels, reference, len(after.classes))
     return verdict_by_agreement(agreement, _left_out(reference, after.classes), changes.classes)
 
@@ -180,16 +190,14 @@ def _spread(clips: Sequence[Video], count: int, labeled: bool = False) -> list[P
 
 
 def _reference(
-    teacher: Teacher, referee: Referee | None, domain: Domain, places: Sequence[Place], source: np.ndarray
+    teacher: Teacher, voted: Voted | None, domain: Domain, places: Sequence[Place], source: np.ndarray
 ) -> np.ndarray:
     """Return the teacher's class ids (N, H, W), and 255 where it or the source model has a class that it lacks."""
 
     def label(place: Place) -> np.ndarray:
-        if referee is None:
+        if voted is None:
             return teacher.predict(domain, place).max(0).indices.cpu().numpy()
-        coarse = referee.candidates.coarse(domain)
-        votes = referee.votes(teacher.predict(coarse, place), place, teacher.changed_by_answers(coarse, place))
-        return class_ids(votes, domain.size).numpy()
+        return voted(place)
 
     labels = np.array([*map(label, places)], np.uint8)
     return np.where(np.isin(labels, teacher.unknown) | np.isin(source, teacher.unknown), np.uint8(IGNORE), labels)

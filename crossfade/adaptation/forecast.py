@@ -110,6 +110,7 @@ class Forecast:
 
     def announce(self, step: str) -> None:
         """Say once that a step begins, and how long it and all later ones will take."""
+        step = "label" if step == "candidates" else step  # the two stages are one step for the user
         if step in self.announced or step not in self.seconds:
             return
         self.announced.add(step)

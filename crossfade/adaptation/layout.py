@@ -69,6 +69,10 @@ class ResultWorkspace(Workspace):
         """See Workspace."""
         return self.root / UNCORRECTED
 
+    def candidates(self, pair: str, teacher: str, network: str, seed: int) -> Path:
+        """See Workspace."""
+        return self.root / "candidates"
+
     def pseudo_labels(self, pair: str, teacher: str, network: str, seed: int) -> Path:
         """See Workspace."""
         return self.root / "labels"

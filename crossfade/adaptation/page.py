@@ -145,7 +145,7 @@ def show_teacher(labels: PseudoLabels, out: Path) -> None:
 
 
 def describe_teacher(summary: Mapping[str, Any], config: AdaptConfig, has_source_model: bool = True) -> str:
-    """Say what the student has learned from; `summary` is that of `label_target`."""
+    """Say what the student has learned from; `summary` is that of `Labeler.finish`."""
     teacher, unknown = summary["teacher"] or "The source model itself", summary["unknown"]
     sentences = [f"{teacher} has labeled {summary['frames']} frames"]
     sentences[0] += (

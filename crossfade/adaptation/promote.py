@@ -3,7 +3,7 @@
 import shlex
 from dataclasses import replace
 
-from crossfade.adaptation.compare import judge, referee_on
+from crossfade.adaptation.compare import judge, vote_on
 from crossfade.adaptation.verdict import Answer, Verdict
 from crossfade.config.schema import Params
 from crossfade.device import choose_device
@@ -107,6 +107,6 @@ def judge_on_pair(pair: DomainPair, params: Params, seed: int, before: Model, af
             teacher = ModelTeacher.load(ModelOptions(folder=name), context, place.root)
         except UserError as error:  # it cannot be downloaded, or knows none of the classes
             return Verdict.without_labels(0.0, (f"no teacher is fitted, and {name} cannot stand in: {error}",))
-    referee = referee_on(pair, params, seed, teacher, context)
-    verdict = judge(before, after, teacher, pair.evaluation, None, referee, pair.class_pixels, pair.target)
+    voted = vote_on(pair, params, seed, teacher, context)
+    verdict = judge(before, after, teacher, pair.evaluation, None, voted, pair.class_pixels, pair.target)
     return replace(verdict, reasons=(*verdict.reasons, f"the teacher is {name}"))

@@ -48,7 +48,7 @@ MIN_STEPS, TIMED_STEPS = 20, 8
 
 @dataclass(frozen=True)
 class PseudoLabels:
-    """The folder of a teacher's pseudo-labels, and the summary of `label_target`."""
+    """The folder of a teacher's pseudo-labels, and the summary of `Labeler.finish`."""
 
     folder: Path
     summary: Mapping[str, Any]

@@ -48,7 +48,7 @@ teachers:
     frames: 40         # number of target frames to pseudo-label, chosen for diversity
     refine: {edges: 5, start_weight: 0.25, surfaces_only: true}
     propagate: 2       # warp each pseudo-label to this many frames before and after, by optical flow
-  dinov2_names: &any_classes   # for any classes: it also reads their names, and the source model has no say in its labels
+  dinov2_names: &any_classes   # for any classes: it also reads their names, and is not ensembled with the source model
     preset: dinov2
     encoder: dinov2    # the small one, whose features the student reuses; the base model if the towns join
     names: siglip2-base
@@ -112,7 +112,7 @@ recipes:               # params.yaml adds the `network`
       mixing: {directions: [S->S, S->T], long_tail: 0}
       feature_blend: {level: "off"}
       alignment: {kind: "off"}
-      color_transfer_probability: 0.0   # the look enters through the restyled source model, where the referee judges it
+      color_transfer_probability: 0.0   # the look enters through the restyled source model, where the vote judges it
       augment: by_domain
       source_geometric: {scale: [0.9, 1.4]}
       source_photometric: *source_colors

@@ -51,6 +51,7 @@ from crossfade.teachers import TEACHERS
 from crossfade.teachers.config import TeacherOptions
 from crossfade.training.config import TrainingConfig
 from crossfade.validation import validated
+from crossfade.vote import CANDIDATES
 
 NAME = re.compile(r"[A-Za-z0-9_][\w-]*", re.ASCII)
 """Valid names of pairs, data sets, networks and recipes: they become folders, names of stages and options."""
@@ -453,6 +454,10 @@ def _check_references(params: Params, root: Path = Path()) -> None:
     _check_data_sets(params)
     for name, network in params.networks.items():
         _check_network(f"networks.{name}", network)
+    for name, options in params.teachers.items():
+        for candidate in options.vote.candidates if options.vote else ():
+            if candidate not in CANDIDATES:
+                raise unknown_name(f"candidate (teachers.{name}.vote)", candidate, CANDIDATES, extensible=True)
     _check_pretraining("pretraining", params.pretraining.method)
     for name, recipe in params.recipes.items():
         _check_recipe(params, f"recipes.{name}", recipe)

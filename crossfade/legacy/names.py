@@ -243,6 +243,7 @@ NAMES = {
         "legacy.kept.recipes:model_of_recipe", "read Run.adaptation(...).model"
     ),
     "labels.classes.synonyms:REST": Kept("data.label_space:CATCH_ALL_NAMES"),
+    "pipeline.teach:label": Kept("pipeline.label:label"),
     "pipeline.teachers:MIRRORED": Kept("teachers.refine:MIRRORED"),
     "pipeline.teachers:NEIGHBORHOOD": Kept("teachers.refine:NEIGHBORHOOD"),
     "pipeline.teachers:PRIOR_FRAMES": Kept("teachers.refine:PRIOR_FRAMES"),

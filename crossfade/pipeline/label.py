@@ -1,50 +1,110 @@
-"""Train a copy of the source model on the source in the target's look, as a candidate for the pseudo-labels.
+"""The stage `label`: write the pseudo-labels of a teacher, or those of the vote among the stored candidates."""
 
-The look helps on some pairs and harms on others, so it is no part of the pretraining, and the referee weighs both.
-The copy trains for as long as the control does, so it stands in for the control where the two domains look alike.
-With a few labeled frames it trains mostly on those, and stands in for plain fine-tuning.
-"""
-
-from dataclasses import replace
+from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
+from typing import Any
 
-from crossfade.data.views import Restyled
-from crossfade.methods import build_method
-from crossfade.methods.supervised import SupervisedConfig
-from crossfade.models.checkpoint_io import load_model
-from crossfade.models.temporal.base import NoMemory
-from crossfade.models.video_network import VideoNetwork
-from crossfade.pipeline.domain_pair import DomainPair
-from crossfade.teachers.config import TeacherOptions
-from crossfade.teachers.select import varied_frames
+import numpy as np
+from numpy.typing import NDArray
+
+from crossfade.config.schema import Params
+from crossfade.data.dataset import Place
+from crossfade.io.files import read_json, sha256, write_json
+from crossfade.io.steps import NOTE, make_once
+from crossfade.pipeline.candidates import PREDICTIONS, Labeling, store_candidates
+from crossfade.pipeline.domain_pair import indexed_pair
+from crossfade.pipeline.workspace import LEFT_OUT, Workspace
+from crossfade.teachers.config import VoteConfig
+from crossfade.teachers.label import write_labels
+from crossfade.teachers.overview import PREVIEW, class_lines
+from crossfade.teachers.refine import surfaces_of, without_islands
+from crossfade.teachers.teach import LABELS, Labeler
+from crossfade.threads import parallel_map
+from crossfade.tracking.mlflow import open_tracker
 from crossfade.tracking.provenance import read_run
-from crossfade.training.config import Runtime, TrainingConfig
-from crossfade.training.domains import Domains, MostlyFewLabels
-from crossfade.training.trainer import Trainer
+from crossfade.training.config import Runtime
+from crossfade.training.distributed import make_accelerator
+from crossfade.versions import options_of
+from crossfade.vote.count import Vote
+from crossfade.vote.predictions import StoredPredictions
 
 
-def restyle(
-    pretrained: Path, pair: DomainPair, teacher: TeacherOptions, runtime: Runtime, checkpoints: Path
-) -> VideoNetwork:
-    """Repeat the pretraining of a model folder on single frames, with the target's frames and labels of a teacher.
+def label(
+    workspace: Workspace,
+    params: Params,
+    pair_name: str,
+    teacher: str,
+    network: str,
+    seed: int,
+    runtime: Runtime,
+    shown: bool = True,
+) -> Path:
+    """Pseudo-label the target with a fitted teacher and the source model `network`, and return the labels' folder.
 
-    The settings are those that the folder records, because the stage `label` does not depend on them in params.yaml.
+    If the labels are `shown`, it prints what each class was learned from.
+
+    Raises:
+        UserError: the pair is not indexed, the teacher is not fitted, or the network is not pretrained.
     """
-    assert pair.source is not None
-    run, model = read_run(pretrained), load_model(pretrained, pair.label_space)
-    settings, seed = run["parameters"]["pretraining"], run["seed"]
-    source = Restyled.of(pair.source, pair.target, varied_frames(pair.target, teacher.frames), seed)
-    labeled = MostlyFewLabels(source, pair.few_labels(teacher.train_labels)) if teacher.train_labels else source
-    config = SupervisedConfig(**settings["method"] | {"batch_norm": {"statistics": "source", "student": "fixed"}})
-    method = build_method(config, VideoNetwork(model.network.frame, NoMemory()).train(), pair.classes)
-    inputs = {
-        "pretrained": model.description["weights"]["sha256"],
-        "data": pair.facts(*pair.sides),
-        "frames": teacher.frames,
-        "train_labels": teacher.train_labels,
-    }
-    runtime = replace(runtime, title=f"restyle {pair.name} {run['network']} seed {seed}")
-    trainer = Trainer(TrainingConfig(**settings["training"]), runtime)
-    # With the pretraining's own seed, it would draw the same frames again.
-    trainer.fit(method, Domains(labeled, pair.target, pair.class_pixels), seed + 1, checkpoints, inputs)
-    return method.deployed()
+    labeling = Labeling(indexed_pair(workspace, params, pair_name), params.teachers[teacher], teacher, network, seed)
+    folder, processes = workspace.pseudo_labels(pair_name, teacher, network, seed), make_accelerator(runtime.device)
+    if (labeling.pretrained / LEFT_OUT).is_file():  # no recipe will read its labels
+        with processes.main_process_first():
+            make_once(folder, read_json(labeling.pretrained / LEFT_OUT), lambda: None)
+        return folder
+    inputs = labeling.inputs()
+    if labeling.vote is not None:
+        # It has work to do only for a program or a dvc.yaml that lacks the stage `candidates`.
+        stored = store_candidates(workspace, params, pair_name, teacher, network, seed, runtime)
+        inputs |= {"predictions": sha256(stored / PREDICTIONS / NOTE), "vote": options_of(labeling.vote)}
+    elif labeling.config.vote is None:
+        inputs["vote"] = None
+
+    def write() -> None:
+        runtime.announce("label")
+        labeler = labeling.labeler(runtime)
+        if labeling.vote is None:
+            summary = labeler.label(labeling.pair.target, folder)
+        else:
+            summary = _label_by_vote(labeling, labeling.vote, labeler, folder)
+        if runtime.track:
+            _log(labeling, folder, summary)
+        if shown:
+            print(*class_lines(summary), f"check the teacher on {folder / PREVIEW}", sep="\n", flush=True)
+
+    with processes.main_process_first():  # the other processes reuse its result
+        make_once(folder, inputs, write)
+    return folder
+
+
+def _label_by_vote(labeling: Labeling, config: VoteConfig, labeler: Labeler, folder: Path) -> dict[str, Any]:
+    """Write the labels, and their summary with each candidate's "score" and "weight" under "vote"."""
+    target, (chosen, labeled) = labeling.pair.target, labeling.frames
+    stored = StoredPredictions(labeling.candidates / PREDICTIONS, target)
+    vote = Vote.of(config, stored.read, chosen, labeling.pair.class_pixels, target.size, labeling.few_labels)
+
+    def count(place: Place) -> NDArray[np.uint8]:
+        labels = vote.labels(stored.read(place), place)
+        return without_islands(labels, surfaces_of(target), labeling.config.refine.islands)
+
+    def count_all(places: Iterable[Place]) -> Iterator[NDArray[np.uint8]]:
+        return parallel_map(count, places, True)
+
+    summary = labeler.finish(write_labels(count_all, target, [*chosen, *labeled], folder, "pseudo-labels"), folder)
+    summary["notes"] += vote.notes(sum(share for *_, share in summary["classes"]))
+    summary["vote"] = {name: {"score": each, "weight": vote.weights.get(name, 0)} for name, each in vote.scores.items()}
+    write_json(folder / LABELS, summary)
+    return summary
+
+
+def _log(labeling: Labeling, folder: Path, summary: Mapping[str, Any]) -> None:
+    """Add the preview, the summary and the result of the vote to the teacher's run."""
+    if (run := read_run(labeling.fitted).get("mlflow_run")) is None:
+        return
+    experiment = labeling.pair.workspace.experiment(labeling.pair.name)
+    tracker = open_tracker(experiment, f"teach {labeling.teacher} seed-{labeling.seed}", run)
+    for name in (PREVIEW, LABELS):
+        tracker.file(folder / name, f"pseudo-labels for {labeling.network}")
+    for name, values in summary.get("vote", {}).items():
+        tracker.metrics({f"vote/{labeling.network}/{name}/{key}": value for key, value in values.items()})
+    tracker.close()

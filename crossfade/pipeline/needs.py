@@ -195,12 +195,15 @@ class Needs:
         self.disk[self._checkpoints] = max(self.disk[self._checkpoints], checkpoints)
 
         trained, saving = self.on_cpu * size.weights, COPIES_TO_SAVE * size.weights
-        restyles = bool(labels) and section.model.frame.kind == "detailed_vit" and len(params.pairs[pair].data_sets) > 1
-        pretraining = step(section.model, *params.pretraining_of(network)) if pretrained or restyles else 0
+        can_vote = section.model.frame.kind == "detailed_vit" and len(params.pairs[pair].data_sets) > 1
+        votes = [name for name in labels if can_vote and params.teachers[name].vote]
+        pretraining = step(section.model, *params.pretraining_of(network)) if pretrained or votes else 0
         self._add_memory(pretrained, trained + max(pretraining, saving))
         for name, folders in labels.items():
-            students = (1 + restyles) * trained
-            self._add_memory(folders, students + max(restyles * pretraining, self._loading(params.teachers[name])))
+            loading = self._loading(params.teachers[name])
+            self._add_memory(folders, trained + loading)
+            if name in votes:
+                self._add_memory(missing(place.candidates, name, network), 2 * trained + max(pretraining, loading))
         for name, folders in recipes.items():
             recipe = params.recipe(name)
             model = section.model.model_copy(update={"temporal": params.temporal_of(recipe)})
@@ -228,7 +231,7 @@ def computes_on_cpu(device: str | None) -> bool:
 
 
 def _is_missing(folder: Path) -> bool:
-    return not any(folder.glob("*.json"))
+    return not any(folder.rglob("*.json"))
 
 
 def _teacher_size(config: FoundationOptions) -> Size:

@@ -15,7 +15,7 @@ from crossfade.config.schema import FILE, Params, Recipe, read_params
 from crossfade.data.dataset import Domain
 from crossfade.data.spacing import spread_evenly
 from crossfade.inference.averaging import AveragingConfig
-from crossfade.legacy.projects import WITHOUT_TEACHERS, lacks_teachers
+from crossfade.legacy.projects import WITHOUT_TEACHERS, lacks_stage
 from crossfade.models.checkpoint_io import read_description
 from crossfade.models.shipped import model_path
 from crossfade.models.video_network import VideoNetwork
@@ -49,7 +49,7 @@ def offline_teacher(
 def teacher_without_stages(root: Path, params: Params, recipe: Recipe) -> ModelOptions | None:
     """Return the recipe's entry of `teachers` if it is a model, and the project's dvc.yaml has no stages for it."""
     source = recipe.method.other_teacher
-    if source is None or source.name is None or not lacks_teachers(root):
+    if source is None or source.name is None or not lacks_stage(root, "teach"):
         return None
     teachers = params.teachers or read_params(root / FILE).teachers  # no stage of that dvc.yaml declares the section
     options = teachers[source.name]

@@ -13,7 +13,7 @@ from crossfade.config.schema import Continued, Params
 from crossfade.data.flips import without_flips
 from crossfade.data.label_space import OWN
 from crossfade.io.files import read_json, read_note
-from crossfade.legacy.projects import WITHOUT_TEACHERS, lacks_teachers
+from crossfade.legacy.projects import WITHOUT_TEACHERS, lacks_stage
 from crossfade.methods import MethodConfig
 from crossfade.methods.base import Method
 from crossfade.models.checkpoint_io import Model, is_whole, load_model
@@ -21,6 +21,7 @@ from crossfade.models.factory import VideoNetworkConfig, build_video_network
 from crossfade.models.model_card import UNKNOWN
 from crossfade.models.shipped import model_path
 from crossfade.models.starting_weights import class_merging, network_with_weights, with_detail
+from crossfade.models.temporal import TemporalModuleConfig
 from crossfade.models.video_network import VideoNetwork
 from crossfade.models.weight_files import weights_hash
 from crossfade.pipeline.domain_pair import DomainPair
@@ -29,12 +30,14 @@ from crossfade.pipeline.offline import runnable_recipe
 from crossfade.pipeline.teachers import LoadedTeacher, load_teacher
 from crossfade.pipeline.versions import label_space_version
 from crossfade.pipeline.workspace import LEFT_OUT, SOURCE
+from crossfade.teachers.config import TeacherOptions
 from crossfade.teachers.label import reading_version
 from crossfade.tracking.base import Tracker
 from crossfade.tracking.provenance import read_run
 from crossfade.training.checkpoint import fingerprint
 from crossfade.training.config import TrainingConfig
-from crossfade.versions import TRAINED_BY, options_of, up_to_date
+from crossfade.versions import TRAINED_BY, VOTING, options_of, up_to_date
+from crossfade.vote.base import CandidateTraining
 
 RENDERED_LICENSE, OTHER_LICENSE = "rendered by crossfade, Apache-2.0", "see the terms of this data set"
 
@@ -45,7 +48,7 @@ class Run:
 
     Attributes:
         stage: the stage of dvc.yaml that the run belongs to.
-        name: the name of the network (pretrain) or of the recipe (adapt).
+        name: the name of the network (pretrain), of the candidate (candidates) or of the recipe (adapt).
         parameters: the sections of params.yaml that determine the result, besides the pair's.
         start: the model that provides the initial weights; None for ImageNet weights or an encoder's weight file.
         pretrained: the hash of the initial weights, the MLflow run that produced them, and the teacher's hash; None if
@@ -55,9 +58,10 @@ class Run:
         teacher: a separate teacher model or its pseudo-labels; None if the student or its EMA is the teacher.
         steady: whether the resulting model uses temporal smoothing by default.
         size: (H, W) at which its network reads frames, if not at the pair's.
+        place: the model folder of a candidate.
     """
 
-    stage: Literal["pretrain", "adapt"]
+    stage: Literal["pretrain", "candidates", "adapt"]
     pair: DomainPair
     name: str
     network: str
@@ -73,6 +77,7 @@ class Run:
     teacher: LoadedTeacher | None = None
     steady: bool = False
     size: tuple[int, int] | None = field(default=None, repr=False)
+    place: Path | None = field(default=None, repr=False)
 
     @staticmethod
     def pretraining(pair: DomainPair, params: Params, network: str, seed: int) -> "Run":
@@ -97,6 +102,37 @@ class Run:
         )
 
     @staticmethod
+    def candidate(
+        pair: DomainPair, pretrained: Path, teacher: str, config: TeacherOptions, own: CandidateTraining, place: Path
+    ) -> "Run":
+        """Describe the training of a candidate in a teacher's vote, by what the source model's folder records."""
+        before, start = read_run(pretrained), load_model(pretrained, pair.label_space)
+        training = TrainingConfig(**before["parameters"]["pretraining"]["training"])
+        training = training.model_copy(update={"seed_offset": training.seed_offset + 1})  # for other crops
+        parameters = {
+            "method": own.method.model_dump(mode="json", exclude_unset=True),
+            "training": options_of(training),
+            "teacher": {"frames": config.frames, "train_labels": config.train_labels},
+            "voting": VOTING,
+        }
+        return Run(
+            stage="candidates",
+            pair=pair,
+            name=f"{teacher}.{before['network']}.{place.name}",
+            network=before["network"],
+            seed=before["seed"],
+            model=start.config.model_copy(update={"temporal": TemporalModuleConfig()}),
+            method=own.method,
+            training=training,
+            parameters=parameters,
+            start=start,
+            pretrained={"mlflow_run": before.get("mlflow_run"), "weights": start.description["weights"]},
+            initial_weights=start.description.get("trained_on", {}).get("initial_weights", UNKNOWN),
+            train_labels=config.train_labels,
+            place=place,
+        )
+
+    @staticmethod
     def adaptation(pair: DomainPair, params: Params, recipe_name: str, seed: int) -> "Run":
         """Describe the adaptation of a source model, or of another recipe's model, to the target.
 
@@ -115,7 +151,7 @@ class Run:
             folder = workspace.model(pair.name, recipe.start, seed)
         elif source is not None and source.name is not None:
             folder = workspace.pseudo_labels(pair.name, source.name, recipe.network, seed)
-            if not folder.is_dir() and lacks_teachers(workspace.root):
+            if not folder.is_dir() and lacks_stage(workspace.root, "teach"):
                 raise LeftOutError(WITHOUT_TEACHERS)
         elif source is not None and source.kind != "labels":
             folder = model_path(str(source.folder), workspace.root)
@@ -151,15 +187,20 @@ class Run:
 
     @property
     def sides(self) -> tuple[str, ...]:
-        """Return the domains that the run reads: the source in pretraining, and both in adaptation."""
-        return self.pair.sides if self.stage == "adapt" else self.pair.sides[:-1]
+        """Return the domains that the run reads: the source in pretraining, and otherwise both."""
+        return self.pair.sides[:-1] if self.stage == "pretrain" else self.pair.sides
 
     @property
     def folder(self) -> Path:
         """Return the model folder that the run writes."""
         place = self.pair.workspace
         of_stage = place.model if self.stage == "adapt" else place.pretrained
-        return of_stage(self.pair.name, self.name, self.seed)
+        return self.place or of_stage(self.pair.name, self.name, self.seed)
+
+    @property
+    def output(self) -> Path:
+        """Return the output in dvc.yaml that holds the model folder."""
+        return self.folder if self.place is None else self.place.parent
 
     @property
     def title(self) -> str:
@@ -168,8 +209,8 @@ class Run:
 
     @property
     def prefix(self) -> str:
-        """Return "pretrain " for a pretraining run and "" otherwise, to tell it from a recipe of the same name."""
-        return "pretrain " if self.stage == "pretrain" else ""
+        """Return what tells the run from a recipe of the same name, such as "pretrain "."""
+        return {"pretrain": "pretrain ", "candidates": "candidate ", "adapt": ""}[self.stage]
 
     @property
     def checkpoints(self) -> Path:
@@ -211,6 +252,8 @@ class Run:
         if self.pretrained is not None:
             known["pretrained"] = self.pretrained["weights"]["sha256"]
             known |= {key: self.pretrained[key] for key in ("teacher",) if key in self.pretrained}
+        if self.stage == "candidates":
+            known["candidate"] = self.parameters
         known |= {} if self.size is None else {"size": [*self.size]}
         return known if self.train_labels is None else known | {"train_labels": self.train_labels}
 

@@ -14,29 +14,27 @@ from crossfade.frozen.features import FEATURES
 from crossfade.frozen.precision import in_int8
 from crossfade.io.environment import is_on
 from crossfade.io.files import atomic_folder, write_json
+from crossfade.legacy.projects import lacks_stage
 from crossfade.methods import build_method
 from crossfade.methods.base import Method
-from crossfade.models.checkpoint_io import save_model
 from crossfade.pipeline.budget import warn_of_laptop_budget
+from crossfade.pipeline.candidates import store_candidates
 from crossfade.pipeline.domain_pair import DomainPair, indexed_pair
-from crossfade.pipeline.logged import log_model
+from crossfade.pipeline.fit import train as train
+from crossfade.pipeline.label import label
 from crossfade.pipeline.offline import offline_teacher, teacher_without_stages
 from crossfade.pipeline.prepare import prepare_pair
 from crossfade.pipeline.run import LeftOutError, Run
-from crossfade.pipeline.teach import label, teach
+from crossfade.pipeline.teach import teach
 from crossfade.pipeline.teachers import LoadedTeacher
-from crossfade.pipeline.unrecorded_results import entered_into_graph, keep_until_recorded
+from crossfade.pipeline.unrecorded_results import entered_into_graph
 from crossfade.pipeline.workspace import LEFT_OUT, Workspace
 from crossfade.teachers.label import overrule_labels
-from crossfade.tracking.base import NoTracker, Tracker
-from crossfade.tracking.mlflow import open_tracker
-from crossfade.tracking.provenance import read_run, write_run
-from crossfade.training.checkpoint import fingerprint, training_inputs
+from crossfade.tracking.provenance import read_run
 from crossfade.training.config import Runtime
 from crossfade.training.diagnosis import PseudoLabelMonitor
 from crossfade.training.distributed import make_accelerator
 from crossfade.training.domains import Domains, TrainingPair, WithFewLabels, check_source, resized, with_pseudo_labels
-from crossfade.training.mirror import mirrored
 from crossfade.training.trainer import Trainer
 
 _log = logging.getLogger(__name__)
@@ -85,7 +83,10 @@ def stages_of(workspace: Workspace, params: Params, name: str) -> list[Stage]:
     own: list[Stage] = [("pretrain", recipe.network)]
     teacher = recipe.method.other_teacher
     if teacher and teacher.name and not teacher_without_stages(workspace.root, params, recipe):
-        own = [("teach", teacher.name), *own, ("label", teacher.name, recipe.network)]
+        own.insert(0, ("teach", teacher.name))
+        if not lacks_stage(workspace.root, "candidates"):
+            own.append(("candidates", teacher.name, recipe.network))
+        own.append(("label", teacher.name, recipe.network))
     return [*dict.fromkeys([*earlier, *own, ("adapt", name)])]
 
 
@@ -97,6 +98,8 @@ def run_stage(
     if kind == "teach":
         with make_accelerator(runtime.device).main_process_first():  # the other processes reuse its results
             return teach(workspace, params, pair, name, seed, runtime, **options)
+    if kind == "candidates":
+        return store_candidates(workspace, params, pair, name, more[0], seed, runtime)
     if kind == "label":
         return label(workspace, params, pair, name, more[0], seed, runtime, **options)
     return (pretrain if kind == "pretrain" else adapt)(workspace, params, pair, name, seed, runtime, keep=True)
@@ -241,52 +244,6 @@ def _labeled_domains(pair: DomainPair, method: Method, train_labels: int | None)
 def _class_pixels(domain: Domain) -> tuple[int, ...]:
     """Count the labeled pixels of each class in a domain."""
     return tuple(count_classes(domain.manifest, domain.splits, domain.label_space).tolist())
-
-
-def train(run: Run, trainer: Trainer, method: Method, domains: TrainingPair) -> Path:
-    """Train a model, write its folder with the run's records, mark the checkpoints for deletion; return the folder.
-
-    `method` already holds the network to train. Errors are those of `Trainer.fit`.
-    """
-    inputs = run.inputs()
-    every = training_inputs(method, trainer.config, run.seed, trainer.accelerator, inputs)
-    digest = fingerprint(every, run.checkpoints)
-    with mirrored(run.checkpoints, digest):
-        trainer.accelerator.wait_for_everyone()  # until the first process has fetched mirrored checkpoints
-        tracker: Tracker = NoTracker()
-        if trainer.runtime.track:
-            memo = run.checkpoints / f"mlflow-{digest}.txt"
-            tracker = open_tracker(
-                run.pair.workspace.experiment(run.pair.name), f"{run.prefix}{run.name} seed-{run.seed}", memo=memo
-            )
-        trainer = replace(trainer, tracker=tracker, runtime=replace(trainer.runtime, title=run.title))
-        try:
-            run.announce(tracker)
-            trainer.fit(method, domains, run.seed, run.checkpoints, inputs)
-            trainer.accelerator.wait_for_everyone()
-            if trainer.accelerator.is_main_process:
-                _write_model(run, method, trainer)
-        except Exception:
-            tracker.close("FAILED")
-            raise
-        except BaseException:  # a request to stop
-            tracker.close("KILLED")
-            raise
-        if trainer.accelerator.is_main_process:
-            if (name := tracker.close()) != tracker.name:
-                write_run(run.folder, trainer.accelerator.device, **run.facts(), mlflow_run=name)
-            keep_until_recorded(run.pair.workspace, run.checkpoints, digest, run.folder)
-        trainer.accelerator.wait_for_everyone()
-    return run.folder
-
-
-def _write_model(run: Run, method: Method, trainer: Trainer) -> None:
-    """Write a run's model folder, and log it. The run still has its provisional name."""
-    pair, size = run.pair, run.size or run.pair.config.size
-    with atomic_folder(run.folder) as temporary:
-        save_model(temporary, method.deployed(), run.model, pair.label_space, size, **run.card(method))
-        write_run(temporary, trainer.accelerator.device, **run.facts(), mlflow_run=trainer.tracker.name)
-    log_model(trainer.tracker, run.folder)
 
 
 def is_newer_than_its_start(workspace: Workspace, folder: Path) -> bool:

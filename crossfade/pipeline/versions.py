@@ -41,10 +41,10 @@ from crossfade.pipeline.workspace import Workspace
 from crossfade.teachers.config import TeacherOptions
 from crossfade.teachers.label import reading_version
 from crossfade.teachers.teach import teacher_code
-from crossfade.versions import INDEX, PRESETS, RELEASED_LABEL_SPACES, TRAINED_BY, TRAINING, name_of
+from crossfade.versions import INDEX, PRESETS, RELEASED_LABEL_SPACES, TRAINED_BY, TRAINING, VOTING, name_of
 
 Versions = dict[str, dict[str, Any]]
-"""Section ("data_sets", "label_spaces", "networks", "teachers") → name → version.
+"""Section ("data_sets", "label_spaces", "networks", "teachers", "code") → name → version.
 
 A name with dots becomes nested mappings, because DVC reads a dot as a separator of keys.
 """
@@ -76,6 +76,7 @@ def update_versions(workspace: Workspace) -> bool:
     }
     if params.teachers:
         now["teachers"] = {name: teacher_version(config, workspace) for name, config in params.teachers.items()}
+        now["code"] = {"voting": name_of("voting", VOTING)}
     for folder in (workspace.data(NO_SOURCE), workspace.optical_flow(NO_SOURCE)):
         folder.mkdir(parents=True, exist_ok=True)
         if not (folder / "about.json").is_file():  # DVC warns of empty folders

@@ -84,6 +84,10 @@ class Workspace:
         """Return the folder that keeps a teacher as it was before it learned from labeled points."""
         return self.checkpoints("uncorrected", pair, f"{teacher}-{seed}")
 
+    def candidates(self, pair: str, teacher: str, network: str, seed: int) -> Path:
+        """Return the folder with the models and the probabilities of the candidates in a teacher's vote."""
+        return self.pretrained(pair, f"{teacher}.{network}.candidates", seed)
+
     def pseudo_labels(self, pair: str, teacher: str, network: str, seed: int) -> Path:
         """Return the folder of the target pseudo-labels made by a teacher together with the source model `network`."""
         return self.pretrained(pair, f"{teacher}.{network}.labels", seed)

@@ -116,6 +116,28 @@ class OfflineConfig(RefinementConfig):
         return self.model_copy(update={"scales": default.scales, "flip": default.flip})
 
 
+class VoteConfig(Section):
+    """Who votes on the pseudo-labels, and how the votes are counted.
+
+    Attributes:
+        candidates: Keys of `crossfade.vote.CANDIDATES`.
+        scored_frames: The largest number of frames that the candidates are scored on.
+        sharpness: A candidate's weight is 1 − its score to the minus this power; 0: all weigh the same.
+        min_weight: A candidate with a smaller share of the vote is left out, unless it is the best one.
+        dispute: A pixel stays unlabeled if the students give a rarer class this fraction of the winner's votes; 1: none
+            does. A model of the source overlooks a rare class more often than it invents one, so training on its own
+            labels would erode the class.
+    """
+
+    candidates: tuple[str, ...] = Field(
+        default=("teacher", "refined_teacher", "source_model", "restyled"), min_length=1
+    )
+    scored_frames: PositiveInt = 8
+    sharpness: float = Field(default=6.0, ge=0.0, le=1000.0)
+    min_weight: float = Field(default=0.03, ge=0.0, le=1.0)
+    dispute: float = Field(default=0.2, gt=0.0, le=1.0)
+
+
 class TeacherOptions(Section):
     """What every entry of `teachers` in params.yaml has; each kind of teacher adds its own options.
 
@@ -131,6 +153,8 @@ class TeacherOptions(Section):
             with a warning.
         source_model: The folder or name of the model that is adapted, if the recipe trains another network or the
             teacher is to learn from it. It teaches the classes that no labels show, and takes part in `refine`.
+        vote: How a network that has learned the source with a detail branch votes beside the teacher; null: the
+            teacher labels alone, as it does for every other network.
     """
 
     kind: str
@@ -140,6 +164,7 @@ class TeacherOptions(Section):
     propagate: NonNegativeInt = 2
     optional: bool = False
     source_model: str | None = Field(default=None, repr=False)
+    vote: VoteConfig | None = Field(default=VoteConfig(), repr=False)
 
     @property
     def title(self) -> str:

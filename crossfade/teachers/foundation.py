@@ -37,7 +37,7 @@ from crossfade.teachers.overview import UNCLAIMED, Understood
 from crossfade.teachers.published import WEIGHTS
 from crossfade.teachers.regions.outlines import Outlines
 from crossfade.teachers.regions.sam import SAM, RegionFinder
-from crossfade.versions import CORRECTION, EXTRA_SOURCE, VOTING, name_of
+from crossfade.versions import CORRECTION, EXTRA_SOURCE, NAMING, name_of
 
 UNANSWERED = "before_answers"
 """The folder within that of a corrected teacher that has its earlier head."""
@@ -128,7 +128,7 @@ class FoundationTeacher(Teacher):
         helpers = (config.names, SIGLIP), (config.regions, SAM)
         own = [name for name, helper in helpers if name is not None and name not in helper.models]
         parts = [weights_hash(root / expanded(name) / WEIGHTS) for name in own]
-        parts += [name_of("voting", VOTING)] if config.names or config.regions else []
+        parts += [name_of("naming", NAMING)] if config.names or config.regions else []
         parts += [name_of("extra source", EXTRA_SOURCE)] if config.uses_extra_source else []
         if config.answers is not None:  # whether another teacher has learned from them changes nothing
             answers = read_answers(_answers_file(config, root))

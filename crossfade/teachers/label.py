@@ -4,7 +4,7 @@ The labels are PNGs, named by the position of their frame among all frames of th
 the classes, whatever ids the user's own labels have. An interrupted call finds those that it has written.
 """
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from pathlib import Path
 
 import numpy as np
@@ -22,9 +22,7 @@ from crossfade.progress import ProgressBar
 from crossfade.teachers.base import Teacher
 from crossfade.teachers.config import RefinementConfig
 from crossfade.teachers.images import with_label_images
-from crossfade.teachers.referee import Referee
 from crossfade.teachers.refine import Refiner
-from crossfade.teachers.regions.outlines import Outlines
 from crossfade.teachers.select import labeled_frames
 from crossfade.versions import RENUMBERING
 
@@ -40,9 +38,6 @@ def write_pseudo_labels(
     config: RefinementConfig,
     folder: Path,
     title: str = "",
-    outlines: Outlines | None = None,
-    referee: Referee | None = None,
-    device: torch.device | str = "cpu",
 ) -> Domain:
     """Label some frames of a domain, and return the domain with these labels in place of its own.
 
@@ -51,16 +46,27 @@ def write_pseudo_labels(
         places: the frames.
         folder: gets a label image for each of them; images that it has already are kept.
         title: of the progress bar; empty: none is drawn.
-        outlines: the regions in which the teacher's probabilities vote.
-        referee: lets students vote beside the teacher.
-        device: the one that teacher and students are on.
     """
-    files = _files(domain, folder)
+
+    def label_all(missing: Iterable[Place]) -> Iterator[NDArray[np.uint8]]:
+        return Refiner(teacher, start, domain, places, config).label_all(missing)
+
+    return write_labels(label_all, domain, places, folder, title)
+
+
+def write_labels(
+    label_all: Callable[[Iterable[Place]], Iterator[NDArray[np.uint8]]],
+    domain: Domain,
+    places: Sequence[Place],
+    folder: Path,
+    title: str = "",
+) -> Domain:
+    """Do the same with the labels (H, W) that a function yields for the frames which the folder lacks."""
+    files = label_files(domain, folder)
     wanted = {video.frames[k].image: (video, k) for video, k in places}
     missing = {image: place for image, place in wanted.items() if not files[image].is_file()}
     if missing:
-        refiner = Refiner(teacher, start, domain, places, config, outlines, referee, device)
-        refined = refiner.label_all(missing.values())
+        refined = label_all(missing.values())
         with ProgressBar(title, len(wanted), completed=len(wanted) - len(missing), shown=bool(title)) as bar:
             for (image, (video, _)), labels in zip(missing.items(), refined, strict=True):
                 _write(files[image], labels, domain, video)
@@ -70,7 +76,7 @@ def write_pseudo_labels(
 
 def overrule_labels(domain: Domain, truth: Domain, folder: Path) -> Domain:
     """Write the true labels of a few frames over the pseudo-labels in a folder, and return the domain with both."""
-    files = _files(domain, folder)
+    files = label_files(domain, folder)
     for video, k in labeled_frames(truth):
         _write(files[video.frames[k].image], truth.label_of(video, k), domain, video)
     return read_pseudo_labels(domain, folder)
@@ -82,7 +88,7 @@ def propagate_labels(labeled: Domain, reach: int, folder: Path) -> int:
     Each frame gets those of the nearest labeled one, and 255 where the forward-backward check of the optical flow
     fails. They are written into the folder of `write_pseudo_labels`.
     """
-    files, written = _files(labeled, folder), 0
+    files, written = label_files(labeled, folder), 0
     for video in labeled.videos:
         for k, labels in _warped(labeled, video, reach):
             _write(files[video.frames[k].image], labels, labeled, video)
@@ -92,7 +98,7 @@ def propagate_labels(labeled: Domain, reach: int, folder: Path) -> int:
 
 def read_pseudo_labels(domain: Domain, folder: Path) -> Domain:
     """Return the domain with the pseudo-labels in a folder in place of its own labels."""
-    images = {image: file for image, file in _files(domain, folder).items() if file.is_file()}
+    images = {image: file for image, file in label_files(domain, folder).items() if file.is_file()}
     return with_label_images(domain, images, POSITIONS)
 
 
@@ -121,7 +127,7 @@ def _warped(domain: Domain, video: Video, reach: int) -> Iterator[tuple[int, NDA
                 yield k, labels[0].to(torch.uint8).numpy()
 
 
-def _files(domain: Domain, folder: Path) -> dict[str, Path]:
+def label_files(domain: Domain, folder: Path) -> dict[str, Path]:
     """Map the image reference of every frame of a domain to the file of its pseudo-labels."""
     frames = (frame for video in domain.videos for frame in video.frames)
     return {frame.image: folder.absolute() / f"{k:06d}.png" for k, frame in enumerate(frames)}

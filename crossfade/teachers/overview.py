@@ -80,7 +80,7 @@ def class_rows(teacher: Teacher, labeled: Domain, has_source_model: bool) -> lis
 
 
 def class_table(summary: Mapping[str, Any]) -> list[tuple[str, ...]]:
-    """Return the table of the classes as text, below its header; `summary` is that of `label_target`."""
+    """Return the table of the classes as text, below its header; `summary` is that of `Labeler.finish`."""
     words = summary.get("words", {})
     rows = [
         (name, origin, f"{100 * share:.1f}", "; ".join(words.get(name, ())))

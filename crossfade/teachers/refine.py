@@ -4,9 +4,9 @@ What two different models agree on is right more often than what either says. Be
 the target mostly has them, and small regions of one stuff class within another are mistakes.
 """
 
-from collections.abc import Collection, Iterable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from functools import reduce
-from typing import final
+from typing import TypeVar, final
 
 import cv2
 import numpy as np
@@ -26,7 +26,6 @@ from crossfade.teachers.base import Teacher
 from crossfade.teachers.config import RefinementConfig
 from crossfade.teachers.edges import snapped_to_edges
 from crossfade.teachers.model import probabilities
-from crossfade.teachers.referee import Referee
 from crossfade.teachers.regions.outlines import Outlines
 from crossfade.threads import parallel_map, per_thread
 
@@ -43,6 +42,8 @@ SURFACES = frozenset({"road", "sidewalk", "pavement", "building", "vegetation", 
 SURROUNDED = 0.7
 """The fraction of a region's border that one class must cover for the region to count as surrounded."""
 
+Result = TypeVar("Result")
+
 
 @final
 class Refiner:
@@ -56,45 +57,33 @@ class Refiner:
         places: Sequence[Place],
         config: RefinementConfig,
         outlines: Outlines | None = None,
-        referee: Referee | None = None,
         device: torch.device | str = "cpu",
     ) -> None:
         """Estimate the spatial prior on the frames `places`, with the source model `start`, which is in eval mode.
 
-        Without a source model, there is no prior and no ensemble, and `device` is that of the teacher. With a
-        `referee`, only its students work at the domain's size, and all else at that of their encoder.
+        Without a source model, there is no prior and no ensemble, and `device` is that of the teacher.
         """
-        domain = domain if referee is None else referee.candidates.coarse(domain)
         self.teacher, self.start, self.domain, self.config = teacher, start, domain, config
-        self.outlines, self.referee = outlines, referee
-        self.surfaces = [k for k, name in enumerate(domain.label_space.classes) if name.lower() in SURFACES]
+        self.outlines = outlines
+        self.surfaces = surfaces_of(domain)
         self.prior = torch.ones((), device=device if start is None else next(start.parameters()).device)
         if start is not None and config.spatial_prior > 0:
             self.prior = spatial_prior(start, domain, spread_evenly(places, PRIOR_FRAMES)) ** config.spatial_prior
 
-    def scores(self, place: Place) -> Tensor:
-        """Compute the teacher's refined scores (K, H, W) for a frame."""
-        return self._scores(place, self.teacher.predict(self.domain, place), self.start)
-
-    def labels(self, place: Place) -> NDArray[np.uint8]:
-        """Compute the refined pseudo-labels (H, W) of a frame."""
-        return self._refine(place, self.teacher.predict(self.domain, place), self.start)
-
     def label_all(self, places: Iterable[Place]) -> Iterator[NDArray[np.uint8]]:
-        """Yield the pseudo-labels (H, W) of each frame in `places`, refining several at once where that is safe."""
-        if not takes_threads(self.prior.device) or (self.start is not None and not can_run_in_threads(self.start)):
-            return map(self.labels, places)
-        start = per_thread(self.start)
+        """Yield the pseudo-labels (H, W) of each frame in `places`."""
+        return self.map_scores(self._labels, places)
+
+    def map_scores(self, use: Callable[[Place, Tensor], Result], places: Iterable[Place]) -> Iterator[Result]:
+        """Yield what `use` makes of each frame and its refined scores (K, H, W), several at once where that is safe."""
+        parallel = takes_threads(self.prior.device) and (self.start is None or can_run_in_threads(self.start))
+        start = per_thread(self.start) if parallel else lambda: self.start
         # The teacher stays in this thread, because one of the user's own need not be thread-safe.
         predicted = ((place, self.teacher.predict(self.domain, place)) for place in places)
-        return parallel_map(lambda both: self._refine(*both, start()), predicted, True)
+        return parallel_map(lambda both: use(both[0], self._scores(*both, start())), predicted, parallel)
 
-    def _refine(self, place: Place, scores: Tensor, start: VideoNetwork | None) -> NDArray[np.uint8]:
-        scores = self._scores(place, scores, start)
-        if self.referee is None:
-            labels = best_classes(scores[None])[0].to("cpu", torch.uint8).numpy()
-        else:
-            labels = self.referee.labels(scores, place, self.teacher.changed_by_answers(self.domain, place))
+    def _labels(self, place: Place, scores: Tensor) -> NDArray[np.uint8]:
+        labels = best_classes(scores[None])[0].to("cpu", torch.uint8).numpy()
         return without_islands(labels, self.surfaces, self.config.islands)
 
     def _scores(self, place: Place, scores: Tensor, start: VideoNetwork | None) -> Tensor:
@@ -116,6 +105,11 @@ class Refiner:
         else:
             scores = scores * self.prior
         return scores if own is None else joint_scores(scores, own, weight, unknown)
+
+
+def surfaces_of(domain: Domain) -> list[int]:
+    """List the ids of a domain's stuff classes."""
+    return [k for k, name in enumerate(domain.label_space.classes) if name.lower() in SURFACES]
 
 
 def spatial_prior(network: VideoNetwork, domain: Domain, places: Sequence[Place]) -> Tensor:

@@ -3,10 +3,9 @@
 import logging
 import shutil
 from collections.abc import Sequence
+from dataclasses import dataclass
 from pathlib import Path
-from typing import Any
-
-import torch
+from typing import Any, Self
 
 from crossfade.data.dataset import Domain, Place
 from crossfade.errors import DownloadError, UserError
@@ -15,15 +14,13 @@ from crossfade.io.files import read_json, write_json
 from crossfade.models.video_network import VideoNetwork
 from crossfade.teachers import TEACHERS
 from crossfade.teachers.base import LabeledPoint, Log, Teacher, TeacherContext, TeacherData
-from crossfade.teachers.candidates import Candidates
 from crossfade.teachers.config import OfflineConfig, TeacherOptions
 from crossfade.teachers.foundation import FoundationTeacher
 from crossfade.teachers.foundation_options import FoundationOptions
-from crossfade.teachers.label import propagate_labels, write_pseudo_labels
+from crossfade.teachers.label import propagate_labels, write_labels
 from crossfade.teachers.model import ModelTeacher
 from crossfade.teachers.overview import PREVIEW, UNCLAIMED, Understood, class_rows, labeled_places
 from crossfade.teachers.preview import write_preview
-from crossfade.teachers.referee import Referee, dispute_notes
 from crossfade.teachers.refine import Refiner
 from crossfade.teachers.select import varied_frames
 from crossfade.versions import TEACHING, name_of
@@ -31,7 +28,7 @@ from crossfade.versions import TEACHING, name_of
 _log = logging.getLogger(__name__)
 
 TEACHER, LABELS = "teacher.json", "labels.json"
-"""The files that `fit_teacher` and `label_target` write last, so that a folder with one is complete."""
+"""The files that `fit_teacher` and `Labeler.label` write last, so that a folder with one is complete."""
 SOURCE_MODEL_AVERAGING = AveragingConfig(flip=OfflineConfig().flip, scales=OfflineConfig().scales)
 """The test-time augmentation of a source model that labels without a teacher."""
 
@@ -72,7 +69,8 @@ def fit_teacher(
             instead = "the source model labels" if fallback is None else f"trying {fallback.variant}"
             _log.warning("%s in place of %s, because %s", instead, tried.variant, error)
             tried = fallback
-    write_json(folder / TEACHER, {"options": None if tried is None else tried.model_dump(mode="json")})
+    options = None if tried is None else tried.model_dump(mode="json", exclude={"vote"})
+    write_json(folder / TEACHER, {"options": options})
 
 
 def teacher_code(config: TeacherOptions, root: Path) -> str:
@@ -120,72 +118,73 @@ def frames_to_label(config: TeacherOptions, target: Domain) -> list[Place]:
     return [(video, k) for video in target.videos for k, frame in enumerate(video.frames) if frame in wanted]
 
 
-def label_target(
-    config: TeacherOptions,
-    fitted: Path,
-    start: VideoNetwork | None,
-    target: Domain,
-    context: TeacherContext,
-    folder: Path,
-    frames: Sequence[Place] | None = None,
-    candidates: Candidates | None = None,
-    labeled_target: Domain | None = None,
-) -> dict[str, Any]:
-    """Write the pseudo-labels of a fitted teacher into a folder, which `read_pseudo_labels` reads.
+@dataclass(frozen=True)
+class Labeler:
+    """A fitted teacher, ready to label a target.
 
-    Args:
+    Attributes:
         fitted: the folder that `fit_teacher` has written.
-        start: the source model with the target's classes; it is moved to the context's device. None: there is none.
-        frames: the frames to label; None: `frames_to_label` chooses them.
-        candidates: students that vote beside the teacher; see `Referee`.
-        labeled_target: the target with a few true labels, which judge the candidates and join the pseudo-labels.
-
-    Returns:
-        The content of labels.json: the title of the "teacher", or None if the source model has labeled alone; the
-        classes that are "unknown" to it; its "train_labels"; how many "frames" it has labeled, and onto how many more
-        the labels were "propagated"; the rows of the table of the "classes" (see `class_rows`); and the "words" and
-        "notes" of `Understood`.
-
-    Raises:
-        DownloadError: there is neither a teacher nor a source model.
+        start: the source model with the target's classes, if there is one.
     """
-    options = fitted_options(fitted)
-    refine = config.refine
-    teacher = load_fitted(fitted, context)
-    start = None if start is None else start.to(context.device).eval()
-    if teacher is None:
-        if start is None:
-            raise DownloadError("no teacher could be downloaded, and there is no source model to take its place")
-        teacher = ModelTeacher(start, SOURCE_MODEL_AVERAGING)
-        refine = refine.model_copy(update={"start_weight": 0.0})
-    places = frames or frames_to_label(config, target)
-    understood = Understood.read(fitted)
-    outlines = None
-    if isinstance(teacher, FoundationTeacher) and isinstance(options, FoundationOptions):
-        outlines = teacher.outlines(options, context, fitted)
-        if options.label_every is not None:  # each frame is read once, and its features are larger than itself
-            for reader in (teacher.network, *(candidates.students.values() if candidates else ())):
-                reader.features.grows = False
-    referee = None
-    if candidates is not None:
-        alone = Refiner(teacher, start, candidates.coarse(target), places, refine, outlines, device=context.device)
-        referee = Referee.of(candidates, teacher, target, places, torch.no_grad()(alone.scores), labeled_target)
-        places = places if labeled_target is None else [*places, *labeled_places(labeled_target)]
-    labeled = write_pseudo_labels(
-        teacher, start, target, places, refine, folder, "pseudo-labels", outlines, referee, context.device
-    )
-    rows = class_rows(teacher, labeled, start is not None)
-    voted = [referee.note, *dispute_notes(sum(share for *_, share in rows))] if referee else []
-    summary = {
-        "teacher": None if options is None else options.title,
-        "unknown": [context.label_space.classes[k] for k in teacher.unknown],
-        "train_labels": None if options is None else options.train_labels,
-        "frames": len(labeled_places(labeled)),
-        "propagated": propagate_labels(labeled, config.propagate, folder),
-        "classes": rows,
-        "words": {name: [*words] for name, words in understood.words.items()},
-        "notes": [*understood.sentences(context.label_space.classes), *voted],
-    }
-    write_preview(folder / PREVIEW, labeled, understood.words, fitted / UNCLAIMED)
-    write_json(folder / LABELS, summary)
-    return summary
+
+    config: TeacherOptions
+    fitted: Path
+    start: VideoNetwork | None
+    context: TeacherContext
+    teacher: Teacher
+
+    @classmethod
+    def load(cls, config: TeacherOptions, fitted: Path, start: VideoNetwork | None, context: TeacherContext) -> Self:
+        """Load the teacher, and move `start` to its device; raises a DownloadError if there is neither."""
+        teacher = load_fitted(fitted, context)
+        start = None if start is None else start.to(context.device).eval()
+        if teacher is None:
+            if start is None:
+                raise DownloadError("no teacher could be downloaded, and there is no source model to take its place")
+            teacher = ModelTeacher(start, SOURCE_MODEL_AVERAGING)
+            config = config.model_copy(update={"refine": config.refine.model_copy(update={"start_weight": 0.0})})
+        return cls(config, fitted, start, context, teacher)
+
+    @property
+    def keeps_features(self) -> bool:
+        """Whether new features are cached. With `label_every`, a frame is read once, and they are larger than it."""
+        return not isinstance(self.config, FoundationOptions) or self.config.label_every is None
+
+    def refiner(self, target: Domain, places: Sequence[Place]) -> Refiner:
+        """Prepare the refinement of some frames."""
+        outlines, options = None, fitted_options(self.fitted)
+        if isinstance(self.teacher, FoundationTeacher) and isinstance(options, FoundationOptions):
+            outlines = self.teacher.outlines(options, self.context, self.fitted)
+            self.teacher.network.features.grows = self.keeps_features
+        return Refiner(self.teacher, self.start, target, places, self.config.refine, outlines, self.context.device)
+
+    def label(self, target: Domain, folder: Path, frames: Sequence[Place] | None = None) -> dict[str, Any]:
+        """Write the teacher's pseudo-labels of `frames`, or else of `frames_to_label`, and return their summary."""
+        places = frames or frames_to_label(self.config, target)
+        labeled = write_labels(self.refiner(target, places).label_all, target, places, folder, "pseudo-labels")
+        summary = self.finish(labeled, folder)
+        write_json(folder / LABELS, summary)
+        return summary
+
+    def finish(self, labeled: Domain, folder: Path) -> dict[str, Any]:
+        """Propagate the pseudo-labels in a folder, and draw their preview.
+
+        Returns:
+            The content of labels.json: the title of the "teacher", or None if the source model has labeled alone; the
+            classes that are "unknown" to it; its "train_labels"; how many "frames" it has labeled, and onto how many
+            more the labels were "propagated"; the rows of the table of the "classes" (see `class_rows`); and the
+            "words" and "notes" of `Understood`.
+        """
+        options, understood = fitted_options(self.fitted), Understood.read(self.fitted)
+        classes = self.context.label_space.classes
+        write_preview(folder / PREVIEW, labeled, understood.words, self.fitted / UNCLAIMED)
+        return {
+            "teacher": None if options is None else options.title,
+            "unknown": [classes[k] for k in self.teacher.unknown],
+            "train_labels": None if options is None else options.train_labels,
+            "frames": len(labeled_places(labeled)),
+            "propagated": propagate_labels(labeled, self.config.propagate, folder),
+            "classes": class_rows(self.teacher, labeled, self.start is not None),
+            "words": {name: [*words] for name, words in understood.words.items()},
+            "notes": understood.sentences(classes),
+        }

@@ -1,17 +1,14 @@
-"""Decide on the target itself whose pseudo-labels to trust: the teacher's or a student's.
+"""Weigh the candidates and count their votes, from nothing but their predictions and the options of the vote.
 
-Each candidate segments some frames twice, as they are and zoomed in. One that guesses, or that cannot resolve a class,
-contradicts itself, so the mIoU between its two masks ranks the candidates much as true labels would (see also Talks
-and Kreshuk, arXiv 2503.00450). The candidates then vote, and the best ones have most of the weight.
+Each candidate has segmented some frames twice, as they are and zoomed in. One that guesses, or that cannot resolve a
+class, contradicts itself, so the mIoU between its two masks, its scale consistency, is its score (see also Talks and
+Kreshuk, arXiv 2503.00450). That cannot reveal a thing which is misnamed at every scale.
 
 Where a few frames have true labels, the mIoU on them is half of the score. Alone, it would favor a candidate that has
 memorized these frames.
-
-The redrawn teacher gets the teacher's steadiness. Two models together are steadier than each, even where they are
-less accurate, so a score of its own would favor it.
 """
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Self
 
@@ -24,146 +21,128 @@ from torch import Tensor
 from crossfade.data.clip import IGNORE
 from crossfade.data.dataset import Domain, Place, resize_labels
 from crossfade.data.spacing import spread_evenly
-from crossfade.data.views import Zoomed, zoomed_labels
+from crossfade.data.views import zoomed_labels
 from crossfade.inference.enlarging import labels_at
 from crossfade.metrics.confusion import ConfusionMatrix
 from crossfade.models.frame.base import upsample
-from crossfade.teachers.base import Teacher
-from crossfade.teachers.candidates import TAUGHT, Candidates
+from crossfade.teachers.config import VoteConfig
 from crossfade.teachers.overview import labeled_places
+from crossfade.vote import CANDIDATES
+from crossfade.vote.base import TEACHER
+from crossfade.vote.predictions import Predict, Prediction
 
-JUDGED_FRAMES = 8
-"""The largest number of frames that the candidates are scored on."""
-SHARPNESS = 6
-"""A candidate's weight is 1 − its score to the minus this power, so 12 % more errors halve it."""
-MIN_WEIGHT = 0.03
-"""A candidate with less of the vote is not worth its time."""
-DISPUTE = 0.2
-"""A pixel stays unlabeled if the students give a rarer class this fraction of the winner's votes. A model of the source
-overlooks a rare class more often than it invents one, and training on its own labels would erode the class. Their doubt
-is weighted by their share of the vote, because a teacher that is trusted more has to correct what they invent."""
 MIN_DECIDED = 0.5
 """The share of decided pixels below which the user is warned. Students that have hardly trained dispute most."""
 
 
 @dataclass(frozen=True)
-class Referee:
-    """Candidates with their scores on a target. Several threads may use it.
+class Vote:
+    """The candidates' scores on a target, and the labels that follow from them.
 
     Attributes:
-        scores: the mIoU of each, in [0, 1], with itself at another scale, averaged with that on any true labels.
+        scores: the scale consistency of each, in [0, 1], averaged with its mIoU on any true labels.
+        class_pixels: the number of pixels of each class in the source.
+        size: (H, W) of the labels.
         labeled: the target with the true labels of a few frames, if there are any.
     """
 
-    candidates: Candidates
-    target: Domain
+    config: VoteConfig
     scores: Mapping[str, float]
+    class_pixels: Sequence[int]
+    size: tuple[int, int]
     labeled: Domain | None = None
 
     @classmethod
     def of(
         cls,
-        candidates: Candidates,
-        teacher: Teacher,
-        target: Domain,
+        config: VoteConfig,
+        predict: Predict,
         places: Sequence[Place],
-        refined: Callable[[Place], Tensor] | None = None,
+        class_pixels: Sequence[int],
+        size: tuple[int, int],
         labeled: Domain | None = None,
     ) -> Self:
-        """Score the candidates on some of the `places`, and on the `labeled` frames.
-
-        `refined` gives the teacher's scores as `labels` will get them, if these are not its plain probabilities.
-        """
-
-        def masks(names: Sequence[str], domain: Domain, place: Place) -> dict[str, Tensor]:
-            coarse = candidates.coarse(domain)
-            scores = refined(place) if refined and domain is target else teacher.predict(coarse, place)
-            return {each: class_ids(candidates.predict(each, domain, place, scores), target.size) for each in names}
+        """Score the candidates on some of the `places`, and on the `labeled` frames."""
 
         def score(names: Sequence[str], frames: Sequence[Place], known: Domain | None) -> dict[str, float]:
-            matrices = {each: ConfusionMatrix(len(target.label_space.classes)) for each in names}
-            for place in spread_evenly(frames, JUDGED_FRAMES):
-                whole, zoomed = masks(names, target, place), masks(names, Zoomed.of(target), place)
-                truth = None if known is None else torch.tensor(known.label_of(*place))
-                for each, matrix in matrices.items():
-                    reference = whole[each] if truth is None else truth
-                    matrix.update(zoomed[each], torch.from_numpy(zoomed_labels(reference.numpy())))
-                    if truth is not None:
-                        matrix.update(whole[each], truth)
-            return _mious(matrices, candidates.class_pixels)
+            matrices = {name: ConfusionMatrix(len(class_pixels)) for name in names}
+            for place in spread_evenly(frames, config.scored_frames):
+                views = predict(place, False), predict(place, True)
+                for name, matrix in matrices.items():
+                    whole, zoomed = (class_ids(view.probabilities[name], size) for view in views)
+                    reference = whole
+                    if known is not None:
+                        reference = torch.tensor(known.label_of(*place))
+                        matrix.update(whole, reference)
+                    matrix.update(zoomed, torch.from_numpy(zoomed_labels(reference.numpy())))
+            return _mious(matrices, class_pixels)
 
-        steady = score([TAUGHT, *candidates.students], places, None)
-        found = {each: steady.get(each, steady[TAUGHT]) for each in candidates.all}
+        scored_as = {name: TEACHER if CANDIDATES[name].follows_teacher else name for name in config.candidates}
+        consistency = score([*scored_as.values()], places, None)
+        scores = {name: consistency[other] for name, other in scored_as.items()}
         if labeled is not None:
-            accurate = score(candidates.all, labeled_places(labeled), labeled)
-            found = {each: (found[each] + accurate[each]) / 2 for each in found}
-        return cls(candidates, target, found, labeled)
+            accuracy = score(config.candidates, labeled_places(labeled), labeled)
+            scores = {name: (scores[name] + accuracy[name]) / 2 for name in scores}
+        return cls(config, scores, class_pixels, size, labeled)
 
     @property
     def weights(self) -> dict[str, float]:
         """The candidates that vote, with their shares of the vote."""
-        shares = vote_shares(torch.tensor([*self.scores.values()])).tolist()
-        return {each: share for each, share in zip(self.scores, shares, strict=True) if share}
+        errors = (1 - torch.tensor([*self.scores.values()])).clamp(min=1e-3)
+        shares = (-self.config.sharpness * errors.log()).softmax(0)
+        kept = F.normalize(shares * (shares >= shares.max().clamp(max=self.config.min_weight)), 1, 0)
+        return {name: share for name, share in zip(self.scores, kept.tolist(), strict=True) if share}
 
-    def votes(self, scores: Tensor, place: Place, answered: Tensor | None = None) -> Tensor:
-        """Return the votes (K, H / 2, W / 2) for a frame of the target, given the teacher's `scores` (K, h, w).
+    def winners(self, prediction: Prediction) -> NDArray[np.uint8]:
+        """Return the class ids (H, W) with the most votes."""
+        votes, _ = self._count(prediction)
+        return class_ids(votes, self.size).to(torch.uint8).numpy()
 
-        The teacher alone decides about the classes that the source lacks, and as far as a person's answers have changed
-        its scores, which `answered` (h, w) says.
-        """
-        return self._count(scores, place, answered)[0]
-
-    def _count(self, scores: Tensor, place: Place, answered: Tensor | None) -> tuple[Tensor, Tensor]:
-        """Return all `votes`, and those of the students alone."""
-        grid = self.target.size[0] // 2, self.target.size[1] // 2
-        taught = upsample(F.normalize(scores.cpu(), 1, 0)[None], grid)[0]
-        alone, helped = torch.zeros_like(taught), torch.zeros_like(taught)
-        for each, weight in self.weights.items():
-            logits = _logits(self.candidates.predict(each, self.target, place, scores))
-            (alone if each in self.candidates.students else helped).add_(weight * upsample(logits, grid)[0].softmax(0))
-        decided = (torch.tensor(self.candidates.class_pixels) == 0)[taught.max(0).indices].float()
-        if answered is not None:
-            decided = decided.maximum(upsample(answered.cpu()[None, None], grid)[0, 0])
-        return (alone + helped).lerp(taught, decided), alone * (1 - decided)
-
-    def labels(self, scores: Tensor, place: Place, answered: Tensor | None = None) -> NDArray[np.uint8]:
-        """Return the class ids (H, W) that win the `votes`, 255 where they are disputed, and any true labels."""
-        votes, alone = self._count(scores, place, answered)
-        pixels = torch.tensor(self.candidates.class_pixels)
+    def labels(self, prediction: Prediction, place: Place) -> NDArray[np.uint8]:
+        """Return the `winners`, with 255 where they are disputed, and with any true labels of the frame."""
+        votes, alone = self._count(prediction)
+        pixels = torch.tensor(self.class_pixels)
         most, winners = votes.max(0)
+        # The students' doubt counts by their share: a teacher that is trusted more has to correct what they invent.
         rivals = alone.sum(0) * (alone * (pixels[:, None, None] < pixels[winners])).amax(0)
-        disputed = winners.masked_fill(rivals <= DISPUTE * most, IGNORE).numpy()
-        ids = class_ids(votes, self.target.size).to(torch.uint8).numpy()
-        ids = np.where(ids == resize_labels(disputed, self.target.size), np.uint8(IGNORE), ids)
+        disputed = winners.masked_fill(rivals <= self.config.dispute * most, IGNORE).numpy()
+        ids = class_ids(votes, self.size).to(torch.uint8).numpy()
+        ids = np.where(ids == resize_labels(disputed, self.size), np.uint8(IGNORE), ids)
         if self.labeled is None or place[0].frames[place[1]].label is None:
             return ids
         truth = self.labeled.label_of(*place)
         return np.where(truth == IGNORE, ids, truth)
 
-    @property
-    def note(self) -> str:
-        """A sentence on who writes the pseudo-labels, and why."""
-        weights = self.weights
+    def notes(self, decided: float) -> list[str]:
+        """Say who writes the pseudo-labels, and warn if too small a share of the pixels is `decided`."""
         how = "with themselves at another scale" + ("" if self.labeled is None else " and on your labeled frames")
-        ranked = sorted(self.scores, key=lambda each: -self.scores[each])
-        listed = ", ".join(f"{each} {100 * self.scores[each]:.0f} ({weights.get(each, 0):.0%})" for each in ranked)
-        return f"The pseudo-labels are a vote. The candidates' mIoU {how} gives them their weights: {listed}."
+        listed = ", ".join(
+            f"{CANDIDATES[name].title} {100 * score:.0f} ({self.weights.get(name, 0):.0%})"
+            for name, score in sorted(self.scores.items(), key=lambda item: -item[1])
+        )
+        notes = [f"The pseudo-labels are a vote. The candidates' mIoU {how} gives them their weights: {listed}."]
+        if decided < MIN_DECIDED:
+            notes.append(
+                f"The candidates dispute {1 - decided:.0%} of the pixels, which stay unlabeled, so adapting can learn "
+                "little from the target: pretrain for more steps, or label a few frames."
+            )
+        return notes
 
+    def _count(self, prediction: Prediction) -> tuple[Tensor, Tensor]:
+        """Return all votes (K, H / 2, W / 2), and those of the candidates that do not follow the teacher.
 
-def vote_shares(scores: Tensor) -> Tensor:
-    """Turn the scores (C, ...) in [0, 1] of C candidates into their shares of the vote."""
-    shares = (-SHARPNESS * (1 - scores).clamp(min=1e-3).log()).softmax(0)
-    return F.normalize(shares * (shares >= MIN_WEIGHT), 1, 0)
-
-
-def dispute_notes(labeled_share: float) -> list[str]:
-    """Warn if the vote has decided too small a share of the pixels to learn from."""
-    if labeled_share >= MIN_DECIDED:
-        return []
-    return [
-        f"The candidates dispute {1 - labeled_share:.0%} of the pixels, which stay unlabeled, so adapting can learn "
-        "little from the target: pretrain for more steps, or label a few frames."
-    ]
+        The teacher alone decides about the classes that the source lacks, and about what answers have changed.
+        """
+        grid = self.size[0] // 2, self.size[1] // 2
+        taught = upsample(prediction.probabilities[TEACHER][None], grid)[0]
+        alone, helped = torch.zeros_like(taught), torch.zeros_like(taught)
+        for name, weight in self.weights.items():
+            probabilities = upsample(_logits(prediction.probabilities[name]), grid)[0].softmax(0)
+            (helped if CANDIDATES[name].follows_teacher else alone).add_(weight * probabilities)
+        decided = (torch.tensor(self.class_pixels) == 0)[taught.max(0).indices].float()
+        if prediction.answered is not None:
+            decided = decided.maximum(upsample(prediction.answered.cpu()[None, None], grid)[0, 0])
+        return (alone + helped).lerp(taught, decided), alone * (1 - decided)
 
 
 def class_ids(probabilities: Tensor, size: tuple[int, int]) -> Tensor:
@@ -172,7 +151,7 @@ def class_ids(probabilities: Tensor, size: tuple[int, int]) -> Tensor:
 
 
 def _mious(matrices: Mapping[str, ConfusionMatrix], class_pixels: Sequence[int]) -> dict[str, float]:
-    """A class of the source that any candidate finds counts for all, so that finding nothing is not steady."""
+    """A class of the source that any candidate finds counts for all, so that finding nothing is not consistent."""
     ious = torch.stack([matrix.iou() for matrix in matrices.values()])
     counted = ~ious.isnan().all(0) & (torch.tensor(class_pixels) > 0)
     return dict(zip(matrices, ious[:, counted].nan_to_num().mean(1).nan_to_num().tolist(), strict=True))

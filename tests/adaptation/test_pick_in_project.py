@@ -16,8 +16,9 @@ from crossfade.config.schema import read_params
 from crossfade.data.images import read_image
 from crossfade.io.files import write_png
 from crossfade.pipeline.domain_pair import indexed_pair
+from crossfade.pipeline.label import label
 from crossfade.pipeline.prepare import prepare_pair
-from crossfade.pipeline.teach import label, teach
+from crossfade.pipeline.teach import teach
 from crossfade.pipeline.train import pretrain
 from crossfade.pipeline.workspace import Workspace
 from crossfade.training.config import Runtime

@@ -33,7 +33,7 @@ from crossfade.models.starting_weights import with_classes
 from crossfade.models.weight_files import module_hash
 from crossfade.review.predictions import PREDICTIONS, Predictions
 from crossfade.teachers.answers.file import Answer, write_answers
-from crossfade.teachers.referee import Referee
+from crossfade.vote.count import Vote
 
 pytestmark = pytest.mark.medium
 
@@ -164,8 +164,8 @@ def test_its_graphs_give_its_labels(place, int8):
 
 
 def test_answers_reach_the_student_without_another_pretraining(place, monkeypatch):
-    said, labels, before = [], Referee.labels, changed("pretrained")
-    monkeypatch.setattr(Referee, "labels", lambda *given: said.append(given[3]) or labels(*given))
+    said, labels, before = [], Vote.labels, changed("pretrained")
+    monkeypatch.setattr(Vote, "labels", lambda *given: said.append(given[1].answered) or labels(*given))
     line = Answer(video=str(place / "pan.mp4"), frame=0, seconds=0, x=0.1, y=0.5, label="wire", stroke=((0.9, 0.5),))
     write_answers(Path("adapted/answers.json"), [line])
     assert adapt(place, "--classes", *CLASSES) == 0
@@ -183,7 +183,7 @@ def test_it_is_adapted_further_with_its_size_and_its_branch(place, source, recip
 
 
 def test_the_pretrained_student_has_its_say_in_the_verdict(place, monkeypatch):
-    monkeypatch.setattr(Referee, "votes", lambda *_: torch.tensor([0.0, 1.0]).view(2, 1, 1))
+    monkeypatch.setattr(Vote, "winners", lambda vote, _: np.ones(vote.size))
     assert adapt(place, "--model", "adapted", out="further") == 0
     assert (Predictions.load(Path("further") / PREDICTIONS).teacher == 1).all()
 

@@ -154,8 +154,7 @@ def test_the_student_with_a_detail_branch_is_learned_from_a_source(result):
 
 
 def test_pseudo_labels_are_refined_on_the_device_and_several_at_once(result):
-    judging, labeling = ["standin", "MainThread"], ["standin", "frame"]  # the referee scores a few frames first
-    assert sorted(result("with_detail")["edges"]) == [judging, labeling]
+    assert result("with_detail")["edges"] == [["standin", "frame"]]
 
 
 def test_a_memory_runs_on_the_device_only_if_its_interval_is_given(result):

@@ -39,24 +39,26 @@ from crossfade.renderer.render import render_video
 from crossfade.teachers.answers.correction import Corrected, Corrector, erased_classes
 from crossfade.teachers.answers.marks import mask_to_text
 from crossfade.teachers.base import LabeledPoint, TeacherContext, TeacherData
-from crossfade.teachers.candidates import PRETRAINED, Candidates
+from crossfade.teachers.config import VoteConfig
 from crossfade.teachers.foundation import FoundationTeacher
 from crossfade.teachers.foundation_options import FoundationOptions
 from crossfade.teachers.names.propagation import propagated
 from crossfade.teachers.names.siglip import PhraseScorer
 from crossfade.teachers.names.weighing import Check, NameWeights
-from crossfade.teachers.referee import Referee
 from crossfade.teachers.regions.clutter import without_clutter
 from crossfade.teachers.regions.masks import Regions
 from crossfade.teachers.regions.outlines import Outlines
 from crossfade.teachers.regions.sam import distinct
 from crossfade.teachers.regions.similarity import frame_embeddings
 from crossfade.teachers.rules import Rules
-from crossfade.teachers.teach import fit_teacher, label_target, load_fitted
+from crossfade.teachers.teach import Labeler, fit_teacher, load_fitted
 from crossfade.tracking.base import NoTracker
 from crossfade.training.config import Runtime, TrainingConfig
 from crossfade.training.domains import Domains
 from crossfade.training.trainer import Trainer
+from crossfade.vote import CANDIDATES
+from crossfade.vote.count import Vote
+from crossfade.vote.predictions import Prediction
 
 FILE = Path(__file__).parents[1] / "golden/versions.npz"
 SHARE = 0.002
@@ -131,13 +133,13 @@ def teaching(folder: Path, **helpers: str) -> np.ndarray:
     }
     config, fitted, labels = FoundationOptions(**options, **helpers), folder / "teacher", folder / "labels"
     fit_teacher(config, source, target, None, context, fitted, seed=0)
-    label_target(config, fitted, reader(), target, context, labels)
+    Labeler.load(config, fitted, reader(), context).label(target, labels)
     found = [load_fitted(fitted, context).predict(target, (target.videos[0], 11)).numpy().ravel()]
     found += [cv2.imread(str(file), cv2.IMREAD_UNCHANGED).ravel() for file in sorted(labels.glob("*.png"))]
     return np.concatenate(found)
 
 
-def voting(folder: Path) -> np.ndarray:
+def naming(folder: Path) -> np.ndarray:
     """The same for a teacher with random names, and by themselves the ways in which good names and regions count."""
     found, generator = [teaching(folder, names=str(tiny_siglip()))], torch.Generator().manual_seed(0)
     classes, known = torch.arange(600).view(20, 30) // 200, torch.tensor([True, True, True, False])
@@ -157,7 +159,7 @@ def voting(folder: Path) -> np.ndarray:
     return np.concatenate([*found, 0.1 * scores.numpy().ravel()])
 
 
-def voting_in_regions(folder: Path) -> np.ndarray:
+def naming_in_regions(folder: Path) -> np.ndarray:
     """The same for a teacher with names and regions."""
     with (
         patch("crossfade.teachers.fitting.RegionFinder", ColorFinder),
@@ -240,14 +242,16 @@ def correction(folder: Path) -> np.ndarray:
     return np.concatenate([np.asarray(each).ravel() for each in found])
 
 
-def referee(folder: Path) -> np.ndarray:
+def voting(folder: Path) -> np.ndarray:
     """Who decides the labels, as a student's score passes the teacher's."""
     domain = video_on_disk(folder)
     own, taught = ((3 * _smooth(4, seed=seed)).softmax(0) for seed in (0, 1))
     student = SimpleNamespace(predict=lambda domain, place, hints=own: hints / hints.sum(0))
-    candidates = Candidates({PRETRAINED: student}, (900, 300, 90, 30))
-    scores = ({each: 0.7 + lead * (each != PRETRAINED) for each in candidates.all} for lead in (-0.1, -0.02, 0.02, 0.1))
-    return np.ravel([Referee(candidates, domain, each).labels(taught, (domain.videos[0], 0)) for each in scores])
+    names, pixels, place = ("teacher", "refined_teacher", "source_model"), (900, 300, 90, 30), (domain.videos[0], 0)
+    candidates = {name: CANDIDATES[name]({"source_model": student}, pixels) for name in names}
+    predicted = Prediction({name: each.predict(domain, place, taught) for name, each in candidates.items()})
+    scores = ({name: 0.7 + lead * ("teacher" in name) for name in names} for lead in (-0.1, -0.02, 0.02, 0.1))
+    return np.ravel([Vote(VoteConfig(), each, pixels, domain.size).labels(predicted, place) for each in scores])
 
 
 MEASURES: dict[str, tuple[Callable[[Path], np.ndarray], float]] = {
@@ -256,13 +260,13 @@ MEASURES: dict[str, tuple[Callable[[Path], np.ndarray], float]] = {
     "INDEX": (index, 0.0),
     "TRAINING": (training, 1e-3),
     "TEACHING": (teaching, 0.01),
-    "VOTING": (voting, 0.01),
-    "VOTING in regions": (voting_in_regions, 0.01),
-    "VOTING of similarity": (similarity, 0.01),
-    "VOTING by its rules": (lambda _: np.array([*Rules().model_dump().values()]), 0.0),
-    "VOTING of clutter": (clutter, 0.01),
-    "VOTING of outlines": (outlines, 0.01),
-    "VOTING with a student": (referee, 0.0),
+    "NAMING": (naming, 0.01),
+    "NAMING in regions": (naming_in_regions, 0.01),
+    "NAMING of similarity": (similarity, 0.01),
+    "NAMING by its rules": (lambda _: np.array([*Rules().model_dump().values()]), 0.0),
+    "NAMING of clutter": (clutter, 0.01),
+    "NAMING of outlines": (outlines, 0.01),
+    "VOTING": (voting, 0.0),
     "CORRECTION": (correction, 0.01),
 }
 """Name of a number, and of a part that it covers → what gives a result, and by how much a value may differ."""

@@ -24,7 +24,7 @@ from crossfade.models.factory import VideoNetworkConfig, build_video_network
 from crossfade.models.frame.frozen_vit import FrozenViT
 from crossfade.models.weight_files import module_hash
 from crossfade.pipeline.evaluate import score
-from crossfade.pipeline.teach import label
+from crossfade.pipeline.label import label
 from crossfade.pipeline.train import train_recipe
 from crossfade.pipeline.workspace import Workspace
 from crossfade.training.config import Runtime, TrainingConfig
@@ -139,6 +139,7 @@ def test_the_stage_label_needs_only_the_parameters_that_it_declares(tmp_path):
     train_recipe(workspace, read_params(file), "town", "own", 0, runtime)
     first = checksums(folder := workspace.pseudo_labels("town", "dinov2", "fine", 0))
     shutil.rmtree(folder)
+    shutil.rmtree(workspace.candidates("town", "dinov2", "fine", 0))
     label(workspace, read_params(file, only=["pairs.town", "teachers.dinov2"]), "town", "dinov2", "fine", 0, runtime)
     assert checksums(folder) == first
 

@@ -13,14 +13,12 @@ from helpers.toy_video import SPACE, video_on_disk
 
 from crossfade.errors import UserError
 from crossfade.frozen import features
-from crossfade.models.factory import VideoNetworkConfig, build_video_network
 from crossfade.models.frame.frozen_vit import FrozenViT
 from crossfade.teachers import encoded
 from crossfade.teachers.base import TeacherContext
-from crossfade.teachers.candidates import PRETRAINED, Candidates, Student
 from crossfade.teachers.foundation_options import FoundationOptions
 from crossfade.teachers.select import varied_frames
-from crossfade.teachers.teach import fit_teacher, label_target
+from crossfade.teachers.teach import Labeler, fit_teacher
 
 pytestmark = pytest.mark.slow
 
@@ -92,15 +90,13 @@ def test_of_source_frames_with_few_used_patches_only_these_are_cached(fit, tmp_p
 def test_further_frames_get_the_same_labels_without_growing_the_cache(tmp_path):
     source, target = video_on_disk(tmp_path / "source"), video_on_disk(tmp_path / "target", 12, labeled=False)
     context = TeacherContext(SPACE, tmp_path, tmp_path / "cache", torch.device("cpu"))
-    frame = {"kind": "detailed_vit", "encoder": "test_vit", "pretrained": False, "channels": 8}
-    student = build_video_network(VideoNetworkConfig(frame=frame), 4)
 
     def labeled(every, places):
         options = {"frames": 2, "label_every": every, "propagate": 0, "regions": str(tiny_sam())}
         config, folder = FoundationOptions(**TEACHER | options), tmp_path / str(every)
         fit_teacher(config, source, target, None, context, tmp_path / "teacher", 0)
-        before, candidates = len(sizes(tmp_path)), Candidates({PRETRAINED: Student.of(student, context)}, [1] * 4)
-        label_target(config, tmp_path / "teacher", None, target, context, folder, places, candidates)
+        before = len(sizes(tmp_path))
+        Labeler.load(config, tmp_path / "teacher", None, context).label(target, folder, places)
         return {int(file.stem): file.read_bytes() for file in folder.glob("0*.png")}, len(sizes(tmp_path)) > before
 
     labels, has_grown = labeled(5, None)

@@ -28,7 +28,7 @@ from crossfade.teachers.regions.catalog import Catalog
 from crossfade.teachers.regions.clutter import without_clutter
 from crossfade.teachers.regions.outlines import Outlines
 from crossfade.teachers.rules import Rules
-from crossfade.teachers.teach import fit_teacher, fitted_version, label_target
+from crossfade.teachers.teach import Labeler, fit_teacher, fitted_version
 
 pytestmark = pytest.mark.slow
 
@@ -135,7 +135,7 @@ def label(tmp_path):
         fit_teacher(
             config, None if model else source, target, None, context, tmp_path / "teacher", 0, source_model=model
         )
-        summary = label_target(config, tmp_path / "teacher", None, target, context, folder, places)
+        summary = Labeler.load(config, tmp_path / "teacher", None, context).label(target, folder, places)
         written = read_pseudo_labels(target, folder)
         return written.label_of(written.videos[0], 11), summary["notes"]
 

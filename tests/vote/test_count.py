@@ -5,8 +5,7 @@ from types import SimpleNamespace
 import numpy as np
 import pytest
 import torch
-from helpers.small_adaptation import TEACHER
-from helpers.toy_video import SPACE, scene, video_on_disk
+from helpers.toy_video import scene, video_on_disk
 
 from crossfade.data.clip import IGNORE
 from crossfade.data.dataset import frame_to_tensor
@@ -14,13 +13,15 @@ from crossfade.data.views import Zoomed, zoomed_labels
 from crossfade.frozen.features import FeatureCache
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
 from crossfade.models.frame.detailed_vit import find_detailed
-from crossfade.teachers.base import TeacherContext
-from crossfade.teachers.candidates import PRETRAINED, REDRAWN, TAUGHT, Candidates, Student
-from crossfade.teachers.foundation_options import FoundationOptions
-from crossfade.teachers.referee import Referee
-from crossfade.teachers.teach import fit_teacher, label_target
+from crossfade.teachers.config import VoteConfig
+from crossfade.vote import CANDIDATES
+from crossfade.vote.count import Vote
+from crossfade.vote.predictions import Predictor, StoredPredictions
+from crossfade.vote.student import Student
 
 RED, GREEN, BLUE, NEVER = range(4)
+NAMES = TAUGHT, REFINED, PRETRAINED = "teacher", "refined_teacher", "source_model"
+CONFIG = VoteConfig(candidates=NAMES)
 PIXELS = 700, 700, 120, 0
 CORNERS = 4
 """The pixels of the blue block that enlarging the votes may round off."""
@@ -47,16 +48,30 @@ def too_large(k, zoomed=False):
     return zoomed_labels(ids) if zoomed else ids
 
 
-def candidates(student):
-    def predict(domain, place, hints=None):
-        return sure(student(place[1], isinstance(domain, Zoomed))) if hints is None else hints / hints.sum(0)
+def predictor(student, teacher, domain, follows_hints=True):
+    def predict(seen, place, hints=None):
+        if hints is not None and follows_hints:
+            return hints / hints.sum(0)
+        return sure(student(place[1], isinstance(seen, Zoomed)))
 
-    return Candidates({PRETRAINED: SimpleNamespace(predict=predict, coarse=lambda domain: domain)}, PIXELS)
+    asked = SimpleNamespace(
+        predict=lambda seen, place: sure(teacher(place[1], isinstance(seen, Zoomed))),
+        changed_by_answers=lambda seen, place: None,
+    )
+    students = {PRETRAINED: SimpleNamespace(predict=predict)}
+    return Predictor({name: CANDIDATES[name](students, PIXELS) for name in NAMES}, asked, domain, domain.size)
 
 
-def judged(student, teacher, domain, labeled=None):
-    asked = SimpleNamespace(predict=lambda seen, place: sure(teacher(place[1], isinstance(seen, Zoomed))))
-    return Referee.of(candidates(student), asked, domain, [(domain.videos[0], k) for k in range(4)], labeled=labeled)
+def judged(student, teacher, domain, labeled=None, **more):
+    places = [(domain.videos[0], k) for k in range(4)]
+    return Vote.of(CONFIG, predictor(student, teacher, domain, **more).predict, places, PIXELS, domain.size, labeled)
+
+
+def voted(vote, student, taught, domain, k=0, answered=None):
+    """The labels of a frame; `vote` may be just the candidates' scores."""
+    vote = Vote(CONFIG, vote, PIXELS, domain.size) if isinstance(vote, dict) else vote
+    predicted = predictor(student, None, domain).predict(place := (domain.videos[0], k), scores=taught)
+    return vote.labels(predicted._replace(answered=answered), place)
 
 
 @pytest.fixture
@@ -66,69 +81,60 @@ def domain(tmp_path):
 
 @pytest.mark.parametrize(("student", "teacher"), [(right, blind), (blind, right), (right, guessing), (guessing, right)])
 def test_whoever_misses_a_class_or_contradicts_itself_is_outvoted(domain, student, teacher):
-    referee = judged(student, teacher, domain)
-    assert (referee.labels(sure(teacher(2)), (domain.videos[0], 2)) != scene(2)).sum() <= CORNERS
-    assert ("the source model 100" if student is right else "the teacher 100") in referee.note
+    vote = judged(student, teacher, domain)
+    assert (voted(vote, student, sure(teacher(2)), domain, 2) != scene(2)).sum() <= CORNERS
+    assert ("the source model 100" if student is right else "the teacher 100") in vote.notes(1.0)[0]
 
 
 @pytest.mark.parametrize(("student", "teacher"), [(right, too_large), (too_large, right)])
 def test_labels_decide_between_two_steady_candidates(domain, tmp_path, student, teacher):
     assert {PRETRAINED, TAUGHT} <= judged(student, teacher, domain).weights.keys()
-    referee = judged(student, teacher, domain, video_on_disk(tmp_path / "labeled", frames=2))
-    assert (referee.labels(sure(teacher(5)), (domain.videos[0], 5)) != scene(5)).sum() <= CORNERS
-    assert "on your labeled frames" in referee.note
+    vote = judged(student, teacher, domain, video_on_disk(tmp_path / "labeled", frames=2))
+    assert (voted(vote, student, sure(teacher(5)), domain, 5) != scene(5)).sum() <= CORNERS
+    assert "on your labeled frames" in vote.notes(1.0)[0]
 
 
 def test_steady_borders_do_not_hide_a_guessing_teacher_and_only_labels_speak_for_them(domain, tmp_path):
-    student = SimpleNamespace(
-        predict=lambda seen, place, hints=None: sure(right(place[1], isinstance(seen, Zoomed))),
-        coarse=lambda domain: domain,
-    )
-    teacher = SimpleNamespace(predict=lambda seen, place: sure(guessing(place[1], isinstance(seen, Zoomed))))
-    given = Candidates({PRETRAINED: student}, PIXELS), teacher, domain, [(domain.videos[0], 0)]
-    assert Referee.of(*given).weights.keys() == {PRETRAINED}
-    labeled = video_on_disk(tmp_path / "labeled", frames=2)
-    scores = Referee.of(*given, labeled=labeled).scores
-    assert scores[PRETRAINED] > scores[REDRAWN] > scores[TAUGHT]
+    assert judged(right, guessing, domain, follows_hints=False).weights.keys() == {PRETRAINED}
+    scores = judged(right, guessing, domain, video_on_disk(tmp_path / "labeled", frames=2), follows_hints=False).scores
+    assert scores[PRETRAINED] > scores[REFINED] > scores[TAUGHT]
 
 
 def test_a_teacher_that_has_only_memorized_the_labeled_frames_is_outvoted(domain, tmp_path):
     def memorizing(k, zoomed=False):
         return (right if k < 2 else guessing)(k, zoomed)
 
-    referee = judged(right, memorizing, domain, video_on_disk(tmp_path / "labeled", frames=2))
-    assert referee.weights.keys() == {PRETRAINED}
+    vote = judged(right, memorizing, domain, video_on_disk(tmp_path / "labeled", frames=2))
+    assert vote.weights.keys() == {PRETRAINED}
 
 
 def test_a_labeled_frame_keeps_its_labels_and_the_vote_fills_their_gaps(domain, tmp_path):
     labeled = video_on_disk(tmp_path / "labeled", frames=2)
-    labels = judged(blind, blind, domain, labeled).labels(sure(blind(1)), (labeled.videos[0], 1))
+    labels = voted(judged(blind, blind, domain, labeled), blind, sure(blind(1)), labeled, 1)
     assert np.array_equal(labels, scene(1))
 
 
 @pytest.mark.parametrize(("student", "teacher", "expected"), [(right, blind, IGNORE), (blind, right, BLUE)])
 def test_a_disputed_rare_class_is_never_taught_as_its_surroundings(domain, student, teacher, expected):
-    referee = Referee(candidates(student), domain, {PRETRAINED: 0.79, TAUGHT: 0.8})
-    labels = referee.labels(sure(teacher(0)), (domain.videos[0], 0))
+    labels = voted({PRETRAINED: 0.79, TAUGHT: 0.8}, student, sure(teacher(0)), domain)
     assert (labels[20, 8], labels[20, 30]) == (expected, GREEN)
 
 
 def test_a_teacher_with_two_thirds_of_the_vote_corrects_what_a_student_invents(domain):
-    referee = Referee(candidates(right), domain, dict.fromkeys([PRETRAINED, TAUGHT, REDRAWN], 0.8))
-    assert referee.labels(sure(blind(0)), (domain.videos[0], 0))[20, 8] == GREEN
+    assert voted(dict.fromkeys(NAMES, 0.8), right, sure(blind(0)), domain)[20, 8] == GREEN
 
 
-@pytest.mark.parametrize("voter", [TAUGHT, REDRAWN])
+@pytest.mark.parametrize("voter", [TAUGHT, REFINED])
 def test_a_doubt_of_the_teacher_neither_becomes_an_object_nor_leaves_a_gap(domain, voter):
     doubting = sure(blind(0)).lerp(sure(right(0)), 0.43)
-    labels = Referee(candidates(blind), domain, {voter: 0.8}).labels(doubting, (domain.videos[0], 0))
+    labels = voted({voter: 0.8}, blind, doubting, domain)
     assert labels[20, 8] == GREEN
 
 
 def test_answers_and_classes_that_the_source_lacks_are_the_teachers(domain):
     answered, taught = torch.zeros(32, 48), blind(0)
     answered[18:], taught[:6, 30:] = 1, NEVER
-    labels = Referee(candidates(right), domain, {PRETRAINED: 0.9}).labels(sure(taught), (domain.videos[0], 0), answered)
+    labels = voted({PRETRAINED: 0.9}, right, sure(taught), domain, answered=answered)
     assert (labels[16, 8], labels[20, 8], labels[2, 40]) == (BLUE, GREEN, NEVER)
 
 
@@ -144,14 +150,19 @@ def test_the_branch_draws_what_the_head_is_told_and_otherwise_what_the_network_p
     torch.testing.assert_close(student.predict(domain, place), own, atol=1e-3, rtol=0)
 
 
-@pytest.mark.parametrize("sureness", [0.1, 1.0])
-def test_a_vote_that_leaves_most_pixels_unlabeled_gets_a_warning(domain, tmp_path, sureness):
-    def predict(seen, place, hints=None):
-        return torch.tensor(0.25).lerp(sure(right(place[1], isinstance(seen, Zoomed))), sureness)
+@pytest.mark.parametrize("decided", [0.3, 0.9])
+def test_a_vote_that_leaves_most_pixels_unlabeled_gets_a_warning(domain, decided):
+    assert ("The candidates dispute 70%" in judged(right, right, domain).notes(decided)[-1]) == (decided < 0.5)
 
-    student = SimpleNamespace(predict=predict, coarse=lambda domain: domain)
-    context, config = TeacherContext(SPACE, tmp_path, tmp_path, torch.device("cpu")), FoundationOptions(**TEACHER)
-    fit_teacher(config, video_on_disk(tmp_path / "source"), domain, None, context, tmp_path / "teacher", 0)
-    voters = Candidates({PRETRAINED: student}, PIXELS)
-    summary = label_target(config, tmp_path / "teacher", None, domain, context, tmp_path / "labels", None, voters)
-    assert ("The candidates dispute" in summary["notes"][-1]) == (sureness < 1)
+
+def test_the_best_candidate_votes_however_high_the_least_weight_is(domain):
+    assert Vote(VoteConfig(min_weight=1.0), {TAUGHT: 0.7, PRETRAINED: 0.8}, PIXELS, (2, 2)).weights == {PRETRAINED: 1}
+
+
+def test_stored_probabilities_give_the_same_vote(domain, tmp_path):
+    live, places = predictor(right, guessing, domain), [(domain.videos[0], k) for k in range(4)]
+    refiner = SimpleNamespace(map_scores=lambda use, frames: (use(place, None) for place in frames))
+    (stored := StoredPredictions(tmp_path / "stored", domain)).write(live, refiner, places, places)
+    vote = Vote.of(CONFIG, stored.read, places, PIXELS, domain.size)
+    assert vote.scores == judged(right, guessing, domain).scores
+    assert np.array_equal(*(vote.labels(read(places[2]), places[2]) for read in (stored.read, live.predict)))

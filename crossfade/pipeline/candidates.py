@@ -1,0 +1,189 @@
+"""The stage `candidates`: train the students that vote beside a teacher, and store what all candidates predict."""
+
+import shutil
+from dataclasses import dataclass
+from functools import cached_property
+from pathlib import Path
+from typing import Any, final
+
+from crossfade.config.schema import Params
+from crossfade.data.dataset import Domain, Place
+from crossfade.data.spacing import spread_evenly
+from crossfade.errors import UserError
+from crossfade.io.steps import inputs_of, make_once
+from crossfade.legacy.projects import lacks_stage
+from crossfade.methods import build_method, method_config
+from crossfade.models.checkpoint_io import DESCRIPTION, load_model, read_description
+from crossfade.models.frame.detailed_vit import find_detailed
+from crossfade.models.video_network import VideoNetwork
+from crossfade.pipeline.domain_pair import DomainPair, indexed_pair
+from crossfade.pipeline.fit import train
+from crossfade.pipeline.run import Run
+from crossfade.pipeline.teach import named_source_model, teacher_context
+from crossfade.pipeline.workspace import Workspace
+from crossfade.teachers.base import TeacherData
+from crossfade.teachers.config import TeacherOptions, VoteConfig
+from crossfade.teachers.label import reading_version
+from crossfade.teachers.overview import labeled_places
+from crossfade.teachers.select import varied_frames
+from crossfade.teachers.teach import TEACHER, Labeler, fitted_version, frames_to_label
+from crossfade.tracking.provenance import is_untrained, read_run
+from crossfade.training.config import Runtime
+from crossfade.training.distributed import make_accelerator
+from crossfade.training.domains import Domains
+from crossfade.training.trainer import Trainer
+from crossfade.versions import VOTING
+from crossfade.vote import CANDIDATES
+from crossfade.vote.base import SOURCE_MODEL
+from crossfade.vote.predictions import Predictor, StoredPredictions
+from crossfade.vote.student import Student
+
+PREDICTIONS = "predictions"
+"""The folder of the stage's output that has the probabilities. Beside it are the models of the candidates."""
+
+
+@final
+@dataclass(frozen=True)
+class Labeling:
+    """A fitted teacher and a pretrained network, by their names in params.yaml, which label the target of a pair."""
+
+    pair: DomainPair
+    config: TeacherOptions
+    teacher: str
+    network: str
+    seed: int
+
+    def __post_init__(self) -> None:
+        if not (self.fitted / TEACHER).is_file():
+            stage = f"teach@{self.pair.name}-{self.teacher}-{self.seed}"
+            raise UserError(f"{self.fitted} holds no teacher: run dvc repro {stage} first")
+
+    @property
+    def fitted(self) -> Path:
+        """The folder of the teacher."""
+        return self.pair.workspace.teacher(self.pair.name, self.teacher, self.seed)
+
+    @property
+    def pretrained(self) -> Path:
+        """The folder of the source model."""
+        return self.pair.workspace.pretrained(self.pair.name, self.network, self.seed)
+
+    @property
+    def candidates(self) -> Path:
+        """The folder of the candidates."""
+        place = self.pair.workspace
+        folder = place.candidates(self.pair.name, self.teacher, self.network, self.seed)
+        if lacks_stage(place.root, "candidates"):  # recipes would depend on files that DVC does not keep
+            return place.predictions / folder.relative_to(place.artifacts)
+        return folder
+
+    @cached_property
+    def vote(self) -> VoteConfig | None:
+        """The options of the vote; None if the teacher labels alone."""
+        return self.config.vote if can_vote(self.pair, self.pretrained) else None
+
+    @cached_property
+    def few_labels(self) -> Domain | None:
+        """The target with the true labels that the teacher may read."""
+        return self.pair.few_labels(self.config.train_labels) if self.config.train_labels else None
+
+    @cached_property
+    def frames(self) -> tuple[list[Place], list[Place]]:
+        """The frames that the teacher chooses, and those with true labels."""
+        labeled = [] if self.few_labels is None else labeled_places(self.few_labels)
+        return frames_to_label(self.config, self.pair.target), labeled
+
+    def inputs(self) -> dict[str, Any]:
+        """Return what identifies the teacher and the source model."""
+        weights = read_description(self.pretrained)["weights"]
+        inputs = {"teacher": inputs_of(self.fitted), "fitted": fitted_version(self.fitted), "start": weights}
+        return inputs | reading_version(self.pair.label_space)
+
+    def labeler(self, runtime: Runtime) -> Labeler:
+        """Load the teacher, with the source model that takes part in its refinement."""
+        return Labeler.load(self.config, self.fitted, self._refining_model(), teacher_context(self.pair, runtime))
+
+    def _refining_model(self) -> VideoNetwork | None:
+        """In a vote, the students take the place of a source model like themselves."""
+        if (named := named_source_model(self.pair, self.config)) is not None:
+            return None if self.vote and find_detailed(named.network.frame) else named.network
+        if self.vote or is_untrained(self.pretrained):
+            return None
+        return load_model(self.pretrained, self.pair.label_space).network
+
+
+def can_vote(pair: DomainPair, pretrained: Path) -> bool:
+    """Tell whether a folder has a network that has learned the pair's source with a detail branch."""
+    if pair.source is None or not (pretrained / DESCRIPTION).is_file() or is_untrained(pretrained):
+        return False
+    return bool(read_description(pretrained)["model"]["frame"]["kind"] == "detailed_vit")
+
+
+def store_candidates(
+    workspace: Workspace, params: Params, pair_name: str, teacher: str, network: str, seed: int, runtime: Runtime
+) -> Path:
+    """Train the candidates of a teacher's vote and store their probabilities, unless they are up to date.
+
+    Returns:
+        Their folder, which has only a note if there is no vote.
+
+    Raises:
+        UserError: the pair is not indexed, or the teacher is not fitted.
+    """
+    labeling = Labeling(indexed_pair(workspace, params, pair_name), params.teachers[teacher], teacher, network, seed)
+    folder, vote, processes = labeling.candidates, labeling.vote, make_accelerator(runtime.device)
+    if vote is None:
+        with processes.main_process_first():
+            _keep_only(folder, PREDICTIONS)
+            make_once(folder / PREDICTIONS, {"candidates": []}, lambda: None)
+        return folder
+    students = {SOURCE_MODEL: labeling.pretrained} | _train_students(labeling, vote, runtime)
+    inputs = labeling.inputs() | {
+        "students": {name: read_description(each)["weights"] for name, each in students.items()},
+        "candidates": [*vote.candidates],
+        "scored_frames": vote.scored_frames,
+        "voting": VOTING,
+    }
+    with processes.main_process_first():  # the other processes reuse its result
+        _keep_only(folder, PREDICTIONS, *students)
+        make_once(folder / PREDICTIONS, inputs, lambda: _predict(labeling, vote, students, runtime))
+    return folder
+
+
+def _train_students(labeling: Labeling, vote: VoteConfig, runtime: Runtime) -> dict[str, Path]:
+    """Train the student of each candidate that has one, in a run of its own; returns their folders."""
+    pair, config, folders = labeling.pair, labeling.config, {}
+    pretraining = method_config(read_run(labeling.pretrained)["parameters"]["pretraining"]["method"])
+    data = TeacherData(pair.source, pair.target, varied_frames(pair.target, config.frames), labeling.few_labels)
+    for name in vote.candidates:
+        if (training := CANDIDATES[name].training(pretraining, data, labeling.seed)) is None:
+            continue
+        folders[name] = labeling.candidates / name
+        run = Run.candidate(pair, labeling.pretrained, labeling.teacher, config, training, folders[name])
+        if not run.is_done():
+            runtime.announce(run.stage)
+            method = build_method(run.method, run.built_network(), pair.classes)
+            domains = Domains(training.labeled, pair.target, pair.class_pixels)
+            train(run, Trainer(run.training, runtime), method, domains)
+    return folders
+
+
+def _predict(labeling: Labeling, vote: VoteConfig, folders: dict[str, Path], runtime: Runtime) -> None:
+    runtime.announce("candidates")
+    pair, labeler = labeling.pair, labeling.labeler(runtime)
+    students = {name: Student.of(load_model(each).network, labeler.context) for name, each in folders.items()}
+    for student in students.values():
+        student.features.grows &= labeler.keeps_features
+    candidates = {name: CANDIDATES[name](students, pair.class_pixels) for name in vote.candidates}
+    coarse, (chosen, labeled) = students[SOURCE_MODEL].coarse(pair.target), labeling.frames
+    zoomed = [*spread_evenly(chosen, vote.scored_frames), *spread_evenly(labeled, vote.scored_frames)]
+    predictor = Predictor(candidates, labeler.teacher, pair.target, coarse.size)
+    stored = StoredPredictions(labeling.candidates / PREDICTIONS, pair.target)
+    stored.write(predictor, labeler.refiner(coarse, chosen), [*chosen, *labeled], zoomed)
+
+
+def _keep_only(folder: Path, *names: str) -> None:
+    """Remove the students of candidates that the vote no longer names."""
+    for each in folder.glob("*/"):
+        if each.name not in names:
+            shutil.rmtree(each)

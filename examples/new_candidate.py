@@ -1,0 +1,37 @@
+"""A new candidate for the pseudo-labels in one file: the source model, averaged over three input sizes.
+
+Copy this file beside params.yaml, and write there:
+
+    extensions: [new_candidate]
+    teachers:
+      dinov2:
+        preset: dinov2_names
+        vote: {candidates: [teacher, refined_teacher, multi_scale, restyled]}
+"""
+
+import torch
+from torch import Tensor
+
+from crossfade.data.dataset import Domain, Place
+from crossfade.models.frame.base import upsample
+from crossfade.vote import CANDIDATES
+from crossfade.vote.base import Candidate
+
+
+class MultiScale(Candidate):
+    """Test-time augmentation of the source model."""
+
+    title = "the source model at three sizes"
+
+    def predict(self, domain: Domain, place: Place, taught: Tensor) -> Tensor:
+        """Return the mean probabilities (K, H / 2, W / 2); the teacher's are not used."""
+        height, width = domain.size
+        found = []
+        for scale in (0.75, 1.0, 1.25):
+            resized = domain.at((round(scale * height), round(scale * width)))
+            probabilities = self.students["source_model"].predict(resized, place)
+            found.append(upsample(probabilities[None], (height // 2, width // 2)))
+        return torch.cat(found).mean(0)
+
+
+CANDIDATES["multi_scale"] = MultiScale
