@@ -132,6 +132,20 @@ def test_every_format_gives_the_same_label_image(name, packing, tmp_path):
     assert (named(export, background=True) == np.where(SCENE == "", "background", SCENE)).all()
 
 
+@pytest.mark.parametrize("reverse", [False, True])
+@pytest.mark.parametrize("name", ["coco", "label studio", "label studio, minimal", "labelme"])
+def test_the_order_of_keys_does_not_matter(name, reverse, tmp_path):
+    (text,) = EXPORTS[name].values()
+    content = json.loads(text, object_pairs_hook=lambda pairs: dict(sorted(pairs, reverse=reverse)))
+    assert (named(read_annotations(written(tmp_path, {"a.json": json.dumps(content)}))) == SCENE).all()
+
+
+def test_shapes_are_found_in_the_middle_of_a_large_file(tmp_path):
+    content = {"imageData": "A" * 80_000, "imagePath": "a.jpg", "shapes": LABELME * 400}
+    files = {"a.json": json.dumps(content), "camera.json": '{"imageHeight": 8}'}
+    assert len(read_annotations(written(tmp_path, files)).images) == 1
+
+
 def test_polygons_cover_the_pixels_whose_centers_they_contain():
     rng, centers = np.random.default_rng(0), np.indices((40, 30))[::-1].reshape(2, -1).T + 0.5
     for corners in (rng.uniform(-15, 55, (count, 2)) for count in range(3, 30)):

@@ -12,7 +12,7 @@ from crossfade.labels.exports.tree import Tree, understanding
 def read(tree: Tree) -> Annotations | None:
     """Read all COCO files of an export, such as one for each split; None if there is none."""
     found, any_file = Collector(tree, "COCO", SMALLER_ON_TOP), False
-    for file in tree.matching(".json", rb'"(images|annotations|categories)"\s*:\s*\['):
+    for file in tree.matching(".json", rb'"(images|annotations|categories)"\s*:\s*\[|"(licenses|iscrowd|category_id)"'):
         content = tree.json(file)
         if isinstance(content, dict) and {"images", "annotations", "categories"} <= content.keys():
             any_file = True

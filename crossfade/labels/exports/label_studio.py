@@ -22,6 +22,7 @@ FORMAT = "Label Studio JSON"
 OVERLAPS = "a correction overrides a prediction, and otherwise the later region wins"
 _ORIGINS: Mapping[str, Origin] = {"prediction": "predicted", "prediction-changed": "edited", "manual": "drawn"}
 _CLASS_KEYS = ("brushlabels", "polygonlabels", "ellipselabels", "labels")
+_TYPICAL_KEYS = b"completed_by|was_cancelled|annotator|from_name|original_width|brushlabels|polygonlabels"
 _UPLOAD_PREFIX = re.compile(r"^[0-9a-f]{8}-")
 _CACHE_PREFIX = re.compile(r"^[0-9a-f]{8}__")
 _LAYER = re.compile(r"(^|/)task-\d+-annotation-\d+-by-[^/]*\.(png|npy)$")
@@ -30,7 +31,7 @@ _LAYER = re.compile(r"(^|/)task-\d+-annotation-\d+-by-[^/]*\.(png|npy)$")
 def read(tree: Tree) -> Annotations | None:
     """Read the exports "JSON" and "JSON-MIN"; None if there is none. Predictions are never taken for labels."""
     found, any_file = Collector(tree, FORMAT, OVERLAPS), False
-    for file in tree.matching(".json", rb'\A\s*\[\s*\{(?s:.*)"(completed_by|annotator|from_name|original_width)"'):
+    for file in tree.matching(".json", rb'\A\s*\[\s*\{(?s:.*)"(%b)"' % _TYPICAL_KEYS):
         tasks = tree.json(file)
         with understanding(tree.where(file), FORMAT):
             if len(tree.names) > 1 and not any("annotations" in task or "annotation_id" in task for task in tasks):

@@ -16,10 +16,13 @@ from crossfade.labels.exports.tree import PictureFile, Tree, understanding
 
 def read(tree: Tree) -> Annotations | None:
     """Read all LabelMe files of an export; None if there is none."""
-    files = tree.matching(".json", rb'"shapes"\s*:\s*\[(?s:.*)"image(Path|Height)"')
-    found = Collector(tree, "LabelMe", "the later one wins")
-    for file in files:
+    likely = tree.matching(".json", rb'"(shapes|shape_type|imagePath|imageData|imageHeight)"\s*:')
+    found, any_file = Collector(tree, "LabelMe", "the later one wins"), False
+    for file in likely:
         content, regions = tree.json(file), []
+        if not (isinstance(content, dict) and "shapes" in content and content.keys() & {"imagePath", "imageHeight"}):
+            continue
+        any_file = True
         with understanding(tree.where(file), "LabelMe"):
             for entry in content["shapes"]:
                 kind = entry.get("shape_type") or "polygon"
@@ -31,7 +34,7 @@ def read(tree: Tree) -> Annotations | None:
         picture = PictureFile(f"the picture in {tree.where(file)}", partial(_read_picture, tree, file))
         name = file[: -len(".json")]  # `imagePath` is outdated once files are renamed
         found.add_image(name, size, regions, file, embedded=picture if content.get("imageData") else None)
-    return found.result() if files else None
+    return found.result() if any_file else None
 
 
 def _read_picture(tree: Tree, file: str) -> bytes:
