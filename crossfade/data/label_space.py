@@ -13,7 +13,6 @@ import colorsys
 import difflib
 import json
 import re
-import unicodedata
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cache, cached_property
@@ -23,6 +22,8 @@ from pathlib import Path
 import numpy as np
 
 from crossfade.data.palette import distinct_colors
+from crossfade.data.rest import BACKGROUND, is_background, rest_name
+from crossfade.data.spelling import plain as plain
 from crossfade.errors import UserError, unknown_name
 from crossfade.io.files import read_json
 
@@ -53,6 +54,10 @@ POSITIONS = "positions"
 
 NAMELESS = re.compile(r"id (\d+) of <(.+)>")
 """What a user's mapping has in place of a class name that only the label space knows: an id of another mapping."""
+
+UNPAINTED = "unpainted beside "
+"""With a class name behind it, what a mapping calls the pixels that are left where a person has painted that class.
+They are ignored if it is the background. Only the label space knows that, since `other` may also be an object."""
 
 FOLDER = Path(__file__).parent / "label_spaces"
 
@@ -136,13 +141,32 @@ class LabelSpace:
             names |= {name: k for name, k in theirs.items() if names.get(name, IGNORE) == IGNORE}
         return names
 
+    @cached_property
+    def background(self) -> int:
+        """The id of the class that takes the background of labels, by whichever name; 255 if that is ignored."""
+        return self.names.get(BACKGROUND, self.id_of(rest_name(self.classes)))
+
+    def backgrounds_among(self, names: Iterable[str | None]) -> set[str]:
+        """Return the names in a user's mapping that no class has, and that stand for the background."""
+        own = [name for name in names if name and not name.startswith(UNPAINTED)]
+        found, rest = {*filter(is_background, own)}, rest_name([name for name in own if not is_background(name)])
+        if rest and plain(rest) != "unknown" and self.background != IGNORE:  # it may as well mean "cannot tell"
+            found.add(rest)
+        return {name for name in found if plain(name) not in self.names}
+
     def own_table(self, table: Mapping[str, str | None], where: str) -> dict[int, int]:
         """Convert a user's label mapping {"<id>": class name, or null = ignored} to {id: class id, or 255 = ignored}.
 
         Raises a UserError that suggests the nearest class if a name is unknown; `where` names the mapping in it.
         """
-        known, lacking = {}, []
+        known, lacking, backgrounds = {}, [], self.backgrounds_among(table.values())
+        background = None if self.background == IGNORE else self.classes[self.background]
         for key, name in table.items():
+            if name in backgrounds:
+                name = background
+            elif name and name.startswith(UNPAINTED):
+                painted = self.names.get(plain(name.removeprefix(UNPAINTED)), self.background)
+                name = None if painted == self.background else background
             if nameless := NAMELESS.fullmatch(name or ""):
                 k = self.map(np.array([int(nameless[1])], np.uint8), nameless[2], "without a list of classes")[0]
                 name = None if k == IGNORE else self.classes[k]
@@ -279,20 +303,6 @@ class LabelSpace:
                 "`label_spaces` of params.yaml"
             )
         return self.tables[ids]
-
-
-def plain(name: str) -> str:
-    """Normalize a class name by dropping case, spaces and punctuation, in which tools differ.
-
-    Signs that carry meaning stay, so that "CD4+" and "CD4-", or "<5 mm" and ">5 mm", remain two classes. So do
-    combining marks, which are the vowels and tones of Thai and Hindi.
-    """
-    signs = r"(?<=\w)\+|(?<=\w)-$|[<>](?=\s*\d)"
-
-    def kept(match: re.Match[str]) -> str:
-        return match[0] if match[1] or unicodedata.category(match[0]).startswith("M") else ""
-
-    return re.sub(rf"({signs})|[\W_]", kept, unicodedata.normalize("NFKC", name).strip()).casefold()
 
 
 def class_ids(table: Mapping[str, str | None], names: Mapping[str, int], where: str) -> dict[int, int]:

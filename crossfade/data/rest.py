@@ -3,16 +3,32 @@
 import re
 from collections.abc import Sequence
 
-from crossfade.data.label_space import CATCH_ALL_NAMES, plain
+from crossfade.data.spelling import plain
 
-WORDS = (
-    "backgrounds?|bg|bkg|bkgd|backdrop|(the)?rest|(every|any|some)thingelse|else|none|nothing|unknown|noobject|misc|"
-    "miscellaneous|clutter|hintergrund|sonstiges?|anderes?|arri[eè]replan|fond|autres?|fondo|otros?|resto|sfondo|altro|"
-    "fundo|outros?|achtergrond|overige?|bakgrund|bakgrunn|baggrund|tausta|tło|inne|pozadí|háttér|fundal|arkaplan|diğer|"
-    "latarbelakang|lainnya|nền|фон|другое|прочее|φόντο|רקע|خلفية|背景|其他|其它|その他|배경|기타"
+BACKGROUND = "background"
+BACKGROUND_WORDS = (
+    "backgrounds?|bg|bkg|bkgd|backdrop|hintergrund|arri[eè]replan|fond|fondo|sfondo|fundo|achtergrond|bakgrund|"
+    "bakgrunn|baggrund|tausta|tło|pozadí|háttér|fundal|arkaplan|latarbelakang|nền|фон|φόντο|רקע|خلفية|背景|배경"
 )
-"""Matches other usual words for `background`, as `plain` writes them."""
+"""Matches the usual words for `background`, as `plain` writes them."""
+WORDS = (
+    f"{BACKGROUND_WORDS}|(the)?rest|(every|any|some)thingelse|else|none|nothing|unknown|noobject|misc|miscellaneous|"
+    "clutter|sonstiges?|anderes?|autres?|otros?|resto|altro|outros?|overige?|inne|diğer|lainnya|другое|прочее|其他|"
+    "其它|その他|기타"
+)
+"""Also matches the words that may name a class of objects instead."""
 NEGATIONS = "no|non|not|nota|notan|without|kein|keine|nicht|pasde|sans|sin|não|не|非|无"
+
+
+def is_background(name: str) -> bool:
+    """Tell whether a name means the background, whatever the other classes are."""
+    return bool(re.fullmatch(BACKGROUND_WORDS, plain(name)))
+
+
+def rest_name(classes: Sequence[str]) -> str | None:
+    """Return the plainest name that some classes have for their background, if they have one."""
+    names = [*filter(is_background, classes)] or classes
+    return None if (k := rest_class(names)) is None else names[k]
 
 
 def rest_class(classes: Sequence[str]) -> int | None:
@@ -23,5 +39,5 @@ def rest_class(classes: Sequence[str]) -> int | None:
     """
     names = [plain(name) for name in classes]
     negations = [f"({NEGATIONS}){re.escape(name.removesuffix('s'))}s?" for name in names if len(names) == 2]
-    patterns = "background", CATCH_ALL_NAMES.pattern, WORDS, *negations
+    patterns = BACKGROUND, "others?", WORDS, *negations
     return next((k for pattern in patterns for k, name in enumerate(names) if re.fullmatch(pattern, name)), None)

@@ -135,8 +135,9 @@ def target_synonyms(target: Side, space: LabelSpace, file: Path) -> dict[str, st
         return {}
     table = id_table(OwnFolderConfig(root=target.root, **target.section)).labels
     names = json.loads(table) if table.startswith("{") else published_table(table)
+    rest = space.backgrounds_among(names.values())
     others = [name for name in dict.fromkeys(names.values()) if name and plain(name) not in space.names]
-    also = {name: space.synonym(name) for name in others if not NO_CLASS.fullmatch(plain(name))}
+    also = {name: space.synonym(name) for name in others if name not in rest and not NO_CLASS.fullmatch(plain(name))}
     unknown = [name for name, own in also.items() if own is None]
     if unknown:
         raise UserError(
@@ -150,7 +151,7 @@ def inspect_domain(name: str, side: Side) -> DomainSummary:
     """Find the frames and labels of one domain, and read some of them."""
     config = OwnFolderConfig.model_validate({**side.places, "frames": SAMPLED_LABELS, **side.section})
     with error_context(name):
-        files = find_files(config)
+        files = find_files(config.model_copy(update={"splits": {"train": 1.0}}) if name == "source" else config)
         scored = "val"
         has_sequences = not files.images
         if files.images:

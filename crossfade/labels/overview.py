@@ -13,9 +13,11 @@ from crossfade import visualization
 from crossfade.data.checks import check_colors
 from crossfade.data.fonts import drawn_name
 from crossfade.data.images import read_image
-from crossfade.data.label_space import IGNORE, NO_CLASS, OWN, LabelSpace, plain
+from crossfade.data.label_space import IGNORE, NO_CLASS, OWN, UNPAINTED, LabelSpace, plain
+from crossfade.data.rest import is_background
 from crossfade.data.spacing import spread_evenly, spread_irregularly
 from crossfade.errors import UserError, error_context
+from crossfade.labels.classes.class_list import list_in, read_classes
 from crossfade.labels.masks.reader import LabelReader
 from crossfade.labels.matches import Label, counted, short
 from crossfade.labels.subset import frame_size, shown_classes
@@ -118,7 +120,8 @@ def share_without_class(examples: Sequence[Example], reader: LabelReader, space:
     With a label space, only those count that it ignores.
     """
     counts = np.sum([example.counts for example in examples], 0)
-    bare = [k for k in np.flatnonzero(counts).tolist() if NO_CLASS.fullmatch(plain(reader.stored_as(k)))]
+    names = {k: reader.stored_as(k) for k in np.flatnonzero(counts).tolist()}
+    bare = [k for k, name in names.items() if NO_CLASS.fullmatch(plain(name)) or name.startswith(UNPAINTED)]
     bare = [k for k in bare if space is None or space.table(reader.labels)[k] == IGNORE]
     return float(counts[bare].sum() / counts.sum()) if reader.exports or reader.frame_tables.files else 0.0
 
@@ -155,7 +158,7 @@ def mapping_lines(examples: Sequence[Example], reader: LabelReader, space: Label
         meaning = name if plain(stored) == plain(name) else f"{stored} = {name}"
         entries.append(f"{meaning} ({f'{share:.0f}' if share >= 1 else '<1'}%)")
     more = f", and {len(present) - MAX_LISTED_IDS} more" if len(present) > MAX_LISTED_IDS else ""
-    has_background = space.names.get("background", IGNORE) != IGNORE
+    has_background = space.background != IGNORE
     said = [sentence for export in reader.exports for sentence in export.sentences(has_background)]
     said += reader.assumptions
     colors = {reader.stored_as(k): table[k] for k in present.tolist() if reader.stored_as(k).startswith("#")}
@@ -178,9 +181,33 @@ def mapping_lines(examples: Sequence[Example], reader: LabelReader, space: Label
             f"warning: the labels' background ({ignored:.0%} of the pixels) is no class of '{space.name}', so objects "
             "that are wrongly found there are neither trained away nor scored: use a model or classes with `background`"
         )
+    if has_background and counts[table == space.background].any():
+        said += _warn_of_unlisted(reader, space)
     if is_black_and_white(examples, reader, space):
         said.append(f"warning: {white_is_ignored(space)}")
     return said
+
+
+def _warn_of_unlisted(reader: LabelReader, space: LabelSpace) -> list[str]:
+    """Warn of the classes that the labels' own list lacks, and that may therefore be a part of their background."""
+    place, listed = reader.given[0].path.parent, reader.table.listed
+    way = "call the background `unlabeled` in their list" if listed else "give them an ignored id, such as 255"
+    if listed is None and (file := list_in(place) or list_in(place.parent)):
+        with suppress(UserError):
+            listed = read_classes(file)
+    names = [*reader.frame_tables.names] or [entry.name for entry in (listed.classes if listed else ())]
+    if reader.exports:
+        place, way = reader.exports[0].path, "draw boxes around them, which are ignored"
+        names = [name for export in reader.exports for name in export.classes]
+        names += [region.name for export in reader.exports for image in export.images for region in image.rough]
+    known = {space.names.get(plain(reader.table.renamed(name) or "")) for name in names} - {None, space.background}
+    lacking = ", ".join(name for k, name in enumerate(space.classes) if k not in {*known, space.background})
+    if not (known and lacking):
+        return []
+    return [
+        f"warning: the labels in {short(place)} do not list {lacking}, so such things count as background there: if "
+        f"the pictures show any, label them, or {way}"
+    ]
 
 
 def _lines_of_batches(reader: LabelReader, space: LabelSpace) -> Iterator[str]:
@@ -195,7 +222,7 @@ def _lines_of_batches(reader: LabelReader, space: LabelSpace) -> Iterator[str]:
 def _ignored_background(counts: np.ndarray, reader: LabelReader, space: LabelSpace) -> float:
     """Return the fraction of the pixels, by their `counts` (256,), that are named background and yet are ignored."""
     names = json.loads(reader.labels) if reader.labels.startswith("{") else {}
-    ids = [int(k) for k, name in names.items() if plain(name or "") == "background"]
+    ids = [int(k) for k, name in names.items() if is_background(name or "")]
     return float(counts[ids][space.table(reader.labels)[ids] == IGNORE].sum() / counts.sum())
 
 

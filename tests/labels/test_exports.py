@@ -295,6 +295,7 @@ def test_the_sentences_say_what_was_assumed_and_left_out(tmp_path):
     assert export.sentences() == [
         f"{tmp_path} is in the format COCO, and has 1 annotated image with these classes: road.",
         "Pixels without an annotation are ignored. Where regions overlap, the smaller one wins.",
+        "Pixels under boxes, lines and the like are ignored (car: 1).",
         "Left out: bounding boxes: 1.",
     ]
 

@@ -246,7 +246,8 @@ def _match_images(
         return {frame_of[image]: label for image, label in match(images, pictures).items()}
 
     frames = Frames([root], {frame: root / image for image, frame in frame_of.items()})
-    found = match_at(place, labels, assign, frames, id_table(config), required)
+    is_source = config.is_all_for_training and config.train_labels is None
+    found = match_at(place, labels, assign, frames, id_table(config), required, is_source)
     return Matches({images[k].path: label for (_, k), label in sorted(found.labels.items())}, found.notes)
 
 
@@ -323,5 +324,5 @@ def _no_frames_error(root: Path) -> UserError:
 
 
 FOLDER = DatasetSpec(
-    config=OwnFolderConfig, prepare=prepare, inputs=input_paths, version=3, check_classes=check_classes
+    config=OwnFolderConfig, prepare=prepare, inputs=input_paths, version=4, check_classes=check_classes
 )

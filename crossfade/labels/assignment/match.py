@@ -32,6 +32,7 @@ def match_at(
     frames: Frames,
     table: IdTable | None = None,
     required: bool = True,
+    is_finished: bool = False,
 ) -> Matches[Place]:
     """Match frames with the label images at a path or, if these do not match, with a labeling tool's export there.
 
@@ -40,11 +41,12 @@ def match_at(
         pictures: the label images below it.
         table: names the classes of an export that has only numbers.
         required: whether labels that cannot be used are an error. Otherwise they are left out with a note.
+        is_finished: as in `read_annotations`.
     """
     named, problem = _by_name(assign, pictures)
     classes = dict(table.listed.ids()) if table and table.listed else None
     try:
-        if not named and (export := read_annotations(place, classes)) is not None:
+        if not named and (export := read_annotations(place, classes, is_finished)) is not None:
             return _match_export(place, export, assign, frames)
         if not pictures:
             return Matches({})

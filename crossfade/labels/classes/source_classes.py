@@ -8,10 +8,10 @@ from typing import NamedTuple
 import numpy as np
 
 from crossfade.data.label_space import NO_CLASS, plain
+from crossfade.data.rest import BACKGROUND, is_background, rest_name
 from crossfade.errors import UserError
 from crossfade.labels.classes.class_list import ClassList, OwnClass, check_count, find_classes, list_in, read_classes
 from crossfade.labels.exports import EXPORTS, Annotations, read_annotations
-from crossfade.labels.exports.annotations import BACKGROUND
 from crossfade.labels.masks.reader import LabelReader
 from crossfade.labels.matches import short
 from crossfade.labels.overview import MAX_UNANNOTATED_SHARE, Example, read_examples, share_without_class
@@ -83,6 +83,9 @@ def _joined(first: ClassList, second: ClassList) -> ClassList:
     entries, known, ids = [*first.classes], _names(first), dict(first.ids())
     free = (k for k in count() if k not in ids)
     position = {plain(name): k for k, entry in enumerate(entries) for name in (entry.name, *entry.also)}
+    ours, theirs = (rest_name([entry.name for entry in each.classes]) for each in (first, second))
+    if ours and theirs and plain(ours) not in _names(second) and plain(theirs) not in known:
+        position[plain(theirs)] = position[plain(ours)]
     for entry in second.classes:
         names = entry.name, *entry.also
         new = tuple(name for name in names if plain(name) not in known)
@@ -91,19 +94,26 @@ def _joined(first: ClassList, second: ClassList) -> ClassList:
         elif entry.name in new:
             color = None if entry.color in [each.color for each in entries] else entry.color
             entries.append(entry.model_copy(update={"id": next(free), "color": color, "also": new[1:]}))
+    if ours and theirs and rest_name([entry.name for entry in entries]) is None:  # as `no_crack` among three classes
+        k = position[plain(ours)]
+        also = tuple(name for name in (ours, *entries[k].also) if plain(name) != BACKGROUND)
+        entries[k] = entries[k].model_copy(update={"name": BACKGROUND, "also": also})
     check_count(len(entries))
     return validated(ClassList, {"classes": entries, "ignored": first.ignored}, "the joined classes")
 
 
 def _from_export(export: Annotations, file: Path | None, share: float) -> SourceClasses:
     """Take the classes of a list beside an export if it fits, or else the export's own."""
-    listed, where, notes = export.class_list(export.has_background()), export.path, []
+    listed, where, notes = export.class_list(export.has_background() or not export.classes), export.path, []
     if file is not None:
         try:
             listed, where = _covering_list(file, export), file
         except UserError as error:
             notes.append(f"passed over a list of classes, because {error}")
-    if BACKGROUND in _names(listed) or (share <= MAX_UNANNOTATED_SHARE and len(listed.classes) > 1):
+    rest = rest_name([entry.name for entry in listed.classes])
+    is_free = rest is not None and plain(rest) not in map(plain, export.used)  # an outlined `other` is an object
+    has_background = is_free or any(map(is_background, _names(listed)))
+    if has_background or (share <= MAX_UNANNOTATED_SHARE and len(listed.classes) > 1):
         return SourceClasses(listed, where, notes)
     listed = listed.model_copy(update={"classes": (OwnClass(name=BACKGROUND), *listed.classes)})
     return SourceClasses(_numbered(listed), where, [*notes, _assumed_background(share)])

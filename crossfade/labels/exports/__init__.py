@@ -18,23 +18,26 @@ EXPORTS = (".json", ".xml", ".zip")
 """Suffixes of the files that may hold a whole export."""
 
 
-def read_annotations(path: Path, names: Mapping[int, str | None] | None = None) -> Annotations | None:
+def read_annotations(
+    path: Path, names: Mapping[int, str | None] | None = None, is_finished: bool = False
+) -> Annotations | None:
     """Read the export of a labeling tool; return None if the file or folder holds none.
 
     Args:
         path: a file, a zip archive, or a folder, which may hold several exports of one format, unpacked or zipped.
         names: {class number: name} for YOLO labels and Roboflow's masks that come without a list of their classes.
+        is_finished: whether every picture has been worked on, as in a source, so that an empty one is background.
 
     Raises:
         UserError: the export is damaged, or has nothing that can be drawn, as with bounding boxes alone.
     """
     if not (path.is_dir() or (path.is_file() and path.suffix.lower() in EXPORTS)):
         return None
-    tree = Tree(path)
+    tree = Tree(path, is_finished=is_finished)
     found = _read(tree, names)
     if found is None and path.is_dir() and not any(name.lower().endswith(".png") for name in tree.names):
         # If there are PNGs, an archive beside them is only their outdated original.
-        found = _read(Tree(path, archives=True), names)
+        found = _read(Tree(path, archives=True, is_finished=is_finished), names)
     if found is None:
         cvat.refuse_uncorrected(tree)
         return None

@@ -4,6 +4,7 @@ import re
 from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from functools import cached_property
 from pathlib import Path
 from typing import NamedTuple, final
 
@@ -11,6 +12,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from crossfade.data.label_space import IGNORE, plain
+from crossfade.data.rest import BACKGROUND, is_background, rest_name
 from crossfade.data.spacing import spread_evenly
 from crossfade.errors import UserError
 from crossfade.io.files import write_json, write_png
@@ -18,9 +20,9 @@ from crossfade.labels.classes.class_list import ClassList
 from crossfade.labels.exports.corrections import Drawing, Prediction, draw_corrected
 from crossfade.labels.exports.shapes import Region, Size
 from crossfade.labels.exports.tree import PictureFile, Tree, understanding, without_suffix
+from crossfade.labels.exports.unlabeled import ignore_rough, paints_background
 from crossfade.validation import validated
 
-BACKGROUND = "background"
 MAX_IMAGE_PIXELS = 1 << 28
 """Largest number of pixels of an image."""
 SAMPLED_IMAGES = 24
@@ -55,6 +57,7 @@ class AnnotatedImage:
         frame: the name of the picture's video without its suffix, and its index in it, if the export states them.
         from_roboflow: whether the picture went through Roboflow, which resizes pictures by default.
         picture_file: the picture that was annotated, if the export includes it.
+        rough: the boxes, lines and the like, which are not among `regions`.
     """
 
     name: str
@@ -66,6 +69,7 @@ class AnnotatedImage:
     frame: tuple[str, int] | None = None
     from_roboflow: bool = False
     picture_file: PictureFile | None = field(default=None, compare=False, repr=False)
+    rough: tuple[Region, ...] = field(default=(), repr=False)
 
     @property
     def stem(self) -> str:
@@ -79,16 +83,18 @@ class Annotations:
 
     The methods' argument `background` decides about the pixels outside of all regions, and about regions that are
     called "background". If it is true, they belong to the class "background"; otherwise they are ignored.
+    The module `unlabeled` has the exceptions.
 
     Attributes:
         format: the name of the format.
         path: the file or folder that was read.
         classes: the names of the classes, in the tool's order.
         colors: the colors that the tool shows them in, as far as the export states them.
-        images: the images that have at least one region.
+        images: the images that have a region, or are known to show no object.
         overlaps: which region wins where several overlap; None in formats in which they cannot.
         left_out: {what was not read: how often it occurs}.
         videos: the videos that the `frame` of an image may name.
+        warnings: what may be wrong with the annotations.
     """
 
     format: str
@@ -99,6 +105,28 @@ class Annotations:
     overlaps: str | None
     left_out: Mapping[str, int]
     videos: Mapping[str, StatedVideo] = field(default_factory=dict)
+    warnings: tuple[str, ...] = ()
+
+    @cached_property
+    def used(self) -> list[str]:
+        """The classes that have a region."""
+        names = {plain(region.name) for image in self.images for region in image.regions}
+        return [name for name in self.classes if plain(name) in names]
+
+    @cached_property
+    def painted_rest(self) -> str | None:
+        """The class with regions that by its name may be the background."""
+        return rest_name(self.used)
+
+    @cached_property
+    def _is_mostly_painted(self) -> bool:
+        """Whether at least half of the images paint the background, so that the others are taken for partial, too."""
+        sample = spread_evenly([image for image in self.images if image.size and image.regions], SAMPLED_IMAGES)
+        return 2 * sum(self._paints_background(image, None) for image in sample) >= len(sample) > 0
+
+    def _paints_background(self, image: AnnotatedImage, size: Size | None) -> bool:
+        with understanding(f"the annotation of {image.name} in {image.where}", self.format):
+            return paints_background(image.regions, self.painted_rest, _resolve_size(image, size))
 
     def has_background(self) -> bool:
         """Return whether the export lists a class "background"."""
@@ -112,27 +140,42 @@ class Annotations:
         entries = [{"name": name, "color": colors.get(name)} for name in names]
         return validated(ClassList, {"classes": entries}, str(self.path))
 
-    def draw(self, image: AnnotatedImage, size: Size | None = None, background: bool = False) -> NDArray[np.uint8]:
+    def draw(
+        self, image: AnnotatedImage, size: Size | None = None, background: bool = False, unpainted: int | None = None
+    ) -> NDArray[np.uint8]:
         """Draw a label image, (H, W) uint8, with the ids of `class_list` and 255 for ignored pixels.
 
         `size` is the (H, W) of the picture. Raises a UserError if the export states another size, if neither is known,
-        or if a region is damaged.
+        or if a region is damaged. `unpainted` is the id of what is left where `painted_rest` is painted.
         """
-        return self._draw(image, size, background).label
+        if unpainted is None and is_background(self.painted_rest or ""):
+            unpainted = IGNORE
+        return self._draw(image, size, background, unpainted).label
 
-    def _draw(self, image: AnnotatedImage, size: Size | None, background: bool) -> Drawing:
+    def _draw(
+        self, image: AnnotatedImage, size: Size | None, background: bool, unpainted: int | None = None
+    ) -> Drawing:
         size = _resolve_size(image, size)
         ids = {plain(name): k for k, name in enumerate(self._names(background))}
+
+        def id_of(name: str) -> int:
+            return ids.get(plain(name), IGNORE)
+
+        if unpainted is None or not (self._is_mostly_painted or self._paints_background(image, size)):
+            unpainted = id_of(BACKGROUND)
         with understanding(f"the annotation of {image.name} in {image.where}", self.format):
             regions = list(image.regions)
             if self.overlaps == SMALLER_ON_TOP:  # shapes are computed twice, so that only one is in memory at a time
                 regions.sort(key=lambda region: -np.count_nonzero(region.shape(size).mask))
-            label = np.full(size, ids.get(BACKGROUND, IGNORE), np.uint8)
+            drawn = Drawing(np.full(size, unpainted, np.uint8), 0, None)
             if self._may_be_corrected(image):
-                return draw_corrected(regions, image.predictions, label, lambda name: ids.get(plain(name), IGNORE))
-            for region in regions:
-                region.shape(size).paint(label, ids.get(plain(region.name), IGNORE))
-        return Drawing(label, 0, None)
+                drawn = draw_corrected(regions, image.predictions, drawn.label, id_of)
+            else:
+                for region in regions:
+                    region.shape(size).paint(drawn.label, id_of(region.name))
+            if image.rough:
+                ignore_rough(drawn.label, image.rough, regions, id_of)
+        return drawn
 
     def _may_be_corrected(self, image: AnnotatedImage) -> bool:
         is_told = bool(image.predictions) or self.overlaps != SMALLER_ON_TOP  # such formats record no edits
@@ -153,17 +196,24 @@ class Annotations:
 
     def sentences(self, background: bool = False) -> list[str]:
         """Return notes for the user on what was read, what was assumed, and what was left out."""
-        used = {plain(region.name) for image in self.images for region in image.regions}
-        names = ", ".join(name for name in self.classes if plain(name) in used)
+        names = ", ".join(self.used) or "none"
         count = f"{len(self.images)} annotated image{'s' * (len(self.images) != 1)}"
-        rest = f"belong to the class '{BACKGROUND}'" if background else "are ignored"
+        rest = "are background" if background else "are ignored"
+        if background and (painted := self.painted_rest):
+            where = "in all images, since" if self._is_mostly_painted else "only in images in which"
+            rest = f"are ignored {where} '{painted}' is painted outside of objects"
+            rest += "" if is_background(painted) else ", unless another class is the background"
         lines = [f"{self.path} is in the format {self.format}, and has {count} with these classes: {names}."]
         lines.append(f"Pixels without an annotation {rest}.")
         if self.overlaps:
             lines[-1] += f" Where regions overlap, {self.overlaps}."
+        if empty := [image.name for image in self.images if not image.regions]:
+            lines.append(f"Images without an object, taken for finished: {len(empty)}, first {empty[0]}.")
+        if rough := Counter(region.name or "no class" for image in self.images for region in image.rough):
+            lines.append(f"Pixels under boxes, lines and the like are ignored ({_format_counts(rough)}).")
         if self.left_out:
             lines.append(f"Left out: {_format_counts(self.left_out)}.")
-        return lines + self._describe_corrections()
+        return lines + [f"warning: {each}" for each in self.warnings] + self._describe_corrections()
 
     def _describe_corrections(self) -> list[str]:
         """Say which predictions the masks were compared with, and how many pixels stay undecided."""
@@ -206,6 +256,7 @@ class Collector:
         self.tree, self.format, self.overlaps, self.search = tree, format_, overlaps, search
         self.left_out: Counter[str] = Counter()
         self.videos: dict[str, StatedVideo] = {}
+        self.warnings: list[str] = []
         self._classes: dict[str, str] = {}
         self._colors: dict[str, Color] = {}
         self._images: dict[str, AnnotatedImage] = {}
@@ -226,13 +277,16 @@ class Collector:
         predictions: Sequence[Prediction] = (),
         frame: tuple[str, int] | None = None,
         embedded: PictureFile | None = None,
+        is_finished: bool = False,
     ) -> None:
         """Add the regions that `file` has for the image `name`; `original` is its name before the tool renamed it.
 
-        An image without regions is left out, because tools also list the images that nobody has worked on.
+        An empty image is left out unless it `is_finished`, because tools also list those that nobody has worked on.
         `embedded` is the picture, if `file` itself holds it.
         """
-        if not regions:
+        rough = tuple(region for region in regions if region.is_rough)
+        regions = [region for region in regions if not region.is_rough]
+        if not regions and (rough or not (is_finished or self.tree.is_finished)):
             self.left_out["images without a polygon or mask"] += 1
             return
         for region in regions:
@@ -242,21 +296,23 @@ class Collector:
         if picture is not None:  # its folders tell train/1.jpg from val/1.jpg
             known = _relative(f"{picture.rpartition('/')[0]}/{known.rpartition('/')[2]}")
         key = without_suffix(known)
-        if key in self._images:
+        if key in self._images and not regions:
+            return
+        if key in self._images and self._images[key].regions:
             raise UserError(
                 f"{known} is annotated twice, in {self._images[key].where} and in {self.tree.where(file)}: remove one "
                 "of the two annotations, or name a single file"
             )
         source = embedded if picture is None else self.tree.picture_file(picture)
-        from_roboflow = bool(ROBOFLOW_ENDING.search(known))
+        where, from_roboflow = self.tree.where(file), bool(ROBOFLOW_ENDING.search(known))
         self._images[key] = AnnotatedImage(
-            known, size, (*regions,), self.tree.where(file), picture, (*predictions,), frame, from_roboflow, source
+            known, size, (*regions,), where, picture, (*predictions,), frame, from_roboflow, source, rough
         )
 
     def result(self) -> Annotations:
         """Return the collected `Annotations`; raises UserError if they have no regions, or too many classes."""
         path = self.tree.path
-        if not self._images:
+        if not self._images or (self.left_out and not any(image.regions for image in self._images.values())):
             raise UserError(
                 f"{path} is in the format {self.format}, but has no polygons or masks "
                 f"({_format_counts(self.left_out) or 'it is empty'}): label the images with polygons or a brush, "
@@ -267,8 +323,8 @@ class Collector:
                 f"{path} has {len(self._classes)} classes: merge or remove some, so that at most 254 remain"
             )
         classes, images = tuple(self._classes.values()), _strip_roboflow_suffixes(list(self._images.values()))
-        left_out = dict(self.left_out)
-        return Annotations(self.format, path, classes, self._colors, images, self.overlaps, left_out, self.videos)
+        details = dict(self.left_out), self.videos, (*self.warnings,)
+        return Annotations(self.format, path, classes, self._colors, images, self.overlaps, *details)
 
 
 def parse_color(text: object) -> Color | None:

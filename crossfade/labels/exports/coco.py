@@ -5,7 +5,7 @@ from typing import Any
 
 from crossfade.labels.exports.annotations import SMALLER_ON_TOP, Annotations, Collector, stated_size
 from crossfade.labels.exports.label_studio import original_names
-from crossfade.labels.exports.shapes import Origin, Patch, Region, Shape, Size, from_runs, polygon
+from crossfade.labels.exports.shapes import Origin, Patch, Region, Shape, Size, box, from_runs, polygon
 from crossfade.labels.exports.tree import Tree, understanding
 
 
@@ -27,11 +27,15 @@ def _read_file(content: dict[str, Any], file: str, found: Collector) -> None:
         return
     names = {category["id"]: str(category["name"]) for category in content["categories"]}
     regions: dict[Any, list[Region]] = defaultdict(list)
+    rough: dict[Any, list[Region]] = defaultdict(list)
     for annotation in content["annotations"]:
         if "segments_info" in annotation:
             found.left_out["panoptic annotations, whose regions are in other files"] += 1
         elif not annotation.get("segmentation"):
             found.left_out["bounding boxes"] += 1
+            shape = polygon(box(*annotation["bbox"][:4]) if annotation.get("bbox") else [])
+            name = names.get(annotation.get("category_id"), "")
+            rough[annotation["image_id"]].append(Region(name, shape, is_rough=True))
         elif annotation["category_id"] not in names:
             raise ValueError(f"the category {annotation['category_id']!r} of an annotation is not in `categories`")
         else:
@@ -47,7 +51,7 @@ def _read_file(content: dict[str, Any], file: str, found: Collector) -> None:
     originals = original_names(stated) if "Label Studio" in str(content.get("info")) else stated
     for image, name, original in zip(content["images"], stated, originals, strict=True):
         size = stated_size(image.get("height"), image.get("width"))
-        found.add_image(name, size, regions.pop(image["id"], []), file, original)
+        found.add_image(name, size, regions.pop(image["id"], []) + rough[image["id"]], file, original)
     if regions:
         raise ValueError(f"the image {next(iter(regions))!r} of an annotation is not in `images`")
 

@@ -13,7 +13,19 @@ from crossfade.errors import UserError
 from crossfade.labels.exports.annotations import MAX_IMAGE_PIXELS, Annotations, Collector, parse_color, stated_size
 from crossfade.labels.exports.corrections import Prediction
 from crossfade.labels.exports.cvat_videos import FRAME, Video, videos_of
-from crossfade.labels.exports.shapes import Origin, Patch, Region, Shape, ellipse, from_runs, polygon, to_runs
+from crossfade.labels.exports.shapes import (
+    Origin,
+    Patch,
+    Region,
+    Shape,
+    box,
+    box_around,
+    ellipse,
+    from_runs,
+    line,
+    polygon,
+    to_runs,
+)
 from crossfade.labels.exports.tree import Tree, understanding, without_suffix
 
 FORMAT = "CVAT XML"
@@ -105,6 +117,9 @@ def _uncorrected(tree: Tree) -> list[str]:
 def _read_images(root: Element, file: str, videos: Mapping[str | None, Video], found: Collector) -> None:
     """Add the annotated pictures of a "CVAT for images" file to `found`; they may be frames of videos."""
     is_assisted = any(shape.get("source") in (*_UNTOUCHED, "semi-auto") for shape in root.iterfind("image/*"))
+    ending = [image for image in root.findall("image")[-3:] if FRAME.fullmatch(image.attrib["name"]) and len(image)]
+    if len(ending) == 3 and len({str([shape.attrib for shape in image]) for image in ending}) == 1:
+        found.warnings.append("the last frames have the same shapes: if a track was not ended, end it and export again")
     for image in root.iterfind("image"):
         regions = _regions(
             [(shape.attrib["label"], shape) for shape in image if shape.tag != "tag"], found, is_assisted
@@ -123,9 +138,12 @@ def _read_images(root: Element, file: str, videos: Mapping[str | None, Video], f
 def _read_tracks(root: Element, file: str, videos: Mapping[str | None, Video], found: Collector) -> None:
     """Add the annotated frames of a "CVAT for video" file to `found`.
 
-    CVAT writes a track's shape for every frame, including the interpolated ones.
+    CVAT writes a track's shape for every frame, including the interpolated ones. It repeats the last one of a track
+    that was not ended, so the frames after a video's last key frame are left out.
     """
     frames: dict[tuple[Video, int], list[tuple[str, Element]]] = defaultdict(list)
+    last_key: dict[Video, int] = defaultdict(int)
+    repeated: list[tuple[Video, int, str]] = []
     for track in root.iterfind("track"):
         video = videos.get(track.get("task_id"), videos.get(None))
         if video is None or (not video.name and None not in videos):
@@ -133,9 +151,19 @@ def _read_tracks(root: Element, file: str, videos: Mapping[str | None, Video], f
                 f"{found.tree.where(file)} has the tracks of several tasks, and does not name the video of each: "
                 "export each task on its own"
             )
-        for shape in track:
-            if shape.get("outside") != "1":
-                frames[video, int(shape.attrib["frame"]) - video.offset].append((track.attrib["label"], shape))
+        shapes = {int(shape.attrib["frame"]) - video.offset: shape for shape in track}
+        shown = [k for k in shapes if shapes[k].get("outside") != "1"]
+        for k in shown:
+            frames[video, k].append((track.attrib["label"], shapes[k]))
+        end = max(shown, default=0)
+        last = min(end, max((k for k in shapes if shapes[k].get("keyframe") != "0"), default=end))
+        last_key[video] = max(last_key[video], last)
+        if last < end:
+            repeated.append((video, last, track.attrib["label"]))
+    if running := [f"{name} from frame {k}" for video, k, name in repeated if k < last_key[video]]:
+        found.warnings.append(
+            f"tracks stand still after their last key frame ({', '.join(running[:5])}): if the things move, end them"
+        )
     # The frame numbers of a task of images are positions in the task.
     if frames and None in videos and root.findtext("meta//mode") == "annotation":
         raise UserError(
@@ -143,6 +171,9 @@ def _read_tracks(root: Element, file: str, videos: Mapping[str | None, Video], f
             'names: export it as "CVAT for images 1.1"'
         )
     for video, k in sorted(frames, key=lambda key: (key[0].name, key[1])):
+        if k > last_key[video]:
+            found.left_out["frames after the last key frame, in which tracks only run on"] += 1
+            continue
         name, regions = f"{video.name or 'frame'}_{k:06d}", _regions(frames[video, k], found)
         found.add_image(name, video.size, regions, file, frame=(video.name, k) if video.name else None)
 
@@ -162,14 +193,32 @@ def _regions(shapes: Sequence[tuple[str, Element]], found: Collector, is_assiste
     for name, element in shapes:
         if (shape := _shape(element.tag, element.attrib)) is None:
             found.left_out[_NOT_DRAWN.get(element.tag, element.tag)] += 1
+            regions += [Region(name, each, is_rough=True) for each in _rough_shapes(element)]
         else:
             regions.append(Region(name, shape, origin(name, element), int(element.get("z_order", 0))))
     return sorted(regions, key=lambda region: region.layer)
 
 
+def _points(text: str) -> list[float]:
+    return [float(number) for number in text.replace(";", ",").split(",") if number]
+
+
+def _rough_shapes(element: Element) -> list[Shape]:
+    values = element.attrib
+    if element.tag == "box":
+        left, top, right, bottom = (float(values[key]) for key in ("xtl", "ytl", "xbr", "ybr"))
+        return [polygon(box(left, top, right - left, bottom - top, float(values.get("rotation", 0))))]
+    if element.tag == "cuboid":
+        return [box_around([(float(values[x]), float(values[f"y{x[1:]}"])) for x in values if x.startswith("x")])]
+    if element.tag == "points":
+        return [line(_points(point)) for point in values["points"].split(";")]
+    points = _points(";".join(each.get("points", "") for each in element.iter()))
+    return [line(points) if element.tag == "polyline" else box_around(points)]
+
+
 def _shape(kind: str, values: Mapping[str, str]) -> Shape | None:
     if kind == "polygon":
-        return polygon([float(number) for number in values["points"].replace(";", ",").split(",")])
+        return polygon(_points(values["points"]))
     if kind == "ellipse":
         x, y, radius_x, radius_y = (float(values[key]) for key in ("cx", "cy", "rx", "ry"))
         return ellipse(x, y, radius_x, radius_y, float(values.get("rotation", 0)))

@@ -15,13 +15,13 @@ from crossfade.errors import UserError
 from crossfade.labels.exports import brush
 from crossfade.labels.exports.annotations import Annotations, Collector, stated_size
 from crossfade.labels.exports.corrections import Prediction
-from crossfade.labels.exports.shapes import Origin, Patch, Region, Shape, Size, ellipse, polygon
+from crossfade.labels.exports.shapes import Origin, Patch, Region, Shape, Size, box, ellipse, line, polygon
 from crossfade.labels.exports.tree import PICTURES, Tree, understanding
 
 FORMAT = "Label Studio JSON"
 OVERLAPS = "a correction overrides a prediction, and otherwise the later region wins"
 _ORIGINS: Mapping[str, Origin] = {"prediction": "predicted", "prediction-changed": "edited", "manual": "drawn"}
-_CLASS_KEYS = ("brushlabels", "polygonlabels", "ellipselabels", "labels")
+_CLASS_KEYS = ("brushlabels", "polygonlabels", "ellipselabels", "rectanglelabels", "keypointlabels", "labels")
 _TYPICAL_KEYS = b"completed_by|was_cancelled|annotator|from_name|original_width|brushlabels|polygonlabels"
 _UPLOAD_PREFIX = re.compile(r"^[0-9a-f]{8}-")
 _CACHE_PREFIX = re.compile(r"^[0-9a-f]{8}__")
@@ -116,9 +116,10 @@ def _read_task(task: dict[str, Any], file: str, found: Collector) -> None:
     for each in (chosen.get("prediction"), *(task.get("predictions") or ())):
         if isinstance(each, dict) and each.get("result"):  # some versions export only the number of a prediction
             masks, stated = _regions(each["result"], Counter())
-            predictions.append(Prediction(stated, tuple(masks), found.tree.where(file)))
+            exact = tuple(mask for mask in masks if not mask.is_rough)
+            predictions.append(Prediction(stated, exact, found.tree.where(file)))
     name, original = _image_names(task)
-    found.add_image(name, size, regions, file, original, predictions)
+    found.add_image(name, size, regions, file, original, predictions, is_finished=True)
 
 
 def _regions(results: Sequence[dict[str, Any]], left_out: Counter[str]) -> tuple[list[Region], Size | None]:
@@ -134,8 +135,10 @@ def _regions(results: Sequence[dict[str, Any]], left_out: Counter[str]) -> tuple
         name, shape = next((str(value[key][0]) for key in _CLASS_KEYS if value.get(key)), None), _shape(value, size)
         if shape is None:
             left_out["bounding boxes" if "height" in value else "regions of other tools"] += 1
+            regions.append(Region(name or "", _rough_shape(value, size), is_rough=True))
         elif name is None:
             left_out["regions without a class"] += 1
+            regions.append(Region("", shape, is_rough=True))
         else:
             unstated: Origin = "unknown" if "rle" in value else "drawn"  # JSON-MIN has no origins
             regions.append(Region(name, shape, _ORIGINS.get(value.get("origin", ""), unstated)))
@@ -154,6 +157,15 @@ def _shape(value: dict[str, Any], size: Size | None) -> Shape | None:
         y, radius_y = (value[key] * size[0] / 100 for key in ("y", "radiusY"))
         return ellipse(x, y, radius_x, radius_y, value.get("rotation", 0))
     return None
+
+
+def _rough_shape(value: dict[str, Any], size: Size | None) -> Shape:
+    """Read a rectangle or a key point. What another tool has marked may be anywhere in the picture."""
+    if size is None or "x" not in value:
+        return polygon(box(0, 0, 1, 1), relative=True)
+    x, width = (value.get(key, 0) * size[1] / 100 for key in ("x", "width"))
+    y, height = (value.get(key, 0) * size[0] / 100 for key in ("y", "height"))
+    return polygon(box(x, y, width, height, value.get("rotation", 0), pivot=0)) if height else line([x, y])
 
 
 def _image_names(task: dict[str, Any]) -> tuple[str, str]:

@@ -10,7 +10,7 @@ import numpy as np
 from PIL import Image
 
 from crossfade.labels.exports.annotations import Annotations, Collector, stated_size
-from crossfade.labels.exports.shapes import Patch, Region, Shape, ellipse, polygon
+from crossfade.labels.exports.shapes import Patch, Region, Shape, box_around, ellipse, line, polygon
 from crossfade.labels.exports.tree import PictureFile, Tree, understanding
 
 
@@ -28,12 +28,16 @@ def read(tree: Tree) -> Annotations | None:
                 kind = entry.get("shape_type") or "polygon"
                 if (shape := _shape(kind, entry)) is None:
                     found.left_out["bounding boxes" if kind == "rectangle" else f"shapes of the type {kind}"] += 1
+                    rough = line if kind.startswith(("line", "point")) else box_around
+                    regions.append(Region(str(entry.get("label", "")), rough(entry["points"]), is_rough=True))
                 else:
                     regions.append(Region(str(entry["label"]), shape))
             size = stated_size(content.get("imageHeight"), content.get("imageWidth"))
         picture = PictureFile(f"the picture in {tree.where(file)}", partial(_read_picture, tree, file))
         name = file[: -len(".json")]  # `imagePath` is outdated once files are renamed
-        found.add_image(name, size, regions, file, embedded=picture if content.get("imageData") else None)
+        found.add_image(
+            name, size, regions, file, embedded=picture if content.get("imageData") else None, is_finished=True
+        )
     return found.result() if any_file else None
 
 

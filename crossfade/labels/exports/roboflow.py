@@ -7,9 +7,10 @@ import numpy as np
 from numpy.typing import NDArray
 
 from crossfade.data.label_space import plain
+from crossfade.data.rest import BACKGROUND
 from crossfade.errors import UserError
 from crossfade.labels.classes.formats.text import from_text
-from crossfade.labels.exports.annotations import BACKGROUND, ROBOFLOW_ENDING, Annotations, Collector
+from crossfade.labels.exports.annotations import ROBOFLOW_ENDING, Annotations, Collector
 from crossfade.labels.exports.shapes import Region
 from crossfade.labels.exports.tree import Tree
 from crossfade.labels.exports.voc import open_mask, pixels_of

@@ -4,11 +4,14 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Any, Literal
 
+import cv2
 import numpy as np
 from numpy.typing import ArrayLike, NDArray
 
 Size = tuple[int, int]
 """(height, width) in pixels."""
+LINE_WIDTH, MIN_LINE_PIXELS = 0.02, 9
+"""The assumed width of what a line or a point marks: a fraction of the image's longer side, and its minimum."""
 
 
 @dataclass(frozen=True)
@@ -35,12 +38,16 @@ Origin = Literal["drawn", "predicted", "edited", "unknown"]
 
 @dataclass(frozen=True)
 class Region:
-    """A part of an image, and the name of its class. A region of a higher `layer` covers those of lower ones."""
+    """A part of an image, and the name of its class. A region of a higher `layer` covers those of lower ones.
+
+    A rough region, such as a box or a line, says that something is there, but not which of its pixels that covers.
+    """
 
     name: str
     shape: Shape
     origin: Origin = "drawn"
     layer: int = 0
+    is_rough: bool = False
 
     def pixels(self, size: Size) -> NDArray[np.bool_]:
         """Return the mask of the region in a whole image of `size`."""
@@ -71,6 +78,30 @@ def ellipse(x: float, y: float, radius_x: float, radius_y: float, degrees: float
     angles = np.linspace(0, 2 * np.pi, 180, endpoint=False)
     outline = (radius_x * np.cos(angles) + 1j * radius_y * np.sin(angles)) * np.exp(1j * np.radians(degrees))
     return polygon(np.stack([x + outline.real, y + outline.imag], axis=1))
+
+
+def box(x: float, y: float, width: float, height: float, degrees: float = 0.0, pivot: float = 0.5) -> NDArray[Any]:
+    """Return the corners (4, 2) of a rectangle, rotated clockwise around its center, or with `pivot` 0 its top left."""
+    corners, center = np.array([0, width, width + 1j * height, 1j * height]), pivot * (width + 1j * height)
+    turned = (corners - center) * np.exp(1j * np.radians(degrees)) + center
+    return np.stack([x + turned.real, y + turned.imag], axis=1)
+
+
+def box_around(points: ArrayLike) -> Shape:
+    """Make the shape of the upright rectangle around points, which are given as for `polygon`."""
+    corners = np.asarray(points, np.float64).reshape(-1, 2)
+    return polygon(box(*corners.min(0), *np.ptp(corners, axis=0)) if len(corners) else corners)
+
+
+def line(points: ArrayLike) -> Shape:
+    """Make the shape of a band along a line, or of a dot around a single point."""
+    corners = np.asarray(points, np.float64).reshape(-1, 2).astype(np.int32).repeat(2, axis=0)
+
+    def draw(size: Size) -> Patch:
+        width = max(MIN_LINE_PIXELS, round(LINE_WIDTH * max(size)))
+        return Patch(cv2.polylines(np.zeros(size, np.uint8), [corners], False, (1,), width) > 0)
+
+    return draw
 
 
 def _fill_polygon(corners: NDArray[np.float64], size: Size) -> Patch:

@@ -43,11 +43,13 @@ class PictureFile(NamedTuple):
 class Tree:
     """The files at a path. `names` lists them relative to it, with slashes, sorted and without hidden ones."""
 
-    def __init__(self, path: Path, archives: bool = False) -> None:
+    def __init__(self, path: Path, archives: bool = False, is_finished: bool = False) -> None:
         """List the files; UserError if an archive is damaged.
 
         With `archives`, the files are the members of the zip archives that lie directly in the folder `path`.
+        `is_finished` says that somebody has worked on every picture that they list.
         """
+        self.is_finished = is_finished
         self.path, self.root = path, path if path.is_dir() else path.parent
         self._members: dict[str, tuple[zipfile.ZipFile, str]] = {}
         if archives:

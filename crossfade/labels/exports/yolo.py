@@ -13,7 +13,7 @@ from crossfade.io.text import read_text
 from crossfade.labels.classes.formats.text import from_text
 from crossfade.labels.exports.annotations import SMALLER_ON_TOP, Annotations, Collector
 from crossfade.labels.exports.label_studio import original_names
-from crossfade.labels.exports.shapes import Region, polygon
+from crossfade.labels.exports.shapes import Region, box, polygon
 from crossfade.labels.exports.tree import Tree, understanding
 
 _FIRST_LINE = rb"\A\s*\d+(?:\.0*)?(?:[ \t]+-?[01](?:\.\d*)?(?:[eE]-?\d+)?(?=\s|\Z)){4}"
@@ -26,6 +26,9 @@ def read(tree: Tree, names: Mapping[int, str | None] | None) -> Annotations | No
     `names`, {class number: name}, is used if the export has no class list.
     """
     recognized = tree.matching(".txt", _FIRST_LINE)
+    paired = (file for file in tree.names if file.endswith(".txt") and tree.picture_at(_image_path(file)))
+    if recognized or "data.yaml" in tree.names:  # a whole folder may show no object
+        recognized += [file for file in {*paired} - {*recognized} if _is_among_labels(file) and not tree.read(file)]
     if not recognized:
         return None
     folders, labels = {file.rpartition("/")[0] for file in recognized}, set(recognized)
@@ -48,10 +51,12 @@ def read(tree: Tree, names: Mapping[int, str | None] | None) -> Annotations | No
             found.add_class(name)
     stated = [_image_path(file) for file in files]
     from_label_studio = any(name == "notes.json" and "Label Studio" in text for name, _, text in beside)
+    # CVAT, whose exports have this list, also writes a file for each untouched picture.
+    is_finished = not any(file.rpartition("/")[2].lower() == "train.txt" for file in tree.names)
     for file, name, original in zip(
         files, stated, original_names(stated) if from_label_studio else stated, strict=True
     ):
-        found.add_image(name, None, list(_regions(file, names, found)), file, original)
+        found.add_image(name, None, list(_regions(file, names, found)), file, original, is_finished=is_finished)
     return found.result()
 
 
@@ -74,12 +79,16 @@ def _regions(file: str, names: Mapping[int, str | None], found: Collector) -> It
                 raise ValueError(f"the class {values[0]:g} is not in the list of {len(names)} classes")
             if len(values) in (5, 6):  # the sixth is a confidence
                 found.left_out["bounding boxes"] += 1
+                x, y, width, height = values[1:5]
+                shape = polygon(box(x - width / 2, y - height / 2, width, height), relative=True)
+                yield Region(names[int(values[0])] or "", shape, is_rough=True)
             elif not all(-0.5 <= value <= 1.5 for value in values[1:]):
                 raise ValueError("the coordinates are not fractions of the image's size")
             elif len(values) < 7:
                 raise ValueError("a polygon needs three corners")
             elif (name := names[int(values[0])]) is None:
                 found.left_out["polygons of ignored classes"] += 1
+                yield Region("", polygon(values[1:], relative=True), is_rough=True)
             else:
                 yield Region(name, polygon(values[1:], relative=True))
 

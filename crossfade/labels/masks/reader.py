@@ -9,8 +9,9 @@ from typing import final
 import numpy as np
 
 from crossfade.data.images import image_orientation, image_size, read_image
-from crossfade.data.label_space import IGNORE, NEAR_COLOR, NO_CLASS, plain
+from crossfade.data.label_space import IGNORE, NEAR_COLOR, NO_CLASS, UNPAINTED, plain
 from crossfade.data.orientation import UPRIGHT, is_sideways, upright
+from crossfade.data.rest import BACKGROUND
 from crossfade.data.spacing import spread_evenly, spread_irregularly
 from crossfade.errors import UserError
 from crossfade.labels.batches import by_batch
@@ -63,7 +64,8 @@ class LabelReader:
         self.exports = [*{id(export): export for export, _ in annotations}.values()]
         used = [region.name for _, image in annotations for region in image.regions]
         # Pixels outside all regions are background, which is ignored unless the label space has such a class.
-        used += ["background"] if used else []
+        used += [BACKGROUND] if annotations else []
+        used += [UNPAINTED + export.painted_rest for export in self.exports if export.painted_rest]
         self.frame_tables = FrameTables(() if annotations or self.batches else self._labels)
         used += self.frame_tables.names
         if len({*map(plain, self.frame_tables.names)}) >= IGNORE:
@@ -236,10 +238,12 @@ class LabelReader:
         if label.annotation is not None:
             export, image = label.annotation
             names = [entry.name for entry in export.class_list(background=True).classes]
+            unpainted = len(names) if export.painted_rest else None
+            names.append(f"{UNPAINTED}{export.painted_rest}")
             known = {plain(name): k for name, k in self._ids.items()}
             lookup = np.full(256, IGNORE, np.uint8)
             lookup[: len(names)] = [known.get(plain(name), IGNORE) for name in names]
-            return np.asarray(lookup[export.draw(image, annotated_size(label) or size, background=True)])
+            return np.asarray(lookup[export.draw(image, annotated_size(label) or size, True, unpainted)])
         if self.frame_tables.files:
             return self._decode_by_table(label.path)
         format_, mode, _ = read_header(label.path)
