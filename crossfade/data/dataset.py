@@ -243,7 +243,7 @@ class ClipDataset(Dataset[Clip]):
         usable = [k for k, frame in enumerate(video.frames) if frame.label is not None or not self.labels]
         if self.offsets == (0,):
             return usable
-        known = self._reader.known(v)
+        known = self._known(v)
         whole = [k for k in usable if all(self._reachable(k + o, k, known, video) for o in self.offsets)]
         return whole or usable
 
@@ -280,9 +280,13 @@ class ClipDataset(Dataset[Clip]):
 
     def _frames(self, v: int, now: int) -> list[int]:
         """List the frame indices of the clip whose newest frame is `now`, oldest first."""
-        video, known = self.videos[v], self._reader.known(v)
+        video, known = self.videos[v], self._known(v)
         back = [frame for frame in range(now + min(self.offsets), now + 1) if self._reachable(frame, now, known, video)]
         return [min(frame for frame in back if frame >= now + offset) for offset in self.offsets]
+
+    def _known(self, v: int) -> frozenset[tuple[int, int]]:
+        """Return the frame pairs with optical flow, if any is read; otherwise the video needs no archive."""
+        return self._reader.known(v) if self.pairs else frozenset()
 
     def _reachable(self, frame: int, now: int, known: frozenset[tuple[int, int]], video: Video) -> bool:
         """Return whether `frame` exists and, if optical flow is needed, is linked to the frame `now` by optical flow.

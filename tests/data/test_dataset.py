@@ -238,3 +238,11 @@ def test_frames_of_another_aspect_ratio_keep_their_shapes():
     assert fitted_size((1080, 1920), (288, 384)) == (256, 448)
     assert fitted_size((128, 416), (288, 384)) == (192, 608)
     assert fitted_size((1920, 1080), (288, 384)) == (448, 256)
+
+
+def test_clips_without_optical_flow_need_no_archive(domain, tmp_path):
+    domain = replace(domain, optical_flow=tmp_path / "none")
+    for offsets in ((0,), (-1, 0)):
+        assert ClipDataset(domain, offsets)[0].frames.shape[1] == len(offsets)
+    with pytest.raises(UserError, match="is missing"):
+        ClipDataset(domain, **PAIR)
