@@ -1,9 +1,13 @@
 """Photos are told from label images by their pixels, and labels from other files by their endings."""
 
+import cv2
 import numpy as np
 import pytest
 
 from crossfade.data.folders import labels_of, match_labels
+from crossfade.datasets.folder.config import OwnFolderConfig
+from crossfade.datasets.folder.index import find_files
+from crossfade.datasets.footage.files import open_videos
 from crossfade.errors import UserError
 from crossfade.io.files import write_png
 from crossfade.labels.pictures.content import content_of, masks_among
@@ -17,6 +21,8 @@ MASK = np.repeat(np.array([[0, 1, 7, 1]], np.uint8), 24, 0).repeat(8, 1)
     [
         (PHOTO, "photo"),
         (PHOTO[..., 0], "photo"),
+        (np.pad(PHOTO[:10, :10, 0], 90), "photo"),
+        (cv2.circle(np.zeros((200, 200), np.uint8), (90, 90), 40, 255, 1, cv2.LINE_AA), "mask"),
         (MASK, "mask"),
         (np.dstack([MASK, 0 * MASK, 0 * MASK]), "mask"),
         (np.tile(np.abs(np.arange(512) // 8 % 12 - 6), (24, 1)).astype(np.uint8), "unclear"),  # a night
@@ -31,7 +37,7 @@ def test_what_a_picture_shows(tmp_path, pixels, content):
 
 @pytest.mark.parametrize(
     "photo, mask",
-    [("img_0_0_17000{:02d}", "img_0_5_17000{:02d}9"), ("a{}", "b{}"), ("{}0", "{}5"), ("1{:02d}", "2{:02d}")],
+    [("img_0_0_17000{:02d}", "img_0_5_17000{:02d}9"), ("a{}", "b{}"), ("{}0", "{}5")],
 )
 def test_masks_between_photos_are_found(tmp_path, photo, mask):
     files = {tmp_path / f"{name.format(k)}.png": name == mask for name in (photo, mask) for k in range(20)}
@@ -54,3 +60,31 @@ def test_a_foreign_ending_is_no_label(tmp_path, ending):
     assert match_labels(["a.jpg"], [*others, f"a{ending}.png"]) == {"a.jpg": f"a{ending}.png"}
     with pytest.raises(UserError, match="the only image has no label of its name"):
         labels_of(["a.jpg"], tmp_path, others, None)
+
+
+@pytest.mark.parametrize(
+    "near, far, pixels",
+    [
+        ("1{}", "2{}", MASK),
+        ("near/1{}", "far/2{}", MASK),
+        ("images/near/{}", "images/far/{}", MASK),
+        ("near/{}", "far/{}", np.pad(PHOTO[:10, :10, 0], 90)),
+        ("day/{}", "night/{}", PHOTO[..., 0] // 32),
+    ],
+)
+def test_plain_frames_beside_others_stay_frames(tmp_path, near, far, pixels):
+    for k in range(6):
+        write_png(tmp_path / f"{near.format(k)}.png", PHOTO)
+        write_png(tmp_path / f"{far.format(k)}.png", pixels)
+    assert len(find_files(OwnFolderConfig(root=tmp_path)).images) == 12
+    for given in ([tmp_path], tmp_path.rglob("*.png")):
+        assert sum(each.count for each in open_videos([*map(str, given)])[0].values()) == 12
+
+
+def test_a_picture_with_a_label_is_a_frame_and_a_legend_is_none(tmp_path):
+    write_png(tmp_path / "legend.png", MASK)
+    for k in range(3):
+        for name, pixels in {"near": PHOTO, "far": MASK, "labels/near": MASK, "labels/far": MASK}.items():
+            write_png(tmp_path / name / f"{k}.png", pixels)
+    files = find_files(OwnFolderConfig(root=tmp_path))
+    assert len(files.images) == len(files.labels) == 6

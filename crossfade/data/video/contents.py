@@ -14,7 +14,7 @@ from crossfade.data.video.folder import is_view
 from crossfade.data.video.own_outputs import is_own_output
 from crossfade.data.video.reader import VIDEO_SUFFIXES
 from crossfade.data.video.tracks import bags_in, is_bag_folder
-from crossfade.labels.pictures.content import content_of, is_jpeg
+from crossfade.labels.pictures.content import content_of, is_jpeg, views_among
 from crossfade.labels.pictures.names import LABEL, OTHER, PASS, WORD
 from crossfade.labels.pictures.pass_names import names_photos
 
@@ -45,7 +45,7 @@ class Contents:
         self.left_out: dict[str, list[Path]] = defaultdict(list)
         self._visited: set[Path] = set()  # links may form a circle
         self._visit(folder)
-        views, homes = self._views(), {video.parent for video in self.videos}
+        views, homes = self._views(folder), {video.parent for video in self.videos}
         for each in self.pictures:
             if each in views:
                 self.left_out[MASKS].append(each)
@@ -74,14 +74,18 @@ class Contents:
             except PermissionError:
                 self.left_out[UNREADABLE].append(entry)
 
-    def _views(self) -> set[Path]:
-        """Find the `named_views`, and the folders that look like masks."""
+    def _views(self, root: Path) -> set[Path]:
+        """Find the `named_views`, and the folders of masks that belong to videos or to other folders."""
         if len(self.pictures) + len(self.videos) < 2:
             return set()
         views = named_views(self.pictures)
-        masks = {each for each, files in self.pictures.items() if each not in views and _are_flat(files)}
-        # With nothing else, pictures in flat colors are a simulator's frames.
-        return views | masks if self.videos or self.pictures.keys() - views - masks else views
+        paths = {
+            each: {file.relative_to(root) for file in self.pictures[each]} for each in self.pictures.keys() - views
+        }
+        flat = {each for each in paths if _are_flat(self.pictures[each], each.relative_to(root))}
+        photos = [file for each in paths.keys() - flat for file in paths[each]]
+        masks = views_among({file for each in flat for file in paths[each]}, photos)
+        return views | {each for each in flat if self.videos or paths[each] & masks}
 
 
 def named_views(pictures: Mapping[Path, Sequence[Path]]) -> set[Path]:
@@ -115,5 +119,7 @@ def _frame(file: Path) -> tuple[str, ...]:
     return tuple(part for part in parts if not _names_kind(part))
 
 
-def _are_flat(files: Sequence[Path]) -> bool:
-    return not any(map(is_jpeg, files)) and all(content_of(file) != "photo" for file in spread_evenly(files, 5))
+def _are_flat(files: Sequence[Path], folder: Path) -> bool:
+    """Tell whether pictures look like masks. Blank ones may be those of a night, so their folder's name decides."""
+    seen = {"photo"} if any(map(is_jpeg, files)) else {*map(content_of, spread_evenly(files, 5))}
+    return "photo" not in seen and ("mask" in seen or any(map(_names_view, _words(str(folder)))))

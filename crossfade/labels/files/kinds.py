@@ -10,7 +10,7 @@ from crossfade.labels.files.arrays import sort_arrays
 from crossfade.labels.files.passes import Passes, find_passes
 from crossfade.labels.files.paths import Picture, describe, is_named_by_chance, list_pictures, sort_out
 from crossfade.labels.pictures.array_formats import ARRAY_SUFFIXES, is_array
-from crossfade.labels.pictures.content import contents_of, is_jpeg
+from crossfade.labels.pictures.content import contents_of, is_jpeg, views_among
 
 
 @dataclass(frozen=True)
@@ -41,9 +41,9 @@ class Sorted:
 def sort_pictures(root: Path, chosen: str | None = None, without: Path | None = None) -> Sorted:
     """Classify the image files below `root`, except for those below `without`.
 
-    Names decide first, and the content corrects them: an image of a few flat colors is not a frame if there are also
-    photos, and a photo is not a label unless it shares its name with a frame. `chosen`, a folder or a glob pattern,
-    selects the frames explicitly.
+    Names decide first, and the content corrects them: an image of a few flat colors is not a frame if it is a view of
+    a photo and has no label itself, and a photo is not a label unless it shares its name with a frame. `chosen`, a
+    folder or a glob pattern, selects the frames explicitly.
     """
     paths = list_pictures(root, (*IMAGE_SUFFIXES, *ARRAY_SUFFIXES))
     if without is not None and without.is_relative_to(root):
@@ -73,7 +73,11 @@ def _sort_images(root: Path, paths: Sequence[str], chosen: str | None) -> Sorted
         images |= {p for p in alone if (p.kind == "label" and not p.colored) or is_named_by_chance(p.path)}
         images = images or alone
         flat = {p for p in images if content[p] == "mask"}
-        masks, are_flat = (flat, False) if images & photos else (set(), bool(images) and flat == images)
+        labeled = {(p.split, p.folder, p.bare_name) for p in labels} - frames
+        doubtful = {Path(p.path): p for p in flat if (p.split, p.folder, p.bare_name) not in labeled}
+        masks = {doubtful[path] for path in views_among(doubtful, [Path(p.path) for p in images & photos])}
+        masks |= flat & passes.masks.keys() if images & photos else set()
+        are_flat = bool(images) and flat == images
         images, labels = images - masks, labels - images
     return Sorted(
         [p for p in pictures if p in images],
