@@ -33,7 +33,7 @@ class OwnFolderConfig(FolderConfig):
             "train" is the only split, only the labeled frames of videos are kept.
         rate: frames per second of sequences and videos.
         frames: the largest number of images in a split, from all parts of it, labeled ones first. If "train" is the
-            only split or `sequences` is false, it gets one more image or clip for each class that these lack.
+            only split or `sequences` is false, several folders share it equally, and rare classes get more.
         height: larger frames of stored clips are reduced to this height, pixels; other images are read as they are.
         validation_of_each: whether a fraction in `splits` is taken from the end of each video or sequence, and not from
             the last ones, which are then never trained on. By default it is if there are no labels to score.

@@ -44,7 +44,7 @@ from crossfade.labels.files.kinds import Sorted, label_pictures, sort_pictures
 from crossfade.labels.files.paths import Picture, describe, list_pictures, match
 from crossfade.labels.matches import Label, Matches, counted, label_count, left_out, places, range_notes
 from crossfade.labels.pictures.array_formats import ARRAY_SUFFIXES, HDF5_SUFFIXES
-from crossfade.labels.subset import describe_scored_labels, describe_subset
+from crossfade.labels.subset import describe_folders, describe_scored_labels, describe_subset
 
 TOO_DENSE = "scoring all labels would leave too few frames to adapt to; to score all, add footage without labels"
 NO_ORACLE = "no label is left for `oracle`, which is left out; `splits: {train: 0.8, val: 0.2}` sets some aside for it"
@@ -88,7 +88,7 @@ def describe_source_use(config: OwnFolderConfig, labeled: int) -> str:
     """Say how many of a source's `labeled` frames `prepare` will use."""
     total = counted(labeled, "labeled frame")
     if config.frames is not None and config.frames < labeled:
-        return f"training on up to {config.frames} of {total}, and on one for each class that these lack"
+        return f"training on up to {config.frames} of {total}, and on more for rare classes"
     return f"training on {total}" if config.is_all_for_training else "training on its split train"
 
 
@@ -137,6 +137,7 @@ def _select_images(
     unlimited = find_videos(config.model_copy(update={"frames": None}), files) if is_limited else found
     used, total = (len({image for _, images in clips for image in images}) for clips in (found, unlimited))
     said = [*describe_subset(used, total), *count_scored(files, found)]
+    said += describe_folders(files.labels_of([p for _, clip in found for p in clip]), files.labels_of(files.images))
     videos = [files.root / video for video in list_pictures(files.root, VIDEO_SUFFIXES)]
     said += left_out(videos, "video", "the folder is read as images; to use a video too, save its frames there")
     if not is_split_by_labels(config, files):

@@ -20,7 +20,7 @@ from crossfade.datasets.footage.survey import THUMBNAIL
 from crossfade.errors import UserError
 from crossfade.labels.files.paths import Picture, describe, sort_out
 from crossfade.labels.matches import Label
-from crossfade.labels.subset import describe_scored_labels, with_every_class
+from crossfade.labels.subset import describe_scored_labels, sample_source
 
 SHARES: Mapping[str, float] = {"train": 0.8, "val": 0.2}
 """The default split fractions, for a folder that defines no splits."""
@@ -82,9 +82,10 @@ def find_videos(config: OwnFolderConfig, files: Files) -> list[tuple[str, Sequen
             others = sorted({*range(len(clips))} - {*labeled})
             if config.score_all and split != "train":
                 count = max(count, len(labeled))
-            chosen = (spread_irregularly if split == "train" else spread_evenly)(labeled, count)
             if split == "train" and config.is_like_a_source:  # a target's labels must not choose what is trained on
-                chosen = with_every_class(chosen, [*map(files.labels_of, clips)], id_table(config))
+                chosen = sample_source([*map(files.labels_of, clips)], count, id_table(config))
+            else:
+                chosen = (spread_irregularly if split == "train" else spread_evenly)(labeled, count)
             clips = [clips[k] for k in sorted(chosen + spread_evenly(others, count - len(chosen)))]
         found += [(split, clip) for clip in clips]
     return found

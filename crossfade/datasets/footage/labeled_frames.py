@@ -8,19 +8,18 @@ import cv2
 import numpy as np
 
 from crossfade.data.manifest import Manifest
-from crossfade.data.spacing import spread_irregularly
 from crossfade.datasets.footage.config import FootageConfig
 from crossfade.datasets.footage.files import open_videos
 from crossfade.datasets.footage.index import shrink, write_clip
 from crossfade.datasets.footage.labels import match_footage, read_table
 from crossfade.errors import UserError
 from crossfade.labels.masks.reader import LabelReader
-from crossfade.labels.subset import describe_subset, with_every_class
+from crossfade.labels.subset import describe_folders, describe_subset, sample_source
 from crossfade.progress import ProgressBar
 
 
 def keep_labeled_frames(config: FootageConfig, folder: Path, most: int | None) -> Manifest:
-    """Write up to `most` labeled frames, and one for each class that they lack, into the split "train" below `folder`.
+    """Write up to `most` labeled frames, and more for rare classes, into the split "train" below `folder`.
 
     Raises:
         UserError: a video or a label cannot be read, or they do not fit each other.
@@ -31,9 +30,8 @@ def keep_labeled_frames(config: FootageConfig, folder: Path, most: int | None) -
     matches = match_footage(config.labels, [*footage], sources)
     reader = LabelReader([*matches.labels.values()], read_table(config.labels.table))
     labeled = [*matches.labels]
-    chosen = spread_irregularly(range(len(labeled)), most or len(labeled))
     clips = [[replace(label, frame=(sources[v], k))] for (v, k), label in matches.labels.items()]
-    places, kept = [labeled[k] for k in with_every_class(chosen, clips, reader.table)], []
+    places, kept = [labeled[k] for k in sample_source(clips, most or len(labeled), reader.table)], []
     with ProgressBar(f"writing frames of {folder.name}", len(places)) as bar:
         for v, own in groupby(places, lambda place: place[0]):
             wanted = {k: matches.labels[v, k] for _, k in own}
@@ -45,6 +43,7 @@ def keep_labeled_frames(config: FootageConfig, folder: Path, most: int | None) -
             for k, label in wanted.items():
                 raise UserError(f"{label.title} labels frame {k}, which its video does not have: rename it")
     subset = describe_subset(len(kept), len(labeled)) or [f"kept {len(kept)} of the labeled frames"]
+    subset += describe_folders((matches.labels[place] for place in places), matches.labels.values())
     for sentence in (*notes, *matches.notes, *reader.sentences(), *subset):
         print(f"{folder.name}: {sentence}")
     return Manifest(folder.name, reader.labels, folder, tuple(kept)).save(folder)
