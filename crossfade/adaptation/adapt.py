@@ -39,7 +39,7 @@ from crossfade.adaptation.result import is_result, replacing_result, write_resul
 from crossfade.adaptation.settings import DEFAULT_MINUTES as DEFAULT_MINUTES
 from crossfade.adaptation.settings import Given, resolve, size_notes, with_final_steps
 from crossfade.adaptation.start import DEFAULT_MODEL as DEFAULT_MODEL
-from crossfade.adaptation.start import Start
+from crossfade.adaptation.start import Start, started_from_default
 from crossfade.adaptation.steps import Work
 from crossfade.adaptation.verdict import Verdict
 from crossfade.adaptation.write import (
@@ -240,7 +240,8 @@ def adapt_footage(
         config = work.config = with_final_steps(work.config, steps or work.steps_within(minutes))
 
         answered = [point.place for point in points.values()]
-        is_pretrained = config.pretraining is not None and "model" not in values
+        keeps_model = "model" in values or (has_model and started_from_default(out))
+        is_pretrained = config.pretraining is not None and not keeps_model
         judging = None if is_pretrained else fitted
         with encoding_ahead(judging, work.pair.evaluation, answered, work.context):
             trained = work.train()
@@ -309,9 +310,8 @@ def _start(values: Mapping[str, Any], result: Path, is_mapped: bool) -> Start:
     source = values.get("source")
     options = {name: value for name, value in values.items() if name not in (*DATA, *NOT_OF_THE_MODEL)}
     added, has_source = added_classes(read_answers(result / ANSWERS)), bool(paths_of(source))
-    return Start.of(
-        values.get("model"), options, values.get("student"), None if is_mapped else source, added, has_source
-    )
+    model, student, listing = values.get("model"), values.get("student"), None if is_mapped else source
+    return Start.of(model, options, student, listing, added, has_source, started_from_default(result))
 
 
 def _check_classes(out: Path, start: Start, values: Mapping[str, Any]) -> None:

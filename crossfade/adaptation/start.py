@@ -1,12 +1,14 @@
 """What an adaptation starts from: the classes, the source model if there is one, and the kind of student."""
 
 import copy
+import json
 import logging
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any, Self
 
+from crossfade.adaptation.layout import model_folder
 from crossfade.config.students import DETAILED, FROZEN, LITE, STUDENTS
 from crossfade.data.label_space import OWN, VOID, LabelSpace, label_space_names, load_label_space, plain
 from crossfade.data.rest import rest_class
@@ -16,9 +18,10 @@ from crossfade.datasets.street.dataset import LABELS
 from crossfade.datasets.street.towns import ROAD, TOWNS, street_classes, street_synonyms, with_street_table
 from crossfade.errors import DownloadError, UserError, error_context, unknown_name
 from crossfade.frozen.encoder import find_frozen_vit
+from crossfade.io.files import read_note
 from crossfade.labels.classes.class_list import ClassList, OwnClass, typed_classes
 from crossfade.labels.classes.synonyms import with_synonyms
-from crossfade.models.checkpoint_io import Model, read_description
+from crossfade.models.checkpoint_io import DESCRIPTION, Model, read_description
 from crossfade.models.frame.detailed_vit import find_detailed
 from crossfade.models.settings_summary import understood
 from crossfade.models.shipped import model_path
@@ -58,12 +61,14 @@ class Start:
         source: Places,
         added: Sequence[str] = (),
         has_source: bool = False,
+        keeps_default: bool = False,
     ) -> Self:
         """Load the source model, or read the classes if there is none, and say what was understood.
 
         `options` are the arguments of `crossfade.load_model`. Without a model, their `classes` are the classes, or else
         those of the folder `source`, unless they are the default model's. Those that were `added` in lessons follow.
-        If the user `has_source` and names no model, the default student is the one with a detail branch.
+        If the user `has_source` and names no model, the default student is the one with a detail branch. A result
+        that has started from the default model `keeps_default`, as long as that knows the source's classes.
 
         Raises:
             UserError: the model or the classes cannot be read, or an option needs a model.
@@ -74,7 +79,7 @@ class Start:
             raise UserError(f"{DETAILED} learns its borders from a source: give --source, or choose --student {FROZEN}")
         options = {name: value for name, value in options.items() if value is not None}
         size = (options["size"][0], options["size"][1]) if model is None and "size" in options else None
-        if model is None and (listed := _listed_classes(options.get("classes"), source)) is not None:
+        if model is None and (listed := _listed_classes(options.get("classes"), source, keeps_default)) is not None:
             if others := sorted(options.keys() - {"classes", "size"}):
                 raise UserError(f"--{others[0]} describes a model of your own: give it with --model, or leave this out")
             space = _own_space(listed, added)
@@ -141,6 +146,12 @@ def is_default_model(model: Model) -> bool:
     return bool(model.description.get("weights") == read_description(model_path(DEFAULT_MODEL))["weights"])
 
 
+def started_from_default(result: Path) -> bool:
+    """Return whether a folder is a result with a copy of `DEFAULT_MODEL`, whose file of weights may differ."""
+    own, default = read_note(model_folder(result, "source") / DESCRIPTION), read_description(model_path(DEFAULT_MODEL))
+    return own is not None and all(own.get(key) == default[key] for key in ("classes", "trained_on"))
+
+
 def _has_dinov2() -> bool:
     """Download the student's encoder, or say that the default model, which needs no download, takes its place."""
     try:
@@ -151,8 +162,8 @@ def _has_dinov2() -> bool:
     return True
 
 
-def _listed_classes(classes: Sequence[str] | None, source: Places) -> ClassList | None:
-    """Read the classes that were typed, or else those of a source, unless they are exactly the default model's."""
+def _listed_classes(classes: Sequence[str] | None, source: Places, keeps_default: bool) -> ClassList | None:
+    """Read the classes that were typed, or else those of a source, unless the default model's stand for them."""
     if classes is not None:
         return typed_classes([str(classes)] if isinstance(classes, str | Path) else classes)
     if not (folders := paths_of(source)) or not all(map(Path.is_dir, folders)):
@@ -162,7 +173,8 @@ def _listed_classes(classes: Sequence[str] | None, source: Places) -> ClassList 
     if stated is None:
         return None
     listed, file, notes = stated
-    if _are_default(listed):
+    names = json.dumps(dict(enumerate(entry.name for entry in listed.classes)))
+    if _are_default(listed) or (keeps_default and load_label_space(LABELS).knows(names)):
         return None
     print(f"assumed: the classes are those of {file}; --classes gives others", *notes, sep="\n")
     return listed

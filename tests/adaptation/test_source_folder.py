@@ -2,15 +2,19 @@
 
 import json
 import shutil
+from unittest.mock import Mock
 
 import pytest
 from helpers.toy_lines import write_source
 
+from crossfade.adaptation.adapt import _start
 from crossfade.adaptation.label_check import check_labels
 from crossfade.adaptation.settings import Given, resolve
 from crossfade.adaptation.start import Start
+from crossfade.adaptation.write import write_models
 from crossfade.config.students import LITE
 from crossfade.data.label_space import load_label_space
+from crossfade.pipeline.named_models import load_named_model
 
 pytestmark = pytest.mark.slow
 
@@ -39,3 +43,12 @@ def test_an_export_of_people_gets_a_background(tmp_path, capsys):
     assert start.space.classes == ("background", "person")
     check_labels(resolve(Given(["a.mp4"], start, (48, 64), source=root)), None, tmp_path / "sheet.png")
     assert "classes in 1 label: person (1" in capsys.readouterr().out
+
+
+@pytest.mark.parametrize("classes, expected", [(("road", "car", "sky"), STREET), (("belt", "wire", "nut"),) * 2])
+def test_a_result_of_the_street_model_keeps_it_for_a_source_that_it_knows(tmp_path, classes, expected):
+    write_source(root := tmp_path / "sim", (48, 64))
+    (root / "classes.txt").write_text("\n".join(classes))
+    write_models(tmp_path / "out", *[load_named_model("street-lite0")] * 3, Mock(runtime=Mock(device="cpu")))
+    start = _start({"source": root, "student": LITE}, tmp_path / "out", is_mapped=False)
+    assert (start.space.classes, start.model is not None) == (expected, expected == STREET)
