@@ -34,8 +34,8 @@ def whole_weights(description: Mapping[str, Any]) -> str:
 
 def upload_model(
     client: Any, run: str, folder: Path, weights: str, frozen: Sequence[str], place: str = PLACE, signed: bool = False
-) -> str:
-    """Log a model of a run under the name `place`, and return its id.
+) -> str | None:
+    """Log a model of a run under the name `place`, and return its id; on MLflow 2, it is an artifact without one.
 
     Args:
         weights: the checksum that its weights must have, since the folder may have been trained again meanwhile.
@@ -59,6 +59,9 @@ def upload_model(
             model, loader_module=LOADER, data_path=str(data), code_paths=_write_code(code),
             pip_requirements=_requirements(description), mlflow_model=about,
         )  # fmt: skip
+        if model_id is None:
+            client.log_artifacts(run, str(model), place)
+            return None
         client.log_model_artifacts(model_id, str(model))
     client.finalize_logged_model(model_id, "READY")
     if not (known.outputs and any(each.model_id == model_id for each in known.outputs.model_outputs)):
@@ -66,9 +69,17 @@ def upload_model(
     return model_id
 
 
-def _logged_model(client: Any, experiment: str, run: str, name: str, weights: str) -> str:
-    """Return the id of a new logged model, or of that of an upload which is being repeated."""
-    newest = client.search_logged_models([experiment], f"name = '{name}' AND tags.`{RUN_TAG}` = '{run}'", max_results=1)
+def _logged_model(client: Any, experiment: str, run: str, name: str, weights: str) -> str | None:
+    """Return the id of a new logged model, or of that of a repeated upload; None if the server has no such models."""
+    from mlflow.exceptions import MlflowException
+
+    wanted = f"name = '{name}' AND tags.`{RUN_TAG}` = '{run}'"
+    try:
+        newest = client.search_logged_models([experiment], wanted, max_results=1)
+    except MlflowException as error:
+        if error.error_code != "ENDPOINT_NOT_FOUND":
+            raise
+        return None
     if newest and newest[0].tags.get(WEIGHTS_TAG) == weights:
         return str(newest[0].model_id)
     return str(client.create_logged_model(experiment, name, run, {RUN_TAG: run, WEIGHTS_TAG: weights}).model_id)

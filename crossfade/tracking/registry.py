@@ -89,7 +89,8 @@ def register_model(name: str, run: str, folder: Path, frozen: Sequence[str], pla
             with time_for_files():
                 model = upload_model(client, found.run_id, folder, tags[WEIGHTS_TAG], frozen, place, _needs_signature())
             _create_if_missing(client, name)
-            source = client.get_logged_model(model).artifact_location  # unlike models:/ID, it needs no second lookup
+            # Unlike models:/ID, the place of the files needs no second lookup.
+            source = client.get_logged_model(model).artifact_location if model else f"{found.artifact_uri}/{place}"
             version = client.create_model_version(name, source, found.run_id, tags, model_id=model)
             client.set_registered_model_alias(name, CANDIDATE, version.version)
             return str(version.version)

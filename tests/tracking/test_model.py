@@ -9,7 +9,9 @@ import cv2
 import mlflow
 import numpy as np
 import pytest
+import requests
 from helpers.weights import missing
+from mlflow.utils.rest_utils import verify_rest_response
 
 import crossfade as cf
 from crossfade.data.label_space import load_label_space
@@ -41,7 +43,7 @@ def logged(tmp_path, empty_database, monkeypatch):
         save_model(folder, model.network, model.config, load_label_space(model.label_space), (48, 64))
         weights = read_description(folder)["weights"]["sha256"]
         model_id = upload_model(client, run, folder, weights, published_tensors(folder))
-        return f"runs:/{run}/model", tmp_path / "store/models" / model_id / "artifacts"
+        return f"runs:/{run}/model", tmp_path / "store/models" / str(model_id) / "artifacts"
 
     mlflow.set_tracking_uri(uri)
     yield log
@@ -123,3 +125,17 @@ def test_a_jpeg_gives_a_mask(given):
 def test_other_inputs_are_refused(given, sentence):
     with pytest.raises(UserError, match=sentence):
         BRIGHT.predict(given)
+
+
+def test_a_server_without_logged_models_keeps_them_among_the_artifacts(logged, tmp_path, monkeypatch):
+    def not_found(*_, **__):
+        response = requests.Response()
+        response.status_code = 404
+        verify_rest_response(response, "/api/2.0/mlflow/logged-models/search")
+
+    monkeypatch.setattr(mlflow.MlflowClient, "search_logged_models", not_found)
+    address, folder = logged("tiny-random")[0], tmp_path / "seed-0"
+    tags = {WEIGHTS_TAG: read_description(folder)["weights"]["sha256"]}
+    registry.register_model("own", address.split("/")[1], folder, (), "model-1", tags)
+    for each in (address, "models:/own@candidate"):
+        assert module_hash(cf.load_model(each).network) == module_hash(cf.load_model(folder).network)
