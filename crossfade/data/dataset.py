@@ -16,7 +16,7 @@ from crossfade.data.clip import IGNORE, Clip
 from crossfade.data.images import read_image, read_label
 from crossfade.data.input_size import InputSize, original_shape
 from crossfade.data.label_space import LabelSpace
-from crossfade.data.manifest import Manifest, Video, optical_flow_file
+from crossfade.data.manifest import Frame, Manifest, Video, optical_flow_file
 from crossfade.data.scans import scan, stored
 from crossfade.errors import UserError
 from crossfade.optical_flow.archive import MAX_UPSCALING, OpticalFlowArchive, check_fits
@@ -70,6 +70,11 @@ class Domain:
     def videos(self) -> tuple[Video, ...]:
         """The videos of the splits."""
         return self.manifest.split(*self.splits)
+
+    @property
+    def labeled_frames(self) -> list[Frame]:
+        """The frames of these videos that have a label."""
+        return [frame for video in self.videos for frame in video.frames if frame.label is not None]
 
     def archive(self, video: Video) -> OpticalFlowArchive | None:
         """Open a video's optical flow archive, if there is one; UserError if it is damaged or of another video."""

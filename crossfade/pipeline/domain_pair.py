@@ -104,7 +104,7 @@ class DomainPair:
             UserError: fewer frames have labels, or a labeled frame is a duplicate of an evaluation frame.
         """
         domain, target = self.labeled_target, self.config.target
-        labeled = [frame for video in domain.videos for frame in video.frames if frame.label is not None]
+        labeled = domain.labeled_frames
         if len(labeled) < count:
             splits = " and ".join(domain.splits) or f"a split other than '{self.config.evaluate_on}', which is scored"
             raise UserError(

@@ -45,6 +45,7 @@ from crossfade.models.starting_weights import with_classes
 from crossfade.models.video_network import VideoNetwork
 from crossfade.models.weight_files import module_hash
 from crossfade.pipeline.domain_pair import DomainPair, indexed_pair
+from crossfade.pipeline.oracle import SEEN, unseen_by
 from crossfade.pipeline.prepare import prepare_pair
 from crossfade.pipeline.workspace import LEFT_OUT, SOURCE, TARGET, Workspace
 from crossfade.progress import tracked
@@ -130,6 +131,7 @@ def score(
     )
     miou, entropy = metrics["miou"], metrics["label_free"]["entropy"]
     said = f"no labels; entropy {entropy:.1%}" if miou is None else f"mIoU {miou:.1%}"
+    said = metrics.get("not_comparable", said)
     findings = [*metrics.get("changes", {}).get("findings", ()), *metrics.get("tradeoff", ())]
     return "\n  ".join([f"{pair_name} {recipe} seed {seed}: {said}", *findings])
 
@@ -170,6 +172,9 @@ def _scored(
     if changes is not None:
         classes = [each.model_dump(mode="json") for each in changes.classes]
         facts["changes"] = {"classes": classes, "findings": describe(changes.classes)}
+    if seen := model.description.get(SEEN):
+        miou = "unknown" if result.metrics["miou"] is None else f"{result.metrics['miou']:.1%}"
+        facts["not_comparable"] = f"it has learned {len(seen)} of the scored labels; its mIoU on the others is {miou}"
     if tradeoff := _tradeoff(pair, folder, str(device)):
         facts["tradeoff"] = tradeoff
     return replace(result, metrics=result.metrics | facts, features=features), changes
@@ -205,7 +210,7 @@ def score_folder(
         prepare_pair(workspace, params, pair_name, device=device)
     pair = indexed_pair(workspace, params, pair_name)
     model, domain = load_model(folder, pair.label_space), pair.evaluation
-    if not any(frame.label for video in domain.videos for frame in video.frames):
+    if not domain.labeled_frames:
         raise UserError(
             f"the split '{pair.config.evaluate_on}' of {pair.config.target} has no labels to evaluate a "
             "model with: choose another pair, or look at the model's predictions with crossfade predict"
@@ -272,6 +277,7 @@ def _evaluate_network(
     options: Options | None = None,
 ) -> Evaluation:
     """Evaluate a model's network on a domain, and add the mIoU by distance from the last key frame, if it has any."""
+    domain = unseen_by(model, domain)
     result = evaluate(
         network,
         domain,

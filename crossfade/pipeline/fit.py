@@ -5,8 +5,9 @@ from pathlib import Path
 
 from crossfade.io.files import atomic_folder
 from crossfade.methods.base import Method
-from crossfade.models.checkpoint_io import save_head, save_model
+from crossfade.models.checkpoint_io import read_description, save_head, save_model
 from crossfade.pipeline.logged import log_model
+from crossfade.pipeline.oracle import SEEN, labeled_checksums, oracle_target
 from crossfade.pipeline.run import Run
 from crossfade.pipeline.unrecorded_results import keep_until_recorded
 from crossfade.tracking.base import NoTracker, Tracker
@@ -58,8 +59,18 @@ def train(run: Run, trainer: Trainer, method: Method, domains: TrainingPair) -> 
 def _write_model(run: Run, method: Method, trainer: Trainer) -> None:
     """Write a run's model folder, and log it. The run still has its provisional name."""
     pair, size = run.pair, run.size or run.pair.config.size
+    card = run.card(method) | ({SEEN: seen} if (seen := _scored_frames_seen(run, method)) else {})
     with atomic_folder(run.folder) as temporary:
         save = save_head if run.stage == "candidates" else save_model
-        save(temporary, method.deployed(), run.model, pair.label_space, size, **run.card(method))
+        save(temporary, method.deployed(), run.model, pair.label_space, size, **card)
         write_run(temporary, trainer.accelerator.device, **run.facts(), mlflow_run=trainer.tracker.name)
     log_model(trainer.tracker, run.folder)
+
+
+def _scored_frames_seen(run: Run, method: Method) -> list[str]:
+    """List the scored frames whose labels a model has learned, as the oracle or from a recipe that it continues."""
+    pair, needs = run.pair, method.target_needs
+    if needs and needs.labels and not pair.labeled_target.labeled_frames:
+        return labeled_checksums(oracle_target(pair))
+    start = run.parameters.get("recipe", {}).get("start")
+    return [*read_description(pair.workspace.model(pair.name, start, run.seed)).get(SEEN, ())] if start else []

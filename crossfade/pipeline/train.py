@@ -23,6 +23,7 @@ from crossfade.pipeline.domain_pair import DomainPair, indexed_pair
 from crossfade.pipeline.fit import train as train
 from crossfade.pipeline.label import label
 from crossfade.pipeline.offline import offline_teacher, teacher_without_stages
+from crossfade.pipeline.oracle import oracle_target
 from crossfade.pipeline.prepare import prepare_pair
 from crossfade.pipeline.run import LeftOutError, Run
 from crossfade.pipeline.teach import teach
@@ -232,10 +233,10 @@ def _labeled_domains(pair: DomainPair, method: Method, train_labels: int | None)
         if pair.source is None:
             return Domains(few, pair.target, _class_pixels(few))
         return Domains(WithFewLabels(pair.source, few), pair.target, pair.class_pixels)
-    target = few or pair.labeled_target
-    if not any(frame.label for video in target.videos for frame in video.frames):
+    target = few or oracle_target(pair)
+    if not target.labeled_frames:
         splits = "+".join(pair.labeled_target.splits) or "a split apart from evaluation"
-        is_scored = any(frame.label for video in pair.evaluation.videos for frame in video.frames)
+        is_scored = bool(pair.evaluation.labeled_frames)
         advice = "; all are scored, unless its `splits` (of footage: `for_oracle`) set some aside" if is_scored else ""
         raise LeftOutError(f"{pair.config.target} has no labels in {splits}{advice}")
     return Domains(pair.source, target, _class_pixels(target))

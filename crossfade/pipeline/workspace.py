@@ -3,7 +3,9 @@
 import os
 from dataclasses import dataclass
 from pathlib import Path
+from typing import Any
 
+from crossfade.config.load import FILE, parse, read_text
 from crossfade.io.files import expanded
 
 SOURCE, TARGET = "source", "target"
@@ -55,6 +57,11 @@ class Workspace:
     def preview(self) -> Path:
         """Return the path of the preview video, a rendered clip segmented by the shipped model street-lite0."""
         return self.artifacts / "preview.mp4"
+
+    def written(self, section: str) -> dict[str, Any]:
+        """Return a section of params.yaml as it is written, for a stage that does not declare it; it may be empty."""
+        file = self.root / FILE
+        return dict(parse(read_text(file)).get(section) or {}) if file.is_file() else {}
 
     def data(self, data_set: str) -> Path:
         """Return a prepared data set's folder, with its manifest and any rendered or extracted frames."""

@@ -295,8 +295,8 @@ def _read_recipe(folder: Path, seeds: Sequence[int] | None) -> Recipe:
         if seeds is not None and int(number) not in seeds:
             continue
         content = read_json(file)
-        if isinstance(content, dict) and "left_out" in content:
-            reason = str(content["left_out"])
+        if isinstance(content, dict) and (said := content.get("left_out", content.get("not_comparable"))) is not None:
+            reason = str(said)
             continue
         _check_metrics(file, content)
         runs[int(number)] = content

@@ -4,12 +4,16 @@ from pathlib import Path
 
 import numpy as np
 import pytest
+import yaml
 from helpers.quick_adaptation import pan, write_video
 
 from crossfade.cli.main import main
 from crossfade.config.schema import read_params
 from crossfade.datasets import prepare_data_set
 from crossfade.io.files import write_png
+from crossfade.pipeline.evaluate import score, score_folder
+from crossfade.pipeline.workspace import Workspace
+from crossfade.report import read_results
 
 CAMERAS = ("door", "hall", "yard")
 IDS = np.repeat(np.array([[0, 1]], np.uint8), 72, 0).repeat(48, 1)
@@ -107,7 +111,7 @@ def test_init_says_what_is_trained_on_and_whether_the_oracle_is(suffix, count, c
     film(suffix, range(count), 10)
     init()
     assert "source: training on 3 labeled frames\n" in (said := capsys.readouterr().out)
-    assert ("no label is left for `oracle`" in said) == (count == 1)
+    assert ("`oracle` learns a part" in said) == (count == 1)
 
 
 def test_the_split_that_has_the_labels_is_scored(capsys):
@@ -134,3 +138,26 @@ def test_a_video_beside_folders_of_images_is_named(capsys):
     write_video("footage/more.mp4", pan(5))
     assert labels(prepared()) == [0, 3]
     assert "left out 1 video, first footage/more.mp4" in capsys.readouterr().out
+
+
+@pytest.mark.medium
+@both_kinds
+def test_the_oracle_gets_a_model_that_is_scored_on_the_labels_it_has_not_learned(suffix, monkeypatch):
+    film(suffix, (2, 3), 10)
+    init()
+    monkeypatch.chdir("mine")
+    monkeypatch.setenv("CROSSFADE_TRACKING", "off")
+    raw = yaml.safe_load(Path("params.yaml").read_text())
+    raw["pairs"]["own"]["size"] = [64, 96]
+    raw["networks"]["lite0"] = {"preset": "mobilenet", "encoder": "test_efficientnet", "pretrained": False}
+    raw["pretraining"]["training"] = raw["adaptation"] = {"steps": 1, "batch": 2}
+    raw["recipes"] = {name: raw["recipes"][name] for name in ("source_only", "oracle")}
+    raw["continued"] = [raw["recipes"]["source_only"] | {"name": "heir", "start": "oracle"}]
+    del raw["networks"]["dinov2_small"]
+    Path("params.yaml").write_text(yaml.safe_dump(raw))
+    place, params = Workspace(), read_params()
+    for recipe, count in {"source_only": 6, "oracle": 2, "heir": 2}.items():
+        assert main(["train", "--pair", "own", "--recipe", recipe, "--device", "cpu", "--workers", "1"]) == 0
+        assert score_folder(place, params, "own", place.model("own", recipe, 0), "cpu").metrics["frames"] == count
+    assert "it has learned 4 of the scored labels" in score(place, params, "own", "oracle", 0, "cpu")
+    assert [each.name for each in read_results("own", place.pair_metrics("own")).left_out] == ["oracle"]

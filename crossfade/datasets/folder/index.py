@@ -47,7 +47,7 @@ from crossfade.labels.pictures.array_formats import ARRAY_SUFFIXES, HDF5_SUFFIXE
 from crossfade.labels.subset import describe_folders, describe_scored_labels, describe_subset
 
 TOO_DENSE = "scoring all labels would leave too few frames to adapt to; to score all, add footage without labels"
-NO_ORACLE = "no label is left for `oracle`, which is left out; `splits: {train: 0.8, val: 0.2}` sets some aside for it"
+ORACLE_APART = "`oracle` learns a part of these labels, so it is scored on the others, apart from the table"
 
 
 def prepare(config: OwnFolderConfig, folder: Path, workers: int = 1) -> Manifest:
@@ -94,7 +94,7 @@ def describe_source_use(config: OwnFolderConfig, labeled: int) -> str:
 
 def describe_use(config: OwnFolderConfig, has_oracle: bool = False) -> list[str]:
     """Say how many of a target's frames `prepare` will use, and how many of its labels are scored."""
-    files, oracle = find_files(config), [NO_ORACLE] if has_oracle else []
+    files, oracle = find_files(config), [ORACLE_APART] if has_oracle else []
     if not (videos := footage_of(config, files)):
         return _select_images(config, files)[2] + (oracle if is_split_by_labels(config, files) else [])
     used = f"up to {videos.clips} clips{' or photos' if files.images else ''} without labels are used"
