@@ -33,7 +33,7 @@ if TYPE_CHECKING:
         predict,
     )
 
-__version__ = "0.7.0"
+__version__ = "0.8.0"
 
 # Read when torch is imported. By default its threads keep their cores busy while they wait for each other, and with
 # another process on the machine a step takes several times as long.

@@ -7,7 +7,15 @@ from promise import surface
 
 from crossfade.legacy.attaching import forms
 
-RELEASES = {"9053c60": 3078, "77225a2": 2958, "54e9d8d": 1120, "9465e1ed": 1150, "4d625e3e": 1065, "c513a21c": 1127}
+RELEASES = {
+    "9053c60": 3078,
+    "77225a2": 2958,
+    "54e9d8d": 1120,
+    "9465e1ed": 1150,
+    "4d625e3e": 1065,
+    "c513a21c": 1127,
+    "2bac460b": 1170,
+}
 """The number of names that each release has offered."""
 
 
