@@ -2,6 +2,7 @@
 
 import json
 import logging
+from collections import Counter
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -59,6 +60,7 @@ class LabelSet:
         ids: `ids_of` the classes that it was given with.
         videos: the paths and the `content_id`s of the footage that it was given for.
         is_named: whether the present call names it, and so says anew what it means.
+        frames: the indices of the frames that it has labeled.
     """
 
     place: Path
@@ -66,6 +68,7 @@ class LabelSet:
     ids: Mapping[str, Any] | None = None
     videos: Sequence[str] = ()
     is_named: bool = False
+    frames: Sequence[int] = ()
 
     def in_classes(self, space: LabelSpace) -> tuple[Self, str]:
         """Return what to record, and the label mapping with which the ids keep their meaning in a label space."""
@@ -110,7 +113,8 @@ class GivenLabels:
         def read(entry: Mapping[str, Any]) -> LabelSet:
             table = entry["table"]
             table = str(directory / expanded(table)) if table and is_file_table(table) else table
-            return LabelSet(directory / expanded(entry["place"]), table, entry["ids"], entry.get("videos", ()))
+            place = directory / expanded(entry["place"])
+            return LabelSet(place, table, entry["ids"], entry.get("videos", ()), frames=entry.get("frames", ()))
 
         return cls([*map(read, record["source"])], [*map(read, record["labels"])])
 
@@ -119,7 +123,8 @@ class GivenLabels:
 
         def written(each: LabelSet) -> dict[str, Any]:
             table = each.table and str(short(Path(each.table)))
-            return {"place": str(short(each.place)), "table": table, "ids": each.ids, "videos": [*each.videos]}
+            labeled = {"videos": [*each.videos], "frames": [*each.frames]}
+            return {"place": str(short(each.place)), "table": table, "ids": each.ids, **labeled}
 
         return {"source": [*map(written, self.source)], "labels": [*map(written, self.labels)]}
 
@@ -168,7 +173,11 @@ class GivenLabels:
                     raise
                 _log.warning("the earlier labels in %s are left out (%s)", short(each.place), error)
                 continue
-            sets[k] = replace(kept, videos=[mark for v in labeled for mark in marks[v]])
+            frames = [index for _, index in labeled]
+            if lost := (Counter(each.frames) - Counter(frames)).total():
+                advice = "to keep them, give each round of labels a name of its own"
+                _log.warning("%s no longer labels %d of its earlier frames: %s", short(each.place), lost, advice)
+            sets[k] = replace(kept, videos=[mark for v in dict(labeled) for mark in marks[v]], frames=frames)
             parts.append(EarlierLabels(folder=each.place, table=table, videos=videos))
             if not each.is_named:
                 print(f"the earlier labels in {short(each.place)} stay in use; --labels {NONE} drops them", flush=True)
@@ -178,12 +187,12 @@ class GivenLabels:
 
 def _matched(
     labels: FootageLabels, footage: Mapping[Path, FrameSource], likely: Collection[int]
-) -> tuple[tuple[int, ...], list[int]]:
-    """Return the `videos` that labels need, since "0012.png" fits every week's, and the videos that they label."""
+) -> tuple[tuple[int, ...], list[tuple[int, int]]]:
+    """Return the `videos` that labels need, since "0012.png" fits every week's, and the frames that they label."""
     try:
         found = match_footage(labels, [*footage], [*footage.values()])
     except UserError:
         if len(likely) in (0, len(footage)):
             raise
         return _matched(labels.model_copy(update={"videos": tuple(likely)}), footage, ())
-    return labels.videos, sorted({v for v, _ in found.labels})
+    return labels.videos, sorted(found.labels)

@@ -26,8 +26,9 @@ def with_own_lists(labels: Mapping[Key, Label], place: Path) -> Mapping[Key, Lab
 
 
 def in_batch(label: Label, batch: Batch) -> Label:
-    """Put a label into a batch, unless it has a nearer list of classes."""
-    return label if label.batch and label.batch.table else replace(label, batch=batch)
+    """Put a label into a batch; one that has its own only takes the list of classes, if it lacks that."""
+    own = label.batch or batch
+    return replace(label, batch=Batch(own.place, own.table or batch.table))
 
 
 def joined(*groups: Collection[Label]) -> list[Label]:

@@ -59,9 +59,10 @@ class Workspace:
         return self.artifacts / "preview.mp4"
 
     def written(self, section: str) -> dict[str, Any]:
-        """Return a section of params.yaml as it is written, for a stage that does not declare it; it may be empty."""
+        """Return any entries of a section of params.yaml by name, as written, for a stage that does not declare it."""
         file = self.root / FILE
-        return dict(parse(read_text(file)).get(section) or {}) if file.is_file() else {}
+        entries = parse(read_text(file)).get(section) if file.is_file() else None
+        return {each["name"]: each for each in entries} if isinstance(entries, list) else dict(entries or {})
 
     def data(self, data_set: str) -> Path:
         """Return a prepared data set's folder, with its manifest and any rendered or extracted frames."""

@@ -252,3 +252,11 @@ def test_a_list_that_is_overruled_or_has_changed_gets_a_warning(capsys):
     for names, warns in (("table duck drill", False), ("table mug duck drill", True)):
         source("sim", names)
         assert (warning in " ".join(index_pair(place, "own", params.pairs["own"]))) == warns
+
+
+def test_labels_that_a_new_round_has_replaced_get_a_warning(caplog):
+    label("few/week1_3.png")
+    adapt(1, "--labels few --classes table drill duck")
+    Path("few/week1_3.png").rename("few/week1_9.png")
+    adapt(1, "--labels few")
+    assert "few no longer labels 1 of its earlier frames" in caplog.text

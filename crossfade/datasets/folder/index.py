@@ -2,6 +2,7 @@
 
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
+from functools import partial
 from itertools import groupby, pairwise
 from pathlib import Path
 
@@ -37,6 +38,7 @@ from crossfade.errors import UserError
 from crossfade.io.files import expanded
 from crossfade.labels.assignment.frames import Frames, Place
 from crossfade.labels.assignment.match import match_at
+from crossfade.labels.assignment.rounds import with_other_exports
 from crossfade.labels.batches import joined
 from crossfade.labels.classes.class_list import CLASS_LIST_NAMES
 from crossfade.labels.exports import EXPORTS
@@ -226,6 +228,8 @@ def _match_labels(config: OwnFolderConfig, root: Path, place: Path, found: Sorte
     else:
         pictures = label_pictures(place, [root / p.path for p in found.images])
         matches = _match_images(config, root, found.images, place, [p for p in pictures if p.kind != "other"])
+        if not root.is_relative_to(place):
+            matches = with_other_exports(place, matches, partial(_match_images, config, root, found.images, labels=()))
         notes = unused([*found.labels, *found.masks] if not root.is_relative_to(place) else (), "it is not a photo")
     if config.labels and not matches.labels:
         raise UserError(f"there are no PNGs in {place}, and no export of a labeling tool: correct the path")

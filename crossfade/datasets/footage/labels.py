@@ -19,6 +19,7 @@ from crossfade.io.files import expanded
 from crossfade.labels.assignment.by_name import assign_by_name
 from crossfade.labels.assignment.frames import Frames, Place
 from crossfade.labels.assignment.match import match_at
+from crossfade.labels.assignment.rounds import with_other_exports
 from crossfade.labels.batches import in_batch
 from crossfade.labels.classes.class_list import CLASS_LIST_SUFFIXES
 from crossfade.labels.classes.id_table import IdTable, read_table
@@ -105,6 +106,8 @@ def _match_part(labels: EarlierLabels, paths: Sequence[Path], sources: Sequence[
         partial(assign_by_name, place, photos, videos),
     )
     found = match_at(place, label_pictures(place, [*photos.values()]), assign, frames, table)
+    if not any(path.absolute().is_relative_to(place.absolute()) for path in paths):
+        found = with_other_exports(place, found, lambda export: match_at(export, (), assign, frames, table))
     if not found.labels:
         raise UserError(
             f"there is no folder with PNGs at {place}, and no export of a labeling tool: correct the path of the labels"

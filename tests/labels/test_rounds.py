@@ -1,0 +1,50 @@
+"""Every round of labels is used, or the output says that it is not."""
+
+import json
+from contextlib import chdir
+from pathlib import Path
+
+import numpy as np
+import pytest
+from helpers.quick_adaptation import pan, write_video
+
+from crossfade.cli.main import main
+from crossfade.config.schema import read_params
+from crossfade.io.files import write_png, write_zip
+from crossfade.pipeline.domain_pair import DomainPair
+from crossfade.pipeline.prepare import prepare_pair
+from crossfade.pipeline.workspace import Workspace
+
+CRATE = np.repeat(np.array([[1, 0]], np.uint8), 72, 0).repeat(48, 1)
+
+
+def export(name, k):
+    content = {
+        "images": [{"id": 1, "file_name": f"{k:03d}.png", "height": 72, "width": 96}],
+        "categories": [{"id": 7, "name": "crate"}],
+        "annotations": [{"id": 1, "image_id": 1, "category_id": 7, "segmentation": [[0, 0, 30, 0, 0, 30]]}],
+    }
+    if name.endswith(".zip"):
+        write_zip(Path(name), [("result.json", json.dumps(content).encode())])
+    else:
+        Path(name).write_text(json.dumps(content))
+
+
+@pytest.mark.parametrize("target", ["real", "real/film.mp4"])
+def test_later_rounds_of_any_form_are_read_and_the_unused_are_named(target, tmp_path, monkeypatch, capsys):
+    monkeypatch.chdir(tmp_path)
+    write_video("sim/images", pan(9, 3))
+    write_video(target, pan(1, 30))
+    for file in ("sim/labels/000.png", "few/002.png"):
+        write_png(Path(file), CRATE)
+    Path("sim/classes.txt").write_text("background\ncrate\n")
+    assert main(["init", "mine", "--lean", "--source", "sim", "--target", "real", "--labels", "few"]) == 0
+    for name, k in {"again.zip": 2, "second.zip": 4, "third.json": 6}.items():
+        export(f"few/{name}", k)
+    with chdir("mine"):
+        prepare_pair(Workspace(), params := read_params(), "own")
+        trained = DomainPair.open(Workspace(), "own", params).labeled_target
+        assert [trained.label(frame.label)[2, 2] for frame in trained.labeled_frames] == [1, 1, 1]
+    said = capsys.readouterr().out
+    assert "again.zip is not read" in said
+    assert "warning: dinov2 learns from 1 of 3 labeled frames" in said
