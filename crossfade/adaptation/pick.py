@@ -38,6 +38,7 @@ from crossfade.datasets.folder.config import OwnFolderConfig
 from crossfade.datasets.folder.index import find_files, footage_of
 from crossfade.datasets.footage.config import FootageConfig
 from crossfade.datasets.footage.files import open_videos
+from crossfade.datasets.footage.labels import is_near
 from crossfade.device import choose_device
 from crossfade.errors import UserError
 from crossfade.io.results import creating, locked, recover, replacing
@@ -213,7 +214,8 @@ def _of_project(workspace: Workspace, device: str | None) -> "_Adaptation":
     footage = footage_of(data, find_files(data)) if isinstance(data, OwnFolderConfig) else data
     videos = [path.absolute() for path in open_videos(footage.patterns)[0]] if footage else []
     clips, seen = domains.labeled_target.videos, params.teachers[name].frames
-    return _Adaptation(domains.target, clips, teacher, seen, labels, videos, data.rate)
+    scored = domains.evaluation.videos if footage else ()
+    return _Adaptation(domains.target, clips, teacher, seen, labels, videos, data.rate, scored)
 
 
 @final
@@ -225,6 +227,7 @@ class _Adaptation:
         clips: those of `target` that are not scored, with any true labels.
         seen: how many frames the teacher has read.
         videos: what the clips were cut from, at `rate` frames a second.
+        scored: the clips of these videos that are scored.
     """
 
     target: Domain
@@ -234,6 +237,7 @@ class _Adaptation:
     pseudo_labels: Path
     videos: Sequence[Path]
     rate: float
+    scored: Sequence[Video] = ()
     _uncertainty: dict[Place, float] = field(default_factory=dict)
 
     def choose(self, count: int) -> list[Place]:
@@ -242,13 +246,16 @@ class _Adaptation:
         pairs = list(zip((clip for clip in self.target.videos if clip.split in splits), self.clips, strict=True))
         labeled = [(clip, k) for clip, own in pairs for k, frame in enumerate(own.frames) if frame.label is not None]
         free = tuple(clip for clip, own in pairs if all(frame.label is None for frame in own.frames))
-        available = sum(len(clip.frames) for clip in free)
-        if not 1 <= count <= available:
-            raise UserError(f"{count} frames cannot be picked: the adaptation trained on {available} unlabeled ones")
-        places = [place for place in varied_frames(self.target, self.seen) if place[0] in free]
+        available = [(clip, k) for clip in free for k in range(len(clip.frames))]
+        if not 1 <= count <= len(available):
+            raise UserError(
+                f"{count} frames cannot be picked: the adaptation trained on {len(available)} unlabeled ones"
+            )
+        apart = [*filter(self._is_apart, available)]
+        places = [each for each in varied_frames(self.target, self.seen) if each[0] in free and self._is_apart(each)]
         places = spread_evenly(places, MAX_CANDIDATES)
         if len(places) < 2 * count:
-            places = spread_evenly([(clip, k) for clip in free for k in range(len(clip.frames))], 2 * count)
+            places = spread_evenly(apart if len(apart) >= count else available, 2 * count)
         patches = []
         with ProgressBar("comparing frames", len(places) + len(labeled)) as bar:
             for place in (*places, *labeled):
@@ -282,6 +289,11 @@ class _Adaptation:
             for place, index, source, image in _read(manifest, self.rate, path, wanted) if wanted else ():
                 name = _name(path, source, index, self.videos)
                 yield place, PickedFrame(path, index, name, self._uncertainty[place]), image
+
+    def _is_apart(self, place: Place) -> bool:
+        clip, k = place
+        own = (each for each in self.scored if len(each.frames) > 1 and video_number(each) == video_number(clip))
+        return not is_near(clip.frames[k].time, (frame.time for each in own for frame in each.frames if frame.label))
 
     @torch.no_grad()
     def _patches(self, place: Place) -> FramePatches:

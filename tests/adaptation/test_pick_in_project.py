@@ -11,6 +11,7 @@ from helpers.quick_adaptation import pan, write_video
 from helpers.small_adaptation import TEACHER, make_small
 from helpers.toy_lines import draw_lines, write_source
 
+from crossfade.adaptation.pick import pick_frames
 from crossfade.cli.main import main
 from crossfade.config.schema import read_params
 from crossfade.data.images import read_image
@@ -104,3 +105,12 @@ def test_a_rendered_target_is_refused(capsys):
     assert main(["init", "mine"]) == 0
     assert main([*PICK, "picked"]) == 2
     assert "create a project with `crossfade init --source" in capsys.readouterr().err
+
+
+def test_frames_near_scored_ones_are_not_picked():
+    write_video("footage/a.mp4", pan(1, 48))
+    for k in (scored := (11, 29, 47)):
+        write_png(Path(f"scored/a_{k}.png"), draw_lines(0, SHAPE)[1])
+    init("mine", "--target-labels", "scored")
+    write_pseudo_labels()
+    assert min(abs(k - each) for _, k in pick_frames(Path("mine"), 6, "cpu") for each in scored) >= 5

@@ -225,9 +225,13 @@ def test_labels_to_train_on_are_apart_from_those_that_score(tmp_path):
 def test_a_frame_is_trained_on_or_scored(tmp_path):
     with pytest.raises(UserError, match=r"more/drive_a_000030\.png of train_labels .* shows the same frame: remove"):
         prepare(with_train_labels(tmp_path, (5, 30)), tmp_path / "footage")
-    (tmp_path / "more/drive_a_000030.png").unlink()
-    with pytest.raises(UserError, match="shows nearly the same picture: remove one of them"):
-        prepare(with_train_labels(tmp_path, (28,)), tmp_path / "footage")
+
+
+@pytest.mark.parametrize("k", [20, 28, 32])
+def test_a_frame_on_either_side_of_a_scored_one_is_trained_on_with_a_warning(tmp_path, k, capsys):
+    manifest = prepare(with_train_labels(tmp_path, (k,)), tmp_path / "footage")
+    assert sorted(place[0] for place in labeled(manifest)) == ["train", "val"]
+    assert ("flatters the score" in capsys.readouterr().out) == (k != 20)
 
 
 def test_labels_to_train_on_alone(tmp_path):

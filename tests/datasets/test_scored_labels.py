@@ -161,3 +161,13 @@ def test_the_oracle_gets_a_model_that_is_scored_on_the_labels_it_has_not_learned
         assert score_folder(place, params, "own", place.model("own", recipe, 0), "cpu").metrics["frames"] == count
     assert "it has learned 4 of the scored labels" in score(place, params, "own", "oracle", 0, "cpu")
     assert [each.name for each in read_results("own", place.pair_metrics("own")).left_out] == ["oracle"]
+
+
+@pytest.mark.parametrize("k, status, said", [(11, 2, "shows the same frame"), (9, 0, "flatters the score")])
+def test_init_checks_the_labels_to_train_on_against_the_scored_ones(k, status, said, capsys):
+    film(".mp4", (11,))
+    init()
+    write_png(Path(f"few/door_{k}.png"), IDS)
+    words = "init next --source sim --target footage --target-labels marked --labels few"
+    assert main(words.split()) == status
+    assert said in "".join(capsys.readouterr())

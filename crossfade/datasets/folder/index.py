@@ -1,6 +1,6 @@
 """Indexes a folder of images in place, with or without labels; a folder of videos is read as footage."""
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 from itertools import groupby, pairwise
@@ -32,7 +32,7 @@ from crossfade.datasets.footage import index as footage
 from crossfade.datasets.footage.config import FootageConfig, FootageLabels
 from crossfade.datasets.footage.files import open_videos
 from crossfade.datasets.footage.labeled_frames import keep_labeled_frames
-from crossfade.datasets.footage.labels import MIN_CLIP_FRAMES, find_labels
+from crossfade.datasets.footage.labels import MIN_CLIP_FRAMES, describe_near, find_labels
 from crossfade.datasets.spec import DatasetSpec
 from crossfade.errors import UserError
 from crossfade.io.files import expanded
@@ -101,11 +101,19 @@ def describe_use(config: OwnFolderConfig, has_oracle: bool = False) -> list[str]
         return _select_images(config, files)[2] + (oracle if is_split_by_labels(config, files) else [])
     used = f"up to {videos.clips} clips{' or photos' if files.images else ''} without labels are used"
     if count := _count_if_all_scored(config, videos):
-        return [used, describe_scored_labels(count, count), *oracle]
+        return [used, describe_scored_labels(count, count), *oracle, *_describe_near(videos)]
     if videos.labels is None or not videos.labels.for_oracle:
-        return [used]
+        return [used, *_describe_near(videos)]
     part = f"only about the last {1 - videos.labels.for_oracle:.0%} of the labeled clips are scored"
     return [used, part, TOO_DENSE] if config.score_all and not config.splits else [used, part]
+
+
+def _describe_near(videos: FootageConfig) -> Iterator[str]:
+    if videos.labels and videos.train_labels:
+        opened, _ = open_videos(videos.patterns)
+        both = (find_labels(each, [*opened], [*opened.values()]) for each in (videos.train_labels, videos.labels))
+        for source, trained, scored in zip(opened.values(), *both, strict=True):
+            yield from describe_near(trained, scored, source.rate) if source.rate else ()
 
 
 def _count_if_all_scored(config: OwnFolderConfig, videos: FootageConfig) -> int:

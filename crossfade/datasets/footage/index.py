@@ -30,6 +30,7 @@ from crossfade.datasets.footage.labels import (
     by_video,
     check_apart,
     check_classes,
+    describe_near,
     match_footage,
     plan_clips,
     read_clips,
@@ -294,7 +295,9 @@ def _write_labeled_clips(
     scored: list[LabeledClip] = []
     splits: dict[int, str] = {}
     if config.labels is not None:
-        scored = _plan_labeled(config, matches[config.labels], footage, surveys, keep_all=score_all)
+        length = max(config.clip_frames, SCORED_CLIP_FRAMES if score_all else 0)
+        longer = config.model_copy(update={"clip_frames": length})
+        scored = _plan_labeled(longer, matches[config.labels], footage, surveys, keep_all=score_all)
         share = 0.0 if score_all else config.labels.for_oracle
         for_oracle = len(scored) if share == 1 else round(share * (len(scored) - 1))
         splits = {id(plan): "train" if k < for_oracle else "val" for k, plan in enumerate(scored)}
@@ -305,7 +308,7 @@ def _write_labeled_clips(
             print(f"{folder.name}: {describe_scored_labels(count, len(matches[config.labels].labels), names)}")
     plans = list(scored)
     if config.train_labels is not None:
-        plans += _plan_labeled(config, matches[config.train_labels], footage, surveys, scored)
+        plans += _plan_labeled(config, matches[config.train_labels], footage, surveys, scored, keep_all=True)
     kept = []
     for v, source in enumerate(footage.values()):
         own = [plan for plan in plans if plan.video == v]
@@ -331,7 +334,7 @@ def _plan_labeled(
 ) -> list[LabeledClip]:
     """Plan the clips around the frames of one label folder, without overlapping the evaluation clips `scored`.
 
-    With `keep_all`, a frame that is too close to a cut for a clip is kept alone.
+    With `keep_all`, a frame that is too close to a cut for a clip, or lies within one of those, is kept alone.
     """
     plans: list[LabeledClip] = []
     alone: list[Path] = []
@@ -342,9 +345,13 @@ def _plan_labeled(
         starts = np.flatnonzero(shot_starts(surveys[v], config))
         cuts = [(int(sampled[k - 1]) if k else -1, int(sampled[k])) for k in starts]
         taken = [plan for plan in scored if plan.video == v]
-        check_apart(known, taken)
+        photos = [plan for plan in taken if len(plan.indices) == 1]  # their neighbors show something else
+        check_apart(known, photos)
+        filmed = {k: file for plan in taken if len(plan.indices) > 1 for k, file in plan.labels.items()}
+        for warning in describe_near(known, filmed, sources[v].rate or config.rate):
+            print(warning)
         cuts += [(plan.indices[0] - 1, plan.indices[-1] + 1) for plan in taken]
-        own = plan_clips(v, known, step, max(config.clip_frames, SCORED_CLIP_FRAMES if keep_all else 0), cuts)
+        own = plan_clips(v, known, step, config.clip_frames, cuts)
         single = sorted(known.keys() - {k for plan in own for k in plan.labels})
         if keep_all or sources[v].rate is None:
             own, single = [*own, *(LabeledClip(v, (k,), {k: known[k]}) for k in single)], []

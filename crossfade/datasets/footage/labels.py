@@ -4,7 +4,7 @@ Around the labeled frames, clips are kept that no other clip overlaps; labeled f
 """
 
 import json
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
@@ -25,7 +25,7 @@ from crossfade.labels.classes.class_list import CLASS_LIST_SUFFIXES
 from crossfade.labels.classes.id_table import IdTable, read_table
 from crossfade.labels.files.kinds import label_pictures
 from crossfade.labels.masks.reader import LabelReader
-from crossfade.labels.matches import Batch, Label, Matches, label_count, left_out
+from crossfade.labels.matches import Batch, Label, Matches, counted, label_count, left_out, short
 
 __all__ = [
     "MAX_CLIP_FACTOR",
@@ -35,7 +35,9 @@ __all__ = [
     "by_video",
     "check_apart",
     "check_classes",
+    "describe_near",
     "find_labels",
+    "is_near",
     "match_footage",
     "plan_clips",
     "read_clips",
@@ -48,6 +50,9 @@ MAX_CLIP_FACTOR = 5
 
 MIN_CLIP_FRAMES = 3
 """Minimum number of frames per clip, which allows optical flow over distances of one and two frames."""
+
+NEAR_SECONDS = 0.5
+"""Frames that are less than this apart show nearly the same picture."""
 
 
 @dataclass(frozen=True)
@@ -146,6 +151,19 @@ def check_apart(labels: Mapping[int, Path], scored: Sequence[LabeledClip]) -> No
                     f"{file} of train_labels would be trained on, and {clip.labels[near]} of labels, which is scored, "
                     f"shows {'the same frame' if near == k else 'nearly the same picture'}: remove one of them"
                 )
+
+
+def is_near(seconds: float, scored: Iterable[float]) -> bool:
+    """Return whether training on the frame at a time would flatter the score of frames of its video at other times."""
+    return any(abs(seconds - each) < NEAR_SECONDS for each in scored)
+
+
+def describe_near(trained: Mapping[int, Path], scored: Mapping[int, Path], rate: float) -> list[str]:
+    """Warn of one video's labels to train on that are near scored ones; UserError if a frame has both."""
+    check_apart(trained, [LabeledClip(0, (k,), {k: file}) for k, file in scored.items()])
+    near = [file for k, file in trained.items() if is_near(k / rate, (each / rate for each in scored))]
+    effect = f"within {NEAR_SECONDS:g} s of a scored frame, which flatters the score"
+    return [f"warning: training on {counted(len(near), 'label')}, first {short(near[0])}, {effect}"] if near else []
 
 
 def plan_clips(
