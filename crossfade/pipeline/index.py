@@ -42,7 +42,7 @@ def index_pair(workspace: Workspace, name: str, pair: Pair, check_frames: bool =
     lines += [f"{name}: {line}" for line in describe_flips(space.classes, pair.flip, "`flip: true` in the pair")]
     for manifest in (domain.manifest for domain in domains if domain.manifest.labels == OWN):
         lines += describe_other_list(manifest.data_set, manifest.bases.values(), space)
-    lines += _describe_unused_labels(workspace, pair, domains[-1])
+    _warn_of_unused_labels(workspace, pair, domains[-1])
     if target.labels != UNLABELED:
         space.table(target.labels)  # raises an error if the label space does not map these ids
     source_record, target_record = _records(workspace, pair, domains)
@@ -79,17 +79,15 @@ def _check(workspace: Workspace, domain: Domain) -> None:
     check_optical_flow(manifest, domain.splits, workspace.optical_flow(manifest.data_set))
 
 
-def _describe_unused_labels(workspace: Workspace, pair: Pair, target: Domain) -> list[str]:
+def _warn_of_unused_labels(workspace: Workspace, pair: Pair, target: Domain) -> None:
     """Warn of the teachers and recipes that learn from fewer labels than the target has for training."""
     if not workspace.written("data_sets").get(pair.target, {}).get("train_labels"):
-        return []
+        return
     count = len(replace(target, splits=tuple({*pair.adapt_on} - {pair.evaluate_on})).labeled_frames)
-    return [
-        f"warning: {name} learns from {used} of {count} labeled frames: raise its train_labels in params.yaml"
-        for section in ("teachers", "recipes", "continued")
-        for name, entry in workspace.written(section).items()
-        if isinstance(used := entry.get("train_labels"), int) and used < count
-    ]
+    for section in ("teachers", "recipes", "continued"):
+        for name, entry in workspace.written(section).items():
+            if isinstance(used := entry.get("train_labels"), int) and used < count:
+                print(f"warning: {name} learns from {used} of {count} labeled frames: raise its train_labels")
 
 
 def _check_no_leakage(pair: Pair, domains: Sequence[Domain]) -> None:
