@@ -16,11 +16,11 @@ from statistics import mean
 
 from benchmarks.domain_sets import add_arguments, find_sets
 from benchmarks.pairs import PAIRS
-from benchmarks.rows.table import OF_THE_DEFAULT_STUDENT, ROWS, result
+from benchmarks.rows.table import AFTER_PRETRAINING, OF_THE_DEFAULT_STUDENT, ROWS, result
 from benchmarks.rows.trial import DEFAULT_MINUTES, Result, Trial
 from benchmarks.tables import print_table, spread
 from crossfade.cli.command import run
-from crossfade.config.students import STUDENTS
+from crossfade.config.students import STUDENTS, WITH_DETAIL
 from crossfade.errors import UserError
 
 SCORES = {"miou": "mIoU", "moving": "what moves", "tc": "TC", "boundary_iou": "boundary IoU"}
@@ -40,7 +40,8 @@ def main(words: Sequence[str] | None = None) -> int:
     parser.add_argument("--unseen", action="store_true", help="also score on other scenes, where a pair has some")
     parser.add_argument("--before", type=Path, help="a checkout of an earlier version, for the row of that name")
     options = parser.parse_args(words)
-    if options.student and (rows := sorted(OF_THE_DEFAULT_STUDENT.intersection(options.rows))):
+    lacking = OF_THE_DEFAULT_STUDENT - AFTER_PRETRAINING if options.student in WITH_DETAIL else OF_THE_DEFAULT_STUDENT
+    if options.student and (rows := sorted(lacking.intersection(options.rows))):
         raise UserError(f"only the default student has {', '.join(rows)}: remove --student, or choose other --rows")
     options.work = options.work.absolute()
     sets = find_sets(options)

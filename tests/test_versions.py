@@ -23,6 +23,9 @@ PRESET_HASHES = {
         "dinov2_memory": "470722b6",
         "mobilenet": "a3850403",
         "distilled": "489edc58",
+        "dinov2_tuned": "2408f4f7",
+        "tuned_source": "f1ecb8a6",
+        "tuned_mean_teacher": "fdbfb838",
     }
 }
 """The hash of each resolved preset, for the present value of PRESETS. A new preset needs no new number."""

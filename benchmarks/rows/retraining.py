@@ -50,14 +50,17 @@ def train_supervised(result: Path, out: Path, seed: int, frames: Path | None = N
     """Train on a folder of labeled `frames` alone, or else on the source, which gives the control."""
     params, model = read_params(result / WORK / FILE), load_model(result / WORK / "pretrained")
     domain = DomainPair(ResultWorkspace(result / WORK), PAIR, params.pairs[PAIR]).source
-    space, config = domain.label_space, method_config(preset("recipes", "detail_source")["method"])
+    (recipe,) = params.recipes
+    control = preset("recipes", "tuned_source" if recipe == "tuned_mean_teacher" else "detail_source")
+    space, config = domain.label_space, method_config(control["method"])
+    training = updated(params.training_of(recipe), batch=params.pretraining.training.batch)
     with TemporaryDirectory() as index:
         if frames is not None:
             prepare_data_set(updated(source_config([frames]), sequences=False), Path(index))
             domain = Domain(Manifest.load(Path(index)), None, space, domain.size, domain.splits)
         domains = Domains(domain, domain, tuple(count_classes(domain.manifest, domain.splits, space).tolist()))
         method = build_method(config, model.network.train(), space.classes)
-        Trainer(params.training_of(RECIPE), Runtime(device="cpu", title=out.name)).fit(method, domains, 1000 + seed)
+        Trainer(training, Runtime(device="cpu", title=out.name)).fit(method, domains, 1000 + seed)
     save_model(out, method.deployed(), model.config, space, model.size)
 
 

@@ -186,4 +186,5 @@ ROWS = {
     **dict.fromkeys(PARTS, Row(_without, lambda pair: pair.is_street and pair.is_video)),
     "before": Row(Trial.adapt),
 }
-OF_THE_DEFAULT_STUDENT = {"control", "tuned1", "tuned4", "oracle", *OVER_TIME, *PARTS}
+AFTER_PRETRAINING = {"control", "tuned1", "tuned4", "oracle"}
+OF_THE_DEFAULT_STUDENT = {*AFTER_PRETRAINING, *OVER_TIME, *PARTS}

@@ -16,6 +16,7 @@ from crossfade.datasets.footage.config import FootageConfig
 from crossfade.datasets.street.dataset import StreetConfig
 from crossfade.datasets.street.towns import street_classes
 from crossfade.errors import UserError
+from crossfade.methods.base import MethodConfig
 from crossfade.methods.frozen_head import FrozenHeadConfig
 from crossfade.methods.memory import TrainMemoryConfig
 from crossfade.methods.stcl import STCLConfig
@@ -60,7 +61,7 @@ class AdaptConfig:
     optical_flow: OpticalFlowConfig
     source: StreetConfig | OwnFolderConfig | None
     teacher: TeacherOptions
-    method: STCLConfig | FrozenHeadConfig
+    method: MethodConfig
     training: TrainingConfig
     past: int = 0
     memory: TrainMemoryConfig | None = None

@@ -23,6 +23,7 @@ from crossfade.datasets.street.towns import TOWNS
 from crossfade.device import choose_device
 from crossfade.frozen.precision import Precision
 from crossfade.methods.frozen_head import FrozenHeadConfig
+from crossfade.methods.mean_teacher import MeanTeacherConfig
 from crossfade.models.video_network import VideoNetwork
 from crossfade.pipeline.run import Run
 from crossfade.teachers.foundation_options import FoundationOptions
@@ -77,9 +78,10 @@ class Forecast:
         if isinstance(config.method, FrozenHeadConfig):
             fit, passes = read * forward / _speedup(Precision.fastest(device)) + SECONDS_FOR_HEAD, 0
         pretrain: dict[str, float] = {}
-        if (
-            config.pretraining is not None
-        ):  # the frozen encoder has no backward pass, and reads half of the student's crops
+        if isinstance(config.method, MeanTeacherConfig):
+            fit = training.steps * crops * PASSES_PER_CROP * forward
+            pretrain = {"pretrain": fit}
+        elif config.pretraining is not None:  # the frozen encoder has no backward pass, and reads half of the crops
             fit, passes = training.steps * crops * PASSES_PER_FROZEN_CROP * forward, 1
             pretrain = {"pretrain": 2 / 3 * fit}
         if config.memory is not None:

@@ -32,9 +32,11 @@ from crossfade.config.students import (
     MEMORY_RECIPE,
     SMALL_NETWORK,
     STUDENTS,
+    TUNED,
     Student,
 )
 from crossfade.data.dataset import fitted_size, rows_to_store, shrinking_note
+from crossfade.data.scale_plan import plan_scale
 from crossfade.data.survival import InputPlan
 from crossfade.datasets.folder.config import OwnFolderConfig
 from crossfade.datasets.footage.config import FootageConfig, FootageLabels
@@ -44,6 +46,7 @@ from crossfade.datasets.street.dataset import StreetConfig
 from crossfade.datasets.street.towns import street_classes
 from crossfade.errors import UserError, error_context
 from crossfade.frozen.encoder import ENCODERS
+from crossfade.methods import method_config
 from crossfade.methods.frozen_head import USEFUL_STEPS, FrozenHeadConfig
 from crossfade.methods.memory import TrainMemoryConfig
 from crossfade.methods.stcl import STCLConfig
@@ -72,6 +75,8 @@ SOURCE_FRAMES_PER_TARGET = 25
 """So many frames of the user's source are indexed for each frame that the teacher labels."""
 DISTILLED_SCALE = 2 / 3
 """The sides of the small network's input, as a share of the student's."""
+GPU_FACTOR = 8
+"""A GPU trains the student whose encoder learns for so many times the steps, on batches so many times as large."""
 
 Values = dict[str, Any]
 
@@ -116,6 +121,8 @@ class Given:
         """The student with a detail branch, if it has a source to learn from; otherwise only its head is trained."""
         if not self.start.has_detail or not paths_of(self.source):
             return None
+        if self.start.is_tuned:
+            return STUDENTS[TUNED]
         if self.start.student is None and self.start.model is not None:  # one whose encoder learns needs that recipe
             return (
                 DETAILED_ON_GPU if self.start.model.config.frame.arguments.get("trained_blocks") else STUDENTS[DETAILED]
@@ -138,6 +145,7 @@ def applying_presets(given: Given) -> list[str]:
         "any_classes": not given.mixes_towns and not is_street,
         "street_with_names": not given.mixes_towns and is_street,
         "frozen_student": start.is_frozen,
+        "tuned_student": given.detail is STUDENTS[TUNED],
         "trained_head": start.is_frozen and not start.is_new and given.detail is None,
         "target_alone": start.is_frozen and not has_labels,
         "new_student": start.is_new and not start.is_frozen,
@@ -246,7 +254,8 @@ def _fitted_to_source(config: AdaptConfig, given: Given, usual: tuple[int, int])
     known = start.student is None and start.model and find_detailed(start.model.network.frame)
     chosen = config.size if known or start.is_sized else None
     base = fitted_size(given.shape, usual) if chosen else config.size
-    plan = InputPlan.of(labels, config.label_space.classes, given.shape, base, chosen)
+    planner = plan_scale if start.is_tuned else InputPlan.of
+    plan = planner(labels, config.label_space.classes, given.shape, base, chosen)
     plan = replace(plan, shrink=known.shrink) if known else plan
 
     def cropped(training: TrainingConfig) -> TrainingConfig:
@@ -330,9 +339,15 @@ def _for_size(given: Given, values: Mapping[str, Any]) -> Values:
 def _with_detail(config: AdaptConfig, student: Student) -> AdaptConfig:
     """Replace the training of the frozen head by those of the student with a detail branch."""
     recipe = preset("recipes", student.recipe)
-    method, training = STCLConfig(**recipe["method"]), TrainingConfig(**recipe["training"])
+    method, training = method_config(recipe["method"]), TrainingConfig(**recipe["training"])
     pretraining = Pretraining(**resolved_network(student.network)["pretraining"])
+    if student is STUDENTS[TUNED] and config.budget == "gpu":
+        training, pretraining = _for_gpu(training), updated(pretraining, training=_for_gpu(pretraining.training))
     return replace(config, recipe=student.recipe, method=method, training=training, pretraining=pretraining)
+
+
+def _for_gpu(training: TrainingConfig) -> TrainingConfig:
+    return updated(training, steps=GPU_FACTOR * training.steps, batch=GPU_FACTOR * training.batch)
 
 
 def _network(given: Given) -> Values:

@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any, Self
 
 from crossfade.adaptation.layout import model_folder
-from crossfade.config.students import DETAILED, FROZEN, LITE, STUDENTS
+from crossfade.config.students import DETAILED, FROZEN, LITE, STUDENTS, TUNED, WITH_DETAIL
 from crossfade.data.label_space import OWN, VOID, LabelSpace, label_space_names, load_label_space, plain
 from crossfade.data.rest import rest_class
 from crossfade.datasets.given_labels import Places, paths_of
@@ -75,8 +75,8 @@ class Start:
         """
         if student is not None and student not in STUDENTS:
             raise unknown_name("student", student, STUDENTS)
-        if student == DETAILED and not has_source:
-            raise UserError(f"{DETAILED} learns its borders from a source: give --source, or choose --student {FROZEN}")
+        if student in WITH_DETAIL and not has_source:
+            raise UserError(f"{student} learns its borders from a source: give --source, or choose --student {FROZEN}")
         options = {name: value for name, value in options.items() if value is not None}
         size = (options["size"][0], options["size"][1]) if model is None and "size" in options else None
         if model is None and (listed := _listed_classes(options.get("classes"), source, keeps_default)) is not None:
@@ -85,7 +85,7 @@ class Start:
             space = _own_space(listed, added)
             if space.added:
                 print(f"added in crossfade review --teach: {', '.join(space.added)}")
-            alone = "" if has_source and student in (None, DETAILED) else ", and no source model"
+            alone = "" if has_source and student in (None, *WITH_DETAIL) else ", and no source model"
             print(f"{len(space.classes)} classes{alone}: {', '.join(space.classes)}", flush=True)
             return cls(space, None, None, student or (DETAILED if has_source else FROZEN), size)
         if model is None and student is None and has_source and _has_dinov2():
@@ -98,6 +98,7 @@ class Start:
             LITE: is_default_model(model),
             FROZEN: find_frozen_vit(own.network) is not None,
             DETAILED: find_detailed(own.network.frame) is not None,
+            TUNED: _is_tuned(own),
         }
         student = None if student and is_one[student] else student
         return cls(_label_space(model), model, with_distinct_classes(own), student, size if student else None)
@@ -119,14 +120,21 @@ class Start:
         """Whether the student has a detail branch."""
         if self.student is None and self.model is not None:
             return find_detailed(self.model.network.frame) is not None
-        return self.student == DETAILED
+        return self.student in WITH_DETAIL
+
+    @property
+    def is_tuned(self) -> bool:
+        """Whether the student has a detail branch and an encoder of which every block learns."""
+        if self.student is None and self.model is not None:
+            return _is_tuned(self.model)
+        return self.student == TUNED
 
     @property
     def is_frozen(self) -> bool:
         """Whether the student is a head on a transformer, with or without a detail branch."""
         if self.student is None and self.model is not None:
             return find_frozen_vit(self.model.network) is not None
-        return self.student in (FROZEN, DETAILED)
+        return self.student in (FROZEN, *WITH_DETAIL)
 
     @property
     def is_new(self) -> bool:
@@ -150,6 +158,11 @@ def started_from_default(result: Path) -> bool:
     """Return whether a folder is a result with a copy of `DEFAULT_MODEL`, whose file of weights may differ."""
     own, default = read_note(model_folder(result, "source") / DESCRIPTION), read_description(model_path(DEFAULT_MODEL))
     return own is not None and all(own.get(key) == default[key] for key in ("classes", "trained_on"))
+
+
+def _is_tuned(model: Model) -> bool:
+    detailed, trained = find_detailed(model.network.frame), model.config.frame.arguments.get("trained_blocks")
+    return detailed is not None and trained == len(detailed.coarse.encoder.blocks)
 
 
 def _has_dinov2() -> bool:

@@ -30,6 +30,23 @@ networks:
     trained_blocks: 6
     pretraining:
       training: &gpu_training {steps: 4000, batch: 8, crop: [448, 448], optimizer: {warmup: 150}}
+  dinov2_tuned:        # the network of `dinov2_detail` with an encoder that learns; params.yaml adds `shrink` and the crop
+    kind: detailed_vit
+    encoder: vit_small_patch14_dinov2
+    trained_blocks: 12
+    pretraining:
+      method: &averaged
+        name: mean_teacher
+        new_head: true
+        rare_classes: {temperature: 0.1, uniform: 0.5}
+        photometric: *source_colors
+      training: &tuning
+        steps: 300
+        batch: 2
+        crop: [192, 192]
+        keep_aspect: true
+        precision: fastest
+        optimizer: &rates {name: muon_adamw, lr: 1.0e-3, encoder_multiplier: 0.02, layer_decay: 0.9, head_multiplier: 1.0, detail_multiplier: 10.0, frozen_stride: 0, warmup: 10, clip_norm: 1.0}
   mobilenet:           # the small network that `distilled` trains
     kind: deeplab
     encoder: mobilenetv4_conv_small
@@ -125,6 +142,17 @@ recipes:               # params.yaml adds the `network`
     preset: detail_stcl
     method: {whole_frames: 0.0, self_training: 1.0, alignment: {kind: mmd, spans: [1]}}
     training: *gpu_training
+  tuned_source:        # the control of the next one: as many steps and crops, of the source alone
+    steady: true
+    method: {<<: *averaged, new_head: false}
+    training:
+      <<: *tuning
+      optimizer: {<<: *rates, head_multiplier: 0.5, detail_multiplier: 4.0}
+      seed_offset: 1000
+  tuned_mean_teacher:  # `dinov2_tuned` goes on from the best student of the vote, and renews the students' share of it
+    preset: tuned_source
+    method: {teacher: {kind: pseudo_labels, name: dinov2}, recolor: 0.5}
+    training: {batch: 1}   # of each domain
   dinov2_memory:       # continues a network on DINOv2: it reads what has changed now and then, and a memory learns the rest
     steady: true
     temporal: {kind: memory, patches: true}
@@ -161,6 +189,8 @@ adapt:
     teacher: {names: siglip2-base}
   frozen_student:      # a neighboring frame would cost its encoder as much as a new one, and teach less
     teacher: {propagate: 0}
+  tuned_student:
+    teacher: {vote: {candidates: [teacher, refined_teacher, source_model, recolored]}}
   trained_head:        # it has learned from many frames before
     head: {lr: 3.0e-4, keep_statistics: true}
   target_alone:        # there are no labels to mix in

@@ -184,7 +184,7 @@ class Pair(_Section):
 
 
 class Pretraining(_Section):
-    """Supervised training of a network on the source, before any adaptation; `method` is `supervised`."""
+    """Supervised training of a network on the source, before any adaptation; `method` must not read the target."""
 
     method: AnyMethod
     training: TrainingConfig
@@ -528,7 +528,9 @@ def _check_without_source(params: Params, pair: str) -> None:
 
 
 def _check_pretraining(where: str, method: MethodConfig | None) -> None:
-    if method is not None and (method.name != "supervised" or getattr(method, "domain", None) != "source"):
+    if method is None or method.is_source_only:
+        return
+    if method.name != "supervised" or getattr(method, "domain", None) != "source":
         raise UserError(
             f"{where}.method must be {{name: supervised, domain: source}}: put other methods into `recipes`"
         )

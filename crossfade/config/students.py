@@ -19,8 +19,12 @@ class Student(NamedTuple):
 
 
 DETAILED, FROZEN, LITE = "dinov2-detail", "dinov2-small", "lite0"
+TUNED = "dinov2-tuned"
+WITH_DETAIL = DETAILED, TUNED
+"""The students with a detail branch, which need a source. The second one's encoder learns."""
 STUDENTS = {
     DETAILED: Student("detail_stcl", {"preset": "dinov2_detail"}, "street-dinov2"),
+    TUNED: Student("tuned_mean_teacher", {"preset": "dinov2_tuned"}, "street-dinov2"),
     FROZEN: Student("dinov2_head", {"kind": "frozen_vit", "encoder": "vit_small_patch14_dinov2"}, "street-dinov2"),
     LITE: Student(
         "dinov2_stcl",

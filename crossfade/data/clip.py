@@ -73,12 +73,15 @@ class ClipNeeds:
         labels: Whether labels are read.
         requires_optical_flow: Whether a domain without any optical flow is an error. Otherwise each frame of such a
             domain stands in for its missing neighbors.
+        labeled_share: Of a target with pseudo-labels, the share of the clips that are drawn from the frames which have
+            some. The others are drawn from all frames.
     """
 
     offsets: tuple[int, ...] = (0,)
     optical_flow: tuple[tuple[int, int], ...] = ()
     labels: bool = False
     requires_optical_flow: bool = False
+    labeled_share: float = field(default=1.0, repr=False)
 
     @staticmethod
     def of(past: int, labels: bool, optical_flow: bool = True) -> "ClipNeeds":

@@ -226,26 +226,28 @@ class ClipDataset(Dataset[Clip]):
         optical_flow: Sequence[tuple[int, int]] = (),
         labels: bool = False,
         crop: tuple[int, int] | None = None,
+        every_frame: bool = False,
     ) -> None:
         """Index the domain; UserError if it has no frame or, with `labels`, no labeled one.
 
         `offsets` and `optical_flow` are as in `ClipNeeds`. With a `crop` (h, w), each video keeps its own shape, and is
-        at least as large as that; clips can then be joined into a batch only after they are cropped.
+        at least as large as that; clips can then be joined into a batch only after they are cropped. With
+        `every_frame`, frames without a label serve too, and are 255 everywhere.
         """
         self.domain = domain
         self.offsets, self.pairs, self.labels = tuple(offsets), tuple(optical_flow), labels
         self.videos = domain.videos
         decoded = sum(len(v.frames) for v in self.videos) * domain.size[0] * domain.size[1] * (3 + labels)
         self._reader = _Reader(domain, decoded <= CACHE_BYTES, crop)
-        self.items = [(v, k) for v in range(len(self.videos)) for k in self._newest_frames(v)]
+        self.items = [(v, k) for v in range(len(self.videos)) for k in self._newest_frames(v, every_frame)]
         if not self.items:
             what = "labeled frame" if labels else "frame"
             raise UserError(f"data set '{domain.manifest.data_set}' has no {what} in {'+'.join(domain.splits)}")
 
-    def _newest_frames(self, v: int) -> list[int]:
+    def _newest_frames(self, v: int, every_frame: bool) -> list[int]:
         """List the indices of the frames of video number `v` that can be the newest frame of a clip."""
         video = self.videos[v]
-        usable = [k for k, frame in enumerate(video.frames) if frame.label is not None or not self.labels]
+        usable = [k for k, frame in enumerate(video.frames) if frame.label or every_frame or not self.labels]
         if self.offsets == (0,):
             return usable
         known = self._known(v)

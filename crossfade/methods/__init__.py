@@ -14,6 +14,7 @@ _CLASSES = {
     "supervised": "supervised.Supervised",
     "adabn": "adabn.AdaBN",
     "self_training": "self_training.SelfTraining",
+    "mean_teacher": "mean_teacher.MeanTeacher",
     "stcl": "stcl.STCL",
     "frozen_head": "frozen_head.FrozenHead",
     "temporal_only": "temporal_only.TemporalOnly",

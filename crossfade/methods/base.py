@@ -63,6 +63,11 @@ class MethodConfig(Section):
         """Whether the target's pseudo-labels are written to disk before training starts."""
         return self.offline is not None or (self.other_teacher is not None and self.other_teacher.name is not None)
 
+    @property
+    def is_source_only(self) -> bool:
+        """Whether the method learns the source's labels and never sees the target, as a control does."""
+        return False
+
     @model_validator(mode="before")
     @classmethod
     def _complete_sections(cls, values: Any) -> Any:

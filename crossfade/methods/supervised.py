@@ -70,6 +70,11 @@ class SupervisedConfig(MethodConfig):
             raise ValueError("target_style changes source frames: remove it, or set domain: source")
         return self
 
+    @property
+    def is_source_only(self) -> bool:
+        """See MethodConfig."""
+        return self.domain == "source" and self.target_style is None
+
 
 @final
 class Supervised(Method):

@@ -11,7 +11,6 @@ from crossfade.data.dataset import Domain, Place
 from crossfade.data.spacing import spread_evenly
 from crossfade.errors import UserError
 from crossfade.io.steps import inputs_of, make_once
-from crossfade.legacy.projects import lacks_stage
 from crossfade.methods import build_method, method_config
 from crossfade.models.checkpoint_io import DESCRIPTION, load_model, read_description
 from crossfade.models.frame.detailed_vit import find_detailed
@@ -71,11 +70,7 @@ class Labeling:
     @property
     def candidates(self) -> Path:
         """The folder of the candidates."""
-        place = self.pair.workspace
-        folder = place.candidates(self.pair.name, self.teacher, self.network, self.seed)
-        if lacks_stage(place.root, "candidates"):  # recipes would depend on files that DVC does not keep
-            return place.predictions / folder.relative_to(place.artifacts)
-        return folder
+        return self.pair.workspace.candidates(self.pair.name, self.teacher, self.network, self.seed)
 
     @cached_property
     def vote(self) -> VoteConfig | None:

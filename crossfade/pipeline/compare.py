@@ -9,7 +9,6 @@ from statistics import fmean
 from crossfade.config.published import read_published
 from crossfade.config.schema import Params, Recipe
 from crossfade.io.files import atomic_path
-from crossfade.methods.supervised import SupervisedConfig
 from crossfade.pipeline.workspace import Workspace
 from crossfade.report import Comparison, print_table, read_results, write_report
 from crossfade.report.comparison import BASELINE
@@ -49,9 +48,7 @@ def _control(params: Params, recipe: Recipe) -> str | None:
 
 def _is_unadapted(recipe: Recipe) -> bool:
     """Return whether a recipe learns from the source alone."""
-    method = recipe.method
-    is_on_source = isinstance(method, SupervisedConfig) and method.domain == "source" and method.target_style is None
-    return is_on_source and recipe.train_labels is None
+    return recipe.method.is_source_only and recipe.train_labels is None
 
 
 def compare_pair(workspace: Workspace, params: Params, name: str) -> Path:

@@ -25,6 +25,7 @@ from crossfade.tracking.provenance import read_run
 from crossfade.training.config import Runtime
 from crossfade.training.distributed import make_accelerator
 from crossfade.versions import options_of
+from crossfade.vote.base import SOURCE_MODEL
 from crossfade.vote.count import Vote
 from crossfade.vote.predictions import StoredPredictions
 
@@ -78,7 +79,7 @@ def label(
 
 
 def _label_by_vote(labeling: Labeling, config: VoteConfig, labeler: Labeler, folder: Path) -> dict[str, Any]:
-    """Write the labels, and their summary with each candidate's "score" and "weight" under "vote"."""
+    """Write the labels, and their summary with the result of the vote."""
     target, (chosen, labeled) = labeling.pair.target, labeling.frames
     stored = StoredPredictions(labeling.candidates / PREDICTIONS, target)
     vote = Vote.of(config, stored.read, chosen, labeling.pair.class_pixels, target.size, labeling.few_labels)
@@ -93,6 +94,9 @@ def _label_by_vote(labeling: Labeling, config: VoteConfig, labeler: Labeler, fol
     summary = labeler.finish(write_labels(count_all, target, [*chosen, *labeled], folder, "pseudo-labels"), folder)
     summary["notes"] += vote.notes(sum(share for *_, share in summary["classes"]))
     summary["vote"] = {name: {"score": each, "weight": vote.weights.get(name, 0)} for name, each in vote.scores.items()}
+    summary["teacher_share"] = vote.teacher_share(stored.read(chosen[0]))
+    students = [name for name in vote.scores if name == SOURCE_MODEL or (labeling.candidates / name).is_dir()]
+    summary["best_student"] = max(students, key=vote.scores.__getitem__, default=SOURCE_MODEL)
     write_json(folder / LABELS, summary)
     return summary
 

@@ -9,13 +9,14 @@ from typing import Any, Literal
 
 import torch
 
-from crossfade.config.schema import Continued, Params
+from crossfade.config.schema import Continued, Params, Recipe
 from crossfade.data.flips import without_flips
 from crossfade.data.label_space import OWN
 from crossfade.io.files import read_json, read_note
 from crossfade.legacy.projects import WITHOUT_TEACHERS, lacks_stage
 from crossfade.methods import MethodConfig
 from crossfade.methods.base import Method
+from crossfade.methods.mean_teacher import MeanTeacherConfig
 from crossfade.models.checkpoint_io import Model, is_whole, load_model
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
 from crossfade.models.model_card import UNKNOWN
@@ -32,12 +33,13 @@ from crossfade.pipeline.versions import label_space_version
 from crossfade.pipeline.workspace import LEFT_OUT, SOURCE
 from crossfade.teachers.config import TeacherOptions
 from crossfade.teachers.label import reading_version
+from crossfade.teachers.teach import LABELS
 from crossfade.tracking.base import Tracker
 from crossfade.tracking.provenance import read_run
 from crossfade.training.checkpoint import fingerprint
 from crossfade.training.config import TrainingConfig
 from crossfade.versions import TRAINED_BY, VOTING, options_of, up_to_date
-from crossfade.vote.base import CandidateTraining
+from crossfade.vote.base import SOURCE_MODEL, CandidateTraining
 
 RENDERED_LICENSE, OTHER_LICENSE = "rendered by crossfade, Apache-2.0", "see the terms of this data set"
 
@@ -86,10 +88,8 @@ class Run:
         method = method if pair.config.allows_flips else without_flips(method)
         model, start, pretrained, initial = section.model, None, None, section.initial_weights()
         if section.start is not None:
-            start = load_model(model_path(section.start, pair.workspace.root))
+            start = _starting_model(pair, section.start, model, seed)
             pretrained = {"start": section.start, "weights": start.description["weights"]}
-            if (start.config.frame.kind, model.frame.kind) == ("frozen_vit", "detailed_vit"):
-                start = with_detail(start, pair.label_space, model.frame, seed)
             model = model.model_copy(update={"merging": class_merging(start, pair.label_space)})
             initial = f"model {section.start}"
         elif section.weight_file is not None:
@@ -109,8 +109,12 @@ class Run:
         before, start = read_run(pretrained), load_model(pretrained, pair.label_space)
         training = TrainingConfig(**before["parameters"]["pretraining"]["training"])
         training = training.model_copy(update={"seed_offset": training.seed_offset + 1})  # for other crops
+        initial: Model | None = start
+        if own.anew:
+            named = before.get("pretrained", {}).get("start")
+            initial = None if named is None else _starting_model(pair, named, start.config, before["seed"])
         parameters = {
-            "method": own.method.model_dump(mode="json", exclude_unset=True),
+            "method": options_of(own.method),
             "training": options_of(training),
             "teacher": {"frames": config.frames, "train_labels": config.train_labels},
             "voting": VOTING,
@@ -125,7 +129,7 @@ class Run:
             method=own.method,
             training=training,
             parameters=parameters,
-            start=start,
+            start=initial,
             pretrained={"mlflow_run": before.get("mlflow_run"), "weights": start.description["weights"]},
             initial_weights=start.description.get("trained_on", {}).get("initial_weights", UNKNOWN),
             train_labels=config.train_labels,
@@ -142,7 +146,7 @@ class Run:
         workspace, training = pair.workspace, params.training_of(recipe_name)
         recipe = runnable_recipe(workspace.root, params, recipe_name, pair.config.size)
         recipe = recipe if pair.config.allows_flips else without_flips(recipe)
-        origin = workspace.pretrained(pair.name, recipe.network, seed)
+        recipe, origin = _after_vote(pair, recipe, seed)
         continues = isinstance(recipe, Continued) and recipe.continues
         if isinstance(recipe, Continued) and recipe.continues:
             origin = workspace.model(pair.name, recipe.start, seed)
@@ -309,6 +313,29 @@ class Run:
         origin = (self.pretrained or {}).get("mlflow_run")
         tracker.tags(tags | ({"pretrained_run": origin} if origin else {}))
         log_data(tracker, self.pair, facts["data"])
+
+
+def _starting_model(pair: DomainPair, name: str, model: VideoNetworkConfig, seed: int) -> Model:
+    """Load the model that a network's `start` names, with a new detail branch if it lacks the network's."""
+    start = load_model(model_path(name, pair.workspace.root))
+    if (start.config.frame.kind, model.frame.kind) == ("frozen_vit", "detailed_vit"):
+        return with_detail(start, pair.label_space, model.frame, seed)
+    return start
+
+
+def _after_vote(pair: DomainPair, recipe: Recipe, seed: int) -> tuple[Recipe, Path]:
+    """Return a recipe and the model that it starts from; `mean_teacher` takes that and its anchor from the vote."""
+    place, method = pair.workspace, recipe.method
+    origin = place.pretrained(pair.name, recipe.network, seed)
+    if not isinstance(method, MeanTeacherConfig) or method.teacher is None:
+        return recipe, origin
+    names = pair.name, str(method.teacher.name), recipe.network, seed
+    summary = read_note(place.pseudo_labels(*names) / LABELS) or {}  # `load_teacher` reports missing labels
+    if method.anchor is None:
+        method = method.model_copy(update={"anchor": summary.get("teacher_share", 1.0)})
+    if (best := summary.get("best_student", SOURCE_MODEL)) != SOURCE_MODEL:
+        origin = place.candidates(*names) / best
+    return recipe.model_copy(update={"method": method}), origin
 
 
 class LeftOutError(Exception):

@@ -7,6 +7,7 @@ from typing import Any
 
 from crossfade.config.load import FILE, parse, read_text
 from crossfade.io.files import expanded
+from crossfade.legacy.projects import lacks_stage
 
 SOURCE, TARGET = "source", "target"
 LEFT_OUT = "left_out.json"
@@ -94,7 +95,10 @@ class Workspace:
 
     def candidates(self, pair: str, teacher: str, network: str, seed: int) -> Path:
         """Return the folder with the models and the probabilities of the candidates in a teacher's vote."""
-        return self.pretrained(pair, f"{teacher}.{network}.candidates", seed)
+        folder = self.pretrained(pair, f"{teacher}.{network}.candidates", seed)
+        if lacks_stage(self.root, "candidates"):  # recipes would depend on files that DVC does not keep
+            return self.checkpoints() / folder.relative_to(self.artifacts)
+        return folder
 
     def pseudo_labels(self, pair: str, teacher: str, network: str, seed: int) -> Path:
         """Return the folder of the target pseudo-labels made by a teacher together with the source model `network`."""

@@ -31,7 +31,7 @@ def is_untrained(folder: Path) -> bool:
     """Return whether a folder of the stage `pretrain` holds a new network that has taken no step."""
     run = read_run(folder)
     pretraining = run.get("parameters", {}).get("pretraining", {})
-    has_no_steps = pretraining.get("training", {}).get("steps") == 0 and pretraining["method"]["name"] == "supervised"
+    has_no_steps = pretraining.get("training", {}).get("steps") == 0 and pretraining["method"]["name"] != "frozen_head"
     return bool(has_no_steps) and "start" not in run.get("pretrained", {})
 
 

@@ -111,7 +111,13 @@ def dataset_for(
     if isinstance(domain, WithFewLabels):
         many, few = (_build_clip_dataset(part, needs, crop) for part in domain)
         return JoinedClips(many, few, domain.share)
-    return None if domain is None else _build_clip_dataset(domain, needs, crop)
+    if domain is None:
+        return None
+    clips = _build_clip_dataset(domain, needs, crop)
+    if not domain.taught or needs.labeled_share >= 1:
+        return clips
+    every = ClipDataset(domain, needs.offsets, needs.optical_flow, True, crop, every_frame=True)
+    return JoinedClips(every, clips, min(needs.labeled_share, 0.99))  # which bounds the length of an epoch
 
 
 def _build_clip_dataset(domain: Domain, needs: ClipNeeds, crop: tuple[int, int] | None) -> ClipDataset:

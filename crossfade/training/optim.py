@@ -1,11 +1,12 @@
 """Optimizer and learning-rate schedule."""
 
-from typing import Literal
+from typing import Any, Literal, final
 
 import torch
 from pydantic import Field, NonNegativeFloat, NonNegativeInt, PositiveFloat, PositiveInt
 from torch import nn
 
+from crossfade.models.frame.detailed_vit import find_coarse
 from crossfade.models.video_network import VideoNetwork
 from crossfade.validation import Section
 
@@ -18,8 +19,10 @@ class OptimizerConfig(Section):
     Attributes:
         name: "adamw", "adam", "sgd" with momentum 0.9 (the published setting), or "muon": Muon (Jordan et al., 2024)
             for a detail branch, which learns faint lines in far fewer steps with it, and NAdamW for all else.
+            "muon_adamw" has the fused AdamW in place of NAdamW, which is much faster for an encoder that learns.
         lr: peak learning rate.
         encoder_multiplier: factor of `lr` for the encoder; below 1 its pretrained weights change more slowly.
+        layer_decay: in a `detailed_vit`, the learning rate of each block of the encoder over that of the next one.
         head_multiplier: factor of `lr` for the heads and the temporal module.
         detail_multiplier: factor of `lr` for the detail branch of a `detailed_vit`.
         frozen_stride: the encoder's stages up to this stride are frozen; 0: none. A stride of 4 saves at least a
@@ -38,7 +41,7 @@ class OptimizerConfig(Section):
         clip_norm: the largest gradient norm; 0: no clipping.
     """
 
-    name: Literal["adamw", "adam", "sgd", "muon"] = "adamw"
+    name: Literal["adamw", "adam", "sgd", "muon", "muon_adamw"] = "adamw"
     lr: PositiveFloat = 5e-4
     encoder_multiplier: PositiveFloat = 1.0
     head_multiplier: PositiveFloat = 4.0
@@ -54,6 +57,7 @@ class OptimizerConfig(Section):
     horizon: PositiveInt | None = None
     end: NonNegativeFloat = 0.0
     clip_norm: NonNegativeFloat = 0.0
+    layer_decay: float = Field(default=1.0, gt=0.0, le=1.0, repr=False)
 
 
 def build_optimizer(network: VideoNetwork, config: OptimizerConfig) -> torch.optim.Optimizer:
@@ -66,11 +70,13 @@ def build_optimizer(network: VideoNetwork, config: OptimizerConfig) -> torch.opt
         network.frame.freeze(config.frozen_stride)
     p, groups = config, network.frame.parameter_groups()
     spared = set() if p.norm_decay else _normalization_parameter_ids(network.frame)
-    old = {"multiplier": p.encoder_multiplier, "schedule": p.schedule}
     new = {"multiplier": p.head_multiplier, "schedule": p.head_schedule or p.schedule}
-    parts = [
-        ([x for x in groups["encoder"] if id(x) not in spared], old),
-        ([x for x in groups["encoder"] if id(x) in spared], {**old, "weight_decay": 0.0}),
+    parts = []
+    for depth, layer in enumerate(_encoder_layers(network, p)):
+        old = {"multiplier": p.encoder_multiplier * p.layer_decay**depth, "schedule": p.schedule}
+        parts.append(([x for x in layer if id(x) not in spared], old))
+        parts.append(([x for x in layer if id(x) in spared], {**old, "weight_decay": 0.0}))
+    parts += [
         ([*groups["head"], *network.temporal.parameters()], new),
         (groups.get("detail", []), {**new, "multiplier": p.detail_multiplier}),
     ]
@@ -78,14 +84,53 @@ def build_optimizer(network: VideoNetwork, config: OptimizerConfig) -> torch.opt
     if p.name == "sgd":
         return torch.optim.SGD(learned, lr=p.lr, momentum=0.9, weight_decay=p.weight_decay)
     if p.name == "muon":
-        from timm.optim import Muon  # imported here because it takes a while to load
-
         for group in learned[: -1 if "detail" in groups else None]:
             group["use_fallback"] = True
-        muon: torch.optim.Optimizer = Muon(learned, p.lr, p.weight_decay, momentum=0.9, nesterov=True)
-        return muon
+        return _muon(learned, p)
+    if p.name == "muon_adamw" and "detail" in groups:
+        return _Joined(_adam(learned[:-1], p), _muon(learned[-1:], p))
+    return _adam(learned, p)
+
+
+def _encoder_layers(network: VideoNetwork, p: OptimizerConfig) -> list[list[nn.Parameter]]:
+    """List the encoder's parameters by learning rate, from the highest one."""
+    coarse = find_coarse(network.frame)
+    if coarse is None or p.layer_decay == 1:
+        return [network.frame.parameter_groups()["encoder"]]
+    return [[*block.parameters()] for block in reversed(coarse.encoder.blocks)]
+
+
+def _adam(groups: list[dict[str, Any]], p: OptimizerConfig) -> torch.optim.Optimizer:
     kind = torch.optim.Adam if p.name == "adam" else torch.optim.AdamW
-    return kind(learned, lr=p.lr, weight_decay=p.weight_decay, fused=True)  # one pass over each tensor, not a dozen
+    return kind(groups, lr=p.lr, weight_decay=p.weight_decay, fused=True)  # one pass over each tensor, not a dozen
+
+
+def _muon(groups: list[dict[str, Any]], p: OptimizerConfig) -> torch.optim.Optimizer:
+    from timm.optim import Muon  # imported here because it takes a while to load
+
+    muon: torch.optim.Optimizer = Muon(groups, p.lr, p.weight_decay, momentum=0.9, nesterov=True)
+    return muon
+
+
+@final
+class _Joined(torch.optim.Optimizer):
+    """Several optimizers as one, whose parameter groups are theirs."""
+
+    def __init__(self, *parts: torch.optim.Optimizer) -> None:
+        super().__init__([group for part in parts for group in part.param_groups], {})
+        self._parts = parts
+
+    def step(self, closure: Any = None) -> Any:
+        for part in self._parts:
+            part.step()
+
+    def state_dict(self) -> dict[str, Any]:
+        return {"parts": [part.state_dict() for part in self._parts]}
+
+    def load_state_dict(self, state_dict: dict[str, Any]) -> None:
+        for part, state in zip(self._parts, state_dict["parts"], strict=True):
+            part.load_state_dict(state)
+        self.param_groups = [group for part in self._parts for group in part.param_groups]  # loading replaces them
 
 
 def set_learning_rate(optimizer: torch.optim.Optimizer, config: OptimizerConfig, step: int, total: int) -> float:

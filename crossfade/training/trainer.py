@@ -42,7 +42,7 @@ _log = logging.getLogger(__name__)
 # `prepare` starts at this batch number and `finish` at twice that, so neither shares batches with a training step.
 _EXTRA_BATCH_OFFSET = 1 << 40
 # Float16 needs scaled gradients. Other methods may call `backward` themselves, on a loss that is not scaled.
-_METHODS_IN_FP16 = ("supervised", "self_training", "stcl")
+_METHODS_IN_FP16 = ("supervised", "self_training", "stcl", "mean_teacher")
 _Crops = Iterator[tuple[Clip | None, Windows | None]]
 
 

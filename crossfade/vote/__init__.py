@@ -13,6 +13,7 @@ _CLASSES = {
     "refined_teacher": "candidates.RefinedTeacher",
     "source_model": "candidates.SourceModel",
     "restyled": "candidates.RestyledModel",
+    "recolored": "candidates.RecoloredModel",
 }
 
 CANDIDATES: dict[str, type[Candidate]] = load_classes(__name__, _CLASSES, Candidate)  # type: ignore[type-abstract]

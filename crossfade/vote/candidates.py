@@ -9,6 +9,7 @@ from crossfade.data.dataset import Domain, Place
 from crossfade.data.views import Restyled
 from crossfade.losses.cross_entropy import balanced_weights
 from crossfade.methods.base import MethodConfig
+from crossfade.methods.mean_teacher import MeanTeacherConfig
 from crossfade.methods.supervised import SupervisedConfig
 from crossfade.teachers.base import TeacherData
 from crossfade.training.domains import MostlyFewLabels
@@ -71,13 +72,38 @@ class RestyledModel(Candidate):
     def training(cls, pretraining: MethodConfig, data: TeacherData, seed: int) -> CandidateTraining:
         """See Candidate."""
         assert data.source is not None
-        fixed = {"batch_norm": {"statistics": "source", "student": "fixed"}}
-        method = SupervisedConfig.model_validate(pretraining.model_dump(exclude_unset=True) | fixed)
+        method = _with_options(SupervisedConfig, pretraining, batch_norm={"statistics": "source", "student": "fixed"})
         source = Restyled.of(data.source, data.target, data.frames, seed)
-        if data.labeled_target is None:
-            return CandidateTraining(method, source)
-        return CandidateTraining(method, MostlyFewLabels(source, data.labeled_target))
+        return CandidateTraining(method, _with_few_labels(source, data))
 
     def predict(self, domain: Domain, place: Place, taught: Tensor) -> Tensor:
         """See Candidate."""
         return self.students["restyled"].predict(domain, place)
+
+
+@final
+class RecoloredModel(Candidate):
+    """A student that repeats the pretraining, with the target's mean colors and contrast from the first step on."""
+
+    title = "the recolored student"
+
+    @classmethod
+    def training(cls, pretraining: MethodConfig, data: TeacherData, seed: int) -> CandidateTraining:
+        """See Candidate."""
+        assert data.source is not None
+        method = _with_options(MeanTeacherConfig, pretraining, new_head=True, recolor=0.5)
+        return CandidateTraining(method, _with_few_labels(data.source, data), anew=True)
+
+    def predict(self, domain: Domain, place: Place, taught: Tensor) -> Tensor:
+        """See Candidate."""
+        return self.students["recolored"].predict(domain, place)
+
+
+def _with_options(kind: type[MethodConfig], pretraining: MethodConfig, **own: object) -> MethodConfig:
+    """Configure a method with those options of the pretraining that it has too, and with its `own`."""
+    shared = pretraining.model_dump(include=kind.model_fields.keys() - {"name"}, exclude_unset=True)
+    return kind.model_validate(shared | own)
+
+
+def _with_few_labels(source: Domain, data: TeacherData) -> Domain | MostlyFewLabels:
+    return source if data.labeled_target is None else MostlyFewLabels(source, data.labeled_target)

@@ -93,6 +93,12 @@ class Vote:
         kept = F.normalize(shares * (shares >= shares.max().clamp(max=self.config.min_weight)), 1, 0)
         return {name: share for name, share in zip(self.scores, kept.tolist(), strict=True) if share}
 
+    def teacher_share(self, prediction: Prediction) -> float:
+        """Return the weight of those that follow the teacher, or 1 if it alone knows some class or some answers."""
+        if prediction.answered is not None or not all(self.class_pixels):
+            return 1.0
+        return min(1.0, sum(weight for name, weight in self.weights.items() if CANDIDATES[name].follows_teacher))
+
     def winners(self, prediction: Prediction) -> NDArray[np.uint8]:
         """Return the class ids (H, W) with the most votes."""
         votes, _ = self._count(prediction)

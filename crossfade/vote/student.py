@@ -28,7 +28,10 @@ class Student:
     def of(cls, network: VideoNetwork, context: TeacherContext) -> Self:
         """Move a network to the context's device, and let it share the teacher's cache."""
         coarse = frozen_vit(network.to(context.device).eval())
-        return cls(network, FeatureCache(coarse, context.cache / FEATURES, Precision.fastest(context.device)))
+        features = FeatureCache(coarse, context.cache / FEATURES, Precision.fastest(context.device))
+        # The features of an encoder that has learned would serve no other model.
+        features.grows = not any(each.requires_grad for each in coarse.encoder.parameters())
+        return cls(network, features)
 
     def coarse(self, domain: Domain) -> Domain:
         """Return a domain at the size at which the student's encoder reads it."""

@@ -12,7 +12,7 @@ from crossfade.adaptation import compare, config, page, settings, start, steps
 from crossfade.config.experiments import experiment_text
 from crossfade.config.load import parse
 from crossfade.config.presets import merged, preset, read_presets
-from crossfade.config.students import DETAILED, FROZEN, LITE, MEMORY_RECIPE, STUDENTS
+from crossfade.config.students import DETAILED, FROZEN, LITE, MEMORY_RECIPE, STUDENTS, TUNED
 from crossfade.data.video.writer import FAST_CODEC, VideoWriter
 from crossfade.datasets.street import towns
 from crossfade.pipeline.named_models import load_named_model
@@ -73,6 +73,8 @@ def make_small(patch):
     for name, encoder in ((DETAILED, "test_vit"), (FROZEN, "test_vit"), (LITE, "test_efficientnet")):
         network = {**STUDENTS[name].network, "encoder": encoder, "pretrained": False}
         patch.setitem(STUDENTS, name, STUDENTS[name]._replace(network=network))
+    tuned = {**STUDENTS[TUNED].network, "encoder": "test_vit", "pretrained": False, "trained_blocks": 6}
+    patch.setitem(STUDENTS, TUNED, STUDENTS[TUNED]._replace(network=tuned))
     patch.setattr(page, "BROWSER_CODEC", FAST_CODEC)
 
 

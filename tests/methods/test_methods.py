@@ -22,7 +22,7 @@ SMALL = {"advent": {"width": 8}, "da_vsn": {"width": 8}}
 TEMPORAL_KINDS = ("none", "fusion", "tmanet", "dtern", "davss")
 REFUSES = {(name, "davss") for name, method in METHODS.items() if not method.trains_key_frames}
 REFUSES |= {("davss", kind) for kind in TEMPORAL_KINDS if kind != "davss"}
-REFUSES |= {("quadmix", kind) for kind in ("fusion", "tmanet", "dtern")}
+REFUSES |= {(name, kind) for name in ("quadmix", "mean_teacher") for kind in ("fusion", "tmanet", "dtern")}
 STEPS = 12
 """In which the loss of every method decreases, if all of them read and change one batch in the same way."""
 FOR_ANY_NETWORK = [name for name in METHODS if name not in ("frozen_head", "memory", "temporal_only")]

@@ -97,10 +97,10 @@ def test_damaged_probabilities_are_computed_again(place):
 
 
 def test_a_graph_without_the_stage_gets_the_same_labels_and_no_files_that_it_does_not_declare(place):
-    shutil.rmtree(place.candidates(*NAMES))
+    shutil.rmtree(folder := place.candidates(*NAMES))
     (place.root / "dvc.yaml").write_text("stages: {teach: {cmd: python -m stages.teach}}")
     assert labeled(place) == set()
-    assert not place.candidates(*NAMES).exists()
+    assert not folder.exists()
 
 
 def test_further_frames_do_not_grow_the_cache_of_the_students(place):

@@ -1,8 +1,10 @@
-"""Style transfer from target to source frames, by histogram matching or Fourier domain adaptation (FDA).
+"""Style transfer from target to source frames, by mean and contrast, histograms or Fourier domain adaptation (FDA).
 
 Histogram matching is written here because kornia.contrib.histogram_matching flattens its input, so that all channels
 share one table, and sorts all pixels instead of counting 256 levels.
 """
+
+from dataclasses import replace
 
 import torch
 from pydantic import BaseModel, ConfigDict, Field, model_validator
@@ -13,6 +15,8 @@ from crossfade.device import widest_float
 
 LEVELS = 256
 """Number of values of a channel."""
+BLACK = 0.02
+"""Pixels up to this value say nothing about the exposure: they are a scanner's ground, or the rim of an endoscope."""
 
 
 class TargetStyleConfig(BaseModel):
@@ -48,6 +52,30 @@ def with_target_style(source: Clip, target: Tensor, config: TargetStyleConfig | 
     changed = torch.where(draw < config.probability / 2, colors, spectrum)
     frames = torch.where(draw < config.probability, changed, frames)
     return Clip(frames, source.labels, source.optical_flow, source.names)
+
+
+def recolored(source: Clip, target: Clip, probability: float) -> Clip:
+    """Give some single frames the mean and the contrast of a target frame, channel by channel; black stays black.
+
+    Unlike histogram matching, it keeps how far a crack stands out from its wall. Of batches with `uncropped` frames,
+    these are read and changed.
+    """
+    if source.uncropped:
+        pairs = zip(source.uncropped, target.uncropped, strict=True)
+        return replace(source, uncropped=tuple(recolored(*both, probability) for both in pairs))
+    (lit, mean, spread), (_, new_mean, new_spread) = _moments(source.now), _moments(target.now)
+    changed = ((source.now - mean) * new_spread / spread.clamp(min=1 / LEVELS) + new_mean).clamp(0, 1)
+    happens = torch.rand(len(lit), 1, 1, 1, device=lit.device) < probability
+    has_content = new_spread.amax(1, keepdim=True) > 1 / LEVELS  # a blank frame would erase the source's
+    return replace(source, frames=torch.where(lit & happens & has_content, changed, source.now)[:, None])
+
+
+def _moments(images: Tensor) -> tuple[Tensor, Tensor, Tensor]:
+    """Return the pixels (B, 1, H, W) that are not black, and their means and standard deviations (B, 3, 1, 1)."""
+    lit = images.amax(1, keepdim=True) > BLACK
+    weights = lit / lit.sum((2, 3), keepdim=True).clamp(min=1)
+    mean = (weights * images).sum((2, 3), keepdim=True)
+    return lit, mean, (weights * (images - mean).square()).sum((2, 3), keepdim=True).sqrt()
 
 
 def matching_table(source: Tensor, template: Tensor) -> Tensor:

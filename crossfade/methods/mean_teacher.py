@@ -1,0 +1,188 @@
+"""Fine-tune a whole network, whose averaged weights are deployed and renew its pseudo-labels.
+
+This is Mean Teacher (Tarvainen and Valpola, NeurIPS 2017) with ClassMix. By itself, that confirms the mistakes that it
+starts with, so the stored pseudo-labels stay as an anchor. Without them, it trains on the source alone, which gives the
+pretraining and the control the same crops, loss and averaging.
+"""
+
+import math
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+from dataclasses import replace
+from typing import Any, Literal, final
+
+import numpy as np
+import torch
+from pydantic import Field, field_validator
+
+from crossfade.data.clip import IGNORE, Clip, ClipNeeds
+from crossfade.data.dataset import Clips
+from crossfade.data.sampler import collate
+from crossfade.data.transforms.geometric import GeometricConfig
+from crossfade.data.transforms.photometric import PhotometricConfig, photometric
+from crossfade.data.transforms.target_style import recolored
+from crossfade.data.transforms.zoomed_crop import zoomed_crops
+from crossfade.methods.base import Method, MethodConfig, StepOutput
+from crossfade.methods.components.ema_teacher import TeacherSource, frozen_copy, update_ema
+from crossfade.methods.components.forward import supervised_terms
+from crossfade.methods.components.mic_parts import RareClassConfig, rare_class_weights
+from crossfade.methods.components.mixing import class_mask, pick_classes, present_classes
+from crossfade.models.batch_norm import batch_norms, copy_statistics
+from crossfade.models.video_network import VideoNetwork
+
+AVERAGED = 1 / 6
+"""The share of the steps that the average of the weights spans, so that a longer training needs no other decay."""
+HEAD_ALONE, NEW_STATISTICS = 0.2, 0.5
+"""The shares of the steps in which a new head learns alone, and in which BatchNorm gathers its statistics."""
+
+
+class MeanTeacherConfig(MethodConfig):
+    """Options of `mean_teacher`.
+
+    Attributes:
+        teacher: The stored pseudo-labels; null: it trains on the source alone. After a vote, the training goes on from
+            the student with the best score.
+        anchor: The weight of the stored pseudo-labels against the averaged network's probabilities; from 0.5 on, they
+            never change. Null: the teacher's share of the vote, or 1 if there is no vote or only the teacher knows
+            a class or a person's answers.
+        new_head: Whether the head starts from random weights, whose first gradients would harm the encoder.
+        recolor: The probability that a source frame gets the mean color and the contrast of a target frame.
+        paste: The probability that classes of the source are pasted onto a crop of the target.
+        geometric, target_geometric: Flip and zoom of each domain. With `keep_aspect`, the zoom comes before the crop.
+        photometric: Color augmentation, which the averaged network does not see.
+        class_balance: Exponent of the inverse class frequency in the source that weights the pixels.
+        rare_classes: Rare-class sampling of the source's frames; null: every frame once per epoch.
+    """
+
+    name: Literal["mean_teacher"] = "mean_teacher"
+    teacher: TeacherSource | None = None
+    anchor: float | None = Field(default=None, ge=0.0, le=1.0)
+    new_head: bool = False
+    recolor: float = Field(default=0.0, ge=0.0, le=1.0)
+    paste: float = Field(default=0.5, ge=0.0, le=1.0)
+    geometric: GeometricConfig = GeometricConfig(scale=(0.55, 1.8))
+    target_geometric: GeometricConfig = GeometricConfig(scale=(0.7, 1.4))
+    photometric: PhotometricConfig = PhotometricConfig()
+    class_balance: float = Field(default=0.25, ge=0.0, le=1.0)
+    rare_classes: RareClassConfig | None = None
+
+    @field_validator("teacher")
+    @classmethod
+    def _check_teacher(cls, teacher: TeacherSource | None) -> TeacherSource | None:
+        if teacher is not None and (teacher.name is None or teacher.class_balance):
+            raise ValueError("write `{kind: pseudo_labels, name: NAME}` and nothing else, with an entry of `teachers`")
+        return teacher
+
+    @property
+    def other_teacher(self) -> TeacherSource | None:
+        """See MethodConfig."""
+        return self.teacher
+
+    @property
+    def is_source_only(self) -> bool:
+        """See MethodConfig."""
+        return self.teacher is None and not self.recolor
+
+
+@final
+class MeanTeacher(Method):
+    """Trains on crops of the source, and of the target if it has pseudo-labels, with cross-entropy and Dice."""
+
+    config_class = MeanTeacherConfig
+    config: MeanTeacherConfig
+
+    single_frames = True
+
+    def __init__(self, config: MeanTeacherConfig, network: VideoNetwork, class_names: Sequence[str]) -> None:
+        super().__init__(config, network, class_names)
+        self.average = frozen_copy(network)
+        self._anchor = 1.0 if config.anchor is None else config.anchor
+        self._decay = 0.0
+
+    @property
+    def target_needs(self) -> ClipNeeds | None:
+        """Ask for single frames; the weaker the anchor, the more of them may lack stored pseudo-labels."""
+        return None if self.config.is_source_only else ClipNeeds(labeled_share=min(1.0, 2 * self._anchor))
+
+    def step(self, step: int, total: int, source: Clip | None, target: Clip | None, draw: bool = False) -> StepOutput:
+        """Compute one loss for the crops of both domains."""
+        assert source is not None
+        p, progress = self.config, step / total if self.config.new_head else 1.0
+        self._decay = math.exp(-1 / (AVERAGED * total))
+        self.network.train()
+        for layer in batch_norms(self.network) if progress >= NEW_STATISTICS else ():
+            layer.eval()  # so that the weights settle on the statistics that are deployed, not on those of two crops
+
+        if target is not None:
+            source = recolored(source, target, p.recolor)
+        crops = [zoomed_crops(source, p.geometric)]
+        if target is not None and p.teacher is not None:
+            labeled = self._renewed(zoomed_crops(target, p.target_geometric))
+            crops.append(self._pasted(zoomed_crops(source, p.geometric), labeled))
+        batch = photometric(collate(crops), p.photometric)
+
+        weights = self.true_weight(batch.labels_now)
+        with self._encoder_frozen(progress < HEAD_ALONE):
+            _, terms = supervised_terms(self.network, batch, "crops", 0.5, weights, dice_weight=1.0)
+        return StepOutput(terms)
+
+    @torch.no_grad()
+    def _renewed(self, crops: Clip) -> Clip:
+        """Replace the stored labels of crops, and fill their gaps, where the averaged network outweighs the anchor."""
+        if self._anchor >= 0.5:
+            return crops
+        stored = crops.labels_now
+        logits = self.average.frame(crops.now).logits.float()
+        if self.class_weights is not None:  # they make it overstate rare classes, which would grow with each renewal
+            logits = logits - self.class_weights.log()[:, None, None]
+        votes = (1 - self._anchor) * self.average.enlarged(logits, (stored.shape[1], stored.shape[2])).softmax(1)
+        most, own = votes.max(1)
+        agreeing = votes.gather(1, stored.clamp(max=self.num_classes - 1)[:, None])[:, 0] * (stored != IGNORE)
+        return replace(crops, labels=torch.where(most > self._anchor + agreeing, own, stored)[:, None])
+
+    def _pasted(self, source: Clip, target: Clip) -> Clip:
+        """Paste half of the classes of each source crop onto some of the target's."""
+        classes = pick_classes(present_classes(source.labels_now, self.num_classes), "half")
+        happens = torch.rand(len(classes), 1, device=classes.device) < self.config.paste
+        mask = class_mask(source.labels_now, classes & happens)
+        frames = torch.where(mask[:, None, None], source.frames, target.frames)
+        return replace(target, frames=frames, labels=torch.where(mask, source.labels_now, target.labels_now)[:, None])
+
+    @contextmanager
+    def _encoder_frozen(self, is_frozen: bool) -> Iterator[None]:
+        held = [each for each in self.network.frame.parameter_groups()["encoder"] if is_frozen and each.requires_grad]
+        for each in held:
+            each.requires_grad_(False)
+        try:
+            yield
+        finally:
+            for each in held:
+                each.requires_grad_(True)
+
+    def sampling_weights(self, source: Clips) -> np.ndarray | None:
+        """See Method."""
+        if self.config.rare_classes is None:
+            return None
+        return rare_class_weights(source.class_counts(), math.prod(source.domain.size), self.config.rare_classes)
+
+    def after_step(self, step: int) -> None:
+        """Update the average."""
+        update_ema(self.average, self.network, self._decay, buffers=False)
+        copy_statistics(self.average, self.network)
+
+    def state_dict(self) -> dict[str, Any]:
+        """See Method."""
+        return {"average": self.average.state_dict()}
+
+    def load_state_dict(self, state: dict[str, Any]) -> None:
+        """See Method."""
+        self.average.load_state_dict(state["average"])
+
+    def deployed(self) -> VideoNetwork:
+        """See Method."""
+        return self.average
+
+    @property
+    def rule(self) -> str:
+        """See Method."""
+        return "last step, moving average"

@@ -1,0 +1,140 @@
+"""The method `mean_teacher`, with its crops, its colors and its optimizer."""
+
+from dataclasses import replace
+
+import pytest
+import torch
+from helpers.toy_video import CLASSES, video_on_disk
+
+from crossfade.config.presets import preset
+from crossfade.data.clip import IGNORE, Clip
+from crossfade.data.transforms.geometric import GeometricConfig
+from crossfade.data.transforms.target_style import recolored
+from crossfade.data.transforms.zoomed_crop import zoomed_crops
+from crossfade.errors import UserError
+from crossfade.methods import build_method, mean_teacher
+from crossfade.models.factory import VideoNetworkConfig, build_video_network
+from crossfade.models.frame.base import FrameOutput
+from crossfade.models.weight_files import module_hash
+from crossfade.training.config import Runtime, TrainingConfig
+from crossfade.training.domains import Domains, dataset_for
+from crossfade.training.optim import build_optimizer
+from crossfade.training.trainer import Trainer
+
+TEACHER = {"kind": "pseudo_labels", "name": "any"}
+TRAINING = TrainingConfig(**preset("recipes", "tuned_mean_teacher")["training"] | {"steps": 4, "crop": [32, 32]})
+
+
+def built(**options):
+    torch.manual_seed(0)
+    frame = {"kind": "detailed_vit", "encoder": "test_vit", "pretrained": False, "channels": 16, "trained_blocks": 6}
+    return build_method("mean_teacher", build_video_network(VideoNetworkConfig(frame=frame), 4), CLASSES, **options)
+
+
+def clip(label=0, frames=None):
+    frames = torch.rand(1, 1, 3, 32, 32) if frames is None else frames
+    whole = Clip(frames, torch.full_like(frames[:, :, 0], label).long(), {}, ("a",))
+    return replace(whole, uncropped=(whole,))
+
+
+def learned(method, monkeypatch, stored, sureness):
+    """The classes in the target's crop, if the average has that probability for class 1, and the rest for 0."""
+    logits = torch.tensor([1 - sureness, sureness, 1e-9, 1e-9]).log().view(1, 4, 1, 1)
+    monkeypatch.setattr(method.average.frame, "forward", lambda _: FrameOutput(logits, {}, logits))
+    monkeypatch.setattr(mean_teacher, "supervised_terms", lambda _, batch, *a, **k: (None, {"ids": batch.labels_now}))
+    return method.step(0, 1, clip(2), clip(stored)).terms["ids"][1].unique().tolist()
+
+
+@pytest.mark.parametrize(
+    ("anchor", "stored", "sureness", "expected"),
+    [
+        (0.0, 0, 0.6, 1),
+        (0.3, 0, 0.6, 0),
+        (0.3, 0, 0.9, 1),
+        (0.5, 0, 0.99, 0),
+        (0.4, IGNORE, 0.6, IGNORE),
+        (0.4, IGNORE, 0.9, 1),
+    ],
+)
+def test_a_label_is_renewed_where_the_average_outweighs_the_anchor(monkeypatch, anchor, stored, sureness, expected):
+    assert learned(built(teacher=TEACHER, anchor=anchor, paste=0.0), monkeypatch, stored, sureness) == [expected]
+
+
+def test_the_weight_of_a_rare_class_does_not_let_it_grow(monkeypatch):
+    (method := built(teacher=TEACHER, anchor=0.0, paste=0.0)).set_class_pixels([990, 10, 10, 10])
+    assert learned(method, monkeypatch, 1, 0.6) == [0]
+
+
+def test_pasted_pixels_have_the_labels_of_the_source(monkeypatch):
+    assert learned(built(teacher=TEACHER, paste=1.0), monkeypatch, 0, 0.6) == [2]
+
+
+@pytest.mark.parametrize(("anchor", "frames"), [(0.2, 8), (0.5, 1)])
+def test_only_a_weak_anchor_reaches_frames_without_stored_labels(tmp_path, anchor, frames):
+    domain = video_on_disk(tmp_path)
+    domain = replace(domain, manifest=domain.manifest.with_labels_of([domain.labeled_frames[0].label]), taught=True)
+    clips = dataset_for(domain, built(teacher=TEACHER, anchor=anchor).target_needs)
+    assert len({clips[k].names for k in range(len(clips))}) == frames
+
+
+def test_the_control_never_sees_the_target():
+    options = preset("recipes", "tuned_source")["method"]
+    assert built(**options).target_needs is None
+
+
+@pytest.mark.parametrize(("step", "learns"), [(1, False), (2, True)])
+def test_a_new_head_learns_alone_at_first(step, learns):
+    method = built(new_head=True)
+    sum(method.step(step, 10, clip(), None).terms.values()).backward()
+    weights = method.network.frame.coarse.encoder.blocks[0].attn.qkv.weight
+    assert (weights.requires_grad, weights.grad is not None) == (True, learns)
+
+
+def test_earlier_blocks_learn_more_slowly_and_no_weight_is_left_out():
+    groups = build_optimizer(network := built().network, TRAINING.optimizer).param_groups
+    rates = {weights: group["multiplier"] for group in groups for weights in group["params"]}
+    first, *_, last = (rates[block.attn.qkv.weight] for block in network.frame.coarse.encoder.blocks)
+    assert (first, last) == pytest.approx((0.02 * 0.9**5, 0.02))
+    assert rates.keys() == {each for each in network.parameters() if each.requires_grad}
+
+
+@pytest.mark.slow
+def test_a_training_that_diverges_stops_and_its_last_checkpoint_resumes_exactly(tmp_path):
+    domain, trainer = video_on_disk(tmp_path), Trainer(TRAINING, Runtime(device="cpu", checkpoint_every=2))
+    domains = Domains(domain, replace(domain, taught=True), (9, 9, 1, 0))
+    whole, diverging, resumed = (built(teacher=TEACHER, anchor=0.1, recolor=0.5) for _ in range(3))
+    trainer.fit(whole, domains)
+    step = diverging.step
+    diverging.step = lambda k, total, source, target, draw: step(
+        k, total, source if k < 3 else clip(frames=torch.full((1, 1, 3, 32, 32), torch.nan)), target
+    )
+    with pytest.raises(UserError, match="not finite at step 4"):
+        trainer.fit(diverging, domains, 0, tmp_path / "checkpoints")
+    assert trainer.fit(resumed, domains, 0, tmp_path / "checkpoints") == 2
+    assert module_hash(resumed.deployed()) == module_hash(whole.deployed()) != module_hash(whole.network)
+
+
+@pytest.mark.parametrize(("scale", "flip", "columns"), [(2.0, 0.0, 16), (0.5, 1.0, 63), (0.3, 0.0, 96)])
+def test_a_crop_that_zooms_out_shows_more_of_its_frame(scale, flip, columns):
+    ids = torch.arange(96).expand(1, 1, 96, 96)
+    whole = Clip(ids[:, :, None].expand(-1, -1, 3, -1, -1).float(), ids, {}, ("a",))
+    crop = zoomed_crops(replace(clip(), uncropped=(whole,)), GeometricConfig(flip=flip, scale=(scale, scale)))
+    row = crop.labels_now[0, 0]
+    assert int(row.max() - row.min()) == pytest.approx(columns, abs=3)
+    assert (row[0] > row[8]) == bool(flip)
+    assert (crop.now[0, 0, 0] - row).abs().median() < 1
+
+
+def test_recoloring_does_not_depend_on_how_much_of_a_frame_is_black():
+    source, target = 0.6 + 0.2 * torch.rand(1, 1, 3, 32, 32), 0.1 + 0.4 * torch.rand(1, 1, 3, 32, 32)
+    source[..., :8] = target[..., :24] = 0
+    found = recolored(clip(frames=source), clip(frames=target), 1.0).uncropped[0].frames
+    assert not found[..., :8].any()
+    torch.testing.assert_close(torch.std_mean(found[..., 8:]), torch.std_mean(target[..., 24:]), atol=1e-3, rtol=0)
+
+
+@pytest.mark.parametrize("gray", [0.0, 1.0])
+def test_a_blank_frame_of_the_target_erases_nothing(gray):
+    source = clip()
+    found = recolored(source, clip(frames=torch.full_like(source.frames, gray)), 1.0)
+    assert torch.equal(found.uncropped[0].frames, source.frames)
