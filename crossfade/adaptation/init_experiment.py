@@ -87,7 +87,7 @@ def plan_experiment(
     """Plan the adaptation from labeled images to images or videos whose `labels`, if any, only serve for scores.
 
     `classes` is the file that lists the classes; with None, they are read from the source's files. `on_gpu` chooses the
-    budget. A `lean` experiment has only the default recipe and its control; `distill` adds the small network.
+    budget. A `lean` experiment has no baselines but the control; `distill` adds the small network.
 
     Raises:
         UserError: something is missing, or labels and classes do not fit.

@@ -22,8 +22,7 @@ TITLE = f"""From your labeled images to your unlabeled ones, in your own classes
 #
 # {RECIPE} is the default recipe, as crossfade adapt plans it, and {CONTROL} its control on the source alone.
 # They and their network have trainings of their own; the sections `pretraining` and `adaptation` are for all others.
-# For a serious training, raise `steps` (5000), the teacher's `frames` (300) and `source_frames` (400), and the
-# `frames` of the data sets, and add seeds.
+# Add seeds before you trust a small difference. More `steps` tend to help the control more than the adapted model.
 # docs/params.md in crossfade's repository explains the keys and the presets, and paths.yaml says where the data are"""
 
 

@@ -33,11 +33,11 @@ def verdict_by_agreement(agreement: Scores | None, left_out: Sequence[str], clas
 
 
 def verdict_by_steadiness(classes: Sequence[ClassChange]) -> Verdict:
-    """Look for evidence against a model. It is never called better, because it may be steadily wrong."""
+    """Look for evidence against a model. It is never called better, because it may be consistently wrong."""
     before, after = mean_steadiness(classes) or (None, 0.0)
     if before is None:
         return Verdict.without_labels(0.0, _reasons("neither model finds a class steadily", classes))
-    change, reason = 100 * (after - before), f"steadiness on held-out frames goes from {before:.1%} to {after:.1%}"
+    change, reason = 100 * (after - before), f"scale consistency on held-out frames goes from {before:.1%} to {after:.1%}"
     answer: Answer = "worse" if change < -MAX_LOST_STEADINESS else "no clear difference"
     return Verdict(answer, change, UNKNOWN, _reasons(reason, classes))
 
@@ -109,7 +109,7 @@ class Findings(Section):
         part = f", {count - len(self.left_out)} of {count} classes" if self.left_out else ""
         measures = {
             f"agreement with the teacher{part}": self.agreement,
-            "steadiness of the steady classes": mean_steadiness(self.classes),
+            "scale consistency": mean_steadiness(self.classes),
             "mIoU on the source": self.source,
             "flicker, both smoothed" if flicker and flicker.before is not None else "flicker, smoothed": flicker,
         }
@@ -130,7 +130,7 @@ class Findings(Section):
 
     def class_table(self) -> Table:
         """Build the page's table of each class's area and steadiness."""
-        measures = [f"{measure}, {model}" for measure in ("area", "steadiness") for model in self.header]
+        measures = [f"{measure}, {model}" for measure in ("area", "scale consistency") for model in self.header]
         rows = [
             (c.name, _percent(c.source, 2), *self._cells(c.shares, 2), *self._cells(c.steadiness)) for c in self.classes
         ]
@@ -221,8 +221,8 @@ class Report(Section):
             )
         if any(each.steadiness for each in findings.classes):
             notes.append(
-                "Steadiness is the IoU between a model's masks of a frame at two scales. Its mean is over the classes "
-                "in which a model reaches 50, except the background. A model can be steadily wrong."
+                "Scale consistency is the IoU between a model's masks of a frame at two scales. Its mean is over the "
+                "classes in which a model reaches 50, except the background. A model can be consistently wrong."
             )
         if findings.source:
             notes.append("The mIoU on the source is that of a few labeled source frames, which training may have seen.")

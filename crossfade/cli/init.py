@@ -41,7 +41,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     own.add_argument(
         "--target-classes", metavar="FILE", help="the target's label mapping, if its ids differ from the source's"
     )
-    own.add_argument("--lean", action="store_true", help="only the default recipe and its control")
+    own.add_argument("--lean", action="store_true", help="the default recipe, its control and, for video, its memory")
     own.add_argument("--distill", action="store_true", help="add a recipe that distills it into a small, fast network")
     add_budget(own, "laptop")
 

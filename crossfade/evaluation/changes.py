@@ -93,7 +93,7 @@ class ClassChange(Section):
             who = " by either model" if before is not None and before < self.expected else ""
             found[f"Hardly found{who}"] = _percent(after) + (f"; source {_percent(self.source)}" if self.source else "")
         if self.steadiness and self.counts(after) and self.steadiness.after < MIN_STEADINESS:
-            found["Unsteady between two scales"] = f"IoU {self.steadiness.after:.0%}"
+            found["Inconsistent between two scales"] = f"IoU {self.steadiness.after:.0%}"
         return found
 
 

@@ -31,7 +31,7 @@ def test_areas_and_steadiness_of_an_eroded_class():
     assert mean_steadiness(classes) == (0.8, 0.25)
     assert describe(classes) == [
         "Shrunk: crack (from 10.0% to 2.0%).",
-        "Unsteady between two scales: crack (IoU 25%).",
+        "Inconsistent between two scales: crack (IoU 25%).",
         "Hardly found by either model: rust (0.0%; source 5.0%).",
     ]
 

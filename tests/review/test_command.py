@@ -92,7 +92,7 @@ def test_the_answers_choose_the_model_and_the_user_can_choose_again(out, monkeyp
     page = (out / "index.html").read_text()
     assert "points of mIoU" not in page
     assert "<code>crossfade review adapted</code> checks the gain" in page
-    assert all(name in page for name in ("agreement with the teacher", "steadiness", "on the source", "flicker"))
+    assert all(name in page for name in ("agreement with the teacher", "scale consistency", "on the source", "flicker"))
 
     review(monkeypatch, ["adapted"], siding_with=1)
     said = capsys.readouterr().out
