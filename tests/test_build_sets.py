@@ -110,3 +110,10 @@ def test_a_second_repository_and_a_needed_history_are_asked_for(tmp_path):
     (tmp_path / "Sunyouh/ae4317_individual_assignment").mkdir(parents=True)
     with pytest.raises(UserError, match="clone it again, without --depth"):
         build(tmp_path, "gates_real")
+
+
+def test_sections_at_half_size_keep_the_area_of_their_lines(tmp_path):
+    clone = tmp_path / "unidesigner/groundtruth-drosophila-vnc/stack1"
+    save(clone / "raw/00.tif", [[10, 30] * 4] * 2)
+    save(clone / "mitochondria/00.png", [[255, 0, 0, 255, 255, 255, 0, 0]] * 2)
+    assert np.array(Image.open(build(tmp_path, "mito_sim") / "labels/00.png")).tolist() == [[1, 0, 1, 0]]

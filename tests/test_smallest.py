@@ -259,6 +259,13 @@ def test_the_whole_graph(clone, request):
     assert ("teach vit seed-0", "FINISHED", False) in runs(clone)
     assert changed(clone).isdisjoint(taught)
 
+    # Another vote fits no teacher again.
+    edited["teachers"]["vit"]["vote"] = {"sharpness": 1.0}
+    write(clone, edited)
+    fitted = (file := clone / "artifacts/pretrained/street/seed-0/vit.teacher/run.json").read_text()
+    assert ran(python("dvc", "repro", "--single-item", "teach@street-vit-0")) == {"teach@street-vit-0"}
+    assert file.read_text() == fitted
+
     # A raised number repeats what depends on it; the first stage that runs notices it, too.
     numbers = clone / "crossfade/versions.py"
     numbers.write_text(re.sub(r"(?m)^RENDERER = \d+", "RENDERER = 1000", numbers.read_text()))

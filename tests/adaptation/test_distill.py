@@ -93,12 +93,13 @@ def truth():
 
 
 @pytest.mark.usefixtures("truth")
-def test_the_small_model_learns_from_the_source_and_a_labeled_frame_too(monkeypatch):
+@pytest.mark.parametrize("student", [(), ("--student", "dinov2-tuned")])
+def test_the_small_model_learns_from_the_source_and_a_labeled_frame_too(monkeypatch, student):
     write_source(Path("sim"), (72, 96))
     Path("sim/classes.txt").write_text("background\nwire\n")
     trained, fit = [], train.train
     monkeypatch.setattr(train, "train", lambda *arguments: trained.append(arguments[2:]) or fit(*arguments))
-    adapt("photos", "--source", "sim", "--labels", "labels", "--steps", "2", "--distill")
+    adapt("photos", "--source", "sim", "--labels", "labels", "--steps", "2", "--distill", *student)
     method, domains = trained[-1]
     assert (method.config.name, method.source_needs.labels) == ("etc", True)
     assert len(labeled_frames(domains.source.target)) == 1 < len(labeled_frames(domains.source.source))

@@ -82,6 +82,8 @@ def test_a_step_waits_at_most_once_and_uploads_only_its_batch(result, pair):
             frames = 2 * 3
             assert (waits, uploads) == (frames, batch + 3), (found["wait"], found["upload"])
             continue
+        if name == "mean_teacher, renewing":  # for each of two samples: a frame of each domain, and three zoomed crops
+            batch = 2 * (batch + 3 * 2)
         keeps_rare_classes = CASES[name][1].name in ("stcl", "quadmix")
         assert waits <= keeps_rare_classes, (name, found["wait"])
         assert uploads == batch, (name, found["upload"])

@@ -76,6 +76,8 @@ def recipes():
     }
     cases["stcl, other options"] = "fusion", method_config({"name": "stcl", **stcl}), {}
     cases["pixmatch, CutMix"] = "none", method_config({"name": "pixmatch", "perturbation": "fourier_cutmix"}), {}
+    taught = {"name": "mean_teacher", "teacher": {"kind": "pseudo_labels", "name": "a"}, "anchor": 0.2, "recolor": 0.5}
+    cases["mean_teacher, renewing"] = "none", method_config(taught), {"crop": (32, 64), "keep_aspect": True}
     return cases
 
 
