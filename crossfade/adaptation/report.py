@@ -37,7 +37,10 @@ def verdict_by_steadiness(classes: Sequence[ClassChange]) -> Verdict:
     before, after = mean_steadiness(classes) or (None, 0.0)
     if before is None:
         return Verdict.without_labels(0.0, _reasons("neither model finds a class steadily", classes))
-    change, reason = 100 * (after - before), f"scale consistency on held-out frames goes from {before:.1%} to {after:.1%}"
+    change, reason = (
+        100 * (after - before),
+        f"scale consistency on held-out frames goes from {before:.1%} to {after:.1%}",
+    )
     answer: Answer = "worse" if change < -MAX_LOST_STEADINESS else "no clear difference"
     return Verdict(answer, change, UNKNOWN, _reasons(reason, classes))
 

@@ -2,6 +2,7 @@
 
 import math
 from collections.abc import Sequence
+from dataclasses import replace
 
 import numpy as np
 from numpy.typing import NDArray
@@ -33,7 +34,8 @@ def plan_scale(
         f"thinnest class, {classes[thinnest]}, is then about {widths[thinnest] * factor * side:.0f} pixels wide"
     )
     if not (survival(labels, len(classes), (height, width)) < ENOUGH).any():
-        return InputPlan((height, width), 1.0, [reason])
+        plan = InputPlan.of(labels, classes, shape, (height, width), None)
+        return replace(plan, sentences=[reason, *plan.sentences])
     shrink = max(1.0, round(math.sqrt(math.prod(finest.size) / (height * width)), 2))
     reason += f"; for thin things, the detail branch reads {finest.size[1]} by {finest.size[0]}"
     return InputPlan(finest.size, shrink, [reason, *finest.sentences])

@@ -3,7 +3,7 @@
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import NamedTuple, final
+from typing import Any, NamedTuple, final
 
 import numpy as np
 import torch
@@ -102,6 +102,8 @@ def _write(file: Path, prediction: Prediction) -> None:
     maps = dict(prediction.probabilities)
     if prediction.answered is not None:
         maps[ANSWERED] = prediction.answered
-    arrays = {name: (LEVELS * each).round().to("cpu", torch.uint8).contiguous().numpy() for name, each in maps.items()}
+    arrays: dict[str, Any] = {
+        name: (LEVELS * each).round().to("cpu", torch.uint8).contiguous().numpy() for name, each in maps.items()
+    }
     with atomic_path(file) as temporary, temporary.open("wb") as opened:
-        np.savez_compressed(opened, allow_pickle=False, **arrays)
+        np.savez_compressed(opened, **arrays)

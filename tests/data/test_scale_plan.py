@@ -25,6 +25,7 @@ def test_the_encoder_reads_what_things_need_and_frames_hold(side, shape, size):
     plan = plan_scale(labels(side, side), CLASSES, shape, LARGEST, None)
     assert (plan.size, plan.shrink) == (size, 1)
     assert "thinnest class, thing," in plan.sentences[0]
+    assert plan.sentences[-1].endswith(": absent") == (shape == LARGEST)
 
 
 def test_the_detail_branch_keeps_its_pixels_for_a_line():
