@@ -28,6 +28,7 @@ POLYP_CUTS = (
 """The numbers of the frames with which a sequence begins."""
 PHANTOM_PADDING = (11, 12), (29, 30)
 """It gives the simulated slices the size of the real ones."""
+PEOPLE_COMMIT = "f77d0ec"
 PEOPLE_CLIPS, CLIP_FRAMES, MIN_PEOPLE = (310, 380, 565, 640, 850, 980), 50, 0.005
 
 
@@ -106,8 +107,8 @@ def _render(file: Path) -> LabeledFrame:
 
 def people_real(clone: Path) -> Iterator[LabeledFrame]:
     """Read clips of CDnet's pedestrians (Goyette et al., 2012), whose shadows are background."""
-    root = clone / "01_movement_detection/Sekwencje_testowe/pedestrians"
-    for first in PEOPLE_CLIPS:
-        for k in range(first, first + CLIP_FRAMES):
-            ids = ids_from_grays(root / f"groundtruth/gt{k:06d}.png", {0: 0, 50: 0, 255: 1})
-            yield LabeledFrame(f"{first:04d}/{k:04d}", read_pixels(root / f"input/in{k:06d}.jpg"), ids)
+    with folder_at(clone, PEOPLE_COMMIT, "01_movement_detection/Sekwencje_testowe/pedestrians") as root:
+        for first in PEOPLE_CLIPS:
+            for k in range(first, first + CLIP_FRAMES):
+                ids = ids_from_grays(root / f"groundtruth/gt{k:06d}.png", {0: 0, 50: 0, 255: 1})
+                yield LabeledFrame(f"{first:04d}/{k:04d}", read_pixels(root / f"input/in{k:06d}.jpg"), ids)

@@ -274,7 +274,9 @@ SETS = {
     "brain_sim": PublishedSet("shakex/Recurrent-Decoding-Cell", more_pairs.brain_sim, BRAIN, None),
     "brain_real": PublishedSet("shakex/Recurrent-Decoding-Cell", more_pairs.brain_real, BRAIN, None),
     "people_sim": PublishedSet("AnirudhNandan/FollowMe", more_pairs.people_sim, PEOPLE, None),
-    "people_real": PublishedSet("styczen/Advanced-vision-algorithms", more_pairs.people_real, PEOPLE, None),
+    "people_real": PublishedSet(
+        "styczen/Advanced-vision-algorithms", more_pairs.people_real, PEOPLE, None, reads_history=True
+    ),
     "idda": PublishedSet("lambdavi/SatDrive-SegFL", _idda, CAMVID.classes, 95),
     "cityscapes": PublishedSet(
         "cityscapes", _cityscapes, CAMVID.classes, 98, "leftImg8bit/ and gtFine/ from cityscapes-dataset.com"
