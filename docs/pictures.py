@@ -48,7 +48,7 @@ STAGES = {
     "index": (3, 0, "validate the domain pair"),
     "pretrain": (0, 2, "train the source model"),
     "teach": (0, 1, "train and adapt the teacher"),
-    "candidates": (1, 1, "train and run the voting models"),
+    "candidates": (1, 1, "prepare the models that vote"),
     "label": (2, 1, "write pseudo-labels"),
     "adapt": (1, 2, "adapt the model to the target"),
     "evaluate": (2, 2, "score it on held-out frames"),
