@@ -81,7 +81,7 @@ def test_the_answers_of_a_review_overrule_the_label_free_score(registry, monkeyp
 
 
 def test_a_pair_is_judged_by_its_first_fitted_teacher_or_else_by_a_bundled_model(tmp_path, monkeypatch):
-    place, params = Workspace(tmp_path), SimpleNamespace(teachers=["unused", "fitted", "later"])
+    place, params = Workspace(tmp_path), SimpleNamespace(teachers=["unused", "fitted", "later"], networks=["lite0"])
     pair = SimpleNamespace(
         workspace=place, name="street", label_space=None, evaluation=None, source=None, target=None, class_pixels=()
     )

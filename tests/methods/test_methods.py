@@ -169,7 +169,7 @@ ALL_TERMS = {"stcl": {"self_training": 1.0, "labels": {"over_optical_flow": "max
 
 @pytest.mark.parametrize("name", TRAINED)
 def test_logits_are_enlarged_in_training_as_they_are_deployed(name, monkeypatch):
-    network = toy_video("davss" if name == "davss" else "none" if name == "quadmix" else "fusion")
+    network = toy_video(accepted(name, "fusion"))
     for part in (network.frame, network.temporal):
         part.align_corners = True
     method = build_method(name, network, CLASSES, **(SMALL.get(name, {}) | ALL_TERMS.get(name, {})))
