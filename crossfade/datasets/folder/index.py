@@ -337,5 +337,5 @@ def _no_frames_error(root: Path) -> UserError:
 
 
 FOLDER = DatasetSpec(
-    config=OwnFolderConfig, prepare=prepare, inputs=input_paths, version=4, check_classes=check_classes
+    config=OwnFolderConfig, prepare=prepare, inputs=input_paths, version=3, check_classes=check_classes
 )

@@ -392,4 +392,4 @@ def shrink(frame: np.ndarray, height: int) -> np.ndarray:
     return cv2.resize(frame, (round(frame.shape[1] * height / frame.shape[0]), height), interpolation=cv2.INTER_AREA)
 
 
-FOOTAGE = DatasetSpec(config=FootageConfig, prepare=prepare, inputs=input_paths, version=6, check_classes=check_classes)
+FOOTAGE = DatasetSpec(config=FootageConfig, prepare=prepare, inputs=input_paths, version=5, check_classes=check_classes)
