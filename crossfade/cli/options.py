@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, overload
 
 from crossfade.config.students import BUDGETS
 from crossfade.errors import unknown_name
-from crossfade.io.cores import available_cores
+from crossfade.io.cores import MAX_LOADERS, available_cores
 from crossfade.io.files import expanded
 
 if TYPE_CHECKING:
@@ -200,7 +200,7 @@ def runtime_of(options: argparse.Namespace) -> "Runtime":
     """Build a training's `Runtime`. On a CPU it has no data loader workers, because the training needs all cores.
 
     On GPUs, the workers are divided among the training processes on this machine, and between the source and the
-    target.
+    target, each of which gets at most `MAX_LOADERS`.
     """
     from crossfade.device import choose_device
     from crossfade.training.config import Runtime
@@ -208,7 +208,7 @@ def runtime_of(options: argparse.Namespace) -> "Runtime":
     if choose_device(options.device).type == "cpu" or options.workers == 0:
         return Runtime(device=options.device)
     share = 2 * int(os.environ.get("LOCAL_WORLD_SIZE", "1"))
-    return Runtime(device=options.device, workers=max(1, options.workers // share))
+    return Runtime(device=options.device, workers=min(MAX_LOADERS, max(1, options.workers // share)))
 
 
 def columns(rows: Sequence[Sequence[str]]) -> list[str]:

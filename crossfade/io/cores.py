@@ -14,14 +14,20 @@ MAX_IDLE_PERCENT = 20
 LOAD_SAMPLES = 10
 """How often the load is measured at most, so that a short burst of another program does not count."""
 CPU_QUOTA = Path("/sys/fs/cgroup/cpu.max")
-"""A container's limit of CPU time, which spinning would use up; it begins with "max" if there is none."""
+"""A container's limit of CPU time, which leaves all cores visible; it begins with "max" if there is none."""
+MAX_LOADERS = 8
+"""The most processes or threads that read one domain for a training. Each process takes a third of a GiB."""
 
 
 def available_cores() -> int:
-    """Return the number of cores in this process's allocation, or of the machine where there are none (macOS)."""
-    if hasattr(os, "sched_getaffinity"):
-        return len(os.sched_getaffinity(0))
-    return os.cpu_count() or 1
+    """Return the number of cores in this process's allocation, or of the machine (macOS), within any CPU quota."""
+    cores = len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1
+    return min(cores, _cores_of_quota() or cores)
+
+
+def _cores_of_quota() -> int | None:
+    quota, _, period = (CPU_QUOTA.read_text(encoding="ascii") if CPU_QUOTA.is_file() else "max").partition(" ")
+    return None if quota == "max" else max(1, int(quota) // int(period))
 
 
 def spin_on_idle_cores() -> None:
@@ -33,7 +39,7 @@ def spin_on_idle_cores() -> None:
     """
     if sys.platform != "linux" or "torch" in sys.modules or os.environ.get("OMP_WAIT_POLICY", "").lower() == "active":
         return
-    if CPU_QUOTA.is_file() and not CPU_QUOTA.read_text(encoding="ascii").startswith("max"):
+    if _cores_of_quota() is not None:  # spinning would use it up
         return
     allocated = os.sched_getaffinity(0)
     for _ in range(LOAD_SAMPLES):

@@ -10,7 +10,7 @@ from crossfade import device
 from crossfade.cli.options import a_path, runtime_of
 
 
-@pytest.mark.parametrize(("workers", "processes", "each"), [(16, 1, 8), (16, 4, 2), (2, 4, 1), (0, 1, 0)])
+@pytest.mark.parametrize(("workers", "processes", "each"), [(128, 1, 8), (16, 1, 8), (16, 4, 2), (2, 4, 1), (0, 1, 0)])
 def test_reading_processes_are_shared_out(workers, processes, each, monkeypatch):
     """Each process of a training reads source and target."""
     monkeypatch.setattr(device, "choose_device", lambda name: torch.device("cuda"))

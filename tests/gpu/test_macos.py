@@ -12,7 +12,8 @@ from crossfade.io import lease
 from tasks.threads import available_cores
 
 
-def test_commands_and_flows_count_cores_without_cpu_affinity(monkeypatch):
+def test_commands_and_flows_count_cores_without_cpu_affinity(monkeypatch, tmp_path):
+    monkeypatch.setattr("crossfade.io.cores.CPU_QUOTA", tmp_path / "missing")
     monkeypatch.delattr(os, "sched_getaffinity", raising=False)
     monkeypatch.delenv("CROSSFADE_WORKERS", raising=False)
     monkeypatch.setattr(os, "cpu_count", lambda: 7)
