@@ -7,7 +7,6 @@ from typing import Any, Self, final
 
 import numpy as np
 import torch
-from torch import Tensor
 
 from crossfade.data.dataset import Domain, Place, frame_to_tensor, resize_frame, resize_labels
 from crossfade.data.manifest import Video
@@ -50,18 +49,18 @@ class Restyled(Domain):
     A shrunk frame is tiled. A crop then shows more of the scene, which a zoom after the crop cannot do.
 
     Attributes:
-        templates: samples (1, 3, h, w) in [0, 1] of the pixels of target frames.
+        templates: samples (h, w, 3) uint8 of the pixels of target frames. As tensors, they would reach the data loaders
+            through shared memory, with an open file each.
     """
 
-    templates: Sequence[Tensor] = ()
+    templates: Sequence[np.ndarray] = ()
     seed: int = 0
 
     @classmethod
     def of(cls, source: Domain, target: Domain, places: Sequence[Place], seed: int) -> Self:
         """Restyle a source after some frames of a target."""
         stride = max(1, min(target.size) // 128)  # averaging pixels would narrow the histograms
-        frames = (frame_to_tensor(target.image(*place), target.size)[1] for place in places)
-        templates = [frame[..., ::stride, ::stride].clone() for frame in frames]
+        templates = [target.image(*place)[::stride, ::stride].copy() for place in places]
         return cls(**_without_optical_flow(source), templates=templates, seed=seed)
 
     @property
@@ -77,14 +76,15 @@ class Restyled(Domain):
         size, template = self._draw(video, k)
         image, frame = frame_to_tensor(super().image(video, k), size)
         if template is not None:
-            image = (255 * match_histograms(frame[None], template)[0, 0]).round().to(torch.uint8).movedim(0, 2).numpy()
+            _, colors = frame_to_tensor(template, template.shape[:2])
+            image = (255 * match_histograms(frame[None], colors)[0, 0]).round().to(torch.uint8).movedim(0, 2).numpy()
         return self._tiled(image)
 
     def label_of(self, video: Video, k: int) -> np.ndarray:
         """See Domain."""
         return self._tiled(resize_labels(super().label_of(video, k), self._draw(video, k)[0]))
 
-    def _draw(self, video: Video, k: int) -> tuple[tuple[int, int], Tensor | None]:
+    def _draw(self, video: Video, k: int) -> tuple[tuple[int, int], np.ndarray | None]:
         """Draw a frame's size and template, which are the same in every process."""
         random = Random(f"{self.seed} {video.name} {k}")
         scale = SCALES[0] * (SCALES[1] / SCALES[0]) ** random.random()

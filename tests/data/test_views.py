@@ -1,10 +1,11 @@
 """Zoomed and restyled frames stay aligned with their labels."""
 
 from dataclasses import replace
+from multiprocessing.reduction import ForkingPickler
 
 import numpy as np
+import psutil
 import pytest
-import torch
 from helpers.toy_video import COLORS, video_on_disk
 
 from crossfade.data import views
@@ -36,7 +37,7 @@ def test_each_restyled_frame_has_its_own_scale_and_matches_its_labels(domain, mo
 
 
 def test_most_restyled_frames_get_the_colors_of_the_target(domain):
-    dark = replace(Restyled.of(domain, domain, [], 0), templates=[torch.rand(1, 3, 8, 8) / 5])
+    dark = replace(Restyled.of(domain, domain, [], 0), templates=[np.arange(48, dtype=np.uint8).reshape(4, 4, 3)])
     brightest = np.array([replace(dark, seed=seed).image(domain.videos[0], 0).max() for seed in range(60)])
     assert 0.6 < (brightest <= 51).mean() < 0.9
 
@@ -45,3 +46,11 @@ def test_each_frame_of_a_small_source_gets_many_styles(domain):
     restyled = Restyled.of(domain, domain, [(domain.videos[0], 0)], 0)
     assert sum(len(video.frames) for video in restyled.videos) == 200
     assert len({restyled.image(video, 0).tobytes() for video in restyled.videos}) > 15
+
+
+def test_templates_reach_a_data_loader_without_open_files(domain):
+    restyled = Restyled.of(domain, domain, [(domain.videos[0], 0)] * 50, 0)
+    before = psutil.Process().num_fds()
+    sent = ForkingPickler.dumps(restyled)
+    assert psutil.Process().num_fds() <= before
+    assert len(ForkingPickler.loads(sent).templates) == 50
