@@ -1,5 +1,6 @@
 """A source or target domain as a data set of short clips, or as whole videos."""
 
+import copy
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property
@@ -398,8 +399,8 @@ class _Reader:
         if archive is None or (i, j) not in archive.pairs:
             h, w = self.sized(v).size
             return OpticalFlow(torch.zeros(1, 2, h, w), torch.zeros(1, 1, h, w, dtype=torch.bool))
-        with archive:
-            return archive.read_tensors(i, j, self.sized(v).size)
+        with copy.copy(archive) as own:  # or one thread would close the file that another is reading
+            return own.read_tensors(i, j, self.sized(v).size)
 
     def _archive(self, v: int) -> OpticalFlowArchive | None:
         """Return a video's optical flow archive, closed, because there may be more videos than file descriptors."""

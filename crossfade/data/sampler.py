@@ -1,12 +1,13 @@
 """Batches of clips in a reproducible order: the seed determines which clip is at which position of which step."""
 
 import signal
+from collections import deque
 from collections.abc import Iterable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from dataclasses import dataclass, field, replace
 from functools import cached_property
-from itertools import count, pairwise
+from itertools import count, islice
 from typing import Any, final
 
 import cv2
@@ -17,6 +18,7 @@ from torch.utils.data import DataLoader, Dataset, Sampler
 from crossfade.data.clip import Clip
 from crossfade.data.dataset import Clips
 from crossfade.errors import UserError
+from crossfade.io.cores import MAX_LOADERS, available_cores
 from crossfade.io.workers import end_with_parent
 from crossfade.optical_flow.field import OpticalFlow
 
@@ -114,18 +116,19 @@ class BatchReader:
     statistics, for its steps, and to estimate the statistics again.
     """
 
-    def __init__(self, dataset: Clips, workers: int = 0, pinned: bool = False, ahead: bool = False) -> None:
+    def __init__(self, dataset: Clips, workers: int = 0, pinned: bool = False, ahead: int = 0) -> None:
         """Prepare to read; workers start with the first batch. None of the options changes the batches.
 
         Args:
             dataset: the clips.
             workers: the number of processes that read ahead.
             pinned: whether batches lie in page-locked memory, from which a GPU copies without blocking the host.
-            ahead: without workers, whether a thread reads the next batch while the caller works on this one. Unlike
-                worker processes, it needs no `if __name__ == "__main__"` in the calling script.
+            ahead: without workers, how many batches threads read while the caller works on this one. Unlike
+                worker processes, they need no `if __name__ == "__main__"` in the calling script.
         """
         self.dataset, self._pinned, self._order = dataset, pinned, _CurrentOrder()
-        self._thread = ThreadPoolExecutor(1, "reader") if ahead and not workers else None
+        self._ahead, threads = ahead, min(MAX_LOADERS, available_cores())
+        self._threads = ThreadPoolExecutor(threads, "reader") if ahead and not workers else None
         self._loader: DataLoader[Any] | None = None
         self._loaded: Iterator[Clip | Exception] = iter(())
         if workers:
@@ -149,15 +152,15 @@ class BatchReader:
         """
         if self._loader is not None:
             return self._from_workers(order)
-        if self._thread is not None:
-            return self._from_thread(order, self._thread)
+        if self._threads is not None:
+            return self._from_threads(order, self._threads)
         return (self._read(indices) for indices in order)
 
     def close(self) -> None:
-        """End the worker processes or the thread."""
+        """End the worker processes or the threads."""
         self._loader, self._loaded = None, iter(())  # torch ends the workers when their last reference is gone
-        if self._thread is not None:
-            self._thread.shutdown(cancel_futures=True)
+        if self._threads is not None:
+            self._threads.shutdown(cancel_futures=True)
 
     def _read(self, indices: list[int], gpu: int | None = None) -> Clip:
         clip = collate([self.dataset[index] for index in indices])
@@ -166,11 +169,13 @@ class BatchReader:
         with torch.cuda.device(gpu):
             return clip.pin_memory()
 
-    def _from_thread(self, order: StepSampler, thread: ThreadPoolExecutor) -> Iterator[Clip]:
+    def _from_threads(self, order: StepSampler, threads: ThreadPoolExecutor) -> Iterator[Clip]:
         gpu = torch.cuda.current_device() if self._pinned else None  # a new thread would start using the first GPU
-        reads = (thread.submit(self._read, indices, gpu) for indices in order)
-        for read, _ in pairwise(reads):  # the next read is submitted before this one is awaited
-            yield read.result()
+        reads = (threads.submit(self._read, indices, gpu) for indices in order)
+        pending = deque(islice(reads, self._ahead))
+        for read in reads:
+            pending.append(read)
+            yield pending.popleft().result()
 
     def _from_workers(self, order: StepSampler) -> Iterator[Clip]:
         own = None

@@ -62,7 +62,7 @@ class Runtime:
 
     Attributes:
         device: "cpu", "cuda", "mps", …; None: a GPU if there is one.
-        workers: the number of data loader processes per domain. With 0, a thread reads ahead for a GPU.
+        workers: the number of data loader processes per domain. With 0, threads read ahead for a GPU.
         compile: whether the per-frame network is compiled with torch.compile.
         monitor: receives the pseudo-labels of every step; its metrics are logged with the losses.
         probe: periodically receives a copy of the deployable network.

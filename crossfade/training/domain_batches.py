@@ -17,6 +17,9 @@ from crossfade.training.config import TrainingConfig
 if TYPE_CHECKING:
     from accelerate import Accelerator
 
+MIN_AHEAD = 4
+"""The fewest batches that are read ahead for a GPU, so that several threads work even if a step is one batch."""
+
 
 @final
 class DomainBatches:
@@ -27,13 +30,14 @@ class DomainBatches:
     ) -> None:
         """Prepare to read; `stream` tells the domains apart (see `StepSampler`).
 
-        For a GPU, batches are read ahead even without `workers`. On the CPU, the training itself needs all cores.
+        For a GPU, a whole step is read ahead even without `workers`. On the CPU, the training itself needs all cores.
         """
         self.dataset, self._config, self._device = dataset, config, accelerator.device
         rank, world = accelerator.process_index, accelerator.num_processes
         self._parts = config.batch if config.keep_aspect else 1  # clips of different shapes are read one by one
         self._order = StepSampler(len(dataset), config.batch // self._parts, seed, 0, rank, world, stream)
-        self._reader = BatchReader(dataset, workers, self._device.type == "cuda", ahead=self._device.type != "cpu")
+        ahead = 0 if self._device.type == "cpu" else max(MIN_AHEAD, self._parts * config.accumulate)
+        self._reader = BatchReader(dataset, workers, self._device.type == "cuda", ahead)
 
     def whole(self, first: int, shared: bool = False) -> Iterator[Clip]:
         """Yield batches of uncropped clips endlessly, from number `first` on; with `keep_aspect`, of one clip.
@@ -56,7 +60,7 @@ class DomainBatches:
             yield _joined(crops, clips) if config.keep_aspect else crops[0]
 
     def close(self) -> None:
-        """End the processes or the thread that read ahead."""
+        """End the processes or the threads that read ahead."""
         self._reader.close()
 
 
