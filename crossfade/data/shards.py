@@ -13,8 +13,7 @@ from pathlib import Path
 
 from crossfade.data.dataset import RESIZE_VERSION, Domain, resize_labels, shard_of
 from crossfade.data.manifest import Video
-from crossfade.data.room import MIN_ANNOUNCED, free_disk
-from crossfade.errors import UserError
+from crossfade.data.room import MIN_ANNOUNCED, check_disk
 from crossfade.io.files import png_bytes, write_zip, writing
 from crossfade.progress import readable
 
@@ -39,12 +38,7 @@ def write_shards(domain: Domain, folder: Path, workers: int = 1) -> Iterator[tup
     needed = int(sum(len(video.frames) for video in missing) * height * width * BYTES_PER_PIXEL)
     with writing(folder):
         folder.mkdir(parents=True, exist_ok=True)
-    free = free_disk(folder)
-    if needed > free:
-        raise UserError(
-            f"shards of {len(missing)} video{'s' * (len(missing) != 1)} take about {needed / 1e9:.1f} GB, but {folder} "
-            f"has only {free / 1e9:.1f} GB free: free some space, or choose another folder"
-        )
+    check_disk(folder, needed, f"writing the shards of '{domain.manifest.data_set}'", "choose another folder")
     if needed >= MIN_ANNOUNCED:
         _log.warning("the shards of '%s' take about %s in %s", domain.manifest.data_set, readable(needed), folder)
     original = domain.without_shards()

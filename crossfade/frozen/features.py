@@ -20,8 +20,7 @@ from numpy.typing import NDArray
 from torch import Tensor
 
 from crossfade.data.dataset import frame_to_tensor
-from crossfade.data.room import free_disk
-from crossfade.errors import UserError
+from crossfade.data.room import check_disk, free_disk
 from crossfade.frozen.precision import Precision, ReducedEncoder
 from crossfade.io.files import DAMAGED_ZIP, atomic_path, expanded
 from crossfade.models.frame.frozen_vit import FrozenViT
@@ -129,13 +128,10 @@ class FeatureCache:
         if self.folder is None:
             return
         total = sum(entry.size for entry in entries)
-        free = free_disk(self.folder)
         # Looking an entry up reads its frame, which is not worth the time while there is room for all.
-        if total > free and (needed := self._missing(entries)) > free:
-            raise UserError(
-                f"the {owner}'s features need {readable(needed)} more in {self.folder}, and only {readable(free)} are "
-                f"free: free some space, or name a folder on a larger disk in the environment variable {VARIABLE}"
-            )
+        if total > free_disk(self.folder):
+            advice = f"name a folder on a larger disk in the environment variable {VARIABLE}"
+            check_disk(self.folder, self._missing(entries), f"the {owner}'s feature cache", advice)
         if total >= MIN_ANNOUNCED:
             _log.warning("the %s's features take about %s in %s", owner, readable(total), self.folder)
 

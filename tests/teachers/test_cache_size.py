@@ -65,7 +65,7 @@ def test_the_announced_size_is_that_on_the_disk(fit, patches, tmp_path, monkeypa
 
 def test_only_what_is_missing_needs_room_and_no_frame_is_encoded_without_it(fit, tmp_path, monkeypatch):
     leave_free(monkeypatch, 6 * FRAME)
-    with pytest.raises(UserError, match=r"features need .* more in .*, and only 664 KB are free: .*CROSSFADE_FEATURES"):
+    with pytest.raises(UserError, match=r"cache needs .* more in .*, and only 664 KB are free: .*CROSSFADE_FEATURES"):
         fit()
     assert not sizes(tmp_path)
     leave_free(monkeypatch, 20 * FRAME)
@@ -73,7 +73,7 @@ def test_only_what_is_missing_needs_room_and_no_frame_is_encoded_without_it(fit,
     leave_free(monkeypatch, 0)
     assert fit() == (weights, 0)
     max(tmp_path.glob("cache/features/*"), key=lambda file: file.stat().st_size).unlink()
-    with pytest.raises(UserError, match="need 115 KB more"):
+    with pytest.raises(UserError, match="needs about 115 KB more"):
         fit()
 
 
