@@ -107,7 +107,7 @@ def export(
     An earlier export is replaced only after all of that has succeeded.
 
     Args:
-        model: the model; its network is moved to another memory layout.
+        model: the model; its network is moved to another memory layout, or copied if it is on a GPU.
         form: a key of `FORMATS`.
         out: file of the graph (of `step`, where there are two); the others and a .json file go beside it.
         labels: whether the graph takes frames of any size and returns class ids of that size, instead of logits.
@@ -125,6 +125,8 @@ def export(
             f"{model.network.frame.file} is already an exported graph: give the model that it was exported from"
         )
     description = _check_output(form, out)
+    if not all(weight.is_cpu for weight in model.network.parameters()):  # as a prediction on a GPU leaves it
+        model = replace(model, network=copy.deepcopy(model.network).cpu())
     files, start = {"step": out}, out.with_name(f"{out.stem}-start{out.suffix}")
     if plan_of(model.network).places:
         check_file(start)

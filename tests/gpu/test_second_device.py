@@ -197,3 +197,8 @@ def test_torch_declares_a_kernel_for_apples_gpu_for_every_operation_that_ran(res
     ran = {name for file in folder.glob("*.operations") for name in file.read_text(encoding="utf-8").split()}
     assert len(ran) > 100
     assert not [name for name in ran if name in declared and not runs_on_mps(name)]
+
+
+def test_a_model_on_the_device_is_exported_and_stays_there(result):
+    assert result("exported")["difference"] < 1e-3
+    assert not result("exported")["has_moved"]

@@ -31,6 +31,7 @@ from crossfade.data.video.reader import open_frames
 from crossfade.device import deterministic_algorithms
 from crossfade.errors import UserError
 from crossfade.frozen.precision import Precision
+from crossfade.inference.export import export
 from crossfade.inference.stream import Segmenter, segment
 from crossfade.methods import METHODS, build_method, method_config
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
@@ -307,6 +308,14 @@ def inference(folder, device, counted):
         "flow": float(abs(flow).mean()),
         "float64": sorted(" ".join(key) for key in seen["float64"]),
     }
+
+
+def exported(folder, device, counted):
+    """Export a model that was left on the device."""
+    model = cf.load_model("tiny-random")
+    model.network.to(device)
+    difference = export(model, "onnx", folder / "left.onnx", labels=True).difference
+    return {"difference": difference, "has_moved": next(model.network.parameters()).is_cpu}
 
 
 def adapt(folder, device, counted):
