@@ -17,6 +17,7 @@ import torch
 from torch import Tensor
 
 from crossfade.errors import UserError, first_line
+from crossfade.io.environment import is_on
 
 NVIDIA_DRIVER = Path("/proc/driver/nvidia/version")
 """A file that exists where Linux has loaded NVIDIA's driver."""
@@ -46,7 +47,13 @@ def choose_device(name: str | None = None) -> torch.device:
     except (RuntimeError, AssertionError, ImportError) as error:
         advice = _cuda_advice() if str(name).startswith("cuda") else "choose cpu, cuda, cuda:N or mps"
         raise UserError(f"torch finds no device '{name}' that it can use ({_reason(error)}): {advice}") from error
+    if device.type in ("cuda", "mps") and not _is_job():  # a pipeline would repeat it in every stage
+        _warn_once("crossfade is tested only on a simulated GPU: its speed, memory and accuracy here are unmeasured")
     return device
+
+
+def _is_job() -> bool:
+    return any(name in os.environ for name in JOB_VARIABLES)
 
 
 def _default_device() -> str:
@@ -56,7 +63,7 @@ def _default_device() -> str:
         return "mps"
     visible = os.environ.get("CUDA_VISIBLE_DEVICES")
     hidden = visible is not None and visible.split(",")[0].strip() in ("", "-1", "NoDevFiles")  # the last is Slurm's
-    if visible is not None and not hidden and any(name in os.environ for name in JOB_VARIABLES):
+    if visible is not None and not hidden and _is_job():
         raise UserError(
             f"this job was given a GPU (CUDA_VISIBLE_DEVICES={visible}), but torch cannot use it ({_why_no_cuda()}): "
             f"{_cuda_advice()}"
@@ -97,6 +104,11 @@ def warn_of_emulated_bf16(device: torch.device) -> None:
     """Warn that bfloat16 is slow on a CPU or a CUDA GPU; torch does not say which of Apple's GPUs emulate it."""
     if device.type in ("cpu", "cuda"):
         _warn_once(f"{device_name(device)} probably only emulates bf16, which is slower than `precision: fp32`")
+
+
+def only_float32() -> bool:
+    """Return whether the user has turned off int8 and 16 bits, whose rounding depends on the device."""
+    return is_on("CROSSFADE_FLOAT32", default=False)
 
 
 def widest_float(device: torch.device) -> torch.dtype:

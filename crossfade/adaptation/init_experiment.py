@@ -144,7 +144,8 @@ def plan_experiment(
     said.append(
         f"budget {config.budget}: {config.steps} steps of {config.training.batch} crops, from up to "
         f"{config.teacher.frames} frames that the teacher labels"
-        + (", and one of every clip" if on_gpu else "; for a GPU or a cluster, give --budget gpu")
+        + (", and one of every clip" if on_gpu else "")
+        + ("; this budget has never run on a real GPU" if on_gpu else "; for a GPU or a cluster, give --budget gpu")
     )
     assumed = None
     if found.reader is None:

@@ -22,7 +22,7 @@ from crossfade.tracking.provenance import read_run, write_run
 
 MODEL_FILES = (DESCRIPTION, CONFIG, WEIGHTS, CARD, SETTINGS, *PREPROCESSING_FILES, "run.json")
 """The files of the model in use, in any format; the first two mark a model folder."""
-RUN_KEYS = ("stage", "recipe", "seed", "parameters", "mlflow_run")
+RUN_KEYS = ("stage", "recipe", "seed", "parameters", "precision", "mlflow_run")
 """What a result's model keeps of the run.json of its training."""
 
 
@@ -50,7 +50,7 @@ def write_distilled(new: Path, small: Model, adapted: Model, work: Work) -> None
         # The large model's encoder is no part of it.
         "licenses": {name: terms for name, terms in known["licenses"].items() if not name.startswith("encoder ")},
         "words": known["words"],
-        "run": {key: run[key] for key in RUN_KEYS},
+        "run": {key: value for key, value in run.items() if key in RUN_KEYS},
     }
     small = replace(small, colors=adapted.colors, description=description)
     _write_model(model_folder(new, "distilled"), small, None, work)
@@ -125,7 +125,7 @@ def as_adapted(trained: Model, start: Start, videos: Sequence[Path], labels: Pse
         "licenses": licenses,
         "steady": True,
         "words": {name: [*phrases] for name, phrases in start.space.phrases.items()},
-        "run": {key: read_run(student)[key] for key in RUN_KEYS},
+        "run": {key: value for key, value in read_run(student).items() if key in RUN_KEYS},
     }
     if start.student is None and start.model is not None:
         return replace(start.model, network=trained.network, size=config.size, description=description, folder=None)

@@ -15,6 +15,7 @@ import torch.nn.functional as F
 from torch import Tensor, nn
 from torch.overrides import TorchFunctionMode
 
+from crossfade.device import only_float32
 from crossfade.models.frame.detailed_vit import find_coarse
 from crossfade.models.frame.frozen_vit import FrozenViT
 from crossfade.models.frame.windows import in_windows
@@ -49,8 +50,10 @@ class Precision:
     def fastest(cls, device: torch.device) -> Self:
         """Return the formats that a device has instructions for; emulating them is slower than float32.
 
-        Encoders, heads and the trainer all take their formats from here.
+        Encoders, heads and the trainer all take their formats from here, so `CROSSFADE_FLOAT32=on` reaches them all.
         """
+        if only_float32():
+            return cls()
         if device.type == "cuda":
             with torch.cuda.device(device):
                 if torch.cuda.is_bf16_supported(including_emulation=False):

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING
 import torch
 from torch import Tensor
 
+from crossfade.device import only_float32
 from crossfade.errors import UserError, first_line
 from crossfade.inference.graphs import Run
 
@@ -98,7 +99,7 @@ def _openvino_core() -> "openvino.Core":
 def _load_into_openvino(file: Path, inputs: Sequence[str], at_once: int) -> Run:
     options: dict[str, object] = {"INFERENCE_NUM_THREADS": torch.get_num_threads(), "NUM_STREAMS": at_once}
     options["ENABLE_CPU_PINNING"] = False
-    if torch.backends.cpu.get_cpu_capability() == "AVX2":  # OpenVINO would choose bfloat16 despite a limit to AVX2
+    if only_float32() or torch.backends.cpu.get_cpu_capability() == "AVX2":  # a limit to AVX2 does not reach OpenVINO
         options["INFERENCE_PRECISION_HINT"] = "f32"
     compiled = _openvino_core().compile_model(str(file), "CPU", options)
     own = threading.local()

@@ -50,7 +50,8 @@ def train(run: Run, trainer: Trainer, method: Method, domains: TrainingPair) -> 
             raise
         if trainer.accelerator.is_main_process:
             if (name := tracker.close()) != tracker.name:
-                write_run(run.folder, trainer.accelerator.device, **run.facts(), mlflow_run=name)
+                facts = run.facts() | {"precision": trainer.precision(method)}
+                write_run(run.folder, trainer.accelerator.device, **facts, mlflow_run=name)
             keep_until_recorded(run.pair.workspace, run.checkpoints, digest, run.output)
         trainer.accelerator.wait_for_everyone()
     return run.folder
@@ -63,7 +64,8 @@ def _write_model(run: Run, method: Method, trainer: Trainer) -> None:
     with atomic_folder(run.folder) as temporary:
         save = save_head if run.stage == "candidates" else save_model
         save(temporary, method.deployed(), run.model, pair.label_space, size, **card)
-        write_run(temporary, trainer.accelerator.device, **run.facts(), mlflow_run=trainer.tracker.name)
+        facts = run.facts() | {"precision": trainer.precision(method)}
+        write_run(temporary, trainer.accelerator.device, **facts, mlflow_run=trainer.tracker.name)
     log_model(trainer.tracker, run.folder)
 
 

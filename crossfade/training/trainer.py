@@ -9,7 +9,7 @@ import hashlib
 import logging
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import AbstractContextManager, closing
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import cached_property
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple, final
@@ -19,7 +19,7 @@ import torch
 
 from crossfade.data.clip import Clip
 from crossfade.data.transforms.crop import Windows
-from crossfade.device import deterministic_algorithms, warn_of_emulated_bf16
+from crossfade.device import deterministic_algorithms, only_float32, warn_of_emulated_bf16
 from crossfade.errors import UserError, error_context
 from crossfade.frozen.precision import FrozenInInt8, Precision
 from crossfade.methods.base import Method, Schedule, StepOutput
@@ -72,6 +72,15 @@ class Trainer:
         """The `accelerate` object that holds the device and the processes of the training."""
         return make_accelerator(self.runtime.device)
 
+    def precision(self, method: Method) -> dict[str, str]:
+        """Name the number formats of a method's steps on this device, and those of any features that it caches."""
+        config = self.config if method.schedule is None else _on_schedule(self.config, method.schedule)
+        device = self.accelerator.device
+        steps, fastest = _formats(config, method, device), Precision.fastest(device)
+        if config.precision == "fastest" and device.type == "cpu":  # see `FrozenInInt8`
+            steps = replace(fastest, bf16=False)
+        return {"steps": str(steps), "features": str(fastest)}
+
     def fit(
         self,
         method: Method,
@@ -119,6 +128,8 @@ def _on_schedule(config: TrainingConfig, schedule: Schedule) -> TrainingConfig:
 
 def _formats(config: TrainingConfig, method: Method, device: torch.device) -> Precision:
     """Choose the number formats of a training's autocast."""
+    if only_float32():
+        return Precision()
     if config.precision == "bf16" and not Precision.fastest(device).bf16:
         warn_of_emulated_bf16(device)
     if config.precision != "fastest" or device.type == "cpu":

@@ -10,6 +10,7 @@ from helpers.toy_lines import CLASSES, write_pan, write_source
 import crossfade as cf
 from crossfade.frozen.precision import Precision
 from crossfade.teachers.regions import sam
+from crossfade.tracking.provenance import read_run
 from crossfade.training.trainer import Trainer
 
 pytestmark = pytest.mark.slow
@@ -38,6 +39,7 @@ def adapt_in(request, tmp_path, monkeypatch):
     def adapt(precision):
         monkeypatch.setattr(Precision, "fastest", lambda device: precision)
         model = cf.adapt(video, out=tmp_path / "out", classes=CLASSES, source=source, device="cpu", steps=2).model
+        assert read_run(tmp_path / "out")["precision"]["features"] == str(precision)
         assert all(weight.isfinite().all() for weight in model.network.parameters())
         assert {frame.labels.shape for frame in cf.predict(model, video, device="cpu")} == {SHAPE}
 
