@@ -33,7 +33,7 @@ def main(words: Sequence[str] | None = None) -> int:
     parser.add_argument("--rows", nargs="+", choices=ROWS, default=[*ROWS][:4])
     parser.add_argument("--seeds", nargs="+", type=int, default=[0])
     budget = parser.add_mutually_exclusive_group()
-    budget.add_argument("--minutes", nargs="+", type=float, default=[DEFAULT_MINUTES], help="budgets of `adapt`")
+    budget.add_argument("--minutes", nargs="+", type=float, default=[DEFAULT_MINUTES], help="as in `adapt`")
     budget.add_argument("--steps", type=int, help="of `adapt`, which otherwise limits those of lite0 by the clock")
     parser.add_argument("--student", choices=STUDENTS, help="of `adapt`, in place of its default")
     parser.add_argument("--tune", action="store_true", help="score the first halves, to choose settings")

@@ -485,7 +485,8 @@ def adapt(
             "weed: small wild plants" (with a description); or a file that lists them.
         out: the folder for the adapted model, in the format that the model came in, and for a page about it. Called
             again with the same arguments, an interrupted adaptation resumes; with other videos, it goes on from there.
-        minutes: the time budget of the training steps; for the students on DINOv2, it scales their number.
+        minutes: scales the training steps by `minutes / 3`; it is not the time that the call takes. A head on a frozen
+            DINOv2 never gets fewer steps, and lite0 or a model of one's own gets at most those that fit into this time.
         seed: the random seed.
         device: a torch device; None: a GPU if there is one.
         force: keep the adapted weights even if they are not clearly better.

@@ -106,7 +106,8 @@ def message_for(error: Exception) -> str | None:
         return (
             f"memory ran out{amount}: lower the training's `batch` and raise `accumulate` by the same factor, set "
             "`precision: bf16` if the GPU supports it (NVIDIA: A100, RTX 30 and newer; not T4 or V100), make the "
-            "pair's `size` smaller, or check who else uses the machine (nvidia-smi)"
+            "pair's `size` smaller, or check who else uses the machine (nvidia-smi); in `crossfade adapt`, which has "
+            "no such keys, give --budget laptop or a smaller --size"
         )
     if isinstance(error, ValueError) and _ONE_VALUE.search(text):
         return "batch norm cannot train on a single value: raise the training's `batch`, or the pair's `size`"

@@ -16,6 +16,8 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
+import torch
+
 from crossfade.adaptation.answered import answers_with_pictures, learned, locate_answers
 from crossfade.adaptation.arguments import (
     DATA,
@@ -63,6 +65,7 @@ from crossfade.datasets.given_labels import GivenLabels, Places, paths_of
 from crossfade.device import choose_device
 from crossfade.errors import UserError, unknown_name
 from crossfade.evaluation.tradeoff import Tradeoff
+from crossfade.frozen.precision import Precision
 from crossfade.io.files import expanded, read_json
 from crossfade.io.results import locked
 from crossfade.labels.classes.formats.typed import as_typed
@@ -70,6 +73,7 @@ from crossfade.labels.overview import SHEET
 from crossfade.legacy.verdicts import WithEarlierRecipes
 from crossfade.models.checkpoint_io import DESCRIPTION, Model, read_description
 from crossfade.pipeline.teach import as_inputs
+from crossfade.progress import readable
 from crossfade.report.page import PictureRow
 from crossfade.review.predictions import PREDICTIONS, Predictions
 from crossfade.teachers.answers.file import ANSWERS, added_classes, mark_taught, read_answers, write_answers
@@ -82,6 +86,8 @@ NOT_OF_THE_MODEL = ("minutes", "steps", "model", "teacher", "student", "flip", "
 """The arguments that `crossfade.load_model` does not take, besides the labels."""
 RECIPES = (RECIPE,)
 """The key of `Adapted.verdicts`, unless the student is the one on DINOv2."""
+GPU_BYTES_IN_16_BITS, GPU_BYTES_IN_FLOAT32 = 6 * 10**9, 10 * 10**9
+"""The free memory for the budget `gpu`: 1.5 times its weights and its `step_bytes`, which are a lower bound."""
 
 
 @dataclass(frozen=True)
@@ -157,7 +163,7 @@ def adapt_footage(
     Args:
         videos: videos, photos, folders or patterns; they need no labels.
         out: the model folder, new or empty, or one of an earlier call, which is then resumed or updated.
-        minutes: limit of the time of the training steps; for the student on DINOv2, it scales their number.
+        minutes: scales the training, as in `crossfade.adapt`; it is not the time that the call takes.
         seed: determines everything random.
         runtime: where and how the trainings run.
         workers: processes that render and read data; their number changes no result.
@@ -331,11 +337,25 @@ def _budget(given: str | None, result: Path, runtime: Runtime) -> str:
     """Choose the budget: the given one, that of the result's last adaptation, or else that of the device."""
     if given is not None and given not in BUDGETS:
         raise unknown_name("budget", given, BUDGETS)
-    fitting = BUDGETS[choose_device(runtime.device).type == "cuda"]
+    device = choose_device(runtime.device)
+    fitting = given or _fitting_budget(device)
     budget = given or recorded_budget(result) or fitting
-    if given is None and budget != fitting:
+    if budget != fitting:
         _log.warning("%s keeps the %s budget that it was made with; --budget %s changes it", result, budget, fitting)
     return budget
+
+
+def _fitting_budget(device: torch.device) -> str:
+    if device.type != "cuda":
+        return "laptop"
+    torch.cuda.empty_cache()  # or what an earlier call in this process has freed would count as used
+    free, _ = torch.cuda.mem_get_info(device)
+    needed = GPU_BYTES_IN_FLOAT32 if Precision.fastest(device) == Precision() else GPU_BYTES_IN_16_BITS
+    if free >= needed:
+        return "gpu"
+    said = "the GPU has %s free, which suits --budget laptop; --budget gpu needs about %s"
+    _log.warning(said, readable(free), readable(needed))
+    return "laptop"
 
 
 def _check_out(out: Path, model: str | Model | None) -> None:

@@ -41,7 +41,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "--minutes",
         type=above_zero,
         default=3.0,
-        help="limits lite0's or your model's training; on DINOv2, it only scales the steps; default: 3",
+        help="scales the steps; a time limit only for lite0's or your model's training; default: 3",
     )
     parser.add_argument("--steps", type=at_least(1), help="the number of training steps, in place of --minutes")
     add_budget(parser, "that of the last adaptation in --out, or of this machine")
