@@ -47,14 +47,25 @@ def test_the_table_of_a_gpu_is_filled_on_a_cpu_too(capsys, monkeypatch):
     monkeypatch.setattr(gpu, "TOY", replace(gpu.TOY, networks={"tiny": network}))
     assert gpu.main(["--toy", "--device", "cpu"]) == 0
     rows = [line.split("|") for line in capsys.readouterr().out.splitlines() if line.startswith("| ")][1:]
-    assert len(rows) == 5 + len(gpu.TOY.networks) * len(gpu.METHODS)
+    assert len(rows) == 9 + len(gpu.TOY.networks) * len(gpu.METHODS)
     assert {len(row) for row in rows} == {8}  # six columns between the outer bars
+
+
+def test_the_table_of_a_gpu_has_the_recipes_of_its_budget(tmp_path):
+    domain, cpu = gpu.rendered_domain(tmp_path, "plain", gpu.TOY), gpu.choose_device("cpu")
+    assert [name for name, _ in gpu.recipe_rows(None, gpu.FULL, cpu) if "fastest" in name] == [
+        "base_detail_stcl, fastest, 8 + 8 crops of 448x448",
+        "tuned_mean_teacher, fastest, 8 + 8 crops of 192x192",
+    ]
+    for name, measure in gpu.recipe_rows(gpu.Domains(domain, domain), gpu.TOY, cpu):
+        if "fp32" in name:
+            assert " ms in fp32 | | 0 MiB | | " in measure()
 
 
 def test_the_table_of_a_gpu_leaves_out_what_does_not_fit(capsys, monkeypatch):
     monkeypatch.setattr(gpu, "rendered_domain", lambda folder, look, scale: None)
     assert gpu.main(["--toy", "--device", "cpu", "--minutes", "0"]) == 0
-    assert "not measured within 0 minutes: lite0, live video of 192x128; " in capsys.readouterr().out
+    assert "not measured within 0 minutes: base_detail_stcl, fastest, " in capsys.readouterr().out
 
 
 def test_another_share_of_the_source_model_gives_the_weights_of_a_training_with_that_share(tmp_path, capsys):

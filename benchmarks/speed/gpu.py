@@ -1,6 +1,8 @@
 """Training and inference on one GPU: ``python -m benchmarks.speed gpu [--minutes N] [--device D] [--toy]``.
 
-Training steps are measured in two forms: plain (fp32, contiguous tensors, AdamW parameter by parameter) and tuned as
+The first rows are the recipes of `--budget gpu` as the trainer runs them, in the GPU's fastest format and in float32.
+
+Other steps are measured in two forms: plain (fp32, contiguous tensors, AdamW parameter by parameter) and tuned as
 `precision: bf16` trains (mixed precision, channels last, fused AdamW). Both train on the same clips from the same
 weights; the loss at the end stands beside that of the plain form with another seed, so that a loss that is off shows.
 
@@ -11,12 +13,12 @@ by name. --toy runs everything once at a tiny size, on a CPU if need be: its num
 import argparse
 import gc
 import itertools
-import os
 import sys
 import tempfile
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
+from functools import partial
 from pathlib import Path
 from typing import Any, Literal
 
@@ -24,13 +26,18 @@ import cv2
 import numpy as np
 import torch
 
+from crossfade.adaptation.settings import GPU_FACTOR
+from crossfade.config.presets import preset, resolved_network
+from crossfade.config.schema import Network
+from crossfade.config.students import DETAILED_ON_GPU, STUDENTS, TUNED, Student
 from crossfade.data.clip import Clip, ClipNeeds
 from crossfade.data.dataset import Domain
 from crossfade.data.label_space import load_label_space
 from crossfade.data.manifest import Frame, Manifest, Video
 from crossfade.data.sampler import collate
 from crossfade.device import choose_device, device_name
-from crossfade.methods import build_method
+from crossfade.io.cores import MAX_LOADERS, available_cores
+from crossfade.methods import build_method, method_config
 from crossfade.methods.base import Method
 from crossfade.models.factory import VideoNetworkConfig, build_video_network
 from crossfade.models.video_network import VideoNetwork
@@ -41,7 +48,7 @@ from crossfade.optical_flow.field import OpticalFlow
 from crossfade.renderer.render import render_video
 from crossfade.tracking.base import NoTracker
 from crossfade.training.config import Runtime, TrainingConfig
-from crossfade.training.domains import Domains, dataset_for
+from crossfade.training.domains import Domains, dataset_for, with_pseudo_labels
 from crossfade.training.optim import OptimizerConfig, build_optimizer
 from crossfade.training.trainer import Trainer
 
@@ -67,6 +74,7 @@ class Scale:
         steps: measured steps, after `warm` others.
         frames: measured frames of a live video, after `warm` others.
         workers: processes that read ahead where training reads from files.
+        student, training: what is changed in the networks and the trainings of the recipes.
     """
 
     networks: Mapping[str, dict[str, Any]]
@@ -76,7 +84,9 @@ class Scale:
     steps: int = 12
     warm: int = 4
     frames: int = 30
-    workers: int = min(8, os.cpu_count() or 1)
+    workers: int = min(MAX_LOADERS, available_cores())
+    student: Mapping[str, Any] = field(default_factory=dict)
+    training: Mapping[str, Any] = field(default_factory=dict)
 
 
 LITE0 = {"kind": "deeplab", "pretrained": False}
@@ -88,7 +98,18 @@ FULL = Scale(
     }
 )
 """The networks and sizes of the table."""
-TOY = Scale({"lite0": LITE0}, (64, 96), stored=2, batch=2, steps=1, warm=1, frames=1, workers=0)
+TOY = Scale(
+    {"lite0": LITE0},
+    (64, 96),
+    stored=2,
+    batch=2,
+    steps=1,
+    warm=1,
+    frames=1,
+    workers=0,
+    student={"encoder": "test_vit", "trained_blocks": 2},
+    training={"batch": 2, "crop": (64, 64)},
+)
 
 
 @dataclass(frozen=True)
@@ -108,13 +129,19 @@ class Measured:
 
 @dataclass
 class Times(NoTracker):
-    """A tracker that keeps the time of every entry."""
+    """A tracker that keeps the time and the loss of every entry."""
 
     entries: list[float] = field(default_factory=list)
+    losses: list[float] = field(default_factory=list)
 
     def metrics(self, values: Mapping[str, float], step: int = 0) -> None:
-        """Keep the time."""
+        """Keep the time and the loss."""
         self.entries.append(time.perf_counter())
+        self.losses.append(values["loss/total"])
+
+    def seconds_per_step(self, warm: int) -> float:
+        """The mean time between the entries that follow the first `warm`."""
+        return (self.entries[-1] - self.entries[warm - 1]) / (len(self.entries) - warm)
 
 
 def synchronize(device: torch.device) -> None:
@@ -227,6 +254,38 @@ def training_rows(domains: Domains, scale: Scale, device: torch.device) -> Itera
             yield name, lambda method=method, frame=frame: row(method, frame)
 
 
+def recipe_rows(domains: Domains, scale: Scale, device: torch.device) -> Iterator[tuple[str, Callable[[], str]]]:
+    """The recipes of `--budget gpu`, from random weights. Each format has a row, since float32 may not fit."""
+
+    def row(student: Student, options: dict[str, Any], config: TrainingConfig) -> str:
+        gc.collect()  # what earlier rows allocated would count as memory of this one
+        if device.type == "cuda":
+            torch.cuda.reset_peak_memory_stats(device)
+        torch.manual_seed(0)
+        model = Network(**resolved_network({**student.network, **scale.student})).model.untrained()
+        method = build_method(method_config(options), build_video_network(model, len(LABELS.classes)), LABELS.classes)
+        taught = with_pseudo_labels(method, domains, replace(domains.target, taught=True), by_another=True)
+        times = Times()
+        trainer = Trainer(config, Runtime(device=str(device), log_every=1, figure_every=0), times)
+        trainer.fit(method, taught)
+        peak = torch.cuda.max_memory_allocated(device) / 2**20 if device.type == "cuda" else 0.0
+        return (
+            f"{1e3 * times.seconds_per_step(scale.warm):.0f} ms in {trainer.precision(method)['steps']} | "
+            f"| {peak:.0f} MiB | | {np.mean(times.losses[scale.warm :]):.3f}"
+        )
+
+    for student, precision in itertools.product((DETAILED_ON_GPU, STUDENTS[TUNED]), ("fastest", "fp32")):
+        recipe = preset("recipes", student.recipe)
+        options, training = dict(recipe["method"]), dict(recipe["training"])
+        if student is STUDENTS[TUNED]:
+            training["batch"] *= GPU_FACTOR
+            options["anchor"] = 0.25  # as after a vote, so that the averaged network runs too
+        training |= {"steps": scale.warm + scale.steps, "precision": precision, **scale.training}
+        height, width = training["crop"]
+        name = f"{student.recipe}, {precision}, {training['batch']} + {training['batch']} crops of {width}x{height}"
+        yield name, partial(row, student, options, TrainingConfig(**training))
+
+
 def live(temporal: str, scale: Scale, device: torch.device, tuned: bool) -> float:
     """Seconds per frame of a live video, without decoding and without estimating optical flow."""
     size = (scale.size[0] * scale.stored, scale.size[1] * scale.stored)
@@ -267,8 +326,7 @@ def other_rows(domains: Domains, scale: Scale, device: torch.device) -> Iterator
         config = TrainingConfig(steps=scale.warm + scale.steps, batch=scale.batch, precision=precision)
         runtime = Runtime(device=str(device), workers=scale.workers, log_every=1, figure_every=0)
         Trainer(config, runtime, times).fit(method, domains._replace(class_pixels=(1,) * len(LABELS.classes)))
-        measured = times.entries[scale.warm - 1 :]
-        step = (measured[-1] - measured[0]) / (len(measured) - 1)
+        step = times.seconds_per_step(scale.warm)
         return f"{1e3 * step:.0f} ms | {alone / step:.2f} (share of a step that is not waiting) | | |"
 
     yield f"supervised, lite0, read from JPEG files of {size}", busy
@@ -320,7 +378,8 @@ def main(arguments: Sequence[str] | None = None) -> int:
             folder.mkdir()
         source, target = (rendered_domain(folder, folder.name, scale) for folder in folders)
         domains = Domains(source, target)
-        for what, measure in itertools.chain(other_rows(domains, scale, device), training_rows(domains, scale, device)):
+        groups = (rows(domains, scale, device) for rows in (recipe_rows, other_rows, training_rows))
+        for what, measure in itertools.chain.from_iterable(groups):
             if time.perf_counter() - start > end:
                 left_out.append(what)
                 continue
