@@ -1,9 +1,12 @@
 """Answers of Slurm that a test on a real one cannot bring about; tests/cluster has the others."""
 
 from contextlib import nullcontext
+from dataclasses import replace
+from pathlib import Path
 from subprocess import CompletedProcess
 
 import pytest
+import yaml
 
 from tasks import slurm
 from tasks.engine import EngineError
@@ -50,6 +53,15 @@ def test_a_job_whose_number_was_lost_on_the_way_is_not_submitted_again(answers):
     answers["squeue"] = [("RUNNING", "None"), ("COMPLETED", "None")]
     assert [*slurm.Slurm().run(STAGE)] == []
     assert answers["jobs"] == ["1"]
+
+
+@pytest.mark.parametrize("name", ["pretrain", "teach", "candidates", "adapt", "continue"])
+def test_every_stage_that_trains_goes_on_after_its_time_limit(name, answers):
+    meta = yaml.safe_load((Path(__file__).parents[2] / "dvc.yaml").read_text())["stages"][name]["meta"]
+    answers["sbatch"] = ["", ""]
+    answers["squeue"] = [("TIMEOUT", "TimeLimit"), ("TIMEOUT", "TimeLimit"), ("COMPLETED", "None")]
+    list(slurm.Slurm().run(replace(STAGE, resources=Resources(resumes=meta.get("resumes", False)))))
+    assert answers["jobs"] == ["1", "2"]
 
 
 def test_a_held_job_says_so_once(answers):
