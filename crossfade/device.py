@@ -17,7 +17,6 @@ import torch
 from torch import Tensor
 
 from crossfade.errors import UserError, first_line
-from crossfade.io.environment import is_on
 
 NVIDIA_DRIVER = Path("/proc/driver/nvidia/version")
 """A file that exists where Linux has loaded NVIDIA's driver."""
@@ -104,11 +103,6 @@ def warn_of_emulated_bf16(device: torch.device) -> None:
     """Warn that bfloat16 is slow on a CPU or a CUDA GPU; torch does not say which of Apple's GPUs emulate it."""
     if device.type in ("cpu", "cuda"):
         _warn_once(f"{device_name(device)} probably only emulates bf16, which is slower than `precision: fp32`")
-
-
-def only_float32() -> bool:
-    """Return whether the user has turned off int8 and 16 bits, whose rounding depends on the device."""
-    return is_on("CROSSFADE_FLOAT32", default=False)
 
 
 def widest_float(device: torch.device) -> torch.dtype:

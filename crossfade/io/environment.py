@@ -23,6 +23,11 @@ def is_on(name: str, default: bool) -> bool:
     return value == "on"
 
 
+def only_float32() -> bool:
+    """Return whether the user has turned off int8 and 16 bits, whose rounding depends on the device."""
+    return is_on("CROSSFADE_FLOAT32", default=False)
+
+
 def connect_directly_to_this_machine() -> None:
     """Add localhost to $no_proxy, so that all libraries bypass a proxy for local servers."""
     given = os.environ.get("no_proxy", os.environ.get("NO_PROXY", ""))

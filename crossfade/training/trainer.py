@@ -19,9 +19,10 @@ import torch
 
 from crossfade.data.clip import Clip
 from crossfade.data.transforms.crop import Windows
-from crossfade.device import deterministic_algorithms, only_float32, warn_of_emulated_bf16
+from crossfade.device import deterministic_algorithms, warn_of_emulated_bf16
 from crossfade.errors import UserError, error_context
 from crossfade.frozen.precision import FrozenInInt8, Precision
+from crossfade.io.environment import only_float32
 from crossfade.methods.base import Method, Schedule, StepOutput
 from crossfade.progress import StepProgress
 from crossfade.tracking.base import NoTracker, Tracker

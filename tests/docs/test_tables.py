@@ -87,7 +87,7 @@ def test_environment_variables_are_read():
     )
     named = {name for row in rows("reference/environment.md", "# Environment variables") for name in names(row[0])}
     ours = {name for name in named if name.startswith("CROSSFADE_")}
-    assert ours == set(re.findall(r'"(CROSSFADE_[A-Z_]+)"', code))
+    assert ours == set(re.findall(r'"(CROSSFADE_[A-Z0-9_]+)"', code))
 
 
 def test_the_layers_are_all_packages_of_the_library():
