@@ -207,7 +207,7 @@ def adapt_footage(
         patterns, start, shape, _budget(budget, earlier or out, runtime), minutes=minutes, steps=steps, batches=batches,
         copies=out / WORK / "converted", other_shapes={each.size for each in opened.values()},
         labels=train_labels, table=source_table, teacher=values.get("teacher"), flip=values.get("flip"),
-        source=values.get("source"), distill=values.get("distill", False),
+        source=values.get("source"), distill=values.get("distill", False), opened=[*opened.values()],
     )  # fmt: skip
     config = resolve(given)
     config.check_teachable(has_model)

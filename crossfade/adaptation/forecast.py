@@ -64,8 +64,7 @@ class Forecast:
         device, teacher, training = choose_device(work.runtime.device), config.teacher, config.training
         forward = _forward_seconds(student, config.size, device)
         frames = sum(video.count or 0 for video in videos)
-        sampled = sum((video.count or 0) * min(1.0, config.footage.rate / (video.rate or 1e-9)) for video in videos)
-        kept = min(sampled, config.footage.clips * config.footage.clip_frames)
+        kept = config.footage.expected_frames(videos)
         towns = config.source.splits["train"].videos if isinstance(config.source, StreetConfig) else 0
         encode = _encoder_seconds(teacher, device) if isinstance(teacher, FoundationOptions) else 0.0
         labeled = min(teacher.frames, kept)

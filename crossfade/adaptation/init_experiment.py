@@ -18,6 +18,7 @@ from crossfade.config.schema import check_params
 from crossfade.config.students import BUDGETS
 from crossfade.data.label_space import OWN, LabelSpace
 from crossfade.data.video.sizes import usual_shape
+from crossfade.data.video.source import FrameSource
 from crossfade.datasets.folder.config import OwnFolderConfig
 from crossfade.datasets.folder.index import describe_source_use, describe_use, find_files, footage_of
 from crossfade.datasets.footage.labels import MIN_CLIP_FRAMES
@@ -113,10 +114,12 @@ def plan_experiment(
     if trained := len(parts["--labels"].labels) if target.train_labels else 0:
         said.append("  the teacher and detail_stcl learn from these labels, which are never scored")
     labels = read_classes_at_full_size(known.labels, LabelReader(known.labels, known.reader.table), space)
-    folder, shapes = _target_folder(target, found, on_gpu)
+    folder, opened = _target_folder(target, found, on_gpu)
+    shapes = [each.size for each in opened] or found.sizes
     given = Given(
         [str(target.root)], replace(start, space=space), usual_shape(shapes), BUDGETS[on_gpu],
         [source.root, *source.more_roots], table=OWN, other_shapes={*shapes}, source_labels=labels, distill=distill,
+        opened=opened,
     )  # fmt: skip
     # Scripts that replace the recipes of a full project of images expect that nothing continues these.
     config = resolve(given).with_frames(trained, found.has_sequences if lean else found.has_videos)
@@ -164,17 +167,15 @@ def plan_experiment(
     return Experiment(text, paths, said, sheet, space if street else None, (known.examples, known.reader), assumed)
 
 
-def _target_folder(
-    target: Side, found: DomainSummary, on_gpu: bool
-) -> tuple[OwnFolderConfig, Sequence[tuple[int, int]]]:
-    """Configure the target, as footage if it can be read like that, and list the (H, W) that decide the size."""
+def _target_folder(target: Side, found: DomainSummary, on_gpu: bool) -> tuple[OwnFolderConfig, Sequence[FrameSource]]:
+    """Configure the target, as footage if it can be read like that, and then open its videos and photos."""
     folder = OwnFolderConfig(root=target.root, **target.section)
     cut = updated(folder, clip_frames=MIN_CLIP_FRAMES)  # the plan sets their length
     if footage := footage_of(cut, find_files(folder)):
-        return cut, [each.size for each in open_footage(footage.patterns, None).sources]
+        return cut, open_footage(footage.patterns, None).sources
     least, most = TARGET_IMAGES_RANGE
     frames = max(least, min(most, most * LARGE_IMAGE_PIXELS // math.prod(usual_shape(found.sizes))))
-    return folder if on_gpu else updated(folder, frames=frames), found.sizes
+    return folder if on_gpu else updated(folder, frames=frames), ()
 
 
 def _planned_target(config: AdaptConfig, folder: OwnFolderConfig) -> OwnFolderConfig:

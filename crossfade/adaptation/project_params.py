@@ -66,4 +66,9 @@ def _baselines(config: AdaptConfig) -> dict[str, Any]:
     for training in (values["pretraining"]["training"], values["adaptation"]):
         training["crop"] = [*fitted_size(config.size, tuple(training["crop"]))]
     new = {"networks": {LITE: STUDENTS[LITE].network}}
-    return merged(values, values["for_streets"] if "start" in config.network else new)
+    values = merged(values, values["for_streets"] if "start" in config.network else new)
+    if config.budget == "gpu":  # shorter trainings than its own would flatter the default recipe
+        taught = values["recipes"][STUDENTS[LITE].recipe]
+        for each in (values["pretraining"]["training"], values["adaptation"], taught["training"]):
+            each.update(steps=config.steps, batch=config.training.batch)
+    return values

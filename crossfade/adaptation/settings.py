@@ -38,6 +38,7 @@ from crossfade.config.students import (
 from crossfade.data.dataset import fitted_size, rows_to_store, shrinking_note
 from crossfade.data.scale_plan import plan_scale
 from crossfade.data.survival import InputPlan
+from crossfade.data.video.source import FrameSource
 from crossfade.datasets.folder.config import OwnFolderConfig
 from crossfade.datasets.footage.config import FootageConfig, FootageLabels
 from crossfade.datasets.given_labels import Places, paths_of
@@ -92,6 +93,7 @@ class Given:
         table: the label mapping of the source.
         copies: the folder into which a teacher of another library is converted.
         source_labels: some labels of the source as (H, W) class ids, which choose the size for a detail branch.
+        opened: the videos, whose lengths limit the steps of a distillation.
     """
 
     videos: Sequence[str]
@@ -110,6 +112,7 @@ class Given:
     flip: bool | None = None
     source_labels: Sequence[NDArray[np.uint8]] = ()
     distill: bool = False
+    opened: Sequence[FrameSource] = ()
 
     @property
     def fine_tuned(self) -> Model | None:
@@ -194,7 +197,7 @@ def resolve(given: Given) -> AdaptConfig:
     config = _scaled(config, given, factor)
     if config.pretraining is not None and given.source_labels:
         config = _fitted_to_source(config, given, recipe.size)
-    return replace(config, distilled=_distilled(config, values[DISTILLED], factor)) if given.distill else config
+    return replace(config, distilled=_distilled(config, given, values[DISTILLED], factor)) if given.distill else config
 
 
 def _scaled(config: AdaptConfig, given: Given, factor: float) -> AdaptConfig:
@@ -211,11 +214,14 @@ def _scaled(config: AdaptConfig, given: Given, factor: float) -> AdaptConfig:
     return replace(config, source=source)
 
 
-def _distilled(config: AdaptConfig, recipe: Values, factor: float) -> Continued:
+def _distilled(config: AdaptConfig, given: Given, recipe: Values, factor: float) -> Continued:
     """Fit the recipe of the small network to the student's size, and to a training that is `factor` times as long."""
     recipe = copy.deepcopy(recipe)
     offline, training = recipe["method"]["distillation"]["teacher"]["offline"], recipe["training"]
     height, width = (32 * max(2, round(DISTILLED_SCALE * side / 32)) for side in config.size)
+    if 0 < (share := config.footage.expected_frames(given.opened) / offline["frames"]) < 1:
+        # Many passes over few frames harm the network in other scenes; the preset's own steps suit a short clip.
+        training["steps"] = max(preset("recipes", DISTILLED)["training"]["steps"], share * training["steps"])
     offline["frames"] = round(offline["frames"] * max(1.0, factor))
     training["steps"] = max(1, round(training["steps"] * factor))
     training["crop"] = [*map(min, training["crop"], (height, width))]

@@ -9,6 +9,7 @@ from typing import Any
 
 from crossfade.config.schema import Params
 from crossfade.device import choose_device
+from crossfade.frozen.precision import Precision
 from crossfade.inference.averaging import ONCE
 from crossfade.io.files import atomic_path, read_note, write_json
 from crossfade.io.results import checksums
@@ -86,7 +87,8 @@ def teach(
                 log_model(run.tracker, place)
         if fitted_version(place) != config.variant:
             write_json(place / STAND_IN, {"wanted": config.variant})
-        write_run(place, context.device, **facts, mlflow_run=run.name)
+        formats = Precision.fastest(context.device) if vars(config).get("precision") == "fastest" else Precision()
+        write_run(place, context.device, **facts, precision={"features": str(formats)}, mlflow_run=run.name)
 
     def correct() -> None:
         make_once(uncorrected, inputs, partial(fit, uncorrected, ()))

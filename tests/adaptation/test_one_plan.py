@@ -184,6 +184,18 @@ def test_labels_that_join_the_images_later_are_scored_in_place():
     assert footage_of(target, find_files(target)) is None
 
 
+@pytest.mark.parametrize("classes", ["background wire", "road tree"])
+def test_a_gpu_trains_the_baselines_as_long_as_the_default(classes):
+    film("stills")
+    Path("sim/classes.txt").write_text(classes.replace(" ", "\n"))
+    write_png(Path("scored/3.png"), draw_lines(0, SHAPE)[1])
+    assert main([*INIT, "--target-labels", "scored", "--budget", "gpu"]) == 0
+    params = read_params(Path("mine/params.yaml"))
+    trainings = [*map(params.training_of, ("detail_stcl", "dinov2_stcl", "self_training", "oracle"))]
+    assert {(each.steps, each.batch) for each in (*trainings, params.pretraining.training)} == {(4000, 8)}
+    assert params.training_of("source_only").steps == 0
+
+
 @pytest.mark.parametrize("budget", ["laptop", "gpu"])
 def test_a_gpu_with_the_budget_of_a_laptop_gets_a_warning(budget, monkeypatch, caplog, capsys):
     film("stills")

@@ -40,6 +40,7 @@ def adapt_in(request, tmp_path, monkeypatch):
         monkeypatch.setattr(Precision, "fastest", lambda device: precision)
         model = cf.adapt(video, out=tmp_path / "out", classes=CLASSES, source=source, device="cpu", steps=2).model
         assert read_run(tmp_path / "out")["precision"]["features"] == str(precision)
+        assert read_run(tmp_path / "out/.work/teacher")["precision"] == {"features": str(precision)}
         assert all(weight.isfinite().all() for weight in model.network.parameters())
         assert {frame.labels.shape for frame in cf.predict(model, video, device="cpu")} == {SHAPE}
 

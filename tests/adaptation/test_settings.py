@@ -1,6 +1,7 @@
 """The settings of `crossfade adapt` for each kind of start."""
 
 from dataclasses import replace
+from types import SimpleNamespace
 
 import pytest
 import yaml
@@ -43,6 +44,13 @@ def test_the_file_names_the_presets_and_shows_defaults_too(options, presets, tmp
 def test_more_minutes_bring_more_steps_and_more_labeled_frames():
     found = [settings(minutes=minutes) for minutes in (1, 3, 12)]
     assert [(each.steps, each.teacher.frames) for each in found] == [(300, 40), (300, 40), (1200, 80)]
+
+
+@pytest.mark.parametrize(("frames", "on_gpu"), [(100, 1200), (1200, 4000), (9000, 8000), (None, 8000)])
+def test_a_gpu_distills_as_long_as_the_footage_warrants(frames, on_gpu):
+    options = {"classes": ["reef", "fish"], "distill": True, "opened": [SimpleNamespace(count=frames, rate=1.0)]}
+    found = [settings(budget=budget, **options).distilled.training["steps"] for budget in ("laptop", "gpu")]
+    assert found == [1200, on_gpu]
 
 
 def test_hours_bring_a_frozen_head_more_frames_but_not_more_passes_over_its_patches():

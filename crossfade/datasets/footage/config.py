@@ -7,6 +7,7 @@ from typing import Literal, Self
 from pydantic import BaseModel, ConfigDict, Field, NonNegativeInt, model_validator
 
 from crossfade.data.video.moments import CLIP_RATE
+from crossfade.data.video.source import FrameSource
 from crossfade.data.video.tracks import file_of
 from crossfade.io.files import expanded
 from crossfade.labels.assignment.annotated_pictures import inputs_beside
@@ -131,6 +132,11 @@ class FootageConfig(BaseModel):
         root, given = expanded(self.labels_root), {"labels": self.labels, "train_labels": self.train_labels}
         found = {key: labels.with_paths(root.joinpath) for key, labels in given.items() if labels}
         return self.model_copy(update={**found, "labels_root": None})
+
+    def expected_frames(self, videos: Sequence[FrameSource]) -> float:
+        """Estimate how many frames of some videos are kept, without reading them; an unknown length counts as 0."""
+        sampled = sum((video.count or 0) * min(1.0, self.rate / (video.rate or self.rate)) for video in videos)
+        return min(sampled, self.clips * self.clip_frames)
 
     def batch_of(self, video: int) -> int:
         """Return the batch of the video at a position."""
