@@ -70,6 +70,7 @@ ALLOWED = {
     "adaptation": {*_PIPELINE, "config.experiments", "review"},
     "api": {*_PIPELINE, "adaptation"},
     "": {"api", "legacy"},
+    "mlflow_loader": {"api"},
     "cli": {*_PIPELINE, "review", "adaptation", "api", ""},
     "legacy.kept": {*_PIPELINE, "renderer", "adaptation", "api"},
 }
@@ -93,7 +94,7 @@ def python_files(*folders):
 
 
 def imports(path):
-    """The dotted names of all modules that a file imports, wherever in it."""
+    """The dotted names of all modules that a file imports, wherever in it, also by `import_module("name")`."""
     package = path.relative_to(ROOT).parent.as_posix().replace("/", ".")
     for node in ast.walk(ast.parse(path.read_text())):
         if isinstance(node, ast.Import):
@@ -102,6 +103,8 @@ def imports(path):
             assert node.level <= 1, f"{path} imports from a package above its own"
             module = f"{package}.{node.module}".strip(".") if node.level else node.module
             yield from (f"{module}.{alias.name}" for alias in node.names)
+        elif isinstance(node, ast.Call) and getattr(node.func, "attr", getattr(node.func, "id", "")) == "import_module":
+            yield from (name.value for name in node.args[:1] if isinstance(name, ast.Constant))
 
 
 def listed(module):
@@ -135,6 +138,10 @@ def test_packages_import_only_those_below(path):
         assert top not in ("stages", "tasks", "flows", "tests", "benchmarks"), f"{path} imports {module}"
         if top == "crossfade" and listed(module) != own:
             assert listed(module) in ALLOWED[own], f"{path} imports {module}"
+
+
+def test_an_import_by_name_counts():
+    assert "crossfade.api" in imports(ROOT / "crossfade/__init__.py")
 
 
 def test_every_entry_exists():

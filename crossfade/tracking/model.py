@@ -14,10 +14,9 @@ from safetensors.numpy import load_file, save_file
 
 from crossfade.errors import UserError
 from crossfade.io.files import read_json, sha256, write_json
-from crossfade.tracking import loader
 
 PLACE, LOADER = "model", "crossfade_loader"
-"""The name of a run's model, as in runs:/ID/model, and the name of its copy of loader.py."""
+"""The name of a run's model, as in runs:/ID/model, and the name of its copy of mlflow_loader.py."""
 WEIGHTS_TAG = "weights_sha256"
 """The tag of a run and of a registered version that holds the checksum of the weights in the model's own folder."""
 RUN_TAG = "crossfade.run_id"
@@ -103,8 +102,8 @@ def _copy_without(folder: Path, copy: Path, description: dict[str, Any], frozen:
 def _write_code(folder: Path) -> list[str]:
     """Write the loader, and the library as one archive, which is uploaded far faster than its hundreds of files."""
     folder.mkdir()
-    shutil.copyfile(loader.__file__, folder / f"{LOADER}.py")
-    with ZipFile(folder / loader.ARCHIVE, "w", ZIP_DEFLATED, strict_timestamps=False) as archive:
+    shutil.copyfile(LIBRARY / "mlflow_loader.py", folder / f"{LOADER}.py")
+    with ZipFile(folder / "crossfade.zip", "w", ZIP_DEFLATED, strict_timestamps=False) as archive:
         for file in sorted(filter(Path.is_file, LIBRARY.rglob("*"))):
             name = file.relative_to(LIBRARY).as_posix()
             if not any(fnmatch(name, pattern) for pattern in NOT_CODE):

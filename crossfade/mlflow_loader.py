@@ -2,13 +2,10 @@
 
 import atexit
 import sys
-from importlib import import_module
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any
 from zipfile import ZipFile
-
-ARCHIVE = "crossfade.zip"
 
 
 def _load_pyfunc(folder: str) -> Any:
@@ -16,7 +13,9 @@ def _load_pyfunc(folder: str) -> Any:
     if "crossfade" not in sys.modules:
         unpacked = TemporaryDirectory(prefix="crossfade-")
         atexit.register(unpacked.cleanup)
-        with ZipFile(Path(__file__).with_name(ARCHIVE)) as archive:
+        with ZipFile(Path(__file__).with_name("crossfade.zip")) as archive:
             archive.extractall(unpacked.name)
         sys.path.insert(0, unpacked.name)
-    return import_module("crossfade.api")._load_pyfunc(folder)
+    from crossfade import api
+
+    return api._load_pyfunc(folder)
