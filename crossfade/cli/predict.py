@@ -24,41 +24,52 @@ from crossfade.errors import UserError
 if TYPE_CHECKING:
     from crossfade.inference.request import Request, Summary
 
-_DROPPING = "never skip frames of live video; --drop-frames: always"
-
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
-    """Declare the options of `crossfade predict`; some share a line of the help, so that it fits a screen."""
-    add, hidden = parser.add_argument, argparse.SUPPRESS
+    """Declare the options of `crossfade predict`."""
+    add = parser.add_argument
     what = "a video, photo, folder, pattern, ROS bag (BAG#TOPIC), camera's number, stream (rtsp://…) or -"
     add("video", type=parse_input, metavar="VIDEO", help=what)
     add("more", type=a_path, nargs="*", default=[], metavar="MORE", help="further files or folders")
     add("--model", default="street-lite0", help="folder, name or .onnx file; default: street-lite0")
     add("--out", type=parse_output, help="one overlay: .mp4, picture, folder, stream, or -")
-    add("--overlays", type=a_path, metavar="DIR", help="an overlay for each input; --browser writes VP9")
-    add("--browser", action="store_true", help=hidden)
-    add("--masks", type=a_path, metavar="DIR", help="colored PNGs; --labels DIR: gray PNGs of class ids")
-    add("--labels", type=a_path, metavar="DIR", help=hidden)
+    add("--overlays", type=a_path, metavar="DIR", help="an overlay for each input")
+    add("--browser", action="store_true", help="write videos as VP9, which browsers play")
+    add("--masks", type=a_path, metavar="DIR", help="colored PNGs, whose palette indices are class ids")
+    add("--labels", type=a_path, metavar="DIR", help="gray PNGs of class ids")
     add("--areas", type=a_path, metavar="CSV", help="each class's share of each frame")
-    add("--coco", type=a_path, metavar="DIR", help="a COCO data set, without specks below --min-area 25")
-    add("--min-area", type=at_least(0), help=hidden)
+    add("--coco", type=a_path, metavar="DIR", help="a COCO data set, with polygons")
+    add("--min-area", type=at_least(0), metavar="PIXELS", help="of a region in --coco; default: 25")
     add("--renew", action="store_true", help="replace outdated results, but no edited file")
-    add("--start", type=a_time, default=0.0, metavar="TIME", help="of each video, as 90 or 1:30; likewise --end")
-    add("--end", type=a_time, default=math.inf, help=hidden)
+    add("--start", type=a_time, default=0.0, metavar="TIME", help="where to start in each video, as 90 or 1:30")
+    add("--end", type=a_time, default=math.inf, metavar="TIME", help="where to stop in each video")
     add("--every", type=_frames_or_seconds, default={}, metavar="N", help="take every N-th frame, or one in every 0.5s")
     add("--rate", type=float, help="frames per second of a folder, and of an overlay")
     add("--beside", metavar="MODEL", help="a second model, shown in a split screen")
     add_steady(parser)
     add_no_memory(parser)
     add("--key-frames", type=at_least(1), metavar="N", help="also run the model's teacher on every N-th frame")
-    add("--flip", action="store_true", help="test-time augmentation; likewise --scales 0.75 1 1.5")
-    add("--scales", type=float, nargs="+", default=[1.0], help=hidden)
+    add("--flip", action="store_true", help="test-time augmentation: also read the mirror image")
+    add(
+        "--scales",
+        type=float,
+        nargs="+",
+        default=[1.0],
+        metavar="S",
+        help="average over scales, such as 0.75 1 1.5",
+    )
     flows, runtimes = one_of("dis", "farneback", "none"), one_of("torch", "onnx", "openvino")
     add("--optical-flow", type=flows, metavar="FLOW", help="dis, farneback or none; default: dis if used")
     add("--runtime", type=runtimes, metavar="NAME", help="torch, onnx or openvino; default: the fastest")
     add("--reconnect", type=float, metavar="SECONDS", help="how long to try that for a stream, or inf; default: 30")
-    add("--no-drop-frames", dest="drop_frames", action="store_false", default=None, help=_DROPPING)
-    add("--drop-frames", action="store_true", default=None, help=hidden)
+    add(
+        "--no-drop-frames",
+        dest="drop_frames",
+        action="store_false",
+        default=None,
+        help="never skip a live frame",
+    )
+    add("--drop-frames", action="store_true", default=None, help="skip frames when the model falls behind")
     add("--quiet", action="store_true", help="show no progress bar")
     add_model_options(parser)
     add_device(parser)

@@ -39,11 +39,14 @@ def test_help_of_a_verb_shows_an_example(verb, capsys, monkeypatch):
     assert f"example: crossfade {VERBS[verb].example}" in " ".join(text.split())
 
 
-def test_help_of_predict_fits_a_screen(capsys, monkeypatch):
+def test_help_of_predict_is_short_and_gives_options_their_own_lines(capsys, monkeypatch):
     monkeypatch.setenv("COLUMNS", "80")
     with pytest.raises(SystemExit):
         main(["predict", "--help"])
-    assert len(capsys.readouterr().out.splitlines()) <= 42
+    text = capsys.readouterr().out
+    assert len(text.splitlines()) <= 50
+    for option in ("browser", "labels", "min-area", "end", "scales", "drop-frames"):
+        assert f"\n  --{option} " in text
 
 
 def test_help_of_import_weights_names_every_system(capsys):
