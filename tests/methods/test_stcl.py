@@ -1,5 +1,11 @@
 """STCL: its options, labels over optical flow, and templates."""
 
+import json
+from functools import cache
+from types import SimpleNamespace
+from unittest.mock import patch
+
+import numpy as np
 import pytest
 import torch
 from helpers.toy_network import CLASSES, FineFrame, ToyFrame, decide, toy_clip, toy_video
@@ -44,6 +50,7 @@ def steps(method, count=2, batch=2, total=10):
 
 SURE = {"target_threshold": 0.0}
 ALWAYS = {"start": 0.0}
+RARE = {"tail_classes": ["pole", "sign"]}
 
 
 def test_fused_domains_take_turns_and_classes_are_aligned_where_the_source_is_read():
@@ -93,16 +100,19 @@ SWITCHES = [
     {"mixing": {"directions": ["S->S", "S->T"]}},
     {"mixing": {"directions": []}, "self_training": 1.0},
     {"mixing": {"templates": "previous", **SURE}},
-    {"mixing": {"long_tail": 0, "tail_always": False}},
-    {"mixing": {"tail_classes": ["pole", "sign"], "tail_mask": "sum", "tail_min_pixels": 1, "long_tail": 2}},
+    {"mixing": {"long_tail": 0, **RARE}},
+    {"mixing": {"long_tail": 1, "tail_always": False, **RARE}},
+    {"mixing": {"tail_mask": "sum", **RARE}},
+    {"mixing": {"tail_min_pixels": 200, **RARE}},
+    {"mixing": {"tail_class_pixels": {"pole": 500}, **RARE}},
     {"mixing": {"mix_optical_flow": False}},
     {"mixing": {"optical_flow_mask": "previous", "check_origin": False, "source_classes": 2}},
-    {"feature_blend": {"level": "shallow", "mask": "current", **ALWAYS}},
+    {"feature_blend": {"mask": "current", **ALWAYS}},
     {"feature_blend": {"level": "last", "weight": 1.0, **ALWAYS}},
     {"feature_blend": {"level": "off"}},
     {"alignment": {"kind": "off"}},
-    {"alignment": {"kind": "mmd", "absent": "zeros", "centroid_weights": "entropy"}},
-    {"alignment": {"kind": "mmd", "spans": [1]}},
+    {"alignment": {"absent": "zeros", "centroid_weights": "entropy"}},
+    {"alignment": {"spans": [1]}},
     {"alignment": {"kind": "prototype", "weight": 0.1}},
     {"alignment": {"kind": "prototype", "spans": [2]}},
     {"labels": {"labeler": "frozen"}},
@@ -116,22 +126,67 @@ SWITCHES = [
     {"augment": "legacy_wrap"},
     {"self_training": 1.0, "target_weight": 0.2},
     {"source_weight": 0.0},
-    {"clips_every": 2, "self_training": 1.0, "masked": {}, "feature_blend": ALWAYS, "mixing": {"tail_mask": "sum"}},
-    {
-        "color_transfer_probability": 0.0,
-        "batch_norm": {"student": "fixed"},
-        "teacher": {"deploy": "student", "ramp": True},
-    },
+    {"clips_every": 2, "self_training": 1.0, "masked": {}, "feature_blend": ALWAYS, "mixing": RARE},
+    {"color_transfer_probability": 0.0, "batch_norm": {"student": "fixed"}},
+    {"teacher": {"deploy": "student", "ramp": True}},
+    {"source_fused": 0.5, "target_fused": 0.5, "aux_weight": 0.7},
     {"batch_norm": {"statistics": "moving"}},
     {"masked": {}, "feature_distance": {}, "rare_classes": {}},
     {"masked": {}, "feature_distance": {"to": "start"}, "mixing": {"directions": []}},
 ]
 
 
-@pytest.mark.parametrize("temporal", ["none", "fusion"])
 @pytest.mark.parametrize("switch", SWITCHES, ids=str)
-def test_every_option_runs(switch, temporal):
-    steps(stcl(temporal, **switch))
+def test_every_option_runs_without_a_temporal_module(switch):
+    steps(stcl("none", **switch))
+
+
+@cache
+@patch("crossfade.methods.components.cross_domain_mixing.SHALLOW_STRIDE", 2)  # 4 is the toy network's last stage
+def outcome(options):
+    """The losses of three steps with some options in JSON, the deployed weights, and how the source is sampled."""
+    method, losses = stcl(**json.loads(options)), []
+    for module in (method.network, method.teacher.network, method.frozen):
+        if module is not None:  # so that the pseudo-labels have all classes, and some of them are confident
+            decide(module.frame, toy_clip(method.target_needs).now)
+            module.frame.classifier.weight.data *= 3
+            module.frame.classifier.bias.data *= 3
+    optimizer = torch.optim.SGD(method.network.parameters(), lr=0.001)
+    for step in range(3):
+        torch.manual_seed(step)
+        source, target = toy_clip(method.source_needs, seed=2 * step), toy_clip(method.target_needs, seed=2 * step + 1)
+        loss = sum(method.step(step, 10, source, target, draw=step == 2).terms.values())
+        optimizer.zero_grad()
+        loss.backward()
+        optimizer.step()
+        method.after_step(step)
+        losses.append(loss.item())
+    assert all(weights.isfinite().all() for weights in method.network.parameters())
+    clips = SimpleNamespace(domain=SimpleNamespace(size=(24, 32)), class_counts=lambda: 100 * np.tri(5, dtype=int))
+    return losses, module_hash(method.deployed()), str(method.sampling_weights(clips))
+
+
+def with_one_left_out(options):
+    """Yield the dotted name of each option, and all the other options."""
+    for key, value in options.items():
+        if isinstance(value, dict) and value:
+            yield from ((f"{key}.{name}", options | {key: rest}) for name, rest in with_one_left_out(value))
+        else:
+            yield key, {other: options[other] for other in options if other != key}
+
+
+@pytest.mark.parametrize("switch", SWITCHES, ids=str)
+def test_every_option_changes_the_training(switch):
+    found = outcome(json.dumps(switch))
+    assert [name for name, rest in with_one_left_out(switch) if outcome(json.dumps(rest)) == found] == []
+
+
+def test_summed_masks_run_in_steps_without_clips():
+    steps(stcl(clips_every=2, mixing={"tail_mask": "sum", **RARE}))
+
+
+def test_the_same_options_train_alike():
+    assert outcome("{}") == outcome('{"augment": "mix"}')
 
 
 MEMORY = [
