@@ -5,9 +5,11 @@ import pytest
 from PIL import Image
 from scipy.io import savemat
 
+from benchmarks.build_sets import desk, rooms
 from benchmarks.build_sets.__main__ import main
 from benchmarks.build_sets.frames import LabeledFrame
 from crossfade.errors import UserError
+from crossfade.io.files import write_json
 
 
 def save(path, pixels):
@@ -117,3 +119,44 @@ def test_sections_at_half_size_keep_the_area_of_their_lines(tmp_path):
     save(clone / "raw/00.tif", [[10, 30] * 4] * 2)
     save(clone / "mitochondria/00.png", [[255, 0, 0, 255, 255, 255, 0, 0]] * 2)
     assert np.array(Image.open(build(tmp_path, "mito_sim") / "labels/00.png")).tolist() == [[1, 0, 1, 0]]
+
+
+@pytest.fixture
+def desk_clone(tmp_path):
+    """Each object is a square of 100 mm. The photo shows the first before the second, and clutter hides the third."""
+    root = tmp_path / "yufu-wang/6D_Pose/data/bop/lmo"
+    save(root / "test/000002/rgb/000003.png", np.zeros((40, 60, 3)))
+    write_json(root / "camera.json", {"cx": 30, "cy": 20, "fx": 100, "fy": 100, "height": 40, "width": 60})
+    (root / "models").mkdir()
+    corners = "".join(f"{x} {y} 0 0 0 1 200 0 0 255\n" for x, y in ((-50, -50), (50, -50), (50, 50), (-50, 50)))
+    for number in desk.OBJECTS:
+        (root / f"models/obj_{number:06d}.ply").write_text(f"element vertex 4\nend_header\n{corners}3 0 1 2\n3 0 2 3\n")
+    places, facing = {1: (0, 0, 900), 5: (50, 0, 1000), 6: (-200, 0, 1000)}, (1, 0, 0, 0, -1, 0, 0, 0, -1)
+    poses = [{"obj_id": number, "cam_R_m2c": facing, "cam_t_m2c": place} for number, place in places.items()]
+    write_json(root / "test/000002/scene_gt.json", {"3": poses})
+    write_json(root / "test/000002/scene_gt_info.json", {"3": [{"px_count_visib": n} for n in (170, 60, 30)]})
+
+
+def test_poses_become_labels_and_objects_behind_clutter_are_ignored(tmp_path, desk_clone):
+    ids = np.array(Image.open(build(tmp_path, "desk_real") / "labels/0003.png"))
+    assert ids[20, [10, 20, 33, 38]].tolist() == [255, 0, 1, 2]
+
+
+def test_rendered_objects_lie_under_their_labels(tmp_path, desk_clone):
+    frame = next(desk.desk_sim(tmp_path / "yufu-wang/6D_Pose"))
+    red, green, _ = np.median(frame.image[frame.ids > 0], axis=0)
+    assert red > 100 > 30 > green
+
+
+def test_objects_of_one_color_are_told_apart_by_their_places(tmp_path, monkeypatch):
+    root = tmp_path / "timmy168/View-Projection-and-3D-Reconstruction/data_collection/first_floor"
+    for kind in ("rgb", "semantic"):
+        save(root / kind / "1.png", [[(0, 0, 255)] * 2, [(9, 9, 9)] * 2])
+    save(root / "depth/1.png", [[51] * 2] * 2)
+    np.save(root / "GT_pose.npy", [[5, 0, 0, 0, 0, 1, 0]])  # turned around
+    monkeypatch.setattr(rooms, "POINTS", tmp_path / "points.csv")
+    rooms.POINTS.write_text("color,class,x,y,z\n0000ff,3,6,1,2\n0000ff,7,4,1,2\n")
+    assert np.array(Image.open(build(tmp_path, "indoor_sim") / "labels/apartment/001.png")).tolist() == [
+        [3, 7],
+        [255] * 2,
+    ]

@@ -6,6 +6,6 @@ CLONES holds clones of GitHub repositories as <owner>/<name>; for a missing one,
 data are read. CLONES/cityscapes is the official download, of which `CITYSCAPES_FRAMES` names the frames.
 Each set keeps its authors' terms: some allow only non-commercial research, and some state no license.
 
-Three sets are not built: indoor_sim, desk_real and desk_sim. Their labels, and the images of desk_sim, were derived by
-scripts that this project does not have.
+Three sets differ from the measured copies: indoor_sim and desk_real in a few labels, and desk_sim, which has other
+random scenes of the same kind.
 """

@@ -8,7 +8,7 @@ import cv2
 import numpy as np
 from scipy.io import loadmat
 
-from benchmarks.build_sets import more_pairs, pairs
+from benchmarks.build_sets import desk, more_pairs, pairs, rooms
 from benchmarks.build_sets.clones import files_in
 from benchmarks.build_sets.drawn_gates import BACKDROPS, gates_sim
 from benchmarks.build_sets.frames import (
@@ -50,6 +50,7 @@ WALLS, OCTA, GATES = (("background", name) for name in ("crack", "large blood ve
 EYES = ("background", "sclera", "iris", "pupil")
 MITO, POLYPS, PEOPLE = (("background", name) for name in ("mitochondrion", "polyp", "person"))
 BRAIN = ("background", "cerebrospinal fluid", "gray matter", "white matter")
+ROOMS = ("wall", "floor", "ceiling", "cabinet", "chair", "sofa", "table", "door", "window", "picture", "lamp")
 ENDOSCOPY = "ViniciusSimm/Colo-Retal-Induscon2023"
 
 
@@ -247,9 +248,10 @@ SETS = {
     "aerial": PublishedSet("Kaarti22/satellite-imagery", _aerial, ("building", "land", "road", "vegetation", "water")),
     "crops": PublishedSet("cwfid/dataset", _crops, ("soil", "crop", "weed")),
     "davis": PublishedSet("MathLee/EOR-VOS", _davis, ("background", "person", "animal", "car"), jpeg_quality=85),
-    "indoor_real": PublishedSet("markshih91/refinenet_pytorch", _indoor_real, (
-        "wall", "floor", "ceiling", "cabinet", "chair", "sofa", "table", "door", "window", "picture", "lamp",
-    )),
+    "indoor_real": PublishedSet("markshih91/refinenet_pytorch", _indoor_real, ROOMS),
+    "indoor_sim": PublishedSet("timmy168/View-Projection-and-3D-Reconstruction", rooms.indoor_sim, ROOMS),
+    "desk_sim": PublishedSet("yufu-wang/6D_Pose", desk.desk_sim, desk.CLASSES),
+    "desk_real": PublishedSet("yufu-wang/6D_Pose", desk.desk_real, desk.CLASSES),
     "cables_sim": PublishedSet("pablomalvido/cables_segmentation", _cables_sim, ("background", "cable"), 98),
     "cables_real": PublishedSet("pablomalvido/cables_segmentation", _cables_real, ("background", "cable"), 98),
     "vessels": PublishedSet("zcienka/blood-vessels-segmentation", _vessels, ("background", "blood vessel"), 98),
