@@ -28,7 +28,7 @@ DRIVE_CLASSES = (
     "open sky", "house facade", "post or mast", "asphalt roadway", "footpath", "trees and bushes",
     "road sign or signal", "railing", "motor vehicle", "walking people", "cyclist",
 )  # fmt: skip
-"""CamVid's classes under names that no street table has, so that no rendered town helps."""
+"""CamVid's classes under names that no street table has, so that no rendered street helps."""
 STREETS = {"0016E5": "camvid", "0001TP": "camvid_dusk", "CARLA": "carla_drive", drives.CLIP: "camvid_clip"}
 """The sets in which the drives have CamVid's own class names."""
 MOVING = {

@@ -1,4 +1,4 @@
-"""Render a drive through a town as a video. It stands in for dash-cam footage in the walkthroughs of the manual."""
+"""Render a drive along a street as a video. It stands in for dash-cam footage in the walkthroughs of the manual."""
 
 import argparse
 from collections.abc import Sequence

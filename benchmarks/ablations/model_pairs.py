@@ -119,7 +119,7 @@ def tuned_pairs(sets: Mapping[str, LabeledSet], adapted: Path, work: Path) -> It
 
 
 def unseen_pairs(sets: Mapping[str, LabeledSet], adapted: Path, work: Path) -> Iterator[Pair]:
-    """Yield pairs on rendered towns and on other domains, none of which any setting was chosen on."""
+    """Yield pairs on rendered streets and on other domains, none of which any setting was chosen on."""
     towns = rendered_towns(FRAMES, PREDICTED, work / "rendered")
     truth = np.stack([towns.label_of(video, 0) for video in towns.videos])
     yield from _street_pairs(Shown(towns, truth, len(PREDICTED.classes), work / "towns"), PREDICTED)

@@ -231,7 +231,7 @@ def print_stcl(project: Project) -> None:
             seeds = project.scores(recipe, clip, steady=steady)
             stills = [project.scores(recipe, project.split(split)) for split in ("drive", "dusk")]
             cells = [*_cells(seeds, [*VIDEO_METRICS]), *("" if steady else _cells(each)[0] for each in stills)]
-            rows.append([recipe + ", steady" * steady, str(len(seeds)), *cells])
+            rows.append([recipe + ", smoothed" * steady, str(len(seeds)), *cells])
     print_table(["recipe", "seeds", *VIDEO_METRICS.values(), "drive", "dusk"], rows)
 
 

@@ -76,7 +76,7 @@ def davis_cars(root: Path, like: Domain, folder: Path) -> Domain:
 
 
 def rendered_clips(params: Params, pair: DomainPair, folder: Path) -> Domain:
-    """Clips of the source's kind from other towns, which tell what a module has learned from what it transfers."""
+    """Clips of the source's kind from other streets, which tell what a module has learned from what it transfers."""
     config = params.data_sets[pair.config.source].model_dump() | HELD_OUT_TOWNS
     manifest = Manifest.load(folder) if (folder / FRAMES).is_file() else prepare_data_set(config, folder)
     estimate_data_set(manifest, FLOW, folder.with_name("rendered flow"))

@@ -10,15 +10,15 @@ from pydantic import model_validator
 from crossfade.adaptation.layout import Choice
 from crossfade.adaptation.verdict import UNKNOWN, Answer, Verdict
 from crossfade.errors import UserError
-from crossfade.evaluation.changes import ClassChange, Scores, describe, mean_steadiness
+from crossfade.evaluation.changes import ClassChange, Scores, describe, mean_consistency
 from crossfade.io.files import read_note, write_json
 from crossfade.report.tables import Cell, Column, Row, Table
 from crossfade.review.estimate import Estimate
 from crossfade.validation import Section, validated
 
 REPORT = "report.json"
-MAX_LOST_STEADINESS = 10.0
-"""A model that has lost more percentage points of its mean steadiness has been harmed by adapting."""
+MAX_LOST_CONSISTENCY = 10.0
+"""A model that has lost more percentage points of its mean scale consistency has been harmed by adapting."""
 
 
 def verdict_by_agreement(agreement: Scores | None, left_out: Sequence[str], classes: Sequence[ClassChange]) -> Verdict:
@@ -32,16 +32,16 @@ def verdict_by_agreement(agreement: Scores | None, left_out: Sequence[str], clas
     return Verdict.without_labels(0.0 if before is None else 100 * (after - before), reasons)
 
 
-def verdict_by_steadiness(classes: Sequence[ClassChange]) -> Verdict:
+def verdict_by_consistency(classes: Sequence[ClassChange]) -> Verdict:
     """Look for evidence against a model. It is never called better, because it may be consistently wrong."""
-    before, after = mean_steadiness(classes) or (None, 0.0)
+    before, after = mean_consistency(classes) or (None, 0.0)
     if before is None:
-        return Verdict.without_labels(0.0, _reasons("neither model finds a class steadily", classes))
+        return Verdict.without_labels(0.0, _reasons("no class is scale-consistent in either model", classes))
     change, reason = (
         100 * (after - before),
         f"scale consistency on held-out frames goes from {before:.1%} to {after:.1%}",
     )
-    answer: Answer = "worse" if change < -MAX_LOST_STEADINESS else "no clear difference"
+    answer: Answer = "worse" if change < -MAX_LOST_CONSISTENCY else "no clear difference"
     return Verdict(answer, change, UNKNOWN, _reasons(reason, classes))
 
 
@@ -64,7 +64,7 @@ class Findings(Section):
         source: the mean IoU on labeled frames of the source.
         flicker: see `BeforeAfter`.
         smoothed: whether all models had temporal smoothing for `flicker`, which otherwise is not shown.
-        classes: the area and the steadiness of each class in the held-out frames.
+        classes: the area and the scale consistency of each class in the held-out frames.
     """
 
     frames: int
@@ -92,7 +92,7 @@ class Findings(Section):
     def verdict(self) -> Verdict:
         """The verdict without labels."""
         if self.pretrained:
-            return verdict_by_steadiness(self.classes)
+            return verdict_by_consistency(self.classes)
         return verdict_by_agreement(self.agreement, self.left_out, self.classes)
 
     @property
@@ -112,7 +112,7 @@ class Findings(Section):
         part = f", {count - len(self.left_out)} of {count} classes" if self.left_out else ""
         measures = {
             f"agreement with the teacher{part}": self.agreement,
-            "scale consistency": mean_steadiness(self.classes),
+            "scale consistency": mean_consistency(self.classes),
             "mIoU on the source": self.source,
             "flicker, both smoothed" if flicker and flicker.before is not None else "flicker, smoothed": flicker,
         }
@@ -132,7 +132,7 @@ class Findings(Section):
         return [*found, *notes, advice] if found else notes
 
     def class_table(self) -> Table:
-        """Build the page's table of each class's area and steadiness."""
+        """Build the page's table of each class's area and scale consistency."""
         measures = [f"{measure}, {model}" for measure in ("area", "scale consistency") for model in self.header]
         rows = [
             (c.name, _percent(c.source, 2), *self._cells(c.shares, 2), *self._cells(c.steadiness)) for c in self.classes
@@ -202,7 +202,7 @@ class Report(Section):
         if self.findings.pretrained and self.review is None:
             found = "Whether adapting has helped is not known without labels"
             if self.findings.favored == "source":
-                found = "Adapting has made the masks much less steady, a sign of harm, but its gain is not known"
+                found = "Adapting has cost much scale consistency, a sign of harm, but its gain is not known"
             return f"{found}. The folder holds the {self.kept} model. The source model is the student before adapting."
         if self.findings.has_source_model:
             return self.verdict.summary(self.kept == "adapted")

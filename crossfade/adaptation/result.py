@@ -77,7 +77,7 @@ def write_result(
     predictions = continued(predictions, out)
     predictions.save(new / PREDICTIONS)
     estimate, force = Review(predictions, out).estimate(learned), force or not findings.has_source_model
-    # What a person has labeled or taught outweighs a loss of steadiness.
+    # What a person has labeled or taught outweighs a loss of scale consistency.
     is_corrected = labels.summary.get("train_labels") or any(answer.review is None for answer in learned)
     favored: Choice = "adapted" if findings.pretrained and is_corrected else findings.favored
     flicker = {"flicker": shown.flicker and Scores.of(shown.flicker), "smoothed": shown.smoothed}

@@ -1,7 +1,7 @@
-"""What adapting has changed, as far as that shows without labels: each class's area, and how steady its masks are.
+"""What adapting has changed, as far as that shows without labels: each class's area and scale consistency.
 
-Steadiness is the IoU between a model's masks of a frame and of the same frame at a smaller scale. Frames are not
-mirrored, because classes may be left and right. A model can be steadily wrong, so only a low value is evidence.
+Scale consistency is the IoU between a model's masks of a frame and of the same frame at a smaller scale. Frames are
+not mirrored, because classes may be left and right. Wrong masks can be consistent, so only a low value is evidence.
 """
 
 from collections.abc import Sequence
@@ -34,8 +34,8 @@ MIN_OF_SOURCE = 0.25
 """A class is expected to have at least this part of its share of the source."""
 MAX_FACTOR = 2.0
 """A class has shrunk or grown much if its area has changed by more than this factor."""
-MIN_STEADINESS = 0.5
-"""A class with less is unsteady."""
+MIN_CONSISTENCY = 0.5
+"""A class with less is inconsistent."""
 
 
 class Scores(NamedTuple):
@@ -55,7 +55,7 @@ class ClassChange(Section):
 
     Attributes:
         shares: its share of the pixels.
-        steadiness: 0 for a model that never predicts it; None if no model predicts enough of it to tell.
+        steadiness: its scale consistency; 0 for a model that never predicts it, None if no model predicts enough of it.
         source: its share of the source's labeled pixels; None without a source.
         elsewhere: the adapted model's share in varied training frames; None unless some class was looked for there.
     """
@@ -92,7 +92,7 @@ class ClassChange(Section):
         if self.is_missing:
             who = " by either model" if before is not None and before < self.expected else ""
             found[f"Hardly found{who}"] = _percent(after) + (f"; source {_percent(self.source)}" if self.source else "")
-        if self.steadiness and self.counts(after) and self.steadiness.after < MIN_STEADINESS:
+        if self.steadiness and self.counts(after) and self.steadiness.after < MIN_CONSISTENCY:
             found["Inconsistent between two scales"] = f"IoU {self.steadiness.after:.0%}"
         return found
 
@@ -153,24 +153,24 @@ def measure_classes(
     total, classes = sum(source_pixels), []
     for k, name in enumerate(names):
         each = ClassChange(name=name, shares=Scores.of(shares[k]), source=source_pixels[k] / total if total else None)
-        steadiness = Scores.of(ious[k]) if each.counts(max(shares[k])) else None
-        classes.append(each.model_copy(update={"steadiness": steadiness}))
+        consistency = Scores.of(ious[k]) if each.counts(max(shares[k])) else None
+        classes.append(each.model_copy(update={"steadiness": consistency}))
     return classes
 
 
-def mean_steadiness(classes: Sequence[ClassChange]) -> Scores | None:
-    """Average over the classes that some model finds steadily, except the background; None if there are none.
+def mean_consistency(classes: Sequence[ClassChange]) -> Scores | None:
+    """Average over the classes that are consistent in some model, except the background; None if there are none.
 
-    So losing a steady class counts against a model, and losing flickering false masks does not.
+    So losing a consistent class counts against a model, and losing flickering false masks does not.
     """
     rest = rest_class([each.name for each in classes])
     known = [[v for v in c.steadiness if v is not None] for k, c in enumerate(classes) if c.steadiness and k != rest]
-    steady = [values for values in known if max(values) >= MIN_STEADINESS]
-    return Scores.of([*map(fmean, zip(*steady, strict=True))]) if steady else None
+    consistent = [values for values in known if max(values) >= MIN_CONSISTENCY]
+    return Scores.of([*map(fmean, zip(*consistent, strict=True))]) if consistent else None
 
 
 def describe(classes: Sequence[ClassChange]) -> list[str]:
-    """Name the classes that have shrunk or grown much, are hardly found, or are unsteady; a sentence a kind."""
+    """Name the classes that have shrunk or grown much, are hardly found, or are inconsistent; a sentence a kind."""
     kinds: dict[str, list[str]] = {}
     for each in classes:
         for kind, figures in each.findings().items():

@@ -48,11 +48,6 @@ def make_once(
         write_json(folder / NOTE, {"format": FORMAT, "inputs": inputs, "done": True, "files": files}, checked=True)
 
 
-def is_made(folder: Path, inputs: Mapping[str, Any]) -> bool:
-    """Return whether `make_once` would leave a folder as it is."""
-    return up_to_date((read_note(folder / NOTE) or {}).get("inputs"), inputs) and find_damage(folder) is None
-
-
 def find_damage(folder: Path, seems_whole: Callable[[Path], bool] = Path.is_dir) -> Path | None:
     """Return what is damaged, missing or unfinished in a folder of `make_once`; None if its result is whole."""
     known = read_note(folder / NOTE) or {}

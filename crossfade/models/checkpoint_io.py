@@ -69,7 +69,7 @@ class Model:
         return (
             f"{type(getattr(frame, 'module', frame)).__name__} with {millions:.1f} million parameters\n"
             f"{len(self.classes)} classes ({self.label_space}): {names}\n"
-            f"frames of {width}x{height} pixels{', steady on video' if self.steady else ''}"
+            f"frames of {width}x{height} pixels{', with temporal smoothing' if self.steady else ''}"
         )
 
     @property

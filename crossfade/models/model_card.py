@@ -8,7 +8,7 @@ from crossfade.io.markdown import escape
 UNKNOWN = "not recorded"
 OWN = "own"
 """The label space name of a model whose classes match no built-in label space."""
-STEADY_NOTE = "steady: probabilities are blended along optical flow (`--no-steady` turns that off)"
+STEADY_NOTE = "temporal smoothing: probabilities are blended along optical flow (`--no-steady` turns that off)"
 
 
 def model_card(description: Mapping[str, Any]) -> str:

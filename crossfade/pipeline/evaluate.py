@@ -20,7 +20,7 @@ from crossfade.data.manifest import Frame
 from crossfade.data.spacing import spread_evenly
 from crossfade.device import choose_device
 from crossfade.errors import UserError
-from crossfade.evaluation.changes import COMPARED_FRAMES, Changes, describe, mean_steadiness
+from crossfade.evaluation.changes import COMPARED_FRAMES, Changes, describe, mean_consistency
 from crossfade.evaluation.evaluator import Options, evaluate
 from crossfade.evaluation.keyframes import with_distances
 from crossfade.evaluation.labeled_frames import LabeledFrames, find_labeled_frames
@@ -401,8 +401,8 @@ def _embed_frames(
 
 def record_changes(tracker: Tracker, changes: Changes, folder: Path) -> None:
     """Log the measures of each class, and the picture that `Changes.save` has written into a folder."""
-    if (steadiness := mean_steadiness(changes.classes)) is not None:
-        tracker.metrics({"eval/steadiness": steadiness.after})
+    if (consistency := mean_consistency(changes.classes)) is not None:
+        tracker.metrics({"eval/steadiness": consistency.after})
     columns = "class", "findings", "source", "area_before", "area_after", "steadiness_before", "steadiness_after"
     rows = [
         (c.name, ", ".join(c.findings()), c.source, *c.shares, *(c.steadiness or (None, None))) for c in changes.classes

@@ -197,11 +197,6 @@ class Comparison:
                 fractions.append(gained / gap)
         return Value.of(fractions)
 
-    @property
-    def has_gap(self) -> bool:
-        """Return whether `has_gap_above` holds for any control."""
-        return any(map(self.has_gap_above, self.used_controls))
-
     def has_gap_above(self, base: Recipe) -> bool:
         """Return whether a recipe's oracle beats it by at least `MIN_GAP` in every seed that both have."""
         bound = self.oracle(base)
@@ -359,7 +354,7 @@ def _smoothing_note(recipes: Sequence[Recipe]) -> list[str]:
         for recipe in recipes
         if any(metrics.get("steady") and not metrics.get("nothing_to_smooth") for metrics in recipe.runs.values())
     ]
-    return [f"Evaluated with temporal smoothing along optical flow (steady): {', '.join(names)}."] if names else []
+    return [f"Evaluated with temporal smoothing along optical flow: {', '.join(names)}."] if names else []
 
 
 def _tradeoff_notes(recipes: Sequence[Recipe]) -> list[str]:

@@ -2,7 +2,7 @@
 
 DINOv2 describes rendered and real scenes alike, so a head that has seen only the source is far better on the target
 than a network that was trained end to end. How well it generalizes depends most on the variety of the source. Two
-things make up for a narrow one: an extra source, such as rendered towns for streets, and the names of the classes.
+things make up for a narrow one: an extra source, such as rendered street scenes, and the names of the classes.
 """
 
 import hashlib

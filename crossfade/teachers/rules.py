@@ -35,7 +35,7 @@ class Rules(Section):
         min_outline_iou: The mean IoU that labeled objects need with themselves after they have voted in regions.
             With less, they count as parts without an outline.
         patch_weight: The weight of the patches against the regions for such classes.
-        learn_outlines: Train the head once more, on its own predictions as regions redraw them.
+        learn_outlines: Train the head once more, on its own predictions as regions refine them.
         last_block: Let the first head read only the encoder's last block; textures differ most between the domains.
         clutter_similarity: A region is clutter if it is less similar to the labeled objects of its class than this
             fraction of what a true object usually reaches.

@@ -13,7 +13,7 @@ from pipeline.test_few_labels import PARAMS
 import crossfade as cf
 from crossfade.config.schema import check_params
 from crossfade.evaluation import changes
-from crossfade.evaluation.changes import ClassChange, describe, mean_steadiness, measure_classes
+from crossfade.evaluation.changes import ClassChange, describe, mean_consistency, measure_classes
 from crossfade.io.files import read_json
 from crossfade.pipeline import evaluate
 from crossfade.pipeline.compare import compare_pair
@@ -28,7 +28,7 @@ def test_areas_and_steadiness_of_an_eroded_class():
     labels[0, ..., :10], views[0, ..., :8], labels[1, ..., :2], views[1, ..., 1:4] = 1, 1, 1, 1
     _, crack, rust = classes = measure_classes(labels, views, ["background", "crack", "rust"], [85, 10, 5])
     assert (crack.shares, crack.steadiness, crack.source, rust.steadiness) == ((0.1, 0.02), (0.8, 0.25), 0.1, None)
-    assert mean_steadiness(classes) == (0.8, 0.25)
+    assert mean_consistency(classes) == (0.8, 0.25)
     assert describe(classes) == [
         "Shrunk: crack (from 10.0% to 2.0%).",
         "Inconsistent between two scales: crack (IoU 25%).",

@@ -146,7 +146,7 @@ def test_a_model_folder_records_it_and_the_switch_overrides_it(folder):
     after = cf.load_model(folder)
     assert np.array_equal(labels(after, frames), steady)
     assert np.array_equal(labels(after, frames, steady=False), plain)
-    assert "steady on video" in repr(after)
+    assert "with temporal smoothing" in repr(after)
     assert "--no-steady" in (folder / "README.md").read_text()
     annotate_model(folder, steady="no")
     with pytest.raises(UserError, match="steady"):

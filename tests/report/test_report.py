@@ -166,7 +166,7 @@ def test_steady_recipes_are_noted(tmp_path):
     found, _ = write(tmp_path, pictures=False)
     for path in (found / "stcl").glob("seed-*.json"):
         path.write_text(json.dumps(json.loads(path.read_text()) | {"steady": True}))
-    assert read_results("toy", found).notes == ["Evaluated with temporal smoothing along optical flow (steady): stcl."]
+    assert read_results("toy", found).notes == ["Evaluated with temporal smoothing along optical flow: stcl."]
 
 
 def test_the_csv_has_every_number(report):

@@ -7,7 +7,7 @@ pairs:
   camvid_steps: {source: towns, target: camvid, label_space: camvid11, size: [480, 640]}
 
 data_sets:
-  towns:               # one frame of every town
+  towns:               # one frame of every street
     kind: street
     look: varied
     size: [384, 512]   # height, width

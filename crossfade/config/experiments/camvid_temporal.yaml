@@ -9,7 +9,7 @@ pairs:
   camvid_temporal: {source: town_clips, target: camvid, label_space: camvid11, size: [384, 512]}
 
 data_sets:
-  town_clips:          # other towns than those that the head was trained on
+  town_clips:          # other streets than those that the head was trained on
     kind: street
     look: varied
     size: [384, 512]   # height, width

@@ -1,4 +1,4 @@
-"""A light convolutional network that redraws coarse class probabilities along the pixels of a frame.
+"""A light convolutional network that refines coarse class probabilities along the pixels of a frame.
 
 It reads nothing but the frame and the probabilities, so it does not matter where these come from: a head on a
 transformer, or a memory of key frames. The head's embedding as a further input gains nothing.

@@ -80,7 +80,7 @@ class Memory(KeyFrameMemory):
         return {name: (1, *shape) for name, shape in self.carried_shapes(grid).items()} | {"seen": seen}
 
     def carried_shapes(self, grid: Grid) -> dict[str, tuple[int, ...]]:
-        """Return the shape of each carrier's state, without the batch."""
+        """Return the shape of each propagation module's state, without the batch."""
         return {name: each.shape(grid, self.num_classes) for name, each in self._carriers.items()}
 
     def remember(self, frame: Tensor, logits: Tensor, *state: Tensor) -> Sequence[Tensor]:
@@ -121,12 +121,12 @@ class Memory(KeyFrameMemory):
         return F.normalize(self.projection(features), dim=2)
 
     def store(self, features: Tensor, probabilities: Tensor, states: Sequence[Tensor]) -> list[Tensor]:
-        """Add a key frame's maps (B, C, h, w) to the state of each carrier."""
+        """Add a key frame's maps (B, C, h, w) to the state of each propagation module."""
         key = KeyFrame(features, probabilities, self.embed(sampled(features)))
         return [carrier.store(key, state) for carrier, state in zip(self._carriers.values(), states, strict=True)]
 
     def cells(self, features: Tensor, places: Tensor, motion: Tensor, *, grid: Grid) -> Cells:
-        """Describe cells by their rows (B, N, C); they follow the optical flow only if that is one of the carriers."""
+        """Describe cells by their rows (B, N, C); they follow the optical flow only if `carriers` includes davss."""
         origin = places + motion[..., :2] if "davss" in self._carriers else places
         return Cells(features, self.embed(features), origin, motion, grid)
 
