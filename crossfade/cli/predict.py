@@ -50,25 +50,12 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     add_no_memory(parser)
     add("--key-frames", type=at_least(1), metavar="N", help="also run the model's teacher on every N-th frame")
     add("--flip", action="store_true", help="test-time augmentation: also read the mirror image")
-    add(
-        "--scales",
-        type=float,
-        nargs="+",
-        default=[1.0],
-        metavar="S",
-        help="average over scales, such as 0.75 1 1.5",
-    )
+    add("--scales", type=float, nargs="+", default=[1.0], metavar="S", help="average over scales, such as 0.75 1 1.5")
     flows, runtimes = one_of("dis", "farneback", "none"), one_of("torch", "onnx", "openvino")
     add("--optical-flow", type=flows, metavar="FLOW", help="dis, farneback or none; default: dis if used")
     add("--runtime", type=runtimes, metavar="NAME", help="torch, onnx or openvino; default: the fastest")
     add("--reconnect", type=float, metavar="SECONDS", help="how long to try that for a stream, or inf; default: 30")
-    add(
-        "--no-drop-frames",
-        dest="drop_frames",
-        action="store_false",
-        default=None,
-        help="never skip a live frame",
-    )
+    add("--no-drop-frames", dest="drop_frames", action="store_false", default=None, help="never skip a live frame")
     add("--drop-frames", action="store_true", default=None, help="skip frames when the model falls behind")
     add("--quiet", action="store_true", help="show no progress bar")
     add_model_options(parser)
