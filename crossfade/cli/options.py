@@ -92,17 +92,16 @@ def add_device(parser: argparse.ArgumentParser) -> None:
 
 
 def add_steady(parser: argparse.ArgumentParser) -> None:
-    """Add --steady and --no-steady, which share a line of the help; without either, `steady` is None."""
-    line = "smooth over time, or --no-steady; default: as the model"
+    """Add --steady and --no-steady; without either, `steady` is None."""
+    line = "temporal smoothing; default: as the model"
     parser.add_argument("--steady", action="store_true", default=None, help=line)
-    parser.add_argument("--no-steady", dest="steady", action="store_false", default=None, help=argparse.SUPPRESS)
+    parser.add_argument("--no-steady", dest="steady", action="store_false", default=None, help="no temporal smoothing")
 
 
 def add_no_memory(parser: argparse.ArgumentParser) -> None:
-    """Add --no-memory and --interval, which share a line of the help; `read_models` applies them."""
-    line = "read every frame in full; --interval N: every N-th"
-    parser.add_argument("--no-memory", action="store_true", help=line)
-    parser.add_argument("--interval", type=at_least(1), help=argparse.SUPPRESS)
+    """Add --no-memory and --interval; `read_models` applies them."""
+    parser.add_argument("--no-memory", action="store_true", help="read every frame in full")
+    parser.add_argument("--interval", type=at_least(1), metavar="N", help="read every N-th frame in full")
 
 
 def add_model_options(

@@ -67,7 +67,7 @@ teachers:
     propagate: 2       # warp each pseudo-label to this many frames before and after, by optical flow
   dinov2_names: &any_classes   # for any classes: it also reads their names, and is not ensembled with the source model
     preset: dinov2
-    encoder: dinov2    # the small one, whose features the student reuses; the base model if the towns join
+    encoder: dinov2    # the small one, whose features the student reuses; the base model if rendered streets join
     names: siglip2-base
     regions: sam2.1-tiny
     source_frames: 24
@@ -185,7 +185,7 @@ recipes:               # params.yaml adds the `network`
 adapt:
   any_classes:         # there is no source model for streets
     teacher: *any_classes
-  street_with_names:   # there is one, but the towns are not its source
+  street_with_names:   # there is one, but rendered streets are not its source
     teacher: {names: siglip2-base}
   frozen_student:      # a neighboring frame would cost its encoder as much as a new one, and teach less
     teacher: {propagate: 0}
@@ -223,5 +223,5 @@ adapt:
     head: {steps: 3000, frames: 600, source_frames: 400}
     memory: {steps: 1200, clips: 96}
     distilled: {method: {distillation: {teacher: {offline: {frames: 2400}}}}, training: {steps: 8000, batch: 16}}
-  long:                # from 1,200 steps on, the towns keep a student from forgetting
+  long:                # from 1,200 steps on, rendered streets keep a student from forgetting
     stcl: {guards: {start_share: 0.25}}
