@@ -65,26 +65,26 @@ class Voting:
     """The regions of some frames of the target, and what the names say about them."""
 
     def __init__(self, target: Domain, places: Sequence[Place], outlines: Outlines, reader: NameReader | None) -> None:
-        """Read the names, if there is a `reader`."""
         self._target = target
         self._places = places
         self._outlines = outlines
         self._reader = reader
         self._background = rest_class(target.label_space.classes)
         self._catalog = Catalog(outlines, target, places)
-        self._scores = torch.zeros(0) if reader is None else reader.in_target(target, places, self._catalog)
+        self._scores = torch.zeros(0)
 
     def labels(self, learned: Tensor, labeled: Sequence[Labeled], taught: Tensor, named: Tensor) -> FirstLabels:
         """Combine the names with the probabilities (N, K, 2h, 2w) of a first head, which are 0 if there is none.
 
         `taught` and `named` are those of `NameWeights.of`.
         """
-        reader = self._reader
-        names = torch.zeros_like(learned)
+        # Names choose between labeled classes, so a single one can only defend its class against being clutter.
+        classes = [k for k in range(len(named)) if named[k] and k != self._background]
+        is_idle = len(classes) < 2 and bool(taught[named].all())
+        reader = None if is_idle else self._reader
+        names = torch.zeros_like(learned) if reader is None else self._read_names(reader, learned)
         checks: list[Check] = []
         notes: list[str] = []
-        if reader is not None:
-            names = self._redrawn(upsample(reader.probabilities(self._scores), (learned.shape[2], learned.shape[3])))
         if learned.any():
             learned = self._redrawn(learned)
             if reader is not None:
@@ -92,14 +92,21 @@ class Voting:
         elif reader is not None and self._background is None:
             notes += nameless_note(reader, self._scores)
         has_unclaimed = self._background is not None or bool(notes)
-        weights = NameWeights.of(checks, taught, named, self._background, self._outlines.rules)
+        weights = NameWeights.of(checks, taught, named & (not is_idle), self._background, self._outlines.rules)
         combined = torch.stack([weights.combine(*frame) for frame in zip(learned, names, strict=True)])
         if checks and (changed := self._changed(learned, combined)):
             notes.append(changed_by_names_note(changed, bool((weights.counts & taught).any())))
         result = self._without_clutter(combined, names, labeled, taught)
+        if is_idle and self._reader is not None and result is not combined:
+            result = self._without_clutter(combined, self._read_names(self._reader, learned), labeled, taught)
         if changed := self._changed(combined, result):
             notes.append(f"What resembles neither the source nor a name becomes background. That shrinks {changed}.")
         return FirstLabels(result, weights, notes, self._unclaimed(result) if has_unclaimed else None)
+
+    def _read_names(self, reader: NameReader, like: Tensor) -> Tensor:
+        """Return the names' probabilities in the shape of others (N, K, H, W); this is half of a teacher's time."""
+        self._scores = reader.in_target(self._target, self._places, self._catalog)
+        return self._redrawn(upsample(reader.probabilities(self._scores), (like.shape[2], like.shape[3])))
 
     def _changed(self, before: Tensor, after: Tensor) -> str:
         return changed_classes(best_classes(before), best_classes(after), self._target.label_space.classes)
@@ -132,7 +139,7 @@ class Voting:
         catalog = self._catalog
         among = torch.zeros_like(catalog.backdrops)
         captions = [""] * len(catalog.areas)
-        if self._reader is not None and self._reader.words:
+        if self._reader is not None and self._reader.words and len(self._scores):
             lead, words = self._reader.best_words(catalog.pool(self._scores))
             among = lead > CLEAR_LEAD
             captions = [f"{self._reader.words[k]}?" for k in words]
