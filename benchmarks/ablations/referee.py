@@ -7,9 +7,11 @@ The column "left out" has that of the `WAYS` which is best on the other pairs.
 """
 
 import argparse
+import math
 import sys
 from collections.abc import Sequence
 from dataclasses import replace
+from functools import cache
 from pathlib import Path
 from statistics import fmean
 
@@ -29,34 +31,51 @@ from crossfade.config.students import STUDENTS
 from crossfade.data.clip import IGNORE
 from crossfade.data.dataset import Domain, Place, resize_labels
 from crossfade.data.images import read_image, read_label
-from crossfade.data.spacing import spread_evenly
 from crossfade.data.thumbnails import thumbnail
 from crossfade.errors import UserError
 from crossfade.metrics.confusion import ConfusionMatrix
-from crossfade.pipeline.candidates import PREDICTIONS, Labeling
+from crossfade.pipeline.candidates import Labeling
 from crossfade.pipeline.domain_pair import indexed_pair
 from crossfade.vote.count import Vote
-from crossfade.vote.predictions import StoredPredictions
+from crossfade.vote.doubts import open_doubts
 
-FRAMES = 16
-WAYS = {"equal votes": {"sharpness": 0.0}, "most consistent": {"min_weight": 1.0}, "vote": {}}
-"""What each way changes in the options of the vote."""
+ALONE = {"sure_likeness": math.inf, "time_decay": 0.0}
+WAYS = {
+    "by consistency": ALONE,
+    "and regions": ALONE,
+    "and kept regions": {"time_decay": 0.0},
+    "and time": {},
+    "likeness 0.55": {"min_likeness": 0.55},
+    "likeness 0.75": {"min_likeness": 0.75},
+}
+"""What each way changes in the options of the vote. The first ignores the regions, and "and time" is the default."""
 
 
 def scores(result: Path, frames: LabeledSet) -> dict[str, float]:
     """The mIoU in percent of each candidate and of each of the `WAYS`, in which no pixel stays unlabeled."""
     work, params = ResultWorkspace(result / WORK), read_params(result / WORK / FILE)
     labeling = Labeling(pair := indexed_pair(work, params, PAIR), params.teachers[TEACHER], TEACHER, NETWORK, 0)
-    stored, (places, _) = StoredPredictions(labeling.candidates / PREDICTIONS, pair.target), labeling.frames
-    vote = Vote.of(labeling.vote, stored.read, places, pair.class_pixels, pair.target.size)
-    votes = {name: replace(vote, scores={name: 1.0}) for name in vote.scores}
-    votes |= {way: replace(vote, config=vote.config.model_copy(update=values)) for way, values in WAYS.items()}
-    matrices, places = {name: ConfusionMatrix(len(pair.classes)) for name in votes}, spread_evenly(places, FRAMES)
-    for predicted, truth in zip(map(stored.read, places), _truth(pair.target, places, frames), strict=True):
-        for name, each in votes.items():
-            matrices[name].update(*map(torch.tensor, (each.winners(predicted), resize_labels(truth, vote.size))))
-    found = {name: 100 * matrix.miou() for name, matrix in matrices.items()}
-    return found | {"best candidate": max(found[name] for name in vote.scores)}
+    read, disputes, (places, _) = cache(labeling.stored.read), labeling.disputes(), labeling.frames
+    truth = [resize_labels(ids, pair.target.size) for ids in _truth(pair.target, places, frames)]
+
+    def vote_with(options: dict[str, float]) -> Vote:
+        config = labeling.vote.model_copy(update=options | {"dispute": 1.0})
+        return Vote.of(config, read, places, disputes, pair.class_pixels, pair.target.size)
+
+    def miou(vote: Vote) -> float:
+        matrix = ConfusionMatrix(len(pair.classes))
+        for both in zip(vote.label_all(read, pair.target, places), truth, strict=True):
+            matrix.update(*map(torch.tensor, both))
+        return 100 * matrix.miou()
+
+    votes = {way: vote_with(options) for way, options in WAYS.items()}
+    plain = votes["by consistency"]
+    consistency = {name: each["scale_consistency"] for name, each in plain.factors.items()}
+    votes["by consistency"] = replace(plain, scores=consistency)
+    found = {name: miou(replace(plain, scores={name: 1.0})) for name in plain.scores}
+    found["best candidate"] = max(found.values())
+    found |= {way: miou(vote) for way, vote in votes.items()}
+    return found | {"doubts": len(open_doubts(disputes, plain.credible))}
 
 
 def _truth(target: Domain, places: Sequence[Place], frames: LabeledSet) -> list[np.ndarray]:
@@ -84,7 +103,9 @@ def main(words: Sequence[str] | None = None) -> int:
         sums = {way: sum(rows[other][way] for other in rows if other != name) for way in WAYS}
         row["left out"] = row[max(sums, key=sums.__getitem__)] if len(rows) > 1 else np.nan
     columns = [*rows[options.pairs[0]]]
+    worst = {each: min(row[each] - row["best candidate"] for row in rows.values()) for each in columns}
     rows["mean"] = {column: fmean(row[column] for row in rows.values()) for column in columns}
+    rows["worst loss"] = worst | {"doubts": np.nan}
     print_table(["pair", *columns], [[name, *(f"{row[each]:.1f}" for each in columns)] for name, row in rows.items()])
     return 0
 

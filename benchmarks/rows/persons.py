@@ -36,7 +36,7 @@ def answer_until(lesson: Lesson, truth: Sequence[np.ndarray], count: int, seed: 
     for n in range(len(lesson.taught().own), count):
         taught = lesson.taught()
         frame, classes = lesson.frame_of(taught.own[-1]) if n else None, taught.space.classes
-        if frame is None or n % QUESTIONS_PER_FRAME == 0:
+        if frame is None or n % QUESTIONS_PER_FRAME == 0 or taught.doubts_elsewhere(frame):
             frame = (max(taught.questions) if frame is None else next_question(taught.questions, frame)).frame
         ids, (_, _, region, (x, y)) = truth[frame], taught.questions[frame]
         label, mask = int(ids[int(y * ids.shape[0]), int(x * ids.shape[1])]), None

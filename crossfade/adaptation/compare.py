@@ -6,6 +6,7 @@ source model was trained here, the teacher is not asked: it would side with the 
 
 from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager, nullcontext
+from functools import cache
 from pathlib import Path
 
 import numpy as np
@@ -26,7 +27,7 @@ from crossfade.evaluation.changes import COMPARED_FRAMES, MIN_CLASS_SHARE, Chang
 from crossfade.inference.together import segment_places
 from crossfade.metrics.confusion import ConfusionMatrix
 from crossfade.models.checkpoint_io import Model, load_model
-from crossfade.pipeline.candidates import can_vote
+from crossfade.pipeline.candidates import can_vote, embeddings_by
 from crossfade.pipeline.domain_pair import DomainPair
 from crossfade.pipeline.evaluate import record_changes
 from crossfade.review.predictions import Predictions, Reviewed, contents_of, fingerprint
@@ -40,6 +41,7 @@ from crossfade.vote import CANDIDATES
 from crossfade.vote.base import SOURCE_MODEL
 from crossfade.vote.count import Vote
 from crossfade.vote.predictions import Predictor
+from crossfade.vote.regions import RegionJudge
 from crossfade.vote.student import Student
 
 MAX_HELD_OUT_FRAMES, MAX_SOURCE_FRAMES = COMPARED_FRAMES, 4
@@ -161,9 +163,13 @@ def vote_on(pair: DomainPair, params: Params, seed: int, teacher: Teacher, conte
         return None
     student, held_out = Student.of(load_model(folder, pair.label_space).network, context), pair.evaluation
     candidates = {name: CANDIDATES[name]({SOURCE_MODEL: student}, pair.class_pixels) for name in VOTE.candidates}
-    predict = Predictor(candidates, teacher, held_out, student.coarse(held_out).size).predict
-    vote = Vote.of(VOTE, predict, _compared_frames(held_out), pair.class_pixels, held_out.size)
-    return lambda place: vote.winners(predict(place))
+    predict = cache(Predictor(candidates, teacher, held_out, student.coarse(held_out).size).predict)
+    places = _compared_frames(held_out)
+    assert pair.source is not None
+    regions = RegionJudge(held_out, places, predict, VOTE.candidates, embeddings_by(teacher, folder, context))
+    disputes = regions.disputes(pair.source, MAX_HELD_OUT_FRAMES)
+    vote = Vote.of(VOTE, predict, places, disputes, pair.class_pixels, held_out.size)
+    return lambda place: vote.winners(predict(place, False), place)
 
 
 def judge(

@@ -36,7 +36,7 @@ from crossfade.teachers.overview import Understood
 from crossfade.teachers.regions.outlines import Outlines
 from crossfade.teachers.regions.sam import TINY, RegionFinder
 from crossfade.teachers.select import varied_frames
-from crossfade.teachers.teach import fitted_options
+from crossfade.teachers.teach import LABELS, fitted_options
 from crossfade.training.config import Runtime
 
 _log = logging.getLogger(__name__)
@@ -69,7 +69,9 @@ def open_lesson(out: Path, device: str | None = None) -> Lesson:
         corrector = Corrector(outlines, target, varied_frames(target, options.frames), options.head.point_weight)
         findings = Report.read(out).findings  # a student is pretrained again, so it does not fix the classes
         has_model = options.source_model is not None if findings.pretrained else findings.has_source_model
-        return Lesson(corrector, with_regions(outlines), footage, out / ANSWERS, has_model)
+        videos, summary = {video.name: video for video in target.videos}, read_note(work / "labels" / LABELS) or {}
+        doubts = [((videos[name], k), (x, y)) for name, k, x, y in summary.get("doubts", ()) if name in videos]
+        return Lesson(corrector, with_regions(outlines), footage, out / ANSWERS, has_model, doubts)
 
 
 def has_learned(out: Path, lesson: Lesson) -> bool:

@@ -2,7 +2,7 @@
 
 import shutil
 from dataclasses import dataclass
-from functools import cached_property
+from functools import cached_property, partial
 from pathlib import Path
 from typing import Any, final
 
@@ -10,20 +10,24 @@ from crossfade.config.schema import Params
 from crossfade.data.dataset import Domain, Place
 from crossfade.data.spacing import spread_evenly
 from crossfade.errors import UserError
-from crossfade.io.steps import inputs_of, make_once
+from crossfade.io.files import read_json, sha256, write_json
+from crossfade.io.steps import NOTE, inputs_of, make_once
 from crossfade.methods import build_method, method_config
 from crossfade.models.checkpoint_io import DESCRIPTION, load_model, read_description
-from crossfade.models.frame.detailed_vit import find_detailed
+from crossfade.models.frame.detailed_vit import find_detailed, reduced_size, shrink_of
 from crossfade.models.video_network import VideoNetwork
 from crossfade.pipeline.domain_pair import DomainPair, indexed_pair
 from crossfade.pipeline.fit import train
 from crossfade.pipeline.run import Run
 from crossfade.pipeline.teach import named_source_model, teacher_context
 from crossfade.pipeline.workspace import Workspace
-from crossfade.teachers.base import TeacherData
+from crossfade.teachers.base import Teacher, TeacherContext, TeacherData
 from crossfade.teachers.config import TeacherOptions, VoteConfig
+from crossfade.teachers.encoded import EncodedNetwork
+from crossfade.teachers.foundation import FoundationTeacher
 from crossfade.teachers.label import reading_version
-from crossfade.teachers.overview import labeled_places
+from crossfade.teachers.overview import Understood, labeled_places
+from crossfade.teachers.regions.similarity import DomainEmbeddings
 from crossfade.teachers.select import varied_frames
 from crossfade.teachers.teach import TEACHER, Labeler, fitted_version, frames_to_label
 from crossfade.tracking.provenance import is_untrained, read_run
@@ -34,11 +38,13 @@ from crossfade.training.trainer import Trainer
 from crossfade.versions import VOTING
 from crossfade.vote import CANDIDATES
 from crossfade.vote.base import SOURCE_MODEL
+from crossfade.vote.disputes import Disputes
 from crossfade.vote.predictions import Predictor, StoredPredictions
+from crossfade.vote.regions import EXAMPLE_FRAMES, Embeddings, RegionJudge
 from crossfade.vote.student import Student
 
-PREDICTIONS = "predictions"
-"""The folder of the stage's output that has the probabilities. Beside it are the models of the candidates."""
+PREDICTIONS, REGIONS, DISPUTES = "predictions", "regions", "regions/disputes.json"
+"""Where the stage's output has the probabilities and the disputed regions. Beside them are the candidates' models."""
 
 
 @final
@@ -87,6 +93,15 @@ class Labeling:
         """The frames that the teacher chooses, and those with true labels."""
         labeled = [] if self.few_labels is None else labeled_places(self.few_labels)
         return frames_to_label(self.config, self.pair.target), labeled
+
+    @property
+    def stored(self) -> StoredPredictions:
+        """The candidates' probabilities."""
+        return StoredPredictions(self.candidates / PREDICTIONS, self.pair.target)
+
+    def disputes(self) -> Disputes:
+        """Read the regions about which the candidates differ."""
+        return Disputes.model_validate(read_json(self.candidates / DISPUTES))
 
     def inputs(self) -> dict[str, Any]:
         """Return what identifies the teacher and the source model."""
@@ -140,8 +155,10 @@ def store_candidates(
         "voting": VOTING,
     }
     with processes.main_process_first():  # the other processes reuse its result
-        _keep_only(folder, PREDICTIONS, *students)
+        _keep_only(folder, PREDICTIONS, REGIONS, *students)
         make_once(folder / PREDICTIONS, inputs, lambda: _predict(labeling, vote, students, runtime))
+        predicted = {"predictions": sha256(folder / PREDICTIONS / NOTE)}
+        make_once(folder / REGIONS, predicted, lambda: _judge_regions(labeling, vote, runtime))
     return folder
 
 
@@ -173,8 +190,26 @@ def _predict(labeling: Labeling, vote: VoteConfig, folders: dict[str, Path], run
     coarse, (chosen, labeled) = students[SOURCE_MODEL].coarse(pair.target), labeling.frames
     zoomed = [*spread_evenly(chosen, vote.scored_frames), *spread_evenly(labeled, vote.scored_frames)]
     predictor = Predictor(candidates, labeler.teacher, pair.target, coarse.size)
-    stored = StoredPredictions(labeling.candidates / PREDICTIONS, pair.target)
-    stored.write(predictor, labeler.refiner(coarse, chosen), [*chosen, *labeled], zoomed)
+    labeling.stored.write(predictor, labeler.refiner(coarse, chosen), [*chosen, *labeled], zoomed)
+
+
+def _judge_regions(labeling: Labeling, vote: VoteConfig, runtime: Runtime) -> None:
+    pair, labeler, (chosen, _) = labeling.pair, labeling.labeler(runtime), labeling.frames
+    embed = embeddings_by(labeler.teacher, labeling.pretrained, labeler.context)
+    count = vars(labeling.config).get("source_frames", EXAMPLE_FRAMES)  # the teacher has cached their features
+    assert pair.source is not None
+    judge = RegionJudge(pair.target, chosen, labeling.stored.read, vote.candidates, embed)
+    disputes = judge.disputes(pair.source, count, Understood.read(labeling.fitted).points(pair.target))
+    write_json(labeling.candidates / DISPUTES, disputes.model_dump(mode="json"))
+
+
+def embeddings_by(teacher: Teacher, pretrained: Path, context: TeacherContext) -> Embeddings:
+    """Choose the encoder that compares regions: that of the teacher, or else that of the source model in a folder."""
+    if isinstance(teacher, FoundationTeacher):
+        return partial(DomainEmbeddings, teacher.network)
+    model = load_model(pretrained)
+    size = reduced_size(model.size, shrink_of(model.network.frame))
+    return partial(DomainEmbeddings, EncodedNetwork(model.network, model.config, size, "fastest", context))
 
 
 def _keep_only(folder: Path, *names: str) -> None:

@@ -11,7 +11,7 @@ from crossfade.config.schema import Params
 from crossfade.data.dataset import Place
 from crossfade.io.files import read_json, sha256, write_json
 from crossfade.io.steps import NOTE, make_once
-from crossfade.pipeline.candidates import PREDICTIONS, Labeling, store_candidates
+from crossfade.pipeline.candidates import REGIONS, Labeling, store_candidates
 from crossfade.pipeline.domain_pair import indexed_pair
 from crossfade.pipeline.workspace import LEFT_OUT, Workspace
 from crossfade.teachers.config import VoteConfig
@@ -19,7 +19,6 @@ from crossfade.teachers.label import write_labels
 from crossfade.teachers.overview import PREVIEW, class_lines
 from crossfade.teachers.refine import surfaces_of, without_islands
 from crossfade.teachers.teach import LABELS, Labeler
-from crossfade.threads import parallel_map
 from crossfade.tracking.mlflow import open_tracker
 from crossfade.tracking.provenance import read_run
 from crossfade.training.config import Runtime
@@ -27,7 +26,7 @@ from crossfade.training.distributed import make_accelerator
 from crossfade.versions import options_of
 from crossfade.vote.base import SOURCE_MODEL
 from crossfade.vote.count import Vote
-from crossfade.vote.predictions import StoredPredictions
+from crossfade.vote.doubts import doubt_notes, draw_doubts, open_doubts
 
 
 def label(
@@ -57,7 +56,7 @@ def label(
     if labeling.vote is not None:
         # It has work to do only for a program or a dvc.yaml that lacks the stage `candidates`.
         stored = store_candidates(workspace, params, pair_name, teacher, network, seed, runtime)
-        inputs |= {"predictions": sha256(stored / PREDICTIONS / NOTE), "vote": options_of(labeling.vote)}
+        inputs |= {"candidates": sha256(stored / REGIONS / NOTE), "vote": options_of(labeling.vote)}
     elif labeling.config.vote is None:
         inputs["vote"] = None
 
@@ -81,19 +80,27 @@ def label(
 def _label_by_vote(labeling: Labeling, config: VoteConfig, labeler: Labeler, folder: Path) -> dict[str, Any]:
     """Write the labels, and their summary with the result of the vote."""
     target, (chosen, labeled) = labeling.pair.target, labeling.frames
-    stored = StoredPredictions(labeling.candidates / PREDICTIONS, target)
-    vote = Vote.of(config, stored.read, chosen, labeling.pair.class_pixels, target.size, labeling.few_labels)
+    stored, disputes = labeling.stored, labeling.disputes()
+    vote = Vote.of(config, stored.read, chosen, disputes, labeling.pair.class_pixels, target.size, labeling.few_labels)
+    places = [*{video.frames[k].image: (video, k) for video, k in (*chosen, *labeled)}.values()]
 
-    def count(place: Place) -> NDArray[np.uint8]:
-        labels = vote.labels(stored.read(place), place)
-        return without_islands(labels, surfaces_of(target), labeling.config.refine.islands)
+    def count_all(missing: Iterable[Place]) -> Iterator[NDArray[np.uint8]]:
+        wanted = {*missing}  # after an interruption, the other frames still vote on these
+        for place, labels in zip(places, vote.label_all(stored.read, target, places), strict=True):
+            if place in wanted:
+                yield without_islands(labels, surfaces_of(target), labeling.config.refine.islands)
 
-    def count_all(places: Iterable[Place]) -> Iterator[NDArray[np.uint8]]:
-        return parallel_map(count, places, True)
-
-    summary = labeler.finish(write_labels(count_all, target, [*chosen, *labeled], folder, "pseudo-labels"), folder)
+    written = write_labels(count_all, target, places, folder, "pseudo-labels")
+    doubts = open_doubts(disputes, vote.credible)
+    summary = labeler.finish(written, folder, [draw_doubts(doubts, stored.read, written, chosen)] if doubts else [])
     summary["notes"] += vote.notes(sum(share for *_, share in summary["classes"]))
-    summary["vote"] = {name: {"score": each, "weight": vote.weights.get(name, 0)} for name, each in vote.scores.items()}
+    summary["warnings"] = doubt_notes(doubts, labeling.pair.classes)
+    summary["notes"] += summary["warnings"]
+    summary["doubts"] = [[chosen[each.frame][0].name, chosen[each.frame][1], *each.point] for each in doubts]
+    summary["vote"] = {
+        name: {"score": each, "weight": vote.weights.get(name, 0), **vote.factors[name]}
+        for name, each in vote.scores.items()
+    }
     summary["teacher_share"] = vote.teacher_share(stored.read(chosen[0]))
     students = [name for name in vote.scores if name == SOURCE_MODEL or (labeling.candidates / name).is_dir()]
     summary["best_student"] = max(students, key=vote.scores.__getitem__, default=SOURCE_MODEL)
@@ -111,4 +118,6 @@ def _log(labeling: Labeling, folder: Path, summary: Mapping[str, Any]) -> None:
         tracker.file(folder / name, f"pseudo-labels for {labeling.network}")
     for name, values in summary.get("vote", {}).items():
         tracker.metrics({f"vote/{labeling.network}/{name}/{key}": value for key, value in values.items()})
+    if "doubts" in summary:
+        tracker.metrics({f"vote/{labeling.network}/doubts": len(summary["doubts"])})
     tracker.close()

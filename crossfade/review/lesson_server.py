@@ -91,7 +91,7 @@ class LessonServer(PageServer):
             "lesson": {
                 "frame": frame,
                 "next": next_question(taught.questions, frame).frame,
-                "questions": QUESTIONS_PER_FRAME,
+                "questions": 1 if taught.doubts_elsewhere(frame) else QUESTIONS_PER_FRAME,
                 "pictures": pictures,
                 "used": sum(mark.point.label != IGNORE for own in corrected.correction.marks.values() for mark in own),
                 "fixed": [*lesson.fixed],

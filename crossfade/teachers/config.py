@@ -121,12 +121,17 @@ class VoteConfig(Section):
 
     Attributes:
         candidates: Keys of `crossfade.vote.CANDIDATES`.
-        scored_frames: The largest number of frames that the candidates are scored on.
+        scored_frames: The largest number of frames on which the scale consistency is measured.
         sharpness: A candidate's weight is 1 − its score to the minus this power; 0: all weigh the same.
         min_weight: A candidate with a smaller share of the vote is left out, unless it is the best one.
         dispute: A pixel stays unlabeled if the students give a rarer class this fraction of the winner's votes; 1: none
             does. A model of the source overlooks a rare class more often than it invents one, so training on its own
             labels would erode the class.
+        min_likeness: From this likeness to its class on, a disputed region counts for the candidate that has found it,
+            and below it against that one. Undisputed regions have a mean likeness of 1.
+        sure_likeness: From this likeness on, a disputed region wins, whatever the weight of its candidate is.
+        time_decay: In a video, the votes of the next labeled frame count by this factor where optical flow tracks a
+            pixel there, those of the one after it by its square, and so on in both directions; 0: they do not.
     """
 
     candidates: tuple[str, ...] = Field(
@@ -136,6 +141,9 @@ class VoteConfig(Section):
     sharpness: float = Field(default=6.0, ge=0.0, le=1000.0)
     min_weight: float = Field(default=0.03, ge=0.0, le=1.0)
     dispute: float = Field(default=0.2, gt=0.0, le=1.0)
+    min_likeness: float = 0.65
+    sure_likeness: float = 0.9
+    time_decay: float = Field(default=0.8, ge=0.0, le=1.0)
 
 
 class TeacherOptions(Section):

@@ -98,7 +98,8 @@ class FoundationTeacher(Teacher):
         frozen_vit(network.network).normalize.requires_grad_(False)  # as in `build_network`
         points, outlines = learn_answers(teacher.outlines(config, context, folder), data, config.head, seed, log)
         parts = None if outlines.finder is None else tuple(sorted(outlines.parts))
-        changed = {"without_outline": parts, "given": dict(context.label_space.phrases)}
+        rows = tuple((each.place[0].name, each.place[1], each.x, each.y, each.label) for each in points)
+        changed = {"without_outline": parts, "given": dict(context.label_space.phrases), "answers": rows}
         Understood.read(folder).model_copy(update=changed).write(folder)
         learned_from = dict(described.get("learned_from", {}))
         trained_on = dict(described["trained_on"])

@@ -13,7 +13,7 @@ from crossfade.data.clip import IGNORE
 from crossfade.data.dataset import Domain, Place
 from crossfade.io.files import read_json, write_json
 from crossfade.metrics.confusion import ConfusionMatrix
-from crossfade.teachers.base import Teacher
+from crossfade.teachers.base import LabeledPoint, Teacher
 
 PREVIEW = "teacher_preview.jpg"
 """The name of the sheet, in the folder of the pseudo-labels."""
@@ -32,12 +32,14 @@ class Understood(BaseModel):
         given: `LabelSpace.phrases`, by which a lesson knows synonyms and added classes.
         notes: sentences for the user.
         without_outline: the ids of the classes that regions cannot draw; None: it has no regions.
+        answers: the video, frame, x, y and class of each answer that has corrected it.
     """
 
     words: dict[str, tuple[str, ...]] = {}
     given: dict[str, tuple[str, ...]] = {}
     notes: tuple[str, ...] = ()
     without_outline: tuple[int, ...] | None = None
+    answers: tuple[tuple[str, int, float, float, int], ...] = ()
 
     @classmethod
     def read(cls, folder: Path) -> Self:
@@ -47,6 +49,11 @@ class Understood(BaseModel):
     def write(self, folder: Path) -> None:
         """Write the file into a teacher's folder."""
         write_json(folder / UNDERSTOOD, self.model_dump(mode="json"))
+
+    def points(self, target: Domain) -> list[LabeledPoint]:
+        """Return those of the answers that are about a domain's videos."""
+        videos = {video.name: video for video in target.videos}
+        return [LabeledPoint((videos[name], k), x, y, label) for name, k, x, y, label in self.answers if name in videos]
 
     def sentences(self, classes: Sequence[str]) -> list[str]:
         """Return the notes, with one about the classes without an outline."""

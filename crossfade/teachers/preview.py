@@ -26,8 +26,10 @@ GAP, SWATCH = 4, 12
 """The pixels between two pictures, and the width of a class's color."""
 
 
-def write_preview(file: Path, labeled: Domain, words: Mapping[str, Sequence[str]], unclaimed: Path) -> None:
-    """Draw the pseudo-labels of a domain, with the `words` of each class, and the picture `unclaimed` if it exists."""
+def write_preview(
+    file: Path, labeled: Domain, words: Mapping[str, Sequence[str]], unclaimed: Path, *more: np.ndarray
+) -> None:
+    """Draw a domain's pseudo-labels, each class's `words`, the picture `unclaimed` if it exists, and any `more`."""
     space, places = labeled.label_space, labeled_places(labeled)
     shown = spread_evenly(places, COLUMNS * ROWS)
     rows = [_frames(labeled, shown[k : k + COLUMNS]) for k in range(0, len(shown), COLUMNS)]
@@ -49,7 +51,7 @@ def write_preview(file: Path, labeled: Domain, words: Mapping[str, Sequence[str]
         heading = visualization.captioned(sheet[:0], "The largest things that no class has claimed")
         sheet = visualization.stacked([sheet, heading, read_image(unclaimed.parent, unclaimed.name)])
     with atomic_path(file) as temporary:
-        temporary.write_bytes(jpeg_bytes(sheet, 90))
+        temporary.write_bytes(jpeg_bytes(visualization.stacked([sheet, *more]), 90))
 
 
 def _frames(labeled: Domain, places: Sequence[Place]) -> np.ndarray:

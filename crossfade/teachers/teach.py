@@ -7,6 +7,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Self
 
+import numpy as np
+
 from crossfade.data.dataset import Domain, Place
 from crossfade.errors import DownloadError, UserError
 from crossfade.inference.averaging import AveragingConfig
@@ -166,8 +168,8 @@ class Labeler:
         write_json(folder / LABELS, summary)
         return summary
 
-    def finish(self, labeled: Domain, folder: Path) -> dict[str, Any]:
-        """Propagate the pseudo-labels in a folder, and draw their preview.
+    def finish(self, labeled: Domain, folder: Path, pictures: Sequence[np.ndarray] = ()) -> dict[str, Any]:
+        """Propagate the pseudo-labels in a folder, and draw their preview, which ends with any `pictures`.
 
         Returns:
             The content of labels.json: the title of the "teacher", or None if the source model has labeled alone; the
@@ -177,7 +179,7 @@ class Labeler:
         """
         options, understood = fitted_options(self.fitted), Understood.read(self.fitted)
         classes = self.context.label_space.classes
-        write_preview(folder / PREVIEW, labeled, understood.words, self.fitted / UNCLAIMED)
+        write_preview(folder / PREVIEW, labeled, understood.words, self.fitted / UNCLAIMED, *pictures)
         return {
             "teacher": None if options is None else options.title,
             "unknown": [classes[k] for k in self.teacher.unknown],

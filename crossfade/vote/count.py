@@ -1,15 +1,16 @@
 """Weigh the candidates and count their votes, from nothing but their predictions and the options of the vote.
 
-Each candidate has segmented some frames twice, as they are and zoomed in. One that guesses, or that cannot resolve a
-class, contradicts itself, so the mIoU between its two masks, its scale consistency, is its score (see also Talks and
-Kreshuk, arXiv 2503.00450). That cannot reveal a thing which is misnamed at every scale.
+A score has two factors. The `disputes` tell whether a candidate knows what things are. Whether it can draw them shows
+when it segments a frame twice, as it is and zoomed in: one that cannot resolve a class contradicts itself, so the mIoU
+between its two masks is low. That is its scale consistency (see also Talks and Kreshuk, arXiv 2503.00450).
 
 Where a few frames have true labels, the mIoU on them is half of the score. Alone, it would favor a candidate that has
 memorized these frames.
 """
 
-from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+import math
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
 from typing import Self
 
 import numpy as np
@@ -22,17 +23,22 @@ from crossfade.data.clip import IGNORE
 from crossfade.data.dataset import Domain, Place, resize_labels
 from crossfade.data.spacing import spread_evenly
 from crossfade.data.views import zoomed_labels
-from crossfade.inference.enlarging import labels_at
 from crossfade.metrics.confusion import ConfusionMatrix
 from crossfade.models.frame.base import upsample
 from crossfade.teachers.config import VoteConfig
 from crossfade.teachers.overview import labeled_places
 from crossfade.vote import CANDIDATES
 from crossfade.vote.base import TEACHER
-from crossfade.vote.predictions import Predict, Prediction
+from crossfade.vote.disputes import Dispute, Disputes
+from crossfade.vote.over_time import averaged_over_time
+from crossfade.vote.predictions import Predict, Prediction, class_ids, grid_of
 
 MIN_DECIDED = 0.5
 """The share of decided pixels below which the user is warned. Students that have hardly trained dispute most."""
+CREDIBLE = 0.5
+"""A candidate is credible with this fraction of the best one's weight, by its score or by a factor of it."""
+MAX_VOTES = 2**26
+"""The number of votes that are averaged over time at once, which bounds the memory."""
 
 
 @dataclass(frozen=True)
@@ -40,10 +46,12 @@ class Vote:
     """The candidates' scores on a target, and the labels that follow from them.
 
     Attributes:
-        scores: the scale consistency of each, in [0, 1], averaged with its mIoU on any true labels.
+        scores: the product of each one's `factors`, in [0, 1], averaged with its mIoU on any true labels.
         class_pixels: the number of pixels of each class in the source.
         size: (H, W) of the labels.
         labeled: the target with the true labels of a few frames, if there are any.
+        factors: each one's "scale_consistency" and "region_score".
+        kept: the disputed regions that win whoever has found them, by the images of their frames.
     """
 
     config: VoteConfig
@@ -51,6 +59,8 @@ class Vote:
     class_pixels: Sequence[int]
     size: tuple[int, int]
     labeled: Domain | None = None
+    factors: Mapping[str, Mapping[str, float]] = field(default_factory=dict)
+    kept: Mapping[str, Sequence[Dispute]] = field(default_factory=dict)
 
     @classmethod
     def of(
@@ -58,11 +68,12 @@ class Vote:
         config: VoteConfig,
         predict: Predict,
         places: Sequence[Place],
+        disputes: Disputes,
         class_pixels: Sequence[int],
         size: tuple[int, int],
         labeled: Domain | None = None,
     ) -> Self:
-        """Score the candidates on some of the `places`, and on the `labeled` frames."""
+        """Score the candidates on the `places`, which have these `disputes`, and on the `labeled` frames."""
 
         def score(names: Sequence[str], frames: Sequence[Place], known: Domain | None) -> dict[str, float]:
             matrices = {name: ConfusionMatrix(len(class_pixels)) for name in names}
@@ -79,19 +90,36 @@ class Vote:
 
         scored_as = {name: TEACHER if CANDIDATES[name].follows_teacher else name for name in config.candidates}
         consistency = score([*scored_as.values()], places, None)
-        scores = {name: consistency[other] for name, other in scored_as.items()}
+        regions = disputes.region_scores(config.min_likeness, [k for k, count in enumerate(class_pixels) if count])
+        factors = {
+            name: {"scale_consistency": consistency[other], "region_score": regions[name]}
+            for name, other in scored_as.items()
+        }
+        scores = {name: math.prod(each.values()) for name, each in factors.items()}
         if labeled is not None:
             accuracy = score(config.candidates, labeled_places(labeled), labeled)
             scores = {name: (scores[name] + accuracy[name]) / 2 for name in scores}
-        return cls(config, scores, class_pixels, size, labeled)
+        kept: dict[str, list[Dispute]] = {}
+        for each in disputes.regions:
+            if (each.belief(config.sure_likeness) or 0) > 0.5:
+                video, k = places[each.frame]
+                kept.setdefault(video.frames[k].image, []).append(each)
+        return cls(config, scores, class_pixels, size, labeled, factors, kept)
 
     @property
     def weights(self) -> dict[str, float]:
         """The candidates that vote, with their shares of the vote."""
-        errors = (1 - torch.tensor([*self.scores.values()])).clamp(min=1e-3)
-        shares = (-self.config.sharpness * errors.log()).softmax(0)
+        shares = self._shares([*self.scores.values()])
         kept = F.normalize(shares * (shares >= shares.max().clamp(max=self.config.min_weight)), 1, 0)
         return {name: share for name, share in zip(self.scores, kept.tolist(), strict=True) if share}
+
+    @property
+    def credible(self) -> set[str]:
+        """The candidates that lead, or nearly so, by some of the evidence."""
+        columns = self.scores.values(), *zip(*(each.values() for each in self.factors.values()), strict=True)
+        shares = torch.stack([self._shares([*column]) for column in columns])
+        leads = (shares >= CREDIBLE * shares.amax(1, keepdim=True)).any(0)
+        return {name for name, does in zip(self.scores, leads, strict=True) if does}
 
     def teacher_share(self, prediction: Prediction) -> float:
         """Return the weight of those that follow the teacher, or 1 if it alone knows some class or some answers."""
@@ -99,14 +127,25 @@ class Vote:
             return 1.0
         return min(1.0, sum(weight for name, weight in self.weights.items() if CANDIDATES[name].follows_teacher))
 
-    def winners(self, prediction: Prediction) -> NDArray[np.uint8]:
-        """Return the class ids (H, W) with the most votes."""
-        votes, _ = self._count(prediction)
+    def winners(self, prediction: Prediction, place: Place) -> NDArray[np.uint8]:
+        """Return the class ids (H, W) with the most votes in one frame."""
+        votes, _ = self._count(prediction, self._ballots(prediction, place))
         return class_ids(votes, self.size).to(torch.uint8).numpy()
 
-    def labels(self, prediction: Prediction, place: Place) -> NDArray[np.uint8]:
-        """Return the `winners`, with 255 where they are disputed, and with any true labels of the frame."""
-        votes, alone = self._count(prediction)
+    def label_all(self, predict: Predict, target: Domain, places: Sequence[Place]) -> Iterator[NDArray[np.uint8]]:
+        """Yield the `labels` of some frames in their order, with votes that are averaged over time."""
+        grid = grid_of(self.size)
+        length = max(1, MAX_VOTES // (2 * len(self.class_pixels) * math.prod(grid)))
+        for first in range(0, len(places), length):
+            part = places[first : first + length]
+            ballots = [self._ballots(predict(place, False), place) for place in part]
+            ballots = averaged_over_time(ballots, target.at(grid), part, self.config.time_decay)
+            for place, own in zip(part, ballots, strict=True):
+                yield self.labels(predict(place, False), place, own)
+
+    def labels(self, prediction: Prediction, place: Place, ballots: Tensor | None = None) -> NDArray[np.uint8]:
+        """Return the class ids (H, W) with the most votes, 255 where they are disputed, and any true labels."""
+        votes, alone = self._count(prediction, self._ballots(prediction, place) if ballots is None else ballots)
         pixels = torch.tensor(self.class_pixels)
         most, winners = votes.max(0)
         # The students' doubt counts by their share: a teacher that is trusted more has to correct what they invent.
@@ -121,12 +160,15 @@ class Vote:
 
     def notes(self, decided: float) -> list[str]:
         """Say who writes the pseudo-labels, and warn if too small a share of the pixels is `decided`."""
-        how = "with themselves at another scale" + ("" if self.labeled is None else " and on your labeled frames")
+        how = "" if self.labeled is None else ", and their mIoU on your labeled frames"
         listed = ", ".join(
             f"{CANDIDATES[name].title} {100 * score:.0f} ({self.weights.get(name, 0):.0%})"
             for name, score in sorted(self.scores.items(), key=lambda item: -item[1])
         )
-        notes = [f"The pseudo-labels are a vote. The candidates' mIoU {how} gives them their weights: {listed}."]
+        notes = [
+            "The pseudo-labels are a vote. The candidates are scored by their scale consistency and by how much their "
+            f"regions resemble the classes{how}: {listed}."
+        ]
         if decided < MIN_DECIDED:
             notes.append(
                 f"The candidates dispute {1 - decided:.0%} of the pixels, which stay unlabeled, so adapting can learn "
@@ -134,26 +176,33 @@ class Vote:
             )
         return notes
 
-    def _count(self, prediction: Prediction) -> tuple[Tensor, Tensor]:
-        """Return all votes (K, H / 2, W / 2), and those of the candidates that do not follow the teacher.
+    def _shares(self, scores: Sequence[float]) -> Tensor:
+        errors = (1 - torch.tensor(scores)).clamp(min=1e-3)
+        return (-self.config.sharpness * errors.log()).softmax(0)
 
-        The teacher alone decides about the classes that the source lacks, and about what answers have changed.
-        """
-        grid = self.size[0] // 2, self.size[1] // 2
-        taught = upsample(prediction.probabilities[TEACHER][None], grid)[0]
-        alone, helped = torch.zeros_like(taught), torch.zeros_like(taught)
+    def _ballots(self, prediction: Prediction, place: Place) -> Tensor:
+        """Return the votes (2 K, h, w) of all candidates, followed by those that do not follow the teacher."""
+        grid = grid_of(self.size)
+        votes, alone = ballots = torch.zeros(2, len(self.class_pixels), *grid)
         for name, weight in self.weights.items():
-            probabilities = upsample(_logits(prediction.probabilities[name]), grid)[0].softmax(0)
-            (helped if CANDIDATES[name].follows_teacher else alone).add_(weight * probabilities)
+            (votes if CANDIDATES[name].follows_teacher else ballots).add_(weight * prediction.resized(name, grid))
+        if regions := self.kept.get(place[0].frames[place[1]].image):
+            masks, found, finders = prediction.masks(grid), torch.zeros_like(votes), torch.zeros(grid)
+            for name in dict.fromkeys(each.candidate for each in regions):
+                own = [each.mask(masks[name]) for each in regions if each.candidate == name]
+                finders += (inside := torch.from_numpy(np.any(own, 0)))
+                found += inside * prediction.resized(name, grid)
+            votes, alone = torch.where(finders > 0, found / finders, votes), alone * (finders == 0)
+        return torch.cat([votes, alone])
+
+    def _count(self, prediction: Prediction, ballots: Tensor) -> tuple[Tensor, Tensor]:
+        """Split the ballots; the teacher alone decides on classes that the source lacks, and on answers."""
+        grid, (votes, alone) = grid_of(self.size), ballots.chunk(2)
+        taught = upsample(prediction.probabilities[TEACHER][None], grid)[0]
         decided = (torch.tensor(self.class_pixels) == 0)[taught.max(0).indices].float()
         if prediction.answered is not None:
             decided = decided.maximum(upsample(prediction.answered.cpu()[None, None], grid)[0, 0])
-        return (alone + helped).lerp(taught, decided), alone * (1 - decided)
-
-
-def class_ids(probabilities: Tensor, size: tuple[int, int]) -> Tensor:
-    """Enlarge probabilities (K, h, w) to class ids (H, W)."""
-    return labels_at(_logits(probabilities), size, False)[0]
+        return votes.lerp(taught, decided), alone * (1 - decided)
 
 
 def _mious(matrices: Mapping[str, ConfusionMatrix], class_pixels: Sequence[int]) -> dict[str, float]:
@@ -161,8 +210,3 @@ def _mious(matrices: Mapping[str, ConfusionMatrix], class_pixels: Sequence[int])
     ious = torch.stack([matrix.iou() for matrix in matrices.values()])
     counted = ~ious.isnan().all(0) & (torch.tensor(class_pixels) > 0)
     return dict(zip(matrices, ious[:, counted].nan_to_num().mean(1).nan_to_num().tolist(), strict=True))
-
-
-def _logits(probabilities: Tensor) -> Tensor:
-    """Only logits are resized, as in training. They say where a border lies within a cell; probabilities saturate."""
-    return probabilities.clamp(min=1e-12).log()[None]

@@ -8,11 +8,14 @@ from typing import Any, NamedTuple, final
 import numpy as np
 import torch
 import torch.nn.functional as F
+from numpy.typing import NDArray
 from torch import Tensor
 
 from crossfade.data.dataset import Domain, Place
 from crossfade.data.views import Zoomed
+from crossfade.inference.enlarging import labels_at
 from crossfade.io.files import atomic_path
+from crossfade.models.frame.base import upsample
 from crossfade.progress import ProgressBar
 from crossfade.teachers.base import Teacher
 from crossfade.teachers.label import label_files
@@ -35,6 +38,14 @@ class Prediction(NamedTuple):
 
     probabilities: Mapping[str, Tensor]
     answered: Tensor | None = None
+
+    def resized(self, name: str, grid: tuple[int, int]) -> Tensor:
+        """Return a candidate's probabilities (K, h, w) on a grid."""
+        return upsample(_logits(self.probabilities[name]), grid)[0].softmax(0)
+
+    def masks(self, grid: tuple[int, int]) -> dict[str, NDArray[np.uint8]]:
+        """Return each candidate's class ids (h, w) on a grid."""
+        return {name: class_ids(each, grid).to(torch.uint8).numpy() for name, each in self.probabilities.items()}
 
 
 Predict = Callable[[Place, bool], Prediction]
@@ -96,6 +107,21 @@ class StoredPredictions:
     def _file(self, place: Place, zoomed: bool) -> Path:
         video, k = place
         return self._files[video.frames[k].image].with_suffix(".zoomed.zip" if zoomed else ".zip")
+
+
+def grid_of(size: tuple[int, int]) -> tuple[int, int]:
+    """Return the cells (h, w) that are voted on in frames of (H, W)."""
+    return size[0] // 2, size[1] // 2
+
+
+def class_ids(probabilities: Tensor, size: tuple[int, int]) -> Tensor:
+    """Enlarge probabilities (K, h, w) to class ids (H, W)."""
+    return labels_at(_logits(probabilities), size, False)[0]
+
+
+def _logits(probabilities: Tensor) -> Tensor:
+    """Only logits are resized, as in training. They say where a border lies within a cell; probabilities saturate."""
+    return probabilities.clamp(min=1e-12).log()[None]
 
 
 def _write(file: Path, prediction: Prediction) -> None:

@@ -33,6 +33,7 @@ from crossfade.models.starting_weights import with_classes
 from crossfade.models.weight_files import module_hash
 from crossfade.review.predictions import PREDICTIONS, Predictions
 from crossfade.teachers.answers.file import Answer, write_answers
+from crossfade.teachers.overview import Understood
 from crossfade.vote.count import Vote
 
 pytestmark = pytest.mark.medium
@@ -171,6 +172,7 @@ def test_answers_reach_the_student_without_another_pretraining(place, monkeypatc
     assert adapt(place, "--classes", *CLASSES) == 0
     assert changed("pretrained") == before
     assert min(each.max() for each in said) > 0
+    assert [row[2:] for row in Understood.read(Path("adapted/.work/teacher")).answers] == [(0.1, 0.5, 1)]
     assert has_learned(Path("adapted"), open_lesson(Path("adapted"), "cpu"))
 
 
@@ -183,7 +185,7 @@ def test_it_is_adapted_further_with_its_size_and_its_branch(place, source, recip
 
 
 def test_the_pretrained_student_has_its_say_in_the_verdict(place, monkeypatch):
-    monkeypatch.setattr(Vote, "winners", lambda vote, _: np.ones(vote.size))
+    monkeypatch.setattr(Vote, "winners", lambda vote, *_: np.ones(vote.size))
     assert adapt(place, "--model", "adapted", out="further") == 0
     assert (Predictions.load(Path("further") / PREDICTIONS).teacher == 1).all()
 

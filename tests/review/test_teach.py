@@ -22,7 +22,7 @@ from crossfade.adaptation.teaching import open_lesson
 from crossfade.cli.main import main
 from crossfade.data.video.reader import open_frames
 from crossfade.errors import DownloadError, UserError
-from crossfade.io.files import sha256
+from crossfade.io.files import read_json, sha256, write_json
 from crossfade.review.lesson_server import LessonServer
 from crossfade.teachers.answers.file import read_answers
 from crossfade.teachers.answers.marks import mask_from_text
@@ -290,6 +290,15 @@ def test_outdated_and_invalid_requests_change_nothing(monkeypatch):
 
     teach(monkeypatch, person)
     assert read_answers(FILE) == []
+
+
+def test_the_doubts_of_a_vote_are_asked_first_and_once_even_if_nobody_can_tell(outlined):
+    file, places = Path("adapted/.work/labels/labels.json"), open_lesson(Path("adapted")).places
+    doubts = [[places[frame][0].name, places[frame][1], x, 0.25] for frame, x in ((2, 0.2), (0, 0.4), (2, 0.8))]
+    write_json(file, read_json(file) | {"doubts": doubts})
+    persons.answer_until(lesson := open_lesson(Path("adapted")), [np.array([[1, 255]], np.uint8)] * 4, 3, 0)
+    assert [(lesson.frame_of(each), each.x) for each in lesson.taught().own] == [(2, 0.2), (0, 0.4), (2, 0.8)]
+    assert not lesson.taught().doubts_elsewhere(1)
 
 
 def test_no_question_paints_over_an_answer(outlined):

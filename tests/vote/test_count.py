@@ -16,6 +16,7 @@ from crossfade.models.frame.detailed_vit import find_detailed
 from crossfade.teachers.config import VoteConfig
 from crossfade.vote import CANDIDATES
 from crossfade.vote.count import Vote
+from crossfade.vote.disputes import Disputes
 from crossfade.vote.predictions import Predictor, StoredPredictions
 from crossfade.vote.student import Student
 
@@ -23,6 +24,7 @@ RED, GREEN, BLUE, NEVER = range(4)
 NAMES = TAUGHT, REFINED, PRETRAINED = "teacher", "refined_teacher", "source_model"
 CONFIG = VoteConfig(candidates=NAMES)
 PIXELS = 700, 700, 120, 0
+AGREED = Disputes(areas=dict.fromkeys(NAMES, PIXELS))
 CORNERS = 4
 """The pixels of the blue block that enlarging the votes may round off."""
 
@@ -64,7 +66,9 @@ def predictor(student, teacher, domain, follows_hints=True):
 
 def judged(student, teacher, domain, labeled=None, **more):
     places = [(domain.videos[0], k) for k in range(4)]
-    return Vote.of(CONFIG, predictor(student, teacher, domain, **more).predict, places, PIXELS, domain.size, labeled)
+    return Vote.of(
+        CONFIG, predictor(student, teacher, domain, **more).predict, places, AGREED, PIXELS, domain.size, labeled
+    )
 
 
 def voted(vote, student, taught, domain, k=0, answered=None):
@@ -163,6 +167,6 @@ def test_stored_probabilities_give_the_same_vote(domain, tmp_path):
     live, places = predictor(right, guessing, domain), [(domain.videos[0], k) for k in range(4)]
     refiner = SimpleNamespace(map_scores=lambda use, frames: (use(place, None) for place in frames))
     (stored := StoredPredictions(tmp_path / "stored", domain)).write(live, refiner, places, places)
-    vote = Vote.of(CONFIG, stored.read, places, PIXELS, domain.size)
+    vote = Vote.of(CONFIG, stored.read, places, AGREED, PIXELS, domain.size)
     assert vote.scores == judged(right, guessing, domain).scores
     assert np.array_equal(*(vote.labels(read(places[2]), places[2]) for read in (stored.read, live.predict)))

@@ -10,10 +10,12 @@ from helpers.small_adaptation import TEACHER
 from helpers.toy_towns import TOWNS
 
 from crossfade.config.schema import check_params
+from crossfade.data.images import read_image
 from crossfade.errors import UserError
 from crossfade.io.files import read_json
 from crossfade.models.checkpoint_io import load_model
 from crossfade.models.weight_files import module_hash
+from crossfade.pipeline.compare import _warnings_of_votes
 from crossfade.pipeline.prepare import prepare_pair
 from crossfade.pipeline.train import run_stage, stages_of
 from crossfade.pipeline.workspace import Workspace
@@ -56,7 +58,7 @@ def weights(place):
 @pytest.fixture(scope="module")
 def made(tmp_path_factory):
     prepare_pair(place := Workspace(tmp_path_factory.mktemp("project")), params(), "town", 1)
-    assert labeled(place) == {"fine", "teacher", "restyled", "predictions", "labels"}
+    assert labeled(place) == {"fine", "teacher", "restyled", "predictions", "regions", "labels"}
     return place.root
 
 
@@ -77,7 +79,7 @@ def test_another_count_repeats_only_the_labels(place):
 
 
 def test_another_teacher_trains_no_student(place):
-    assert labeled(place, source_frames=2) == {"teacher", "predictions", "labels"}
+    assert labeled(place, source_frames=2) == {"teacher", "predictions", "regions", "labels"}
 
 
 def test_without_a_vote_the_teacher_labels_alone(place):
@@ -88,7 +90,7 @@ def test_without_a_vote_the_teacher_labels_alone(place):
 
 def test_new_rules_of_the_vote_renew_the_labels_of_a_teacher_without_names(place, monkeypatch):
     monkeypatch.setattr("crossfade.pipeline.candidates.VOTING", 1000)
-    assert labeled(place) == {"predictions", "labels"}
+    assert labeled(place) == {"predictions", "regions", "labels"}
 
 
 def test_damaged_probabilities_are_computed_again(place):
@@ -109,11 +111,29 @@ def test_further_frames_do_not_grow_the_cache_of_the_students(place):
     assert {*place.predictions.glob("features/*")} == before
 
 
+def test_the_source_models_encoder_judges_the_regions_for_a_teacher_without_one(place, monkeypatch):
+    monkeypatch.setattr("crossfade.pipeline.candidates.FoundationTeacher", type("Other", (), {}))
+    shutil.rmtree(folder := place.candidates(*NAMES) / "regions")
+    assert "regions" in labeled(place)
+    assert read_json(folder / "disputes.json")["regions"]
+
+
+def test_a_doubt_reaches_the_output_the_preview_and_the_comparison(place, monkeypatch, capsys):
+    folder, heights = place.pseudo_labels(*NAMES), []
+    for count in (0, 1):
+        monkeypatch.setattr("crossfade.pipeline.label.open_doubts", lambda found, _, count=count: found.regions[:count])
+        shutil.rmtree(folder)
+        labeled(place)
+        assert capsys.readouterr().out.count("differ much") == len(_warnings_of_votes(place, params(), "town")) == count
+        heights.append(len(read_image(folder, "teacher_preview.jpg")))
+    assert heights[0] < heights[1]
+
+
 def test_the_example_adds_a_candidate(place, monkeypatch):
     vote = {"candidates": ["multi_scale"]}
     with pytest.raises(UserError, match=r"teachers\.dinov2\.vote.*multi_scale"):
         params(vote=vote)
     monkeypatch.setitem(CANDIDATES, "multi_scale", None)  # so that it is removed after the test
     runpy.run_path(str(Path(__file__).parents[2] / "examples/new_candidate.py"))
-    assert labeled(place, vote=vote) == {"predictions", "labels"}
+    assert labeled(place, vote=vote) == {"predictions", "regions", "labels"}
     assert weights(place) == {"multi_scale": 1.0}

@@ -14,13 +14,14 @@ import torch
 from numpy.typing import NDArray
 
 from crossfade.data.clip import IGNORE
+from crossfade.data.dataset import Place
 from crossfade.data.label_space import VOID, LabelSpace, plain
 from crossfade.errors import UserError
 from crossfade.teachers.answers.correction import Corrected, Corrector
 from crossfade.teachers.answers.file import Answer, added_classes, editing_answers, read_answers
 from crossfade.teachers.answers.locating import Located, Locator
 from crossfade.teachers.answers.marks import SIDE, Corner, Mask, mask_to_text
-from crossfade.teachers.answers.questions import Question, Questions
+from crossfade.teachers.answers.questions import DOUBT, Question, Questions
 from crossfade.teachers.overview import changed_classes
 from crossfade.teachers.regions.masks import Regions
 from crossfade.teachers.regions.outlines import Outlines
@@ -66,6 +67,10 @@ class Taught:
     questions: list[Question]
     labels: NDArray[np.uint8]
 
+    def doubts_elsewhere(self, frame: int) -> bool:
+        """Tell whether another frame than one has a doubt of the vote that still waits for its answer."""
+        return any(each.worth >= DOUBT for each in self.questions if each.frame != frame)
+
 
 @final
 class Lesson:
@@ -77,9 +82,15 @@ class Lesson:
     """
 
     def __init__(
-        self, corrector: Corrector, outlines: Outlines, locator: Locator, file: Path, has_source_model: bool
+        self,
+        corrector: Corrector,
+        outlines: Outlines,
+        locator: Locator,
+        file: Path,
+        has_source_model: bool,
+        doubts: Sequence[tuple[Place, Corner]] = (),
     ) -> None:
-        """Prepare all frames; `outlines` has the regions that can be named."""
+        """Prepare all frames; `outlines` has the regions that can be named, and `doubts` are asked about first."""
         self.corrector = corrector
         self.file = file
         self.has_source_model = has_source_model
@@ -88,11 +99,12 @@ class Lesson:
         self._locator = locator
         answers = read_answers(file)
         earlier = [found for each, found in zip(answers, locator.frames(answers), strict=True) if each.review is None]
-        frames = dict([*map(locator.kept, corrector.places), *filter(None, earlier)])
+        asked = [*corrector.places, *(place for place, _ in doubts)]
+        frames = dict([*map(locator.kept, asked), *filter(None, earlier)])
         self.places = [*frames]
         self.seen = [*frames.values()]
         outlines.find(corrector.target, self.places, "target")
-        self._questions = Questions(corrector, self.places, self._found_regions)
+        self._questions = Questions(corrector, self.places, self._found_regions, doubts)
         self._added = corrector.target.label_space.added
         self._to_undo: list[Edit] = []
         self.to_redo: list[Edit] = []

@@ -83,7 +83,12 @@ def innermost(mask: Mask) -> Corner:
     """Find the point of a mask that is farthest from its outline."""
     depth = cv2.distanceTransform(np.pad(mask, 1).astype(np.uint8), cv2.DIST_L2, 3)[1:-1, 1:-1]
     x, y = cv2.minMaxLoc(depth)[3]
-    return round((x + 0.5) / SIDE, 4), round((y + 0.5) / SIDE, 4)
+    return round((x + 0.5) / mask.shape[1], 4), round((y + 0.5) / mask.shape[0], 4)
+
+
+def pixel_at(point: Corner, shape: Sequence[int]) -> tuple[int, int]:
+    """Return the row and the column of a point in a frame of (H, W)."""
+    return min(int(point[1] * shape[0]), shape[0] - 1), min(int(point[0] * shape[1]), shape[1] - 1)
 
 
 def _line(corners: Sequence[Corner]) -> Mask:

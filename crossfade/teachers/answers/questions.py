@@ -14,7 +14,7 @@ from torch import Tensor
 from crossfade.data.clip import IGNORE
 from crossfade.data.dataset import Place
 from crossfade.teachers.answers.correction import Corrected, Corrector, Frame, region_weights
-from crossfade.teachers.answers.marks import Corner, Mark, coverage
+from crossfade.teachers.answers.marks import Corner, Mark, coverage, pixel_at
 from crossfade.teachers.regions.masks import Regions
 
 PATCHES = 2000
@@ -31,6 +31,8 @@ MIN_CLASS_SHARE = 0.005
 """A class that is predicted for a smaller fraction of the patches is asked about as if it had this fraction."""
 OVERLAP = 0.5
 """What overlaps an answer by more than this fraction of either is not asked, because it would replace that answer."""
+DOUBT = 1e12
+"""The least worth of a doubt of the vote, which no other question reaches."""
 
 
 class Question(NamedTuple):
@@ -55,7 +57,15 @@ class _Candidates(NamedTuple):
 class Questions:
     """All that can be asked about some frames, which are known by their positions."""
 
-    def __init__(self, corrector: Corrector, places: Sequence[Place], regions: Callable[[int], Regions]) -> None:
+    def __init__(
+        self,
+        corrector: Corrector,
+        places: Sequence[Place],
+        regions: Callable[[int], Regions],
+        doubts: Sequence[tuple[Place, Corner]] = (),
+    ) -> None:
+        """The `doubts` of a vote are points that come before all other questions, in their order."""
+        self._doubts = [(places.index(place), corner) for place, corner in doubts]
         self._places = places
         self._grid = corrector.frame(places[0]).grid
         count = -(-PATCHES // len(places))
@@ -75,6 +85,10 @@ class Questions:
             row, column = divmod(int(cover[best].argmax()), self._grid[1])
             corner = round((column + 0.5) / self._grid[1], 4), round((row + 0.5) / self._grid[0], 4)
             questions.append(Question(float(worth[best]), frame, None if is_patch[best] else best, corner))
+        for rank, (frame, corner) in enumerate(reversed(self._doubts), 1):
+            marks = corrected.correction.marks.get(self._places[frame], ())
+            if not any(mark.mask[pixel_at(corner, mark.mask.shape)] for mark in marks):
+                questions[frame] = Question(rank * DOUBT, frame, None, corner)
         return questions
 
     def _worth(self, corrected: Corrected) -> Tensor:
