@@ -34,6 +34,10 @@ AVERAGED = 1 / 6
 """The share of the steps that the average of the weights spans, so that a longer training needs no other decay."""
 HEAD_ALONE, NEW_STATISTICS = 0.2, 0.5
 """The shares of the steps in which a new head learns alone, and in which BatchNorm gathers its statistics."""
+STORED_ALONE = 1 / 3
+"""The share of the steps before any renewal. The vote knows more than the student that the training starts from."""
+STORED_FRAMES = 0.75
+"""The share of the target's crops that come from frames with stored pseudo-labels, if these are renewed."""
 
 
 class MeanTeacherConfig(MethodConfig):
@@ -101,8 +105,9 @@ class MeanTeacher(Method):
 
     @property
     def target_needs(self) -> ClipNeeds | None:
-        """Ask for single frames; the weaker the anchor, the more of them may lack stored pseudo-labels."""
-        return None if self.config.is_source_only else ClipNeeds(labeled_share=min(1.0, 2 * self._anchor))
+        """Ask for single frames; some may lack stored pseudo-labels if the averaged network can label them."""
+        share = 1.0 if self._anchor >= 0.5 else STORED_FRAMES
+        return None if self.config.is_source_only else ClipNeeds(labeled_share=share)
 
     def step(self, step: int, total: int, source: Clip | None, target: Clip | None, draw: bool = False) -> StepOutput:
         """Compute one loss for the crops of both domains."""
@@ -117,7 +122,9 @@ class MeanTeacher(Method):
             source = recolored(source, target, p.recolor)
         crops = [zoomed_crops(source, p.geometric)]
         if target is not None and p.teacher is not None:
-            labeled = self._renewed(zoomed_crops(target, p.target_geometric))
+            labeled = zoomed_crops(target, p.target_geometric)
+            if step >= STORED_ALONE * total:
+                labeled = self._renewed(labeled)
             crops.append(self._pasted(zoomed_crops(source, p.geometric), labeled))
         batch = photometric(collate(crops), p.photometric)
 

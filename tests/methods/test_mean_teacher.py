@@ -37,12 +37,12 @@ def clip(label=0, frames=None):
     return replace(whole, uncropped=(whole,))
 
 
-def learned(method, monkeypatch, stored, sureness):
+def learned(method, monkeypatch, stored, sureness, step=5):
     """The classes in the target's crop, if the average has that probability for class 1, and the rest for 0."""
     logits = torch.tensor([1 - sureness, sureness, 1e-9, 1e-9]).log().view(1, 4, 1, 1)
     monkeypatch.setattr(method.average.frame, "forward", lambda _: FrameOutput(logits, {}, logits))
     monkeypatch.setattr(mean_teacher, "supervised_terms", lambda _, batch, *a, **k: (None, {"ids": batch.labels_now}))
-    return method.step(0, 1, clip(2), clip(stored)).terms["ids"][1].unique().tolist()
+    return method.step(step, 10, clip(2), clip(stored)).terms["ids"][1].unique().tolist()
 
 
 @pytest.mark.parametrize(
@@ -58,6 +58,10 @@ def learned(method, monkeypatch, stored, sureness):
 )
 def test_a_label_is_renewed_where_the_average_outweighs_the_anchor(monkeypatch, anchor, stored, sureness, expected):
     assert learned(built(teacher=TEACHER, anchor=anchor, paste=0.0), monkeypatch, stored, sureness) == [expected]
+
+
+def test_the_stored_labels_are_learned_before_any_is_renewed(monkeypatch):
+    assert learned(built(teacher=TEACHER, anchor=0.0, paste=0.0), monkeypatch, 0, 0.99, step=3) == [0]
 
 
 def test_the_weight_of_a_rare_class_does_not_let_it_grow(monkeypatch):
