@@ -40,7 +40,7 @@ def main(words: Sequence[str] | None = None) -> int:
     parser.add_argument("--unseen", action="store_true", help="also score on other scenes, where a pair has some")
     parser.add_argument("--before", type=Path, help="a checkout of an earlier version, for the row of that name")
     options = parser.parse_args(words)
-    lacking = OF_THE_DEFAULT_STUDENT - AFTER_PRETRAINING if options.student in WITH_DETAIL else OF_THE_DEFAULT_STUDENT
+    lacking = OF_THE_DEFAULT_STUDENT - ({*AFTER_PRETRAINING, "no_time"} if options.student in WITH_DETAIL else set())
     if options.student and (rows := sorted(lacking.intersection(options.rows))):
         raise UserError(f"only the default student has {', '.join(rows)}: remove --student, or choose other --rows")
     options.work = options.work.absolute()

@@ -6,8 +6,6 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any
 
-import torch
-
 from crossfade.adaptation.config import updated
 from crossfade.adaptation.footage import FOOTAGE
 from crossfade.adaptation.layout import WORK, ResultWorkspace
@@ -15,31 +13,26 @@ from crossfade.adaptation.params import NETWORK, PAIR, TEACHER
 from crossfade.config.presets import merged, preset
 from crossfade.config.schema import FILE, Recipe, read_params
 from crossfade.data.checks import count_classes
-from crossfade.data.clip import IGNORE
-from crossfade.data.dataset import Domain, Place
+from crossfade.data.dataset import Domain
 from crossfade.data.estimate_optical_flow import estimate_data_set
 from crossfade.data.manifest import Manifest
 from crossfade.datasets import prepare_data_set
 from crossfade.datasets.source_folder import source_config
-from crossfade.io.files import write_png
 from crossfade.methods import build_method, method_config
 from crossfade.models.checkpoint_io import load_model, save_model
-from crossfade.optical_flow.warp import warp_labels
 from crossfade.pipeline.domain_pair import DomainPair
 from crossfade.pipeline.index import index_pair
 from crossfade.pipeline.label import label
 from crossfade.pipeline.run import Run
 from crossfade.pipeline.train import method_and_domains
 from crossfade.teachers.label import propagate_labels, read_pseudo_labels
-from crossfade.teachers.overview import labeled_places
 from crossfade.training.config import Runtime
 from crossfade.training.domains import Domains
 from crossfade.training.trainer import Trainer
 
-RECIPE = "detail_stcl"
 OVER_TIME: dict[str, dict[str, Any]] = {
     "warped": {},
-    "voted": {},
+    "no_time": {},
     "clips": {"temporal": "fusion", "method": {"mixing": {"directions": ["S->S", "S->T", "T->S", "T->T"]}}},
     "aligned": {"method": {"alignment": {"kind": "mmd", "spans": [1]}}},
 }
@@ -74,34 +67,16 @@ def train_over_time(result: Path, out: Path, seed: int, way: str) -> None:
         index_pair(work, PAIR, pair.config, check_frames=False)
         if way == "warped":
             propagate_labels(read_pseudo_labels(pair.target, labels), 2, labels)
-        if way == "voted":
-            frames = sum(len(video.frames) for video in pair.target.videos)
-            if frames > (teacher := params.teachers[TEACHER]).frames:
-                shutil.rmtree(labels)
-                everywhere = params.model_copy(update={"teachers": {TEACHER: updated(teacher, frames=frames)}})
-                label(work, everywhere, PAIR, TEACHER, NETWORK, seed, runtime, shown=False)
-            labeled = read_pseudo_labels(pair.target, labels)
-            voted = [_voted(labeled, place) for place in labeled_places(labeled)]
-            for file, ids in zip(sorted(labels.glob("[0-9]*.png")), voted, strict=True):
-                write_png(file, ids.to(torch.uint8).numpy())
-        recipe = Recipe(**merged(params.recipe(RECIPE).model_dump(exclude_unset=True), OVER_TIME[way]))
-        run = Run.adaptation(pair, params.model_copy(update={"recipes": {RECIPE: recipe}}), RECIPE, seed)
+        if way == "no_time":
+            teacher = params.teachers[TEACHER]
+            teachers = {TEACHER: updated(teacher, vote=updated(teacher.vote, time_decay=0.0))}
+            label(work, params.model_copy(update={"teachers": teachers}), PAIR, TEACHER, NETWORK, seed, runtime, False)
+        (name,) = params.recipes
+        recipe = Recipe(**merged(params.recipe(name).model_dump(exclude_unset=True), OVER_TIME[way]))
+        run = Run.adaptation(pair, params.model_copy(update={"recipes": {name: recipe}}), name, seed)
         method, domains = method_and_domains(run, trainer := Trainer(run.training, runtime))
         trainer.fit(method, domains._replace(source=_as_clips(pair.source)) if method.network.past else domains, seed)
         save_model(out, method.deployed(), run.model, pair.label_space, pair.config.size, **run.card(method))
-
-
-def _voted(domain: Domain, place: Place) -> torch.Tensor:
-    """Return a frame's labels, overruled where the warped ones of both of its neighbors agree."""
-    (video, k), own = place, torch.tensor(domain.label_of(*place)).long()
-    with domain.archive(video) as archive:
-        if not {(k, k - 1), (k, k + 1)} <= {*archive.pairs}:
-            return own
-        before, after = (
-            warp_labels(torch.tensor(domain.label_of(video, j)).long()[None], archive.read_tensors(k, j, domain.size))
-            for j in (k - 1, k + 1)
-        )
-    return torch.where((before == after) & (before != IGNORE), before, own)[0]
 
 
 def _as_clips(stills: Domain) -> Domain:

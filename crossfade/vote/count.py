@@ -149,7 +149,7 @@ class Vote:
         pixels = torch.tensor(self.class_pixels)
         most, winners = votes.max(0)
         # The students' doubt counts by their share: a teacher that is trusted more has to correct what they invent.
-        rivals = alone.sum(0) * (alone * (pixels[:, None, None] < pixels[winners])).amax(0)
+        rivals = alone.sum(0).clamp(max=1) * (alone * (pixels[:, None, None] < pixels[winners])).amax(0)
         disputed = winners.masked_fill(rivals <= self.config.dispute * most, IGNORE).numpy()
         ids = class_ids(votes, self.size).to(torch.uint8).numpy()
         ids = np.where(ids == resize_labels(disputed, self.size), np.uint8(IGNORE), ids)
