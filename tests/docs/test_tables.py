@@ -2,6 +2,7 @@
 
 import re
 from pathlib import Path
+from statistics import median
 
 import pytest
 
@@ -66,11 +67,11 @@ def cells(page: str, heading: str) -> dict[str, dict[str, str]]:
     return {row[0]: dict(zip(titles, row, strict=True)) for row in body}
 
 
-def test_the_headline_table_has_the_figures_of_the_results():
-    results = cells("results.md", "## From a labeled source") | cells("results.md", "## From class names")
-    for name, _, tuned, *figures in rows("../README.md", "## What it gains"):
-        assert figures == [results[name].get(title, "") for title in ("control", "adapted")]
-        assert tuned == ("no" if results[name]["tuned here"] == "nothing" else "yes")
+def test_the_headline_sums_up_the_results():
+    results = cells("results.md", "## From a labeled source").values()
+    gains = [float(row["adapted"].split()[0]) - float(row["control"].split()[0]) for row in results]
+    said = f"median gain is {median(gains):.1f}, and {sum(gain < 0 for gain in gains)} of {len(gains)} pairs lose"
+    assert said in (PROJECT / "README.md").read_text()
 
 
 def test_every_method_has_a_row():
