@@ -139,9 +139,11 @@ class Vote:
         for first in range(0, len(places), length):
             part = places[first : first + length]
             ballots = [self._ballots(predict(place, False), place) for place in part]
-            ballots = averaged_over_time(ballots, target.at(grid), part, self.config.time_decay)
-            for place, own in zip(part, ballots, strict=True):
-                yield self.labels(predict(place, False), place, own)
+            averaged = averaged_over_time(ballots, target.at(grid), part, self.config.time_decay)
+            for place, own, mean in zip(part, ballots, averaged, strict=True):
+                # Other frames may end a dispute, but start none: an unlabeled rim lets a thing grow in training.
+                votes, alone = mean.chunk(2)
+                yield self.labels(predict(place, False), place, torch.cat([votes, alone.minimum(own.chunk(2)[1])]))
 
     def labels(self, prediction: Prediction, place: Place, ballots: Tensor | None = None) -> NDArray[np.uint8]:
         """Return the class ids (H, W) with the most votes, 255 where they are disputed, and any true labels."""

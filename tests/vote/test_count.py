@@ -170,3 +170,14 @@ def test_stored_probabilities_give_the_same_vote(domain, tmp_path):
     vote = Vote.of(CONFIG, stored.read, places, AGREED, PIXELS, domain.size)
     assert vote.scores == judged(right, guessing, domain).scores
     assert np.array_equal(*(vote.labels(read(places[2]), places[2]) for read in (stored.read, live.predict)))
+
+
+def test_what_a_student_sees_in_one_frame_leaves_no_gap_in_the_next(domain):
+    def flickering(k, zoomed=False):
+        ids = scene(k)
+        ids[24:, 36:] = BLUE if k == 0 else GREEN
+        return ids
+
+    vote, places = Vote(CONFIG, {PRETRAINED: 0.9}, PIXELS, domain.size), [(domain.videos[0], k) for k in range(3)]
+    labels = vote.label_all(predictor(flickering, right, domain).predict, domain, places)
+    assert [ids[27, 41] for ids in labels] == [IGNORE, GREEN, GREEN]
