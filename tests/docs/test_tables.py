@@ -71,7 +71,7 @@ def test_the_headline_sums_up_the_results():
     results = cells("results.md", "## From a labeled source").values()
     gains = [float(row["adapted"].split()[0]) - float(row["control"].split()[0]) for row in results]
     said = f"median gain is {median(gains):.1f}, and {sum(gain < 0 for gain in gains)} of {len(gains)} pairs lose"
-    assert said in (PROJECT / "README.md").read_text()
+    assert said in (DOCS.parent / "README.md").read_text()
 
 
 def test_every_method_has_a_row():
