@@ -102,8 +102,8 @@ def test_each_way_to_retrain_a_result_gives_another_model(tmp_path, monkeypatch)
     write_pan(tmp_path / "pan.mp4", size)
     write_source(tmp_path / "sim", size)
     write_source(tmp_path / "few", size, count=1, width=4)
-    # Untrained students dispute every pixel, which would leave the alignment without pseudo-labels.
-    cf.adapt(tmp_path / "pan.mp4", out=result, classes=CLASSES, source=tmp_path / "sim", size=size, steps=16)
+    monkeypatch.setattr("crossfade.vote.count.Vote.weights", {"teacher": 1.0})  # untrained students find nothing
+    cf.adapt(tmp_path / "pan.mp4", out=result, classes=CLASSES, source=tmp_path / "sim", size=size, steps=4)
     train_supervised(result, rows / "control", 0)
     train_supervised(result, rows / "tuned", 0, tmp_path / "few")
     for way in OVER_TIME:

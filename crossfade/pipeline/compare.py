@@ -2,17 +2,16 @@
 
 import csv
 from dataclasses import replace
-from itertools import groupby, product
+from itertools import groupby
 from pathlib import Path
 from statistics import fmean
 
 from crossfade.config.published import read_published
 from crossfade.config.schema import Params, Recipe
-from crossfade.io.files import atomic_path, read_note
+from crossfade.io.files import atomic_path
 from crossfade.pipeline.workspace import Workspace
 from crossfade.report import Comparison, print_table, read_results, write_report
 from crossfade.report.comparison import BASELINE
-from crossfade.teachers.teach import LABELS
 from crossfade.tracking.base import Tracker
 from crossfade.tracking.mlflow import tracked_run
 
@@ -24,7 +23,7 @@ def read_comparison(workspace: Workspace, params: Params, name: str) -> Comparis
         name,
         workspace.pair_metrics(name),
         recipes=params.recipe_names,
-        notes=[*pair.notes, *_warnings_of_votes(workspace, params, name)],
+        notes=pair.notes,
         title=" → ".join(pair.data_sets),
         seeds=params.seeds,
         published=read_published(pair.published),
@@ -37,13 +36,6 @@ def read_comparison(workspace: Workspace, params: Params, name: str) -> Comparis
         controls={key: control for key, recipe in recipes.items() if (control := _control(params, recipe))},
         networks={key: recipe.network for key, recipe in recipes.items()},
     )
-
-
-def _warnings_of_votes(workspace: Workspace, params: Params, pair: str) -> list[str]:
-    """Collect what the votes on a pair's pseudo-labels have left in doubt, each warning once."""
-    names = product(params.teachers, params.networks, params.seeds)
-    summaries = (read_note(workspace.pseudo_labels(pair, *each) / LABELS) or {} for each in names)
-    return [*dict.fromkeys(warning for summary in summaries for warning in summary.get("warnings", ()))]
 
 
 def _control(params: Params, recipe: Recipe) -> str | None:

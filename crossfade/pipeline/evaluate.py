@@ -175,6 +175,8 @@ def _scored(
     if seen := model.description.get(SEEN):
         miou = "unknown" if result.metrics["miou"] is None else f"{result.metrics['miou']:.1%}"
         facts["not_comparable"] = f"it has learned {len(seen)} of the scored labels; its mIoU on the others is {miou}"
+    if "warnings" in run:
+        facts["warnings"] = run["warnings"]
     if tradeoff := _tradeoff(pair, folder, str(device)):
         facts["tradeoff"] = tradeoff
     return replace(result, metrics=result.metrics | facts, features=features), changes

@@ -50,8 +50,7 @@ def train(run: Run, trainer: Trainer, method: Method, domains: TrainingPair) -> 
             raise
         if trainer.accelerator.is_main_process:
             if (name := tracker.close()) != tracker.name:
-                facts = run.facts() | {"precision": trainer.precision(method)}
-                write_run(run.folder, trainer.accelerator.device, **facts, mlflow_run=name)
+                _write_run(run.folder, run, method, trainer, name)
             keep_until_recorded(run.pair.workspace, run.checkpoints, digest, run.output)
         trainer.accelerator.wait_for_everyone()
     return run.folder
@@ -64,9 +63,15 @@ def _write_model(run: Run, method: Method, trainer: Trainer) -> None:
     with atomic_folder(run.folder) as temporary:
         save = save_head if run.stage == "candidates" else save_model
         save(temporary, method.deployed(), run.model, pair.label_space, size, **card)
-        facts = run.facts() | {"precision": trainer.precision(method)}
-        write_run(temporary, trainer.accelerator.device, **facts, mlflow_run=trainer.tracker.name)
+        _write_run(temporary, run, method, trainer, trainer.tracker.name)
     log_model(trainer.tracker, run.folder)
+
+
+def _write_run(folder: Path, run: Run, method: Method, trainer: Trainer, name: str | None) -> None:
+    facts = run.facts() | {"precision": trainer.precision(method)}
+    if run.teacher is not None and run.teacher.warnings:  # the later stages may run where the pseudo-labels are not
+        facts["warnings"] = run.teacher.warnings
+    write_run(folder, trainer.accelerator.device, **facts, mlflow_run=name)
 
 
 def _scored_frames_seen(run: Run, method: Method) -> list[str]:

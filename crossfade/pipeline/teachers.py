@@ -36,6 +36,7 @@ class LoadedTeacher:
         is_another: whether the teacher differs from the source model. It is False if the source model wrote the
             pseudo-labels because an optional teacher was unavailable.
         train_labels: how many labeled frames of the target an entry of `teachers` was trained on.
+        warnings: what the vote on the pseudo-labels has left in doubt.
     """
 
     sha256: str
@@ -44,6 +45,7 @@ class LoadedTeacher:
     kept: KeptPredictions | None = None
     is_another: bool = True
     train_labels: int | None = None
+    warnings: tuple[str, ...] = ()
 
 
 def load_teacher(pair: DomainPair, source: TeacherSource | None, model_folder: Path | None) -> LoadedTeacher | None:
@@ -68,7 +70,13 @@ def load_teacher(pair: DomainPair, source: TeacherSource | None, model_folder: P
         target = read_pseudo_labels(pair.target, model_folder)
         labels = {frame.image: Path(frame.label) for video in target.videos for frame in video.frames if frame.label}
         summary = read_json(model_folder / LABELS)
-        return LoadedTeacher(_hash(labels), None, target, None, summary["teacher"] is not None, summary["train_labels"])
+        return LoadedTeacher(
+            _hash(labels),
+            target=target,
+            is_another=summary["teacher"] is not None,
+            train_labels=summary["train_labels"],
+            warnings=tuple(summary.get("warnings", ())),
+        )
     try:
         model = load_model(model_folder)
     except DownloadError as error:

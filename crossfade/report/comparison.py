@@ -274,7 +274,7 @@ def read_results(
         pair=pair,
         recipes=[row for row in rows if row.runs],
         left_out=[row for row in rows if not row.runs],
-        notes=[*notes, *caveats, *_tradeoff_notes(rows)],
+        notes=[*notes, *caveats, *_training_warnings(rows), *_tradeoff_notes(rows)],
         title=title or pair,
         published=published,
     )
@@ -355,6 +355,12 @@ def _smoothing_note(recipes: Sequence[Recipe]) -> list[str]:
         if any(metrics.get("steady") and not metrics.get("nothing_to_smooth") for metrics in recipe.runs.values())
     ]
     return [f"Evaluated with temporal smoothing along optical flow: {', '.join(names)}."] if names else []
+
+
+def _training_warnings(recipes: Sequence[Recipe]) -> list[str]:
+    """Collect the warnings about the pseudo-labels of all recipes and seeds, each once."""
+    runs = (metrics for recipe in recipes for metrics in recipe.runs.values())
+    return [*dict.fromkeys(warning for metrics in runs for warning in metrics.get("warnings", ()))]
 
 
 def _tradeoff_notes(recipes: Sequence[Recipe]) -> list[str]:

@@ -15,7 +15,8 @@ from crossfade.errors import UserError
 from crossfade.io.files import read_json
 from crossfade.models.checkpoint_io import load_model
 from crossfade.models.weight_files import module_hash
-from crossfade.pipeline.compare import _warnings_of_votes
+from crossfade.pipeline.compare import read_comparison
+from crossfade.pipeline.evaluate import score
 from crossfade.pipeline.prepare import prepare_pair
 from crossfade.pipeline.train import run_stage, stages_of
 from crossfade.pipeline.workspace import Workspace
@@ -32,7 +33,7 @@ def params(**teacher):
     sections = {
         "networks": {"fine": network | {"pretraining": {"training": {"steps": 2, "crop": [32, 32]}}}},
         "teachers": {"dinov2": TEACHER | {"towns": 0, "frames": 2} | teacher},
-        "recipes": {"own": {"network": "fine", "preset": "detail_stcl"}},
+        "recipes": {"own": {"network": "fine", "preset": "detail_stcl", "training": {"steps": 1, "crop": [32, 32]}}},
     }
     return check_params(yaml.safe_dump(TOWNS | sections))
 
@@ -124,9 +125,13 @@ def test_a_doubt_reaches_the_output_the_preview_and_the_comparison(place, monkey
         monkeypatch.setattr("crossfade.pipeline.label.open_doubts", lambda found, _, count=count: found.regions[:count])
         shutil.rmtree(folder)
         labeled(place)
-        assert capsys.readouterr().out.count("differ much") == len(_warnings_of_votes(place, params(), "town")) == count
+        assert capsys.readouterr().out.count("differ much") == count
         heights.append(len(read_image(folder, "teacher_preview.jpg")))
     assert heights[0] < heights[1]
+    run_stage(place, params(), "town", ("adapt", "own"), 0, Runtime(device="cpu", track=False))
+    shutil.rmtree(folder)
+    score(place, params(), "town", "own", 0)
+    assert sum("differ much" in note for note in read_comparison(place, params(), "town").notes) == 1
 
 
 def test_the_example_adds_a_candidate(place, monkeypatch):
