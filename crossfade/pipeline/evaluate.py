@@ -62,7 +62,9 @@ OVERLAYS = "overlays.png"
 SCORED = "scored.json"
 """The file of an evaluation with its metrics, and with what they were computed from."""
 DOMAIN_GAP_FRAMES = 48
-"""Number of frames per domain on which the domain gap is measured."""
+"""Number of frames per domain on which the domain gap is measured, if they are small."""
+DOMAIN_GAP_PIXELS, MIN_DOMAIN_GAP_FRAMES = 2**21, 16
+"""Larger frames are fewer, or the gap would take longer than the scores: their pixels, and their least number."""
 BATCH_PIXELS = 2**17
 """Maximum number of pixels in one batch when features are extracted for the domain gap."""
 MIN_PIXELS = 4
@@ -295,29 +297,32 @@ def _evaluate_network(
 def measure_gaps(pair: DomainPair, reference: Model, model: Model, device: torch.device) -> Gaps:
     """Measure the domain gap (proxy A-distance) in the features of the source model `reference` and of `model`.
 
-    The source model's gap is cached for other recipes.
+    Each frame model is measured once, because recipes share their source model, and a memory leaves its start as it is.
     """
+    gaps, features = {}, {}
+    for name, each in (("before", reference), ("after", model)):
+        arrays = _cached_gap(pair, each, device)
+        gaps[name] = None if math.isnan(gap := float(arrays.pop("gap"))) else gap
+        features |= {name + key: values for key, values in arrays.items()}
+    return gaps, features
+
+
+def _cached_gap(pair: DomainPair, model: Model, device: torch.device) -> dict[str, np.ndarray]:
+    """Return the arrays of `measure_gap` for a network without a name, and its "gap"."""
     assert pair.source is not None
     sides = [sha256(pair.workspace.side(pair.name, side)) for side in pair.sides]
-    inputs = [
-        *sides,
-        pair.config.model_dump_json(),
-        reference.description["weights"]["sha256"],
-        DOMAIN_GAP_FRAMES,
-        TRAINED_BY,
-    ]
+    frame = model.config.frame.model_dump_json(), module_hash(model.network.frame)
+    inputs = [*sides, pair.config.model_dump_json(), *frame, DOMAIN_GAP_PIXELS, TRAINED_BY]
     file = pair.workspace.checkpoints("domain_gap", f"{hashlib.sha256(repr(inputs).encode()).hexdigest()[:32]}.npz")
     try:
         with np.load(file) as kept:
-            features = dict(kept)
+            return dict(kept)
     except DAMAGED_ZIP:  # or missing
-        before, features = measure_gap({"before": reference.network}, pair.source, pair.evaluation, device)
-        features["gap"] = np.array(before["before"], np.float64)
-        with atomic_path(file) as temporary, temporary.open("wb") as opened:
-            np.savez(opened, allow_pickle=False, **features)
-    known = float(features.pop("gap"))
-    after, more = measure_gap({"after": model.network}, pair.source, pair.evaluation, device)
-    return {"before": None if math.isnan(known) else known, **after}, features | more
+        gaps, arrays = measure_gap({"": model.network}, pair.source, pair.evaluation, device)
+    arrays["gap"] = np.array(gaps[""], np.float64)
+    with atomic_path(file) as temporary, temporary.open("wb") as opened:
+        np.savez(opened, allow_pickle=False, **arrays)
+    return arrays
 
 
 def measure_gap(networks: dict[str, VideoNetwork], source: Domain, target: Domain, device: torch.device) -> Gaps:
@@ -330,10 +335,11 @@ def measure_gap(networks: dict[str, VideoNetwork], source: Domain, target: Domai
     """
     gap: dict[str, float | None] = {}
     arrays: dict[str, np.ndarray] = {}
+    frames = min(DOMAIN_GAP_FRAMES, max(MIN_DOMAIN_GAP_FRAMES, DOMAIN_GAP_PIXELS // math.prod(target.size)))
     for name, network in networks.items():
         sides = {
-            SOURCE: category_features(network, source, labels=True, device=device),
-            TARGET: category_features(network, target, labels=False, device=device),
+            SOURCE: category_features(network, source, labels=True, device=device, frames=frames),
+            TARGET: category_features(network, target, labels=False, device=device, frames=frames),
         }
         distance = domain_gap(sides[SOURCE], sides[TARGET])
         gap[name] = round(distance, 6) if math.isfinite(distance) else None

@@ -2,6 +2,7 @@
 
 from dataclasses import replace
 from types import SimpleNamespace
+from unittest.mock import Mock
 
 import cv2
 import numpy as np
@@ -74,7 +75,7 @@ def test_gap_is_small_to_the_same_domain_and_two_to_a_brighter_one(tmp_path):
     assert gap["after"] == 2.0
 
 
-def test_a_pretrained_network_is_measured_for_all_recipes_at_once(tmp_path, monkeypatch):
+def test_a_frame_model_is_measured_for_all_recipes_at_once(tmp_path, monkeypatch):
     domain, workspace = video_on_disk(tmp_path), Workspace(tmp_path)
     workspace.side("toy", "target").parent.mkdir(parents=True)
     workspace.side("toy", "target").write_text("{}")
@@ -82,22 +83,29 @@ def test_a_pretrained_network_is_measured_for_all_recipes_at_once(tmp_path, monk
     pair = SimpleNamespace(
         workspace=workspace, name="toy", sides=("target",), config=config, source=domain, evaluation=domain
     )
-    measured = []
-    monkeypatch.setattr(evaluate, "measure_gap", lambda n, *rest: measured.append(*n) or measure_gap(n, *rest))
+    monkeypatch.setattr(evaluate, "measure_gap", measure := Mock(wraps=measure_gap))
 
-    def gaps(sha256):
-        before = SimpleNamespace(network=reader().eval(), description={"weights": {"sha256": sha256}})
-        after = SimpleNamespace(network=reader(wrong=(0, 3, 2, 1)).eval())
-        return measure_gaps(pair, before, after, torch.device("cpu"))
+    def gaps(*weights):
+        networks = [reader().eval() for _ in weights]
+        for network, weight in zip(networks, weights, strict=True):
+            network.frame.register_buffer("learned", torch.tensor(weight))
+        models = (SimpleNamespace(network=each, config=SimpleNamespace(frame=config)) for each in networks)
+        return measure_gaps(pair, *models, torch.device("cpu"))
 
-    (gap, arrays), (again, same) = gaps("a"), gaps("a")
-    assert measured == ["before", "after", "after"]
+    (gap, arrays), (again, same) = gaps(0, 1), gaps(0, 1)
+    assert measure.call_count == 2
     assert gap == again
     assert [*gap] == ["before", "after"]
-    assert [*arrays] == [*same]
+    assert {"before_source_vectors", "after_target_classes"} < arrays.keys() == same.keys()
     assert all((arrays[name] == same[name]).all() for name in arrays)
-    (kept,) = workspace.checkpoints("domain_gap").iterdir()
-    kept.write_bytes(b"damaged")
-    gaps("a")
-    gaps("b")
-    assert measured[3:] == ["before", "after"] * 2
+    next(workspace.checkpoints("domain_gap").iterdir()).write_bytes(b"damaged")
+    gaps(0, 1)
+    gaps(0, 2)
+    assert measure.call_count == 4
+
+
+@pytest.mark.parametrize(("size", "frames"), [((32, 64), 20), ((480, 640), 16)])
+def test_large_frames_are_fewer(tmp_path, size, frames):
+    domain = video_on_disk(tmp_path, frames=20, size=(32, 64)).at(size)
+    _, arrays = measure_gap({"after": reader().eval()}, domain, domain, torch.device("cpu"))
+    assert (arrays["after_source_classes"] == 0).sum() == (arrays["after_target_classes"] == 0).sum() == frames
