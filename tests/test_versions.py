@@ -25,7 +25,7 @@ PRESET_HASHES = {
         "distilled": "489edc58",
         "dinov2_tuned": "2408f4f7",
         "tuned_source": "f1ecb8a6",
-        "tuned_mean_teacher": "fdbfb838",
+        "tuned_mean_teacher": "b9b48f16",
     }
 }
 """The hash of each resolved preset, for the present value of PRESETS. A new preset needs no new number."""

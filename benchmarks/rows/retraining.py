@@ -46,7 +46,9 @@ def train_supervised(result: Path, out: Path, seed: int, frames: Path | None = N
     (recipe,) = params.recipes
     control = preset("recipes", "tuned_source" if recipe == "tuned_mean_teacher" else "detail_source")
     space, config = domain.label_space, method_config(control["method"])
-    training = updated(params.training_of(recipe), batch=params.pretraining.training.batch)
+    training = params.training_of(recipe)
+    optimizer = updated(training.optimizer, head_schedule=control["training"]["optimizer"].get("head_schedule"))
+    training = updated(training, batch=params.pretraining.training.batch, optimizer=optimizer)
     with TemporaryDirectory() as index:
         if frames is not None:
             prepare_data_set(updated(source_config([frames]), sequences=False), Path(index))

@@ -151,8 +151,10 @@ recipes:               # params.yaml adds the `network`
       seed_offset: 1000
   tuned_mean_teacher:  # `dinov2_tuned` goes on from the best student of the vote, and renews the students' share of it
     preset: tuned_source
-    method: {teacher: {kind: pseudo_labels, name: dinov2}, recolor: 0.5}
-    training: {batch: 1}   # of each domain
+    method: {teacher: {kind: pseudo_labels, name: dinov2}, recolor: 0.5, whole_frames: 0.4}
+    training:
+      batch: 1         # of each domain
+      optimizer: {head_schedule: constant}   # the head has much to learn from the whole frames at the end
   dinov2_memory:       # continues a network on DINOv2: it reads what has changed now and then, and a memory learns the rest
     steady: true
     temporal: {kind: memory, patches: true}

@@ -3,6 +3,9 @@
 This is Mean Teacher (Tarvainen and Valpola, NeurIPS 2017) with ClassMix. By itself, that confirms the mistakes that it
 starts with, so the stored pseudo-labels stay as an anchor. Without them, it trains on the source alone, which gives the
 pretraining and the control the same crops, loss and averaging.
+
+A few hundred crops show too little of the target for the head to learn what is clutter. So the last steps freeze the
+encoder, whose features can then be cached, and fit the head to whole frames.
 """
 
 import math
@@ -14,6 +17,7 @@ from typing import Any, Literal, final
 import numpy as np
 import torch
 from pydantic import Field, field_validator
+from torch import Tensor
 
 from crossfade.data.clip import IGNORE, Clip, ClipNeeds
 from crossfade.data.dataset import Clips
@@ -22,14 +26,22 @@ from crossfade.data.transforms.geometric import GeometricConfig
 from crossfade.data.transforms.photometric import PhotometricConfig, photometric
 from crossfade.data.transforms.target_style import recolored
 from crossfade.data.transforms.zoomed_crop import zoomed_crops
+from crossfade.errors import UserError
+from crossfade.frozen.patches import batch_loss
+from crossfade.losses.cross_entropy import cross_entropy
+from crossfade.losses.dice import dice_loss
 from crossfade.methods.base import Method, MethodConfig, StepOutput
 from crossfade.methods.components.ema_teacher import TeacherSource, frozen_copy, update_ema
 from crossfade.methods.components.forward import supervised_terms
 from crossfade.methods.components.mic_parts import RareClassConfig, rare_class_weights
 from crossfade.methods.components.mixing import class_mask, pick_classes, present_classes
+from crossfade.methods.components.whole_frames import WholeFrames
 from crossfade.models.batch_norm import batch_norms, copy_statistics
+from crossfade.models.frame.detailed_vit import find_detailed
 from crossfade.models.video_network import VideoNetwork
 
+AUX_WEIGHT = 0.5
+"""The weight of the head's own logits, which a memory of key frames learns from."""
 AVERAGED = 1 / 6
 """The share of the steps that the average of the weights spans, so that a longer training needs no other decay."""
 HEAD_ALONE, NEW_STATISTICS = 0.2, 0.5
@@ -49,6 +61,8 @@ class MeanTeacherConfig(MethodConfig):
         anchor: The weight of the stored pseudo-labels against the averaged network's probabilities; from 0.5 on, they
             never change. Null: the teacher's share of the vote, or 1 if there is no vote or only the teacher knows
             a class or a person's answers.
+        whole_frames: The share of the steps, at the end, in which the encoder is frozen at its average, and the rest of
+            a `detailed_vit` learns the stored pseudo-labels from the features of whole frames. It needs `keep_aspect`.
         new_head: Whether the head starts from random weights, whose first gradients would harm the encoder.
         recolor: The probability that a source frame gets the mean color and the contrast of a target frame.
         paste: The probability that classes of the source are pasted onto a crop of the target.
@@ -61,6 +75,7 @@ class MeanTeacherConfig(MethodConfig):
     name: Literal["mean_teacher"] = "mean_teacher"
     teacher: TeacherSource | None = None
     anchor: float | None = Field(default=None, ge=0.0, le=1.0)
+    whole_frames: float = Field(default=0.0, ge=0.0, le=1.0)
     new_head: bool = False
     recolor: float = Field(default=0.0, ge=0.0, le=1.0)
     paste: float = Field(default=0.5, ge=0.0, le=1.0)
@@ -102,6 +117,11 @@ class MeanTeacher(Method):
         self.average = frozen_copy(network)
         self._anchor = 1.0 if config.anchor is None else config.anchor
         self._decay = 0.0
+        if config.whole_frames:
+            if config.teacher is None or find_detailed(network.frame) is None:
+                raise UserError("whole_frames needs a `teacher` and a network of the kind detailed_vit: set it to 0")
+            with self._encoder_frozen(True):
+                self._whole_frames = WholeFrames(network)
 
     @property
     def target_needs(self) -> ClipNeeds | None:
@@ -117,11 +137,16 @@ class MeanTeacher(Method):
         self.network.train()
         for layer in batch_norms(self.network) if progress >= NEW_STATISTICS else ():
             layer.eval()  # so that the weights settle on the statistics that are deployed, not on those of two crops
+        if p.whole_frames and target is not None and not target.uncropped:
+            raise UserError("whole_frames needs keep_aspect: true in the training: set that, or set whole_frames to 0")
+        first_whole = total - round(p.whole_frames * total)
+        if step == first_whole:
+            self.network.load_state_dict(self.average.state_dict())
 
         if target is not None:
             source = recolored(source, target, p.recolor)
         crops = [zoomed_crops(source, p.geometric)]
-        if target is not None and p.teacher is not None:
+        if target is not None and p.teacher is not None and step < first_whole:
             labeled = zoomed_crops(target, p.target_geometric)
             if step >= STORED_ALONE * total:
                 labeled = self._renewed(labeled)
@@ -129,9 +154,24 @@ class MeanTeacher(Method):
         batch = photometric(collate(crops), p.photometric)
 
         weights = self.true_weight(batch.labels_now)
-        with self._encoder_frozen(progress < HEAD_ALONE):
-            _, terms = supervised_terms(self.network, batch, "crops", 0.5, weights, dice_weight=1.0)
+        with self._encoder_frozen(progress < HEAD_ALONE or step >= first_whole):
+            _, terms = supervised_terms(self.network, batch, "crops", AUX_WEIGHT, weights, dice_weight=1.0)
+        if target is not None and step >= first_whole:
+            terms |= self._whole_frame_terms(target)
         return StepOutput(terms)
+
+    def _whole_frame_terms(self, target: Clip) -> dict[str, Tensor]:
+        """Compute the loss on the frames with stored pseudo-labels, without class weights, which enlarge things."""
+        if not (frames := [each for each in target.uncropped if (each.labels_now != IGNORE).any()]):
+            return {}
+        crops, labels, patches = self._whole_frames.sample(frames, (target.now.shape[2], target.now.shape[3]))
+        output = self.network.frame.decode(crops)
+        assert output.aux is not None
+        return {
+            "whole_frames": cross_entropy(output.logits, labels) + AUX_WEIGHT * cross_entropy(output.aux, labels),
+            "whole_frames_dice": dice_loss(output.logits, labels),
+            "patches": batch_loss(self.network.frame, patches)[0],
+        }
 
     @torch.no_grad()
     def _renewed(self, crops: Clip) -> Clip:

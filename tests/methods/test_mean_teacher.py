@@ -81,6 +81,27 @@ def test_only_a_weak_anchor_reaches_frames_without_stored_labels(tmp_path, ancho
     assert len({clips[k].names for k in range(len(clips))}) == frames
 
 
+def test_the_last_steps_fit_the_head_to_whole_frames_behind_the_averaged_encoder():
+    method = built(teacher=TEACHER, whole_frames=0.4)
+    coarse = method.network.frame.coarse
+    (weights := coarse.encoder.blocks[0].attn.qkv.weight).data.add_(1)
+    assert "patches" not in method.step(5, 10, clip(), clip(1)).terms
+    terms = method.step(6, 10, clip(), clip(1)).terms
+    assert module_hash(coarse.encoder) == module_hash(method.deployed().frame.coarse.encoder)
+    terms.pop("patches").backward()
+    assert coarse.classifier.bias.grad.argmin() == 1
+    sum(terms.values()).backward()
+    assert weights.grad is None
+    assert method.step(7, 10, clip(), clip(IGNORE)).terms.keys() == {"crops", "crops_aux", "crops_dice"}
+
+
+def test_whole_frames_are_refused_before_any_step_if_there_are_none():
+    with pytest.raises(UserError, match="needs a `teacher`"):
+        built(whole_frames=0.4)
+    with pytest.raises(UserError, match="keep_aspect"):
+        built(teacher=TEACHER, whole_frames=0.4).step(0, 10, clip(), replace(clip(), uncropped=()))
+
+
 def test_the_control_never_sees_the_target():
     options = preset("recipes", "tuned_source")["method"]
     assert built(**options).target_needs is None
@@ -103,10 +124,11 @@ def test_earlier_blocks_learn_more_slowly_and_no_weight_is_left_out():
 
 
 @pytest.mark.slow
-def test_a_training_that_diverges_stops_and_its_last_checkpoint_resumes_exactly(tmp_path):
+@pytest.mark.parametrize("share", [0.0, 0.5, 0.75])
+def test_a_training_that_diverges_stops_and_its_last_checkpoint_resumes_exactly(tmp_path, share):
     domain, trainer = video_on_disk(tmp_path), Trainer(TRAINING, Runtime(device="cpu", checkpoint_every=2))
     domains = Domains(domain, replace(domain, taught=True), (9, 9, 1, 0))
-    whole, diverging, resumed = (built(teacher=TEACHER, anchor=0.1, recolor=0.5) for _ in range(3))
+    whole, diverging, resumed = (built(teacher=TEACHER, anchor=0.1, recolor=0.5, whole_frames=share) for _ in range(3))
     trainer.fit(whole, domains)
     step = diverging.step
     diverging.step = lambda k, total, source, target, draw: step(
