@@ -43,5 +43,7 @@ def _links(*images: NDArray[np.uint8]) -> list[tuple[Tensor, Tensor]]:
     for flow, back, frame, other in zip(flows, flows[::-1], frames, frames[::-1], strict=True):
         # Optical flow that has lost a small, fast thing passes its own check, by following the background.
         change = (frame - warp(other, flow)[0])[0].abs().amax(0) / frame.std((2, 3)).mean().clamp(min=1)
-        links.append((flow, forward_backward_validity(flow, back)[0, 0] * torch.exp(-change.square())))
+        # Where it fails in most of a frame, as between distant frames of a drive, the rest is not precise either.
+        valid = forward_backward_validity(flow, back)[0, 0].float()
+        links.append((flow, valid.mean() * valid * torch.exp(-change.square())))
     return links

@@ -49,3 +49,11 @@ def test_it_can_be_turned_off_and_leaves_photos_alone(options):
 def test_a_thing_that_is_too_small_and_fast_to_track_is_not_erased():
     masks = [block(5 + 20 * k, 3) for k in range(FRAMES)]
     assert np.array_equal(averaged([GROUND + np.uint8(30) * mask[..., None] for mask in masks], masks), masks)
+
+
+def test_frames_that_are_mostly_not_tracked_do_not_overrule_each_other(monkeypatch):
+    tracked = torch.zeros(1, 1, *SIZE, dtype=torch.bool)
+    tracked[..., 20:40, :] = True
+    monkeypatch.setattr("crossfade.vote.over_time.forward_backward_validity", lambda *_: tracked)
+    images, _, masks = pan(2)
+    assert np.array_equal(averaged(images, masks), masks)
