@@ -299,7 +299,7 @@ def measure_gaps(pair: DomainPair, reference: Model, model: Model, device: torch
 
     Each frame model is measured once, because recipes share their source model, and a memory leaves its start as it is.
     """
-    gaps, features = {}, {}
+    gaps, features = {}, dict[str, np.ndarray]()
     for name, each in (("before", reference), ("after", model)):
         arrays = _cached_gap(pair, each, device)
         gaps[name] = None if math.isnan(gap := float(arrays.pop("gap"))) else gap
