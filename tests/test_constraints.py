@@ -33,7 +33,9 @@ def test_every_imported_library_is_declared(folders, left_out) -> None:
         line for name, lines in project["optional-dependencies"].items() if name not in left_out for line in lines
     ]
     declared = {canonicalize_name(Requirement(line).name) for line in [*project["dependencies"], *extras]}
-    own = {path.stem for folder in (".", "tests", "docs", "examples") for path in (ROOT / folder).iterdir()}
+    own = {path.stem for folder in (ROOT, ROOT / "tests", ROOT / "docs") for path in folder.iterdir()}
+    if "tests" in folders:  # they import the examples
+        own |= {path.stem for path in (ROOT / "examples").glob("*.py")}
     providers = packages_distributions()
     undeclared = {
         f"{module} in {path.relative_to(ROOT)}"

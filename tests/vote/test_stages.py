@@ -121,17 +121,18 @@ def test_the_source_models_encoder_judges_the_regions_for_a_teacher_without_one(
 
 def test_a_doubt_reaches_the_output_the_preview_and_the_comparison(place, monkeypatch, capsys):
     folder, heights = place.pseudo_labels(*NAMES), []
+    shutil.rmtree(folder)
     for count in (0, 1):
         monkeypatch.setattr("crossfade.pipeline.label.open_doubts", lambda found, _, count=count: found.regions[:count])
-        shutil.rmtree(folder)
         labeled(place)
         assert capsys.readouterr().out.count("differ much") == count
         heights.append(len(read_image(folder, "teacher_preview.jpg")))
+        run_stage(place, params(), "town", ("adapt", "own"), 0, Runtime(device="cpu", track=False))
+        shutil.rmtree(folder)  # the later stages may run on another machine
+        score(place, params(), "town", "own", 0)
+        assert sum("differ much" in note for note in read_comparison(place, params(), "town").notes) == count
+        shutil.rmtree(place.model("town", "own", 0))
     assert heights[0] < heights[1]
-    run_stage(place, params(), "town", ("adapt", "own"), 0, Runtime(device="cpu", track=False))
-    shutil.rmtree(folder)
-    score(place, params(), "town", "own", 0)
-    assert sum("differ much" in note for note in read_comparison(place, params(), "town").notes) == 1
 
 
 def test_the_example_adds_a_candidate(place, monkeypatch):
