@@ -16,11 +16,11 @@ from statistics import mean
 
 from benchmarks.domain_sets import add_arguments, find_sets
 from benchmarks.pairs import PAIRS
-from benchmarks.rows.table import AFTER_PRETRAINING, OF_THE_DEFAULT_STUDENT, ROWS, result
+from benchmarks.rows.table import ROWS, STUDENTS_OF, result
 from benchmarks.rows.trial import DEFAULT_MINUTES, Result, Trial
 from benchmarks.tables import print_table, spread
 from crossfade.cli.command import run
-from crossfade.config.students import STUDENTS, WITH_DETAIL
+from crossfade.config.students import STUDENTS
 from crossfade.errors import UserError
 
 SCORES = {"miou": "mIoU", "moving": "what moves", "tc": "TC", "boundary_iou": "boundary IoU"}
@@ -40,9 +40,10 @@ def main(words: Sequence[str] | None = None) -> int:
     parser.add_argument("--unseen", action="store_true", help="also score on other scenes, where a pair has some")
     parser.add_argument("--before", type=Path, help="a checkout of an earlier version, for the row of that name")
     options = parser.parse_args(words)
-    lacking = OF_THE_DEFAULT_STUDENT - ({*AFTER_PRETRAINING, "no_time"} if options.student in WITH_DETAIL else set())
-    if options.student and (rows := sorted(lacking.intersection(options.rows))):
-        raise UserError(f"only the default student has {', '.join(rows)}: remove --student, or choose other --rows")
+    for row in options.rows:
+        if row in STUDENTS_OF and options.student not in STUDENTS_OF[row]:
+            advice = "remove --student" if None in STUDENTS_OF[row] else f"give --student {STUDENTS_OF[row][0]}"
+            raise UserError(f"this student does not have the row {row}: {advice}, or choose other --rows")
     options.work = options.work.absolute()
     sets = find_sets(options)
     for name in options.pairs:

@@ -502,7 +502,7 @@ def adapt(
             None: the class list in their folder, or else the model's ids.
         student: "dinov2-small" (a head on that frozen encoder), "dinov2-detail" (also a branch on the pixels, which
             learns from `source`), "dinov2-tuned" (the same with an encoder that learns) or "lite0"; None: a copy of
-            the model, and if there is none, "dinov2-detail" with a source and "dinov2-small" with classes alone.
+            the model, and if there is none, "dinov2-tuned" with a source and "dinov2-small" with classes alone.
         budget: "laptop", or "gpu" for more frames, more steps and a larger encoder; None: that of the last adaptation
             in `out`, or else that of the device.
         flip: whether frames may be flipped horizontally; None: unless the name of a class has a side, as "left line".

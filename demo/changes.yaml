@@ -29,7 +29,7 @@ recipes:               # all are scored with temporal smoothing (`steady`), whic
       alignment: {spans: [1]}
     training: {batch: 2}
   detail_stcl: {training: *short}
-  detail_source: {training: *short}
+  detail_source: {training: {<<: *short, steps: 240}}
   oracle:              # the only one that reads the footage's labels, with the loss of the default recipe
     network: lite0
     steady: true

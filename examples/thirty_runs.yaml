@@ -60,7 +60,7 @@ recipes:
     method: {guards: {start_share: 0.0}}
     training: {optimizer: {lr: 1.0e-3}}
   detail_source: {preset: detail_source, network: dinov2_small, training: *short}   # the control of the next one
-  detail_stcl: {preset: detail_stcl, network: dinov2_small, training: *short}       # the default recipe
+  detail_stcl: {preset: detail_stcl, network: dinov2_small, training: *short}       # the student with a frozen encoder
 
 continued: []
 

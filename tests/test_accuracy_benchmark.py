@@ -147,7 +147,7 @@ def test_each_part_against_forgetting_changes_the_model(monkeypatch):
     [
         ("--pairs car_parts", "the set cars is missing"),
         ("--pairs cctv --rows before", "name it by --before"),
-        ("--student lite0", "only the default student has control"),
+        ("--student lite0", "does not have the row control"),
     ],
 )
 def test_what_cannot_be_measured_is_refused(words, message):

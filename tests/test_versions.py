@@ -23,9 +23,11 @@ PRESET_HASHES = {
         "dinov2_memory": "470722b6",
         "mobilenet": "a3850403",
         "distilled": "489edc58",
-        "dinov2_tuned": "2408f4f7",
-        "tuned_source": "f1ecb8a6",
-        "tuned_mean_teacher": "b9b48f16",
+        "dinov2_tuned": "bcfcd4c4",
+        "dinov2_base_tuned": "b1964c6d",
+        "tuned_source": "e678ed31",
+        "tuned_mean_teacher": "67292308",
+        "base_mean_teacher": "04b3e365",
     }
 }
 """The hash of each resolved preset, for the present value of PRESETS. A new preset needs no new number."""

@@ -48,7 +48,8 @@ def train_supervised(result: Path, out: Path, seed: int, frames: Path | None = N
     space, config = domain.label_space, method_config(control["method"])
     training = params.training_of(recipe)
     optimizer = updated(training.optimizer, head_schedule=control["training"]["optimizer"].get("head_schedule"))
-    training = updated(training, batch=params.pretraining.training.batch, optimizer=optimizer)
+    earlier = params.pretraining.training.steps if recipe == "tuned_mean_teacher" else 0  # of the recolored student
+    training = updated(training, steps=earlier + training.steps, optimizer=optimizer)
     with TemporaryDirectory() as index:
         if frames is not None:
             prepare_data_set(updated(source_config([frames]), sequences=False), Path(index))

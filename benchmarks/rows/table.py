@@ -19,6 +19,7 @@ from benchmarks.tables import kept
 from crossfade.adaptation.layout import model_folder
 from crossfade.adaptation.pick import pick_frames
 from crossfade.adaptation.teaching import open_lesson
+from crossfade.config.students import DETAILED, WITH_DETAIL
 from crossfade.data.images import read_image
 from crossfade.data.spacing import spread_evenly
 from crossfade.io.files import write_json, write_png
@@ -186,5 +187,9 @@ ROWS = {
     **dict.fromkeys(PARTS, Row(_without, lambda pair: pair.is_street and pair.is_video)),
     "before": Row(Trial.adapt),
 }
-AFTER_PRETRAINING = {"control", "tuned1", "tuned4", "oracle"}
-OF_THE_DEFAULT_STUDENT = {*AFTER_PRETRAINING, *OVER_TIME, *PARTS}
+STUDENTS_OF: dict[str, tuple[str | None, ...]] = {
+    **dict.fromkeys(("control", "tuned1", "tuned4", "oracle", "warped", "no_time"), (None, *WITH_DETAIL)),
+    **dict.fromkeys(("clips", "aligned"), (DETAILED,)),
+    **dict.fromkeys(PARTS, (None,)),
+}
+"""The values of `--student` for the rows that not every student has."""

@@ -26,10 +26,9 @@ import cv2
 import numpy as np
 import torch
 
-from crossfade.adaptation.settings import GPU_FACTOR
 from crossfade.config.presets import preset, resolved_network
 from crossfade.config.schema import Network
-from crossfade.config.students import DETAILED_ON_GPU, STUDENTS, TUNED, Student
+from crossfade.config.students import ON_GPU, TUNED, Student
 from crossfade.data.clip import Clip, ClipNeeds
 from crossfade.data.dataset import Domain
 from crossfade.data.label_space import load_label_space
@@ -274,11 +273,10 @@ def recipe_rows(domains: Domains, scale: Scale, device: torch.device) -> Iterato
             f"| {peak:.0f} MiB | | {np.mean(times.losses[scale.warm :]):.3f}"
         )
 
-    for student, precision in itertools.product((DETAILED_ON_GPU, STUDENTS[TUNED]), ("fastest", "fp32")):
+    for student, precision in itertools.product(ON_GPU.values(), ("fastest", "fp32")):
         recipe = preset("recipes", student.recipe)
         options, training = dict(recipe["method"]), dict(recipe["training"])
-        if student is STUDENTS[TUNED]:
-            training["batch"] *= GPU_FACTOR
+        if student is ON_GPU[TUNED]:
             options["anchor"] = 0.25  # as after a vote, so that the averaged network runs too
         training |= {"steps": scale.warm + scale.steps, "precision": precision, **scale.training}
         height, width = training["crop"]

@@ -317,7 +317,7 @@ def _start(values: Mapping[str, Any], result: Path, is_mapped: bool) -> Start:
     options = {name: value for name, value in values.items() if name not in (*DATA, *NOT_OF_THE_MODEL)}
     added, has_source = added_classes(read_answers(result / ANSWERS)), bool(paths_of(source))
     model, student, listing = values.get("model"), values.get("student"), None if is_mapped else source
-    return Start.of(model, options, student, listing, added, has_source, started_from_default(result))
+    return Start.of(model, options, student, listing, added, has_source, result)
 
 
 def _check_classes(out: Path, start: Start, values: Mapping[str, Any]) -> None:

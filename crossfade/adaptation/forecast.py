@@ -77,12 +77,13 @@ class Forecast:
         if isinstance(config.method, FrozenHeadConfig):
             fit, passes = read * forward / _speedup(Precision.fastest(device)) + SECONDS_FOR_HEAD, 0
         pretrain: dict[str, float] = {}
+        candidate = 0.0
         if isinstance(config.method, MeanTeacherConfig):
             fit = training.steps * crops * PASSES_PER_CROP * forward
-            pretrain = {"pretrain": fit}
+            pretrain, candidate = {"pretrain": fit / 3}, 2 / 3 * fit
         elif config.pretraining is not None:  # the frozen encoder has no backward pass, and reads half of the crops
             fit, passes = training.steps * crops * PASSES_PER_FROZEN_CROP * forward, 1
-            pretrain = {"pretrain": 2 / 3 * fit}
+            pretrain, candidate = {"pretrain": 2 / 3 * fit}, 2 / 3 * fit
         if config.memory is not None:
             fit += (
                 min(2 * config.memory.clips, kept / 2) * forward / _speedup(Precision.fastest(device))
@@ -102,7 +103,7 @@ class Forecast:
                 **pretrain,
                 "label": written * (passes * forward + SECONDS_PER_REFINEMENT)
                 + (written - labeled) * (encode + helped)
-                + sum(pretrain.values()),
+                + candidate,
                 "adapt": fit,
                 **distill,
                 "compare": PASSES_TO_COMPARE * forward / (1 if config.memory is None else 2),

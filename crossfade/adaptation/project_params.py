@@ -8,21 +8,21 @@ from crossfade.adaptation.params import PAIR, TEACHER, as_text, sections_of
 from crossfade.config import paths, presets
 from crossfade.config.load import parse, read_text
 from crossfade.config.presets import merged, shortened
-from crossfade.config.students import CONTROL, DETAILED, DETAILED_ON_GPU, LITE, STUDENTS
+from crossfade.config.students import ADAPTED, CONTROL, LITE, ON_GPU, STUDENTS, TUNED, TUNED_CONTROL
 from crossfade.data.dataset import fitted_size
 from crossfade.datasets.folder.config import OwnFolderConfig
 
 BASELINES = presets.FILE.with_name("baselines.yaml")
-NETWORKS = {"laptop": ("dinov2_small", STUDENTS[DETAILED]), "gpu": ("dinov2_base", DETAILED_ON_GPU)}
+NETWORKS = {"laptop": ("dinov2_small", STUDENTS[TUNED]), "gpu": ("dinov2_base", ON_GPU[TUNED])}
 """The name of the default network with each budget, and its student."""
-RECIPE = STUDENTS[DETAILED].recipe
 SHOWN = ("steps", "batch", "crop", "frames", "source_frames", "towns", "islands")
 """The keys that are written even if a preset has their value, since `dvc exp run -S` needs a + for others."""
 TITLE = f"""From your labeled images to your unlabeled ones, in your own classes.
 #
-# {RECIPE} is the default recipe, as crossfade adapt plans it, and {CONTROL} its control on the source alone.
+# {ADAPTED} is the default recipe, as crossfade adapt plans it, and {CONTROL} its control on the source alone.
 # They and their network have trainings of their own; the sections `pretraining` and `adaptation` are for all others.
-# Add seeds before you trust a small difference. More `steps` tend to help the control more than the adapted model.
+# The control has the `steps` of that recipe plus those of its pretraining, which the recolored student repeats.
+# Add seeds before you trust a small difference.
 # docs/params.md in crossfade's repository explains the keys and the presets, and paths.yaml says where the data are"""
 
 
@@ -42,11 +42,11 @@ def project_text(
     sections["networks"][name] = shortened(network, "networks", student.network["preset"], SHOWN)
     recipe = sections["recipes"][config.recipe] | {"training": sections["adaptation"], "control": CONTROL}
     sections["recipes"] = {
-        RECIPE: shortened(recipe, "recipes", config.recipe, SHOWN),
-        CONTROL: shortened({"network": name, "training": sections["adaptation"]}, "recipes", CONTROL, SHOWN),
+        ADAPTED: shortened(recipe, "recipes", config.recipe, SHOWN),
+        CONTROL: shortened({"network": name, "training": _of_control(config)}, "recipes", TUNED_CONTROL, SHOWN),
     }
     for k, each in enumerate(sections["continued"]):
-        after = {"start": RECIPE, "training": each.get("training", sections["adaptation"])}
+        after = {"start": ADAPTED, "training": each.get("training", sections["adaptation"])}
         sections["continued"][k] = shortened(each | after, "recipes", each["name"], SHOWN if "training" in each else ())
     teacher, kind = sections["teachers"][TEACHER], "dinov2_names"
     if config.teacher.source_model:
@@ -59,6 +59,13 @@ def project_text(
         sections["networks"] = others["networks"] | optional
         sections["recipes"] = others["recipes"] | sections["recipes"] | (others["with_labels"] if has_oracle else {})
     return as_text(TITLE, sections)
+
+
+def _of_control(config: AdaptConfig) -> dict[str, Any]:
+    """Give the control as many steps after the pretraining as the recolored student and the recipe have together."""
+    assert config.pretraining is not None
+    shared = config.training.model_dump(mode="json", include={"batch": True, "crop": True, "optimizer": {"warmup"}})
+    return shared | {"steps": config.pretraining.training.steps + config.steps}
 
 
 def _baselines(config: AdaptConfig) -> dict[str, Any]:

@@ -26,10 +26,10 @@ from crossfade.config.schema import Continued, Pretraining
 from crossfade.config.students import (
     BUDGETS,
     DETAILED,
-    DETAILED_ON_GPU,
     DISTILLED,
     FROZEN,
     MEMORY_RECIPE,
+    ON_GPU,
     SMALL_NETWORK,
     STUDENTS,
     TUNED,
@@ -76,8 +76,6 @@ SOURCE_FRAMES_PER_TARGET = 25
 """So many frames of the user's source are indexed for each frame that the teacher labels."""
 DISTILLED_SCALE = 2 / 3
 """The sides of the small network's input, as a share of the student's."""
-GPU_FACTOR = 8
-"""A GPU trains the student whose encoder learns for so many times the steps, on batches so many times as large."""
 
 Values = dict[str, Any]
 
@@ -124,13 +122,10 @@ class Given:
         """The student with a detail branch, if it has a source to learn from; otherwise only its head is trained."""
         if not self.start.has_detail or not paths_of(self.source):
             return None
-        if self.start.is_tuned:
-            return STUDENTS[TUNED]
-        if self.start.student is None and self.start.model is not None:  # one whose encoder learns needs that recipe
-            return (
-                DETAILED_ON_GPU if self.start.model.config.frame.arguments.get("trained_blocks") else STUDENTS[DETAILED]
-            )
-        return DETAILED_ON_GPU if self.budget == "gpu" else STUDENTS[DETAILED]
+        name, is_large = TUNED if self.start.is_tuned else DETAILED, self.budget == "gpu"
+        if name == DETAILED and self.start.student is None and self.start.model is not None:
+            is_large = bool(self.start.model.config.frame.arguments.get("trained_blocks"))  # these need that recipe
+        return (ON_GPU if is_large else STUDENTS)[name]
 
     @property
     def mixes_towns(self) -> bool:
@@ -148,7 +143,7 @@ def applying_presets(given: Given) -> list[str]:
         "any_classes": not given.mixes_towns and not is_street,
         "street_with_names": not given.mixes_towns and is_street,
         "frozen_student": start.is_frozen,
-        "tuned_student": given.detail is STUDENTS[TUNED],
+        "tuned_student": given.detail is not None and start.is_tuned,
         "trained_head": start.is_frozen and not start.is_new and given.detail is None,
         "target_alone": start.is_frozen and not has_labels,
         "new_student": start.is_new and not start.is_frozen,
@@ -347,13 +342,7 @@ def _with_detail(config: AdaptConfig, student: Student) -> AdaptConfig:
     recipe = preset("recipes", student.recipe)
     method, training = method_config(recipe["method"]), TrainingConfig(**recipe["training"])
     pretraining = Pretraining(**resolved_network(student.network)["pretraining"])
-    if student is STUDENTS[TUNED] and config.budget == "gpu":
-        training, pretraining = _for_gpu(training), updated(pretraining, training=_for_gpu(pretraining.training))
     return replace(config, recipe=student.recipe, method=method, training=training, pretraining=pretraining)
-
-
-def _for_gpu(training: TrainingConfig) -> TrainingConfig:
-    return updated(training, steps=GPU_FACTOR * training.steps, batch=GPU_FACTOR * training.batch)
 
 
 def _network(given: Given) -> Values:

@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any, Self
 
 from crossfade.adaptation.layout import model_folder
-from crossfade.config.students import DETAILED, FROZEN, LITE, STUDENTS, TUNED, WITH_DETAIL
+from crossfade.config.students import DETAILED, FROZEN, LITE, ON_GPU, STUDENTS, TUNED, WITH_DETAIL
 from crossfade.data.label_space import OWN, VOID, LabelSpace, label_space_names, load_label_space, plain
 from crossfade.data.rest import rest_class
 from crossfade.datasets.given_labels import Places, paths_of
@@ -61,14 +61,14 @@ class Start:
         source: Places,
         added: Sequence[str] = (),
         has_source: bool = False,
-        keeps_default: bool = False,
+        result: Path | None = None,
     ) -> Self:
         """Load the source model, or read the classes if there is none, and say what was understood.
 
         `options` are the arguments of `crossfade.load_model`. Without a model, their `classes` are the classes, or else
         those of the folder `source`, unless they are the default model's. Those that were `added` in lessons follow.
-        If the user `has_source` and names no model, the default student is the one with a detail branch. A result
-        that has started from the default model `keeps_default`, as long as that knows the source's classes.
+        If the user `has_source` and names no model, the default student has a detail branch. An earlier `result` keeps
+        its kind of that student, and the default model as long as that knows the source's classes.
 
         Raises:
             UserError: the model or the classes cannot be read, or an option needs a model.
@@ -77,6 +77,8 @@ class Start:
             raise unknown_name("student", student, STUDENTS)
         if student in WITH_DETAIL and not has_source:
             raise UserError(f"{student} learns its borders from a source: give --source, or choose --student {FROZEN}")
+        keeps_default = result is not None and started_from_default(result)
+        with_source = DETAILED if result is not None and _has_frozen_detail(result) else TUNED
         options = {name: value for name, value in options.items() if value is not None}
         size = (options["size"][0], options["size"][1]) if model is None and "size" in options else None
         if model is None and (listed := _listed_classes(options.get("classes"), source, keeps_default)) is not None:
@@ -87,9 +89,9 @@ class Start:
                 print(f"added in crossfade review --teach: {', '.join(space.added)}")
             alone = "" if has_source and student in (None, *WITH_DETAIL) else ", and no source model"
             print(f"{len(space.classes)} classes{alone}: {', '.join(space.classes)}", flush=True)
-            return cls(space, None, None, student or (DETAILED if has_source else FROZEN), size)
+            return cls(space, None, None, student or (with_source if has_source else FROZEN), size)
         if model is None and student is None and has_source and _has_dinov2():
-            student = DETAILED
+            student = with_source
         if not isinstance(model, Model):
             name, model = model or DEFAULT_MODEL, load_named_model(model or DEFAULT_MODEL, **options)
             print(understood(model, name), flush=True)
@@ -107,7 +109,7 @@ class Start:
     def of_source(cls, listed: ClassList) -> Self:
         """Start as `of` does from a source alone that has these classes, but keep their ids, and download nothing."""
         model = load_named_model(DEFAULT_MODEL) if _are_default(listed) else None
-        return cls(_own_space(listed), model, model, DETAILED)
+        return cls(_own_space(listed), model, model, TUNED)
 
     @property
     def is_sized(self) -> bool:
@@ -160,6 +162,11 @@ def started_from_default(result: Path) -> bool:
     return own is not None and all(own.get(key) == default[key] for key in ("classes", "trained_on"))
 
 
+def _has_frozen_detail(result: Path) -> bool:
+    description = read_note(model_folder(result, "adapted") / DESCRIPTION) or {}
+    return description.get("trained_on", {}).get("recipe") in (STUDENTS[DETAILED].recipe, ON_GPU[DETAILED].recipe)
+
+
 def _is_tuned(model: Model) -> bool:
     detailed, trained = find_detailed(model.network.frame), model.config.frame.arguments.get("trained_blocks")
     return detailed is not None and trained == len(detailed.coarse.encoder.blocks)
@@ -168,7 +175,7 @@ def _is_tuned(model: Model) -> bool:
 def _has_dinov2() -> bool:
     """Download the student's encoder, or say that the default model, which needs no download, takes its place."""
     try:
-        load_named_model(STUDENTS[DETAILED].for_streets)
+        load_named_model(STUDENTS[TUNED].for_streets)
     except DownloadError as error:
         _log.warning("%s is trained in place of the student on DINOv2, because %s", DEFAULT_MODEL, error)
         return False

@@ -35,7 +35,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "--student",
         type=one_of(*STUDENTS),
-        help="dinov2-detail (default with --source), dinov2-tuned, dinov2-small (with --classes) or lite0",
+        help="dinov2-tuned (default with --source), dinov2-detail, dinov2-small (with --classes) or lite0",
     )
     parser.add_argument(
         "--minutes",

@@ -30,7 +30,7 @@ networks:
     trained_blocks: 6
     pretraining:
       training: &gpu_training {steps: 4000, batch: 8, crop: [448, 448], optimizer: {warmup: 150}}
-  dinov2_tuned:        # the network of `dinov2_detail` with an encoder that learns; params.yaml adds `shrink` and the crop
+  dinov2_tuned:        # the network of `dinov2_detail` with an encoder that learns after the pretraining
     kind: detailed_vit
     encoder: vit_small_patch14_dinov2
     trained_blocks: 12
@@ -41,12 +41,17 @@ networks:
         rare_classes: {temperature: 0.1, uniform: 0.5}
         photometric: *source_colors
       training: &tuning
-        steps: 300
+        steps: 240
         batch: 2
         crop: [192, 192]
         keep_aspect: true
         precision: fastest
         optimizer: &rates {name: muon_adamw, lr: 1.0e-3, encoder_multiplier: 0.02, layer_decay: 0.9, head_multiplier: 1.0, detail_multiplier: 10.0, frozen_stride: 0, warmup: 10, clip_norm: 1.0}
+  dinov2_base_tuned:   # the same for a GPU, on which it has not been run
+    preset: dinov2_tuned
+    encoder: vit_base_patch14_dinov2
+    pretraining:
+      training: &gpu_tuning {steps: 4000, batch: 8, optimizer: {warmup: 150}}
   mobilenet:           # the small network that `distilled` trains
     kind: deeplab
     encoder: mobilenetv4_conv_small
@@ -142,19 +147,23 @@ recipes:               # params.yaml adds the `network`
     preset: detail_stcl
     method: {whole_frames: 0.0, self_training: 1.0, alignment: {kind: mmd, spans: [1]}}
     training: *gpu_training
-  tuned_source:        # the control of the next one: as many steps and crops, of the source alone
+  tuned_source:        # the control of the next one: its steps and the recolored student's, on the source alone
     steady: true
     method: {<<: *averaged, new_head: false}
     training:
       <<: *tuning
+      steps: 480
       optimizer: {<<: *rates, head_multiplier: 0.5, detail_multiplier: 4.0}
       seed_offset: 1000
   tuned_mean_teacher:  # `dinov2_tuned` goes on from the best student of the vote, and renews the students' share of it
     preset: tuned_source
-    method: {teacher: {kind: pseudo_labels, name: dinov2}, recolor: 0.5, whole_frames: 0.4}
+    method: {teacher: {kind: pseudo_labels, name: dinov2}, recolor: 0.5, whole_frames: 0.6}
     training:
-      batch: 1         # of each domain
+      steps: 240
       optimizer: {head_schedule: constant}   # the head has much to learn from the whole frames at the end
+  base_mean_teacher:   # the same for `dinov2_base_tuned`
+    preset: tuned_mean_teacher
+    training: *gpu_tuning
   dinov2_memory:       # continues a network on DINOv2: it reads what has changed now and then, and a memory learns the rest
     steady: true
     temporal: {kind: memory, patches: true}

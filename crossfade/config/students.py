@@ -21,7 +21,7 @@ class Student(NamedTuple):
 DETAILED, FROZEN, LITE = "dinov2-detail", "dinov2-small", "lite0"
 TUNED = "dinov2-tuned"
 WITH_DETAIL = DETAILED, TUNED
-"""The students with a detail branch, which need a source. The second one's encoder learns."""
+"""The students with a detail branch, which need a source. The second one is the default, and its encoder learns."""
 STUDENTS = {
     DETAILED: Student("detail_stcl", {"preset": "dinov2_detail"}, "street-dinov2"),
     TUNED: Student("tuned_mean_teacher", {"preset": "dinov2_tuned"}, "street-dinov2"),
@@ -40,14 +40,19 @@ STUDENTS = {
     ),
 }
 """The students by the values of `--student`."""
-DETAILED_ON_GPU = Student("base_detail_stcl", {"preset": "dinov2_base_detail"}, "street-dinov2-base")
-"""What takes the place of the first of them with the budget of a GPU."""
+ON_GPU = {
+    DETAILED: Student("base_detail_stcl", {"preset": "dinov2_base_detail"}, "street-dinov2-base"),
+    TUNED: Student("base_mean_teacher", {"preset": "dinov2_base_tuned"}, "street-dinov2-base"),
+}
+"""What takes their place with the budget of a GPU."""
 BUDGETS = ("laptop", "gpu")
 """The values of `--budget`. The second applies the preset of that name."""
 MEMORY_RECIPE = "dinov2_memory"
 """The preset that adds a memory of key frames to those on DINOv2."""
-CONTROL = "detail_source"
-"""The preset, and the recipe of a new project, that trains the default student on the source alone."""
+ADAPTED, CONTROL = "detail_stcl", "detail_source"
+"""What a new project calls the default recipe and its control. Scripts use these names, whichever presets they have."""
+TUNED_CONTROL = "tuned_source"
+"""The preset that trains the default student on the source alone."""
 DISTILLED, SMALL_NETWORK = "distilled", "small"
 """The names in params.yaml of the recipe and the network that `--distill` adds."""
 SMALL = Student(DISTILLED, {"preset": "mobilenet"}, "street-lite0")

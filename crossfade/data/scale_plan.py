@@ -9,8 +9,10 @@ from numpy.typing import NDArray
 
 from crossfade.data.survival import ENOUGH, InputPlan, Size, survival
 
-THINNEST = 24
-"""The pixels that the encoder should have across the thinnest class: a patch and a half."""
+THINNEST = 32
+"""The pixels that the encoder should have across the thinnest class: two patches."""
+ENLARGED = 1.5
+"""The most that frames are enlarged for that. It adds no detail, but makes the patches finer."""
 SMALLEST = 1 / 3
 """The encoder's fewest pixels, as a share of its most."""
 
@@ -26,7 +28,7 @@ def plan_scale(
     if given:
         return finest
     side, thinnest = math.sqrt(math.prod(largest)), int(widths.argmin())
-    needed, held = THINNEST / (widths[thinnest] * side), math.sqrt(math.prod(shape)) / side
+    needed, held = THINNEST / (widths[thinnest] * side), ENLARGED * math.sqrt(math.prod(shape)) / side
     factor = float(np.clip(min(needed, held), math.sqrt(SMALLEST), 1.0))
     height, width = (16 * max(1, round(factor * each / 16)) for each in largest)
     reason = (

@@ -3,8 +3,8 @@
 import warnings
 from typing import Any
 
-EARLIER = ("self_training", "second_round")
-"""The recipes of `crossfade adapt` in release 0.1.0; the release after it had the first one."""
+EARLIER = ("self_training", "second_round", "detail_stcl", "base_detail_stcl")
+"""The default recipes of `crossfade adapt` in release 0.1.0, and with a source until 0.7.0."""
 
 
 class WithEarlierRecipes(dict[str, Any]):

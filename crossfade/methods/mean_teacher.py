@@ -44,10 +44,10 @@ AUX_WEIGHT = 0.5
 """The weight of the head's own logits, which a memory of key frames learns from."""
 AVERAGED = 1 / 6
 """The share of the steps that the average of the weights spans, so that a longer training needs no other decay."""
-HEAD_ALONE, NEW_STATISTICS = 0.2, 0.5
-"""The shares of the steps in which a new head learns alone, and in which BatchNorm gathers its statistics."""
-STORED_ALONE = 1 / 3
-"""The share of the steps before any renewal. The vote knows more than the student that the training starts from."""
+NEW_STATISTICS = 0.5
+"""The share of the steps in which the BatchNorm layers of a new head gather their statistics."""
+STORED_ALONE = 0.5
+"""The share of the steps on crops before any renewal: the vote knows more than the student that they start from."""
 STORED_FRAMES = 0.75
 """The share of the target's crops that come from frames with stored pseudo-labels, if these are renewed."""
 
@@ -63,7 +63,8 @@ class MeanTeacherConfig(MethodConfig):
             a class or a person's answers.
         whole_frames: The share of the steps, at the end, in which the encoder is frozen at its average, and the rest of
             a `detailed_vit` learns the stored pseudo-labels from the features of whole frames. It needs `keep_aspect`.
-        new_head: Whether the head starts from random weights, whose first gradients would harm the encoder.
+        new_head: Whether the head starts from random weights. Its gradients would then distort the encoder (Kumar et
+            al., ICLR 2022), which therefore stays frozen.
         recolor: The probability that a source frame gets the mean color and the contrast of a target frame.
         paste: The probability that classes of the source are pasted onto a crop of the target.
         geometric, target_geometric: Flip and zoom of each domain. With `keep_aspect`, the zoom comes before the crop.
@@ -79,8 +80,8 @@ class MeanTeacherConfig(MethodConfig):
     new_head: bool = False
     recolor: float = Field(default=0.0, ge=0.0, le=1.0)
     paste: float = Field(default=0.5, ge=0.0, le=1.0)
-    geometric: GeometricConfig = GeometricConfig(scale=(0.55, 1.8))
-    target_geometric: GeometricConfig = GeometricConfig(scale=(0.7, 1.4))
+    geometric: GeometricConfig = GeometricConfig(scale=(0.5, 1.5))
+    target_geometric: GeometricConfig = GeometricConfig(scale=(0.6, 1.25))
     photometric: PhotometricConfig = PhotometricConfig()
     class_balance: float = Field(default=0.25, ge=0.0, le=1.0)
     rare_classes: RareClassConfig | None = None
@@ -132,10 +133,9 @@ class MeanTeacher(Method):
     def step(self, step: int, total: int, source: Clip | None, target: Clip | None, draw: bool = False) -> StepOutput:
         """Compute one loss for the crops of both domains."""
         assert source is not None
-        p, progress = self.config, step / total if self.config.new_head else 1.0
-        self._decay = math.exp(-1 / (AVERAGED * total))
+        p, self._decay = self.config, math.exp(-1 / (AVERAGED * total))
         self.network.train()
-        for layer in batch_norms(self.network) if progress >= NEW_STATISTICS else ():
+        for layer in () if p.new_head and step < NEW_STATISTICS * total else batch_norms(self.network):
             layer.eval()  # so that the weights settle on the statistics that are deployed, not on those of two crops
         if p.whole_frames and target is not None and not target.uncropped:
             raise UserError("whole_frames needs keep_aspect: true in the training: set that, or set whole_frames to 0")
@@ -148,13 +148,13 @@ class MeanTeacher(Method):
         crops = [zoomed_crops(source, p.geometric)]
         if target is not None and p.teacher is not None and step < first_whole:
             labeled = zoomed_crops(target, p.target_geometric)
-            if step >= STORED_ALONE * total:
+            if step >= STORED_ALONE * first_whole:
                 labeled = self._renewed(labeled)
             crops.append(self._pasted(zoomed_crops(source, p.geometric), labeled))
         batch = photometric(collate(crops), p.photometric)
 
         weights = self.true_weight(batch.labels_now)
-        with self._encoder_frozen(progress < HEAD_ALONE or step >= first_whole):
+        with self._encoder_frozen(p.new_head or step >= first_whole):
             _, terms = supervised_terms(self.network, batch, "crops", AUX_WEIGHT, weights, dice_weight=1.0)
         if target is not None and step >= first_whole:
             terms |= self._whole_frame_terms(target)

@@ -56,7 +56,7 @@ def step_bytes(model: VideoNetworkConfig, config: MethodConfig, training: Traini
     if not training.steps or training.batch * math.prod(size) < MIN_TRACED_PIXELS:
         return 0
     held, saved = 0, _SavedTensors()
-    config = config.model_copy(update={"feature_distance": None})  # which would download an encoder
+    config = config.model_copy(update={"feature_distance": None, "whole_frames": 0.0})  # they need real encoders
     with _as_far_as_possible(f"a step of {config.name}"):
         network = _without_weights(model, len(pair.space.classes))
         method = build_method(config, network, pair.space.classes).to("meta")

@@ -109,10 +109,6 @@ class Run:
         before, start = read_run(pretrained), load_model(pretrained, pair.label_space)
         training = TrainingConfig(**before["parameters"]["pretraining"]["training"])
         training = training.model_copy(update={"seed_offset": training.seed_offset + 1})  # for other crops
-        initial: Model | None = start
-        if own.anew:
-            named = before.get("pretrained", {}).get("start")
-            initial = None if named is None else _starting_model(pair, named, start.config, before["seed"])
         parameters = {
             "method": options_of(own.method),
             "training": options_of(training),
@@ -129,7 +125,7 @@ class Run:
             method=own.method,
             training=training,
             parameters=parameters,
-            start=initial,
+            start=start,
             pretrained={"mlflow_run": before.get("mlflow_run"), "weights": start.description["weights"]},
             initial_weights=start.description.get("trained_on", {}).get("initial_weights", UNKNOWN),
             train_labels=config.train_labels,

@@ -22,12 +22,10 @@ class CandidateTraining(NamedTuple):
     Attributes:
         method: the options of the training method.
         labeled: what that method gets as its source.
-        anew: whether it starts where the pretraining did, and not from the source model.
     """
 
     method: MethodConfig
     labeled: Domain | WithFewLabels
-    anew: bool = False
 
 
 class Candidate(ABC):

@@ -83,7 +83,7 @@ class RestyledModel(Candidate):
 
 @final
 class RecoloredModel(Candidate):
-    """A student that repeats the pretraining, with the target's mean colors and contrast from the first step on."""
+    """The source model, whose encoder now learns too, from a source with the target's mean colors and contrast."""
 
     title = "the recolored student"
 
@@ -91,8 +91,8 @@ class RecoloredModel(Candidate):
     def training(cls, pretraining: MethodConfig, data: TeacherData, seed: int) -> CandidateTraining:
         """See Candidate."""
         assert data.source is not None
-        method = _with_options(MeanTeacherConfig, pretraining, new_head=True, recolor=0.5)
-        return CandidateTraining(method, _with_few_labels(data.source, data), anew=True)
+        method = _with_options(MeanTeacherConfig, pretraining, new_head=False, recolor=0.5)
+        return CandidateTraining(method, _with_few_labels(data.source, data))
 
     def predict(self, domain: Domain, place: Place, taught: Tensor) -> Tensor:
         """See Candidate."""

@@ -44,11 +44,18 @@ class Student:
         detailed, device = find_detailed(model), coarse.mean.device
         assert detailed is not None
         _, frame = frame_to_tensor(own.image(*place), own.size)
-        features = self.features.of_frame(reduced(frame, detailed.shrink)).to(device).float()
-        head = coarse.decode({coarse.stride: features}).logits
-        if hints is not None:
-            told = F.normalize(F.adaptive_avg_pool2d(hints[None], (head.shape[2], head.shape[3])), 1).log().to(device)
-            # The branch reads the classes that it was built for.
-            head = model.split(told, head) if isinstance(model, MergedClasses) else told
+        small = reduced(frame, detailed.shrink)
+        head = self._head(small) if hints is None else self._in_place_of_head(small, hints)
         logits: Tensor = detailed.detail(frame.to(device), head)[0]
         return (model.merge(logits) if isinstance(model, MergedClasses) else logits)[0].cpu().softmax(0)
+
+    def _head(self, frame: Tensor) -> Tensor:
+        coarse = self.features.model
+        return coarse.decode({coarse.stride: self.features.of_frame(frame).to(coarse.mean.device).float()}).logits
+
+    def _in_place_of_head(self, frame: Tensor, hints: Tensor) -> Tensor:
+        """Turn hints into logits like the head's. The encoder runs only to split classes that the model merges."""
+        model, (_, rows, columns) = self.network.frame, self.features.shape(frame.shape[2:])
+        told = F.normalize(F.adaptive_avg_pool2d(hints[None], (2 * rows, 2 * columns)), 1).log()
+        told = told.to(self.features.model.mean.device)
+        return model.split(told, self._head(frame)) if isinstance(model, MergedClasses) else told

@@ -93,7 +93,7 @@ def truth():
 
 
 @pytest.mark.usefixtures("truth")
-@pytest.mark.parametrize("student", [(), ("--student", "dinov2-tuned")])
+@pytest.mark.parametrize("student", [(), ("--student", "dinov2-detail")])
 def test_the_small_model_learns_from_the_source_and_a_labeled_frame_too(monkeypatch, student):
     write_source(Path("sim"), (72, 96))
     Path("sim/classes.txt").write_text("background\nwire\n")

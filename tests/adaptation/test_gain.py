@@ -155,6 +155,6 @@ def test_the_default_recipe_beats_its_control_across_a_domain_gap(tmp_path):
         return 100 * matrix.miou()
 
     at_home, before, after = score(control, False), score(control, True), score(adapted, True)
-    assert adapted.description["trained_on"]["recipe"] == "detail_stcl"
+    assert adapted.description["trained_on"]["recipe"] == "tuned_mean_teacher"
     assert at_home > before + 10  # the control has learned the source, and fails because of the gap
-    assert after > before + 3  # three seeds gain 4.5 to 6.6 points
+    assert after > before + 3

@@ -36,7 +36,7 @@ from tasks.warm import warm_python
 
 pytestmark = pytest.mark.slow
 
-SHAPE = (72, 96)
+SHAPE, RECIPE = (72, 96), "tuned_mean_teacher"
 ADAPT = ["adapt", "footage", "--source", "sim", "--out", "result", "--device", "cpu", "--workers", "1"]
 INIT = ["init", "mine", "--source", "sim", "--target", "footage"]
 
@@ -109,8 +109,9 @@ def test_the_plans_are_equal(kind, classes, words, lean, monkeypatch):
     assert main([*INIT, *words.split(), *["--lean"] * lean]) == 0
     project, result = read_params(Path("mine/params.yaml")), plan_of_adapt(monkeypatch, *words.split())
     assert whole(project, "detail_stcl") == whole(result, result.recipe_names[0])
-    on_new_crops = project.training_of("detail_stcl").model_copy(update={"seed_offset": 1000})
-    assert project.training_of(project.recipes["detail_stcl"].control) == on_new_crops
+    adapted, control = map(project.training_of, ("detail_stcl", project.recipes["detail_stcl"].control))
+    assert control.steps == result.pretraining.training.steps + adapted.steps
+    assert (control.batch, control.crop, control.seed_offset) == (adapted.batch, adapted.crop, 1000)
     assert ([*project.recipes] == ["detail_stcl", "detail_source"]) == (len(project.networks) == 1) == lean
 
 
@@ -125,7 +126,7 @@ def test_labels_for_scores_and_splits_change_only_the_targets_frames(kind, monke
     write_png(Path(f"scored/{name}.png"), draw_lines(0, SHAPE)[1])
     assert main([*INIT, "--target-labels", "scored", "--lean"]) == 0
     plans = read_params(Path("mine/params.yaml")), plan_of_adapt(monkeypatch)
-    project, result = (whole(each, "detail_stcl") for each in plans)
+    project, result = (whole(each, each.recipe_names[0]) for each in plans)
     assert [key for key in project if project[key] != result[key]] == ["target"]
 
 
@@ -137,7 +138,7 @@ def test_the_street_model_helps_both_teachers_if_the_source_has_its_classes(monk
     assert main(INIT) == 0
     project, result = read_params(Path("mine/params.yaml")), plan_of_adapt(monkeypatch)
     teacher = result.teachers["dinov2"].model_copy(update={"source_model": "street-lite0"})  # a result has a copy
-    assert training(project, "detail_stcl") == training(result, "detail_stcl") | {"teachers": {"dinov2": teacher}}
+    assert training(project, "detail_stcl") == training(result, RECIPE) | {"teachers": {"dinov2": teacher}}
 
 
 @pytest.mark.parametrize(
@@ -170,9 +171,9 @@ def test_the_clone_has_the_plan_for_its_classes_and_its_size():
     clone = check_params(experiment_text("street_dinov2"))
     pair = clone.pairs["street"]
     Path("sim/classes.txt").write_text("\n".join(pair.space.classes))
-    start = Start(pair.space, None, None, "dinov2-detail", pair.size)
+    start = Start(pair.space, None, None, "dinov2-tuned", pair.size)
     config = resolve(Given(["a.mp4"], start, pair.size, source="sim", source_labels=[np.zeros(pair.size, np.uint8)]))
-    assert training(clone, "detail_stcl") == training(write_params(Path(), config, 0), "detail_stcl")
+    assert training(clone, "detail_stcl") == training(write_params(Path(), config, 0), RECIPE)
     assert check_params(experiment_text("street")).recipes.items() <= clone.recipes.items()
 
 

@@ -13,24 +13,31 @@ from helpers.toy_lines import CLASSES, draw_lines, write_pan, write_source
 
 import crossfade as cf
 from crossfade.adaptation import start
+from crossfade.adaptation.layout import ResultWorkspace
 from crossfade.adaptation.report import Findings, Report
 from crossfade.adaptation.result import open_review, take_review
 from crossfade.adaptation.teaching import has_learned, open_lesson
 from crossfade.adaptation.write import as_pretrained
 from crossfade.cli.main import main
+from crossfade.config.schema import read_params
 from crossfade.data.dataset import Domain, frame_to_tensor
 from crossfade.data.label_space import OWN
 from crossfade.data.manifest import Manifest
-from crossfade.data.transforms import geometric
+from crossfade.data.transforms import zoomed_crop
 from crossfade.data.video.reader import open_frames
 from crossfade.errors import DownloadError
 from crossfade.evaluation.config import EvaluationConfig
+from crossfade.frozen.encoder import frozen_vit
+from crossfade.frozen.features import FeatureCache
 from crossfade.inference.together import last_labels, segment_places
-from crossfade.io.files import write_png
+from crossfade.io.files import read_json, write_json, write_png
 from crossfade.labels.classes.class_list import typed_classes
+from crossfade.models.checkpoint_io import published_tensors, save_model
 from crossfade.models.frame.frozen_vit import FrozenViT
 from crossfade.models.starting_weights import with_classes
 from crossfade.models.weight_files import module_hash
+from crossfade.pipeline.domain_pair import indexed_pair
+from crossfade.pipeline.run import Run
 from crossfade.review.predictions import PREDICTIONS, Predictions
 from crossfade.teachers.answers.file import Answer, write_answers
 from crossfade.teachers.overview import Understood
@@ -78,7 +85,7 @@ def test_the_size_follows_the_source_and_nothing_is_done_twice(place, capsys):
     assert "frames are read at 160 by 120 pixels, because the source's labels show thin" in capsys.readouterr().out
     model, settings = cf.load_model("adapted"), yaml.safe_load(Path("adapted/settings.yaml").read_text())
     assert (model.config.frame.kind, model.size, model.network.frame.shrink) == ("detailed_vit", (120, 160), 2.5)
-    assert (settings["recipe"], settings["pretraining"]["training"]["steps"]) == ("detail_stcl", 3)
+    assert (settings["recipe"], settings["pretraining"]["training"]["steps"]) == ("tuned_mean_teacher", 3)
     assert cf.load_model("adapted/models/teacher").size == (48, 64)
 
 
@@ -124,10 +131,10 @@ def test_a_sign_of_harm_keeps_the_source_model_unless_frames_are_labeled(place, 
     assert weights("adapted") == weights("adapted/models/adapted")
 
 
-@pytest.mark.parametrize(("shift", "passes"), [(0.0, 1), (0.1, 2)])
-def test_both_models_share_a_pass_if_their_encoders_are_the_same(place, monkeypatch, shift, passes):
-    models = [cf.load_model(f"adapted/models/{which}").without_memory() for which in ("source", "adapted")]
-    [*bolder(models[1]).network.frame.coarse.encoder.parameters()][-1].data += shift
+@pytest.mark.parametrize(("other", "passes"), [("source", 1), ("adapted", 2)])
+def test_both_models_share_a_pass_if_their_encoders_are_the_same(place, monkeypatch, other, passes):
+    models = [cf.load_model(f"adapted/models/{which}").without_memory() for which in ("source", other)]
+    bolder(models[1])
     clips, space = Manifest.load(Path("adapted/.work/footage")), typed_classes(CLASSES).label_space(OWN)
     domain, calls, encode = Domain(clips, None, space, models[0].size, ("val",)), [], FrozenViT.encode
     alone = [last_labels(model, [domain.image(domain.videos[0], 1)], "cpu") for model in models]
@@ -176,7 +183,7 @@ def test_answers_reach_the_student_without_another_pretraining(place, monkeypatc
     assert has_learned(Path("adapted"), open_lesson(Path("adapted"), "cpu"))
 
 
-@pytest.mark.parametrize(("source", "recipe"), [((), "detail_stcl"), (("--source", "none"), "dinov2_head")])
+@pytest.mark.parametrize(("source", "recipe"), [((), "tuned_mean_teacher"), (("--source", "none"), "dinov2_head")])
 def test_it_is_adapted_further_with_its_size_and_its_branch(place, source, recipe):
     assert adapt(place, "--model", "adapted", "--force", *source, out="further") == 0
     model = cf.load_model("further")
@@ -219,8 +226,56 @@ def test_without_a_connection_the_street_model_takes_its_place(monkeypatch, capl
     ("words", "flips"), [(["left wire"], {0.0}), (["wire", "--no-flip"], {0.0}), (["left wire", "--flip"], {0.5})]
 )
 def test_no_training_flips_classes_that_have_a_side(place, monkeypatch, capsys, words, flips):
-    drawn, draw = set(), geometric.draw_placement
-    monkeypatch.setattr(geometric, "draw_placement", lambda clip, config: drawn.add(config.flip) or draw(clip, config))
+    drawn, draw = set(), zoomed_crop.draw_placement
+    monkeypatch.setattr(
+        zoomed_crop, "draw_placement", lambda clip, config: drawn.add(config.flip) or draw(clip, config)
+    )
     assert adapt(place, "--classes", "background", *words, out="sided") == 0
     assert drawn == flips
     assert ("left wire, so no frame is flipped" in capsys.readouterr().out) == (len(words) == 1)
+
+
+def coarse(step):
+    return frozen_vit(cf.load_model(f"adapted/{step}").network)
+
+
+def test_the_candidate_and_the_adaptation_change_the_encoder_and_the_memory_does_not(place):
+    steps = ".work/pretrained", ".work/candidates/recolored", ".work/student", ""
+    *hashes, delivered = (module_hash(coarse(step).encoder) for step in steps)
+    assert len({*hashes}) == 3
+    assert delivered == hashes[-1]
+    assert cf.load_model("adapted").network.memory is not None
+
+
+def test_no_cache_serves_the_features_of_the_earlier_encoder(place):
+    image = draw_lines(0, SHAPE)[0]
+    before, after = (FeatureCache(coarse(step), Path("cache")).of(image) for step in ("models/source", ""))
+    assert not torch.equal(before, after)
+
+
+@pytest.mark.parametrize("blocks", [0, 6])
+def test_a_logged_model_leaves_out_only_an_encoder_that_is_frozen(place, blocks):
+    model, space = cf.load_model("adapted"), read_params(Path("adapted/.work/params.yaml")).pairs["own"].space
+    frame = model.config.frame.model_copy(update={"pretrained": True, "trained_blocks": blocks})
+    save_model(Path("saved"), model.network, model.config.model_copy(update={"frame": frame}), space, model.size)
+    assert bool(published_tensors(Path("saved"))) == (blocks == 0)
+
+
+@pytest.mark.parametrize(("best", "step"), [("source_model", "pretrained"), ("recolored", "candidates/recolored")])
+def test_the_vote_gives_the_start_and_the_anchor(place, best, step):
+    work = ResultWorkspace("adapted/.work")
+    file, params = work.root / "labels/labels.json", read_params(work.root / "params.yaml")
+    write_json(file, read_json(file) | {"best_student": best, "teacher_share": 0.125})
+    run = Run.adaptation(indexed_pair(work, params, "own"), params, "tuned_mean_teacher", 0)
+    assert module_hash(run.start.network) == module_hash(cf.load_model(work.root / step).network)
+    assert run.method.anchor == 0.125
+
+
+@pytest.mark.slow
+def test_a_result_keeps_its_frozen_student_even_if_nobody_has_named_it(place):
+    assert adapt(place, "--classes", *CLASSES, "--student", "dinov2-detail", "--force", out="frozen") == 0
+    before = weights("frozen")
+    assert adapt(place, "--classes", *CLASSES, "--force", out="frozen") == 0
+    assert weights("frozen") == before
+    assert adapt(place, "--model", "frozen", "--force", out="further") == 0
+    assert cf.load_model("further").description["trained_on"]["recipe"] == "detail_stcl"

@@ -19,7 +19,7 @@ def test_the_width_of_a_square_is_its_side():
 
 
 @pytest.mark.parametrize(
-    ("side", "shape", "size"), [(200, LARGEST, (272, 368)), (30, LARGEST, (384, 512)), (30, (240, 320), (272, 368))]
+    ("side", "shape", "size"), [(200, LARGEST, (272, 368)), (40, LARGEST, (384, 512)), (40, (192, 256), (288, 384))]
 )
 def test_the_encoder_reads_what_things_need_and_frames_hold(side, shape, size):
     plan = plan_scale(labels(side, side), CLASSES, shape, LARGEST, None)
@@ -29,7 +29,7 @@ def test_the_encoder_reads_what_things_need_and_frames_hold(side, shape, size):
 
 
 def test_the_detail_branch_keeps_its_pixels_for_a_line():
-    plan = plan_scale(labels(300, 2), CLASSES, (240, 320), LARGEST, None)
+    plan = plan_scale(labels(300, 2), CLASSES, (180, 240), LARGEST, None)
     assert (plan.size, plan.shrink) == (LARGEST, 1.75)
 
 

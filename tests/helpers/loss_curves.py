@@ -11,6 +11,7 @@ from pathlib import Path
 from unittest.mock import patch
 
 import torch
+import yaml
 from helpers.toy_network import TOY, ToyFrame, decide, toy_clip
 from helpers.versioned_results import stored
 
@@ -35,6 +36,16 @@ SURE = 6.0
 """The spread of the logits that a toy network starts with."""
 STREET = parse(experiment_text("street"))["recipes"]
 EXPERIMENTS = ["street", *(name for name in experiment_names() if parse(experiment_text(name))["recipes"] != STREET)]
+
+
+def params_of(experiment: str) -> Params:
+    """An experiment; that of the default recipe has both students' presets, under their own names."""
+    raw = parse(experiment_text(experiment))
+    if experiment == "street_dinov2":
+        names = ("detail_stcl", "detail_source", "tuned_mean_teacher", "tuned_source")
+        for name in names:
+            raw["recipes"][name] = {"preset": name, "network": "dinov2_small", "training": {"crop": [144, 192]}}
+    return check_params(yaml.safe_dump(raw, sort_keys=False))
 
 
 def trained_recipes(params: Params) -> dict[str, str]:
@@ -98,7 +109,7 @@ def train(
     toy, size = (toy_with_detail, (32, 48)) if has_whole_frames else (toy_of, size)
     torch.manual_seed(0)
     method = build_method(config, toy(temporal, len(classes)), classes)
-    if config.other_teacher:
+    if config.other_teacher and config.name != "mean_teacher":
         method.set_teacher(VideoNetwork(ToyFrame(len(classes)), NoMemory()))
     source, target = method.source_needs, method.target_needs
     if config.has_pseudo_labels:
@@ -136,7 +147,7 @@ def main() -> None:
     before = json.loads(FILE.read_text("utf-8")) if FILE.exists() else {}
     curves = {}
     for experiment in EXPERIMENTS:
-        params = check_params(experiment_text(experiment))
+        params = params_of(experiment)
         curves[experiment] = {name: train(*setting(params, each))[0] for name, each in trained_recipes(params).items()}
     changes = sorted(_changes(before, curves), reverse=True)
     if changes and changes[0][0] > TOLERANCE and f"TRAINING {TRAINING}" in stored():

@@ -107,10 +107,10 @@ def test_the_control_never_sees_the_target():
     assert built(**options).target_needs is None
 
 
-@pytest.mark.parametrize(("step", "learns"), [(1, False), (2, True)])
-def test_a_new_head_learns_alone_at_first(step, learns):
-    method = built(new_head=True)
-    sum(method.step(step, 10, clip(), None).terms.values()).backward()
+@pytest.mark.parametrize("learns", [False, True])
+def test_a_new_head_learns_alone(learns):
+    method = built(new_head=not learns)
+    sum(method.step(9, 10, clip(), None).terms.values()).backward()
     weights = method.network.frame.coarse.encoder.blocks[0].attn.qkv.weight
     assert (weights.requires_grad, weights.grad is not None) == (True, learns)
 

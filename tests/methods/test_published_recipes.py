@@ -4,12 +4,10 @@ import json
 
 import pytest
 import torch
-from helpers.loss_curves import EXPERIMENTS, FILE, STREET, TOLERANCE, setting, train, trained_recipes
+from helpers.loss_curves import EXPERIMENTS, FILE, STREET, TOLERANCE, params_of, setting, train, trained_recipes
 from helpers.toy_network import CLASSES, ToyFrame, toy_clip, toy_video
 
-from crossfade.config.experiments import experiment_text
 from crossfade.config.presets import preset
-from crossfade.config.schema import check_params
 from crossfade.data.clip import ClipNeeds
 from crossfade.data.transforms.photometric import CAFFE_MEAN_RGB, NO_PHOTOMETRIC, wrapped
 from crossfade.methods import build_method, method_config
@@ -103,7 +101,7 @@ def trained():
 @pytest.mark.parametrize("experiment", EXPERIMENTS)
 def test_every_recipe_has_the_losses_that_it_had(experiment, trained):
     """The same bits on one machine, and nearly the same on any other; an intended change takes a raised `TRAINING`."""
-    params, known = check_params(experiment_text(experiment)), json.loads(FILE.read_text("utf-8"))[experiment]
+    params, known = params_of(experiment), json.loads(FILE.read_text("utf-8"))[experiment]
     recipes = trained_recipes(params)
     assert known.keys() == recipes.keys(), "recipes have changed: type make golden"
     for curve, expected in known.items():
@@ -127,8 +125,8 @@ def test_every_recipe_has_the_losses_that_it_had(experiment, trained):
             assert terms == expected_terms | beside, recipe
 
 
-def test_the_curve_named_detail_stcl_is_that_of_the_default_recipe(trained):
-    curves, params = json.loads(FILE.read_text("utf-8")), check_params(experiment_text("street_dinov2"))
+def test_the_curve_named_detail_stcl_is_that_of_its_preset(trained):
+    curves, params = json.loads(FILE.read_text("utf-8")), params_of("street_dinov2")
     assert [experiment for experiment, known in curves.items() if "detail_stcl" in known] == ["street_dinov2"]
     assert params.recipe("detail_stcl").method == method_config(preset("recipes", "detail_stcl")["method"])
     assert trained(*setting(params, "detail_stcl"))[1] == {"target_fused", "whole_frames"}

@@ -38,15 +38,18 @@ networks:
     output_stride: 32
     skips: [16, 8, 4]
     channels: 96
-  dinov2_small:        # a head on a frozen DINOv2, and a branch on the pixels
-    preset: dinov2_detail
+  dinov2_small:        # DINOv2 with a head, and a branch on the pixels
+    preset: dinov2_tuned
     start: street-dinov2
     shrink: 1.0
     pretraining: {training: {crop: [144, 192]}}
     optional: true     # if it cannot be downloaded, its recipes are left out
 
 teachers:              # they write pseudo-labels for the target before a recipe is trained
-  dinov2: {preset: dinov2_names, propagate: 0}
+  dinov2:
+    preset: dinov2_names
+    propagate: 0
+    vote: {candidates: [teacher, refined_teacher, source_model, recolored], dispute: 1.0}
 
 pretraining:           # trains the source model on the augmented source; the report lists it as source_only
   method: {name: supervised, domain: source}
@@ -83,7 +86,7 @@ recipes:
   oracle:
     network: lite0
     method: {name: supervised, domain: target}
-  detail_stcl: {preset: detail_stcl, network: dinov2_small, training: {crop: [144, 192]}, control: detail_source}   # the default recipe
-  detail_source: {preset: detail_source, network: dinov2_small, training: {crop: [144, 192]}}
+  detail_stcl: {preset: tuned_mean_teacher, network: dinov2_small, training: {crop: [144, 192]}, control: detail_source}   # the default recipe
+  detail_source: {preset: tuned_source, network: dinov2_small, training: {crop: [144, 192]}}
 
 continued: []          # recipes that start from another recipe's model; they also have the keys `name` and `start`
