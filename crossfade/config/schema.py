@@ -27,7 +27,7 @@ from crossfade.config.load import parse, read_text
 from crossfade.config.paths import FILE as PATHS
 from crossfade.config.paths import NO_SOURCE as NO_SOURCE
 from crossfade.config.paths import Paths, read_paths, with_path
-from crossfade.config.presets import merged, with_presets
+from crossfade.config.presets import merged
 from crossfade.config.published import read_published
 from crossfade.config.students import CONTROL
 from crossfade.data.flips import sided_classes
@@ -36,6 +36,7 @@ from crossfade.datasets import DATASETS, check_places, data_set_spec
 from crossfade.errors import UserError, error_context, unknown_key, unknown_name
 from crossfade.evaluation.config import EvaluationConfig
 from crossfade.labels.classes.class_list import ClassList, find_label_space
+from crossfade.legacy.method_keys import with_fitting_methods
 from crossfade.legacy.renamed import present_params
 from crossfade.methods import METHODS, MethodConfig, reads_too_much, trains_no_key_frames
 from crossfade.methods.frozen_head import FrozenHeadConfig
@@ -377,7 +378,7 @@ def check_params(text: str, paths: Paths | None = None, root: Path = Path()) -> 
     if not isinstance(raw, dict):
         raise UserError(f"{FILE} has no sections: it needs {', '.join(Params.model_fields)}")
     with error_context(str(FILE)):
-        raw = with_presets(raw)
+        raw = with_fitting_methods(raw)
     raw = present_params(raw)
     with error_context(str(FILE)):
         import_extensions(raw, root)

@@ -69,6 +69,7 @@ class MeanTeacherConfig(MethodConfig):
         paste: The probability that classes of the source are pasted onto a crop of the target.
         geometric, target_geometric: Flip and zoom of each domain. With `keep_aspect`, the zoom comes before the crop.
         photometric: Color augmentation, which the averaged network does not see.
+        dice_weight: The weight of the Dice loss beside the cross-entropy.
         class_balance: Exponent of the inverse class frequency in the source that weights the pixels.
         rare_classes: Rare-class sampling of the source's frames; null: every frame once per epoch.
     """
@@ -83,6 +84,7 @@ class MeanTeacherConfig(MethodConfig):
     geometric: GeometricConfig = GeometricConfig(scale=(0.5, 1.5))
     target_geometric: GeometricConfig = GeometricConfig(scale=(0.6, 1.25))
     photometric: PhotometricConfig = PhotometricConfig()
+    dice_weight: float = Field(default=1.0, ge=0.0)
     class_balance: float = Field(default=0.25, ge=0.0, le=1.0)
     rare_classes: RareClassConfig | None = None
 
@@ -155,7 +157,7 @@ class MeanTeacher(Method):
 
         weights = self.true_weight(batch.labels_now)
         with self._encoder_frozen(p.new_head or step >= first_whole):
-            _, terms = supervised_terms(self.network, batch, "crops", AUX_WEIGHT, weights, dice_weight=1.0)
+            _, terms = supervised_terms(self.network, batch, "crops", AUX_WEIGHT, weights, dice_weight=p.dice_weight)
         if target is not None and step >= first_whole:
             terms |= self._whole_frame_terms(target)
         return StepOutput(terms)
@@ -169,7 +171,7 @@ class MeanTeacher(Method):
         assert output.aux is not None
         return {
             "whole_frames": cross_entropy(output.logits, labels) + AUX_WEIGHT * cross_entropy(output.aux, labels),
-            "whole_frames_dice": dice_loss(output.logits, labels),
+            "whole_frames_dice": self.config.dice_weight * dice_loss(output.logits, labels),
             "patches": batch_loss(self.network.frame, patches)[0],
         }
 
