@@ -3,57 +3,44 @@
 1. the recipe of the experiment `footage`,
 2. the presets that apply, from the section `adapt` of config/presets.yaml,
 3. what is computed from the model, the frames and the user's options.
+
+A student that learns from the user's source takes only its footage and its teacher from these layers. Its trainings and
+its sizes are planned in `crossfade.adaptation.source_plan`.
 """
 
 import copy
 import math
-from collections.abc import Collection, Mapping, Sequence
-from dataclasses import dataclass, replace
+from collections.abc import Mapping
+from dataclasses import replace
 from functools import reduce
-from pathlib import Path
 from typing import Any
 
-import numpy as np
-from numpy.typing import NDArray
 from torch import nn
 
 from crossfade.adaptation.config import AdaptConfig, updated
+from crossfade.adaptation.given import DEFAULT_MINUTES as DEFAULT_MINUTES
+from crossfade.adaptation.given import Given as Given
 from crossfade.adaptation.params import START
-from crossfade.adaptation.start import Start, is_default_model
+from crossfade.adaptation.source_plan import fitted_to_source, two_trainings
+from crossfade.adaptation.start import is_default_model
 from crossfade.config.paths import NO_SOURCE as NO_SOURCE
 from crossfade.config.presets import KEY, merged, preset, read_presets, resolved_network
-from crossfade.config.schema import Continued, Pretraining
-from crossfade.config.students import (
-    BUDGETS,
-    DETAILED,
-    DISTILLED,
-    FROZEN,
-    MEMORY_RECIPE,
-    ON_GPU,
-    SMALL_NETWORK,
-    STUDENTS,
-    TUNED,
-    Student,
-)
+from crossfade.config.schema import Continued
+from crossfade.config.students import DISTILLED, FROZEN, MEMORY_RECIPE, SMALL_NETWORK, STUDENTS
 from crossfade.data.dataset import fitted_size, rows_to_store, shrinking_note
-from crossfade.data.scale_plan import plan_scale
-from crossfade.data.survival import InputPlan
-from crossfade.data.video.source import FrameSource
 from crossfade.datasets.folder.config import OwnFolderConfig
-from crossfade.datasets.footage.config import FootageConfig, FootageLabels
-from crossfade.datasets.given_labels import Places, paths_of
+from crossfade.datasets.footage.config import FootageConfig
+from crossfade.datasets.given_labels import paths_of
 from crossfade.datasets.source_folder import source_config
 from crossfade.datasets.street.dataset import StreetConfig
 from crossfade.datasets.street.towns import street_classes
 from crossfade.errors import UserError, error_context
 from crossfade.frozen.encoder import ENCODERS
-from crossfade.methods import method_config
 from crossfade.methods.frozen_head import USEFUL_STEPS, FrozenHeadConfig
 from crossfade.methods.memory import TrainMemoryConfig
 from crossfade.methods.stcl import STCLConfig
 from crossfade.models.checkpoint_io import Model
 from crossfade.models.frame.base import FrameModel
-from crossfade.models.frame.detailed_vit import find_detailed
 from crossfade.models.frame.frozen_vit import FrozenViT
 from crossfade.models.frame.third_party import OwnModel
 from crossfade.models.temporal.schedule import KeyFrames
@@ -63,8 +50,6 @@ from crossfade.teachers.foundation_options import FoundationOptions
 from crossfade.teachers.model import ModelOptions
 from crossfade.training.config import TrainingConfig
 
-DEFAULT_MINUTES = 3.0
-"""Minutes for which the recipe's number of steps is meant; in more of them, a training has more steps."""
 LONG_STEPS = 1200
 """The steps from which the preset `long` applies."""
 MAX_CROP_PIXELS = 384 * 768
@@ -78,59 +63,6 @@ DISTILLED_SCALE = 2 / 3
 """The sides of the small network's input, as a share of the student's."""
 
 Values = dict[str, Any]
-
-
-@dataclass(frozen=True)
-class Given:
-    """What decides the settings. The attributes that are not listed are the arguments of `adapt_footage`.
-
-    Attributes:
-        shape: (H, W) of the frames.
-        other_shapes: those of any further frames, such as upright photos among wide ones.
-        labels, batches: `train_labels` and `batches` of `FootageConfig`.
-        table: the label mapping of the source.
-        copies: the folder into which a teacher of another library is converted.
-        source_labels: some labels of the source as (H, W) class ids, which choose the size for a detail branch.
-        opened: the videos, whose lengths limit the steps of a distillation.
-    """
-
-    videos: Sequence[str]
-    start: Start
-    shape: tuple[int, int]
-    budget: str = BUDGETS[0]
-    source: Places = None
-    labels: FootageLabels | None = None
-    table: str | None = None
-    teacher: str | TeacherOptions | None = None
-    minutes: float = DEFAULT_MINUTES
-    steps: int | None = None
-    batches: tuple[int, ...] = ()
-    copies: Path = Path()
-    other_shapes: Collection[tuple[int, int]] = ()
-    flip: bool | None = None
-    source_labels: Sequence[NDArray[np.uint8]] = ()
-    distill: bool = False
-    opened: Sequence[FrameSource] = ()
-
-    @property
-    def fine_tuned(self) -> Model | None:
-        """The source model, if STCL trains a copy of it."""
-        return self.start.given if self.start.student is None and not self.start.is_frozen else None
-
-    @property
-    def detail(self) -> Student | None:
-        """The student with a detail branch, if it has a source to learn from; otherwise only its head is trained."""
-        if not self.start.has_detail or not paths_of(self.source):
-            return None
-        name, is_large = TUNED if self.start.is_tuned else DETAILED, self.budget == "gpu"
-        if name == DETAILED and self.start.student is None and self.start.model is not None:
-            is_large = bool(self.start.model.config.frame.arguments.get("trained_blocks"))  # these need that recipe
-        return (ON_GPU if is_large else STUDENTS)[name]
-
-    @property
-    def mixes_towns(self) -> bool:
-        """Whether rendered towns are the source. They would label a class that they lack, such as a lane, as road."""
-        return self.source is None and self.start.is_street and all(street_classes(self.start.space))
 
 
 def applying_presets(given: Given) -> list[str]:
@@ -171,42 +103,36 @@ def resolve(given: Given) -> AdaptConfig:
     teacher = _teacher(given, FoundationOptions(**values["teacher"]))
     teacher = teacher if start.model is None else updated(teacher, source_model=START)
     config = AdaptConfig(
+        **(_one_training(given, values) if given.detail is None else two_trainings(given.detail)),
         label_space=start.space,
         size=values["size"],
         footage=FootageConfig(**values["footage"], **_train_labels(given), batches=given.batches),
         optical_flow=recipe.optical_flow,
         source=_source(given, values),
         teacher=teacher,
-        method=FrozenHeadConfig(**values["head"]) if start.is_frozen else STCLConfig(**values["stcl"]),
-        training=TrainingConfig(**values["training"]),
         past=0 if given.fine_tuned is None else given.fine_tuned.network.past,
         memory=TrainMemoryConfig(**values["memory"]) if start.is_frozen else None,
         presets=tuple(names),
-        recipe=STUDENTS[FROZEN].recipe if start.is_frozen else recipe.recipe,
         network=_network(given),
         budget=given.budget,
         flip=given.flip,
     )
-    config = config if given.detail is None else _with_detail(config, given.detail)
     factor = given.minutes / DEFAULT_MINUTES if given.steps is None else given.steps / config.steps
-    config = _scaled(config, given, factor)
-    if config.pretraining is not None and given.source_labels:
-        config = _fitted_to_source(config, given, recipe.size)
+    config = replace(config, teacher=updated(teacher, frames=round(teacher.frames * max(1.0, factor) ** 0.5)))
+    if given.detail is None:  # a trial or the seconds of a frozen head leave no need for fewer steps
+        steps = round(config.steps * max(1.0, factor))
+        config = config.with_steps(given.steps or (min(steps, USEFUL_STEPS) if start.is_frozen else steps))
+    else:
+        config = fitted_to_source(config.with_steps(max(1, round(config.steps * factor))), given, recipe.size)
     return replace(config, distilled=_distilled(config, given, values[DISTILLED], factor)) if given.distill else config
 
 
-def _scaled(config: AdaptConfig, given: Given, factor: float) -> AdaptConfig:
-    """Train for `factor` times as long, and on more frames if that is longer."""
-    start, teacher = given.start, config.teacher
-    config = replace(config, teacher=updated(teacher, frames=round(teacher.frames * max(1.0, factor) ** 0.5)))
-    if config.pretraining is None:  # a trial or the seconds of a frozen head leave no need for fewer steps
-        steps = round(config.steps * max(1.0, factor))
-        return config.with_steps(given.steps or (min(steps, USEFUL_STEPS) if start.is_frozen else steps))
-    config = config.with_steps(given.steps or max(1, round(config.steps * factor)))
-    assert isinstance(config.source, OwnFolderConfig)
-    drawn = 2 * config.steps * config.training.batch  # indexing more frames than the trainings draw would be in vain
-    source = updated(config.source, frames=max(drawn, config.source.frames or 0), sequences=False)
-    return replace(config, source=source)
+def _one_training(given: Given, values: Mapping[str, Any]) -> Values:
+    """Describe the training of a student without a detail branch, as fields of `AdaptConfig`."""
+    training = TrainingConfig(**values["training"])
+    if given.start.is_frozen:
+        return {"recipe": STUDENTS[FROZEN].recipe, "method": FrozenHeadConfig(**values["head"]), "training": training}
+    return {"method": STCLConfig(**values["stcl"]), "training": training}
 
 
 def _distilled(config: AdaptConfig, given: Given, recipe: Values, factor: float) -> Continued:
@@ -245,35 +171,6 @@ def with_final_steps(config: AdaptConfig, steps: int) -> AdaptConfig:
         return config
     method = STCLConfig(**merged(method.model_dump(exclude_unset=True), read_presets()["adapt"]["long"]["stcl"]))
     return replace(config, method=method, presets=(*config.presets, "long"))
-
-
-def _fitted_to_source(config: AdaptConfig, given: Given, usual: tuple[int, int]) -> AdaptConfig:
-    """Set the input size of a student with a detail branch by some labels of the source, and note why."""
-    start, first, labels = given.start, config.pretraining, given.source_labels
-    assert first is not None
-    assert config.source is not None
-    known = start.student is None and start.model and find_detailed(start.model.network.frame)
-    chosen = config.size if known or start.is_sized else None
-    base = fitted_size(given.shape, usual) if chosen else config.size
-    planner = plan_scale if start.is_tuned else InputPlan.of
-    plan = planner(labels, config.label_space.classes, given.shape, base, chosen)
-    plan = replace(plan, shrink=known.shrink) if known else plan
-
-    def cropped(training: TrainingConfig) -> TrainingConfig:
-        return updated(training, crop=plan.crop(min(training.crop or plan.size)))
-
-    height = max(config.footage.height, rows_to_store(given.other_shapes, plan.size))
-    shapes = [(each.shape[0], each.shape[1]) for each in labels]
-    return replace(
-        config,
-        size=plan.size,
-        footage=updated(config.footage, height=height),
-        source=updated(config.source, height=max(height, rows_to_store(shapes, plan.size))),
-        training=cropped(config.training),
-        pretraining=updated(first, training=cropped(first.training)),
-        network=config.network if known else {**config.network, "shrink": plan.shrink},
-        reasons=plan.sentences,
-    )
 
 
 def _values_of(recipe: AdaptConfig) -> Values:
@@ -335,14 +232,6 @@ def _for_size(given: Given, values: Mapping[str, Any]) -> Values:
         teacher = round(factor * size[0]), round(factor * size[1])
     rows = (rows_to_store(given.other_shapes, each) for each in (size, fitted_size(given.shape, teacher)))
     return {"teacher": {"size": teacher}, "footage": {"height": max(FootageConfig(**values["footage"]).height, *rows)}}
-
-
-def _with_detail(config: AdaptConfig, student: Student) -> AdaptConfig:
-    """Replace the training of the frozen head by those of the student with a detail branch."""
-    recipe = preset("recipes", student.recipe)
-    method, training = method_config(recipe["method"]), TrainingConfig(**recipe["training"])
-    pretraining = Pretraining(**resolved_network(student.network)["pretraining"])
-    return replace(config, recipe=student.recipe, method=method, training=training, pretraining=pretraining)
 
 
 def _network(given: Given) -> Values:
