@@ -3,13 +3,14 @@
     python -m benchmarks.ablations.referee --domains PATH --camvid PATH --carla PATH --car-parts PATH --work FOLDER
 
 It reads the probabilities in the results that `benchmarks.accuracy` has left in the work folder, and runs no network.
-The column "left out" has that of the `WAYS` which is best on the other pairs.
+The column "left out" has that of the `WAYS` which is best on the other pairs. For "answered", the truth answers the
+questions about what the vote leaves in doubt, five at most; the teacher does not learn from them here.
 """
 
 import argparse
 import math
 import sys
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from functools import cache
 from pathlib import Path
@@ -34,21 +35,27 @@ from crossfade.data.images import read_image, read_label
 from crossfade.data.thumbnails import thumbnail
 from crossfade.errors import UserError
 from crossfade.metrics.confusion import ConfusionMatrix
-from crossfade.pipeline.candidates import Labeling
+from crossfade.pipeline.candidates import Labeling, find_disputes
 from crossfade.pipeline.domain_pair import indexed_pair
+from crossfade.teachers.answers.marks import pixel_at
+from crossfade.teachers.base import LabeledPoint
+from crossfade.training.config import Runtime
 from crossfade.vote.count import Vote
+from crossfade.vote.disputes import Disputes
 from crossfade.vote.doubts import open_doubts
 
-ALONE = {"sure_likeness": math.inf, "time_decay": 0.0}
+UNCALIBRATED = {"prior_powers": (0.0,)}
+ALONE = UNCALIBRATED | {"sure_likeness": math.inf, "time_decay": 0.0}
 WAYS = {
     "by consistency": ALONE,
     "and regions": ALONE,
-    "and kept regions": {"time_decay": 0.0},
-    "and time": {},
+    "and kept regions": UNCALIBRATED | {"time_decay": 0.0},
+    "and time": UNCALIBRATED,
+    "and calibration": {},
     "likeness 0.55": {"min_likeness": 0.55},
     "likeness 0.75": {"min_likeness": 0.75},
 }
-"""What each way changes in the options of the vote. The first ignores the regions, and "and time" is the default."""
+"""What each way changes in the vote's options. The first ignores the regions; "and calibration" is the default."""
 
 
 def scores(result: Path, frames: LabeledSet) -> dict[str, float]:
@@ -58,9 +65,9 @@ def scores(result: Path, frames: LabeledSet) -> dict[str, float]:
     read, disputes, (places, _) = cache(labeling.stored.read), labeling.disputes(), labeling.frames
     truth = [resize_labels(ids, pair.target.size) for ids in _truth(pair.target, places, frames)]
 
-    def vote_with(options: dict[str, float]) -> Vote:
+    def vote_with(options: Mapping[str, object], regions: Disputes = disputes) -> Vote:
         config = labeling.vote.model_copy(update=options | {"dispute": 1.0})
-        return Vote.of(config, read, places, disputes, pair.class_pixels, pair.target.size)
+        return Vote.of(config, read, places, regions, pair.class_pixels, pair.target.size)
 
     def miou(vote: Vote) -> float:
         matrix = ConfusionMatrix(len(pair.classes))
@@ -75,7 +82,11 @@ def scores(result: Path, frames: LabeledSet) -> dict[str, float]:
     found = {name: miou(replace(plain, scores={name: 1.0})) for name in plain.scores}
     found["best candidate"] = max(found.values())
     found |= {way: miou(vote) for way, vote in votes.items()}
-    return found | {"doubts": len(open_doubts(disputes, plain.credible))}
+    doubts, answered = open_doubts(disputes, plain.credible), found["and calibration"]
+    true_ids = ((each, int(truth[each.frame][pixel_at(each.point, pair.target.size)])) for each in doubts)
+    if answers := [LabeledPoint(places[each.frame], *each.point, k) for each, k in true_ids if k != IGNORE]:
+        answered = miou(vote_with({}, find_disputes(labeling, Runtime(device="cpu"), answers)))
+    return found | {"answered": answered, "doubts": len(doubts)}
 
 
 def _truth(target: Domain, places: Sequence[Place], frames: LabeledSet) -> list[np.ndarray]:

@@ -201,7 +201,11 @@ adapt:
   frozen_student:      # a neighboring frame would cost its encoder as much as a new one, and teach less
     teacher: {propagate: 0}
   tuned_student:       # it draws rare things too large, and more so if their rims are unlabeled
-    teacher: {vote: {candidates: [teacher, refined_teacher, source_model, recolored], dispute: 1.0}}
+    teacher:
+      vote:
+        candidates: [teacher, refined_teacher, source_model, recolored]
+        prior_powers: [0.0, 0.25, 0.5, 0.75, 1.0]
+        dispute: 1.0
   trained_head:        # it has learned from many frames before
     head: {lr: 3.0e-4, keep_statistics: true}
   target_alone:        # there are no labels to mix in

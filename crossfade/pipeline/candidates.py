@@ -1,6 +1,7 @@
 """The stage `candidates`: train the students that vote beside a teacher, and store what all candidates predict."""
 
 import shutil
+from collections.abc import Sequence
 from dataclasses import dataclass
 from functools import cached_property, partial
 from pathlib import Path
@@ -21,7 +22,7 @@ from crossfade.pipeline.fit import train
 from crossfade.pipeline.run import Run
 from crossfade.pipeline.teach import named_source_model, teacher_context
 from crossfade.pipeline.workspace import Workspace
-from crossfade.teachers.base import Teacher, TeacherContext, TeacherData
+from crossfade.teachers.base import LabeledPoint, Teacher, TeacherContext, TeacherData
 from crossfade.teachers.config import TeacherOptions, VoteConfig
 from crossfade.teachers.encoded import EncodedNetwork
 from crossfade.teachers.foundation import FoundationTeacher
@@ -158,7 +159,7 @@ def store_candidates(
         _keep_only(folder, PREDICTIONS, REGIONS, *students)
         make_once(folder / PREDICTIONS, inputs, lambda: _predict(labeling, vote, students, runtime))
         predicted = {"predictions": sha256(folder / PREDICTIONS / NOTE)}
-        make_once(folder / REGIONS, predicted, lambda: _judge_regions(labeling, vote, runtime))
+        make_once(folder / REGIONS, predicted, lambda: _judge_regions(labeling, runtime))
     return folder
 
 
@@ -193,14 +194,20 @@ def _predict(labeling: Labeling, vote: VoteConfig, folders: dict[str, Path], run
     labeling.stored.write(predictor, labeler.refiner(coarse, chosen), [*chosen, *labeled], zoomed)
 
 
-def _judge_regions(labeling: Labeling, vote: VoteConfig, runtime: Runtime) -> None:
+def _judge_regions(labeling: Labeling, runtime: Runtime) -> None:
+    disputes = find_disputes(labeling, runtime, Understood.read(labeling.fitted).points(labeling.pair.target))
+    write_json(labeling.candidates / DISPUTES, disputes.model_dump(mode="json"))
+
+
+def find_disputes(labeling: Labeling, runtime: Runtime, answers: Sequence[LabeledPoint]) -> Disputes:
+    """Judge the regions about which the stored candidates differ, with a person's `answers`."""
     pair, labeler, (chosen, _) = labeling.pair, labeling.labeler(runtime), labeling.frames
     embed = embeddings_by(labeler.teacher, labeling.pretrained, labeler.context)
     count = vars(labeling.config).get("source_frames", EXAMPLE_FRAMES)  # the teacher has cached their features
     assert pair.source is not None
-    judge = RegionJudge(pair.target, chosen, labeling.stored.read, vote.candidates, embed)
-    disputes = judge.disputes(pair.source, count, Understood.read(labeling.fitted).points(pair.target))
-    write_json(labeling.candidates / DISPUTES, disputes.model_dump(mode="json"))
+    assert labeling.vote is not None
+    judge = RegionJudge(pair.target, chosen, labeling.stored.read, labeling.vote.candidates, embed)
+    return judge.disputes(pair.source, count, answers)
 
 
 def embeddings_by(teacher: Teacher, pretrained: Path, context: TeacherContext) -> Embeddings:

@@ -99,6 +99,7 @@ def _label_by_vote(labeling: Labeling, config: VoteConfig, labeler: Labeler, fol
     summary["doubts"] = [[chosen[each.frame][0].name, chosen[each.frame][1], *each.point] for each in doubts]
     summary["vote"] = {
         name: {"score": each, "weight": vote.weights.get(name, 0), **vote.factors[name]}
+        | {"prior_power": vote.powers.get(name, 0.0)}
         for name, each in vote.scores.items()
     }
     summary["teacher_share"] = vote.teacher_share(stored.read(chosen[0]))

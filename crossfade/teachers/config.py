@@ -132,6 +132,8 @@ class VoteConfig(Section):
         sure_likeness: From this likeness on, a disputed region wins, whatever the weight of its candidate is.
         time_decay: In a video, the votes of the next labeled frame count by this factor where optical flow tracks a
             pixel there, those of the one after it by its square, and so on in both directions; 0: they do not.
+        prior_powers: A student overstates rare classes. So its probabilities are multiplied by the classes' shares of
+            the source, to that one of these powers which makes it most consistent across scales.
     """
 
     candidates: tuple[str, ...] = Field(
@@ -144,6 +146,7 @@ class VoteConfig(Section):
     min_likeness: float = 0.65
     sure_likeness: float = 0.9
     time_decay: float = Field(default=0.8, ge=0.0, le=1.0)
+    prior_powers: tuple[Annotated[float, Field(ge=0.0, le=4.0)], ...] = Field(default=(0.0,), min_length=1)
 
 
 class TeacherOptions(Section):

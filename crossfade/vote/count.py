@@ -1,8 +1,7 @@
 """Weigh the candidates and count their votes, from nothing but their predictions and the options of the vote.
 
-A score has two factors. The `disputes` tell whether a candidate knows what things are. Whether it can draw them shows
-when it segments a frame twice, as it is and zoomed in: one that cannot resolve a class contradicts itself, so the mIoU
-between its two masks is low. That is its scale consistency (see also Talks and Kreshuk, arXiv 2503.00450).
+A score has two factors. The `disputes` tell whether a candidate knows what things are, and its scale `consistency`
+whether it can draw them. A student votes after its `calibration`.
 
 Where a few frames have true labels, the mIoU on them is half of the score. Alone, it would favor a candidate that has
 memorized these frames.
@@ -22,13 +21,13 @@ from torch import Tensor
 from crossfade.data.clip import IGNORE
 from crossfade.data.dataset import Domain, Place, resize_labels
 from crossfade.data.spacing import spread_evenly
-from crossfade.data.views import zoomed_labels
-from crossfade.metrics.confusion import ConfusionMatrix
 from crossfade.models.frame.base import upsample
 from crossfade.teachers.config import VoteConfig
 from crossfade.teachers.overview import labeled_places
 from crossfade.vote import CANDIDATES
 from crossfade.vote.base import TEACHER
+from crossfade.vote.calibration import best_power, calibrated
+from crossfade.vote.consistency import Scorer
 from crossfade.vote.disputes import Dispute, Disputes
 from crossfade.vote.over_time import averaged_over_time
 from crossfade.vote.predictions import Predict, Prediction, class_ids, grid_of
@@ -52,6 +51,7 @@ class Vote:
         labeled: the target with the true labels of a few frames, if there are any.
         factors: each one's "scale_consistency" and "region_score".
         kept: the disputed regions that win whoever has found them, by the images of their frames.
+        powers: for each student, the power of the classes' shares by which its probabilities are weighed.
     """
 
     config: VoteConfig
@@ -61,6 +61,7 @@ class Vote:
     labeled: Domain | None = None
     factors: Mapping[str, Mapping[str, float]] = field(default_factory=dict)
     kept: Mapping[str, Sequence[Dispute]] = field(default_factory=dict)
+    powers: Mapping[str, float] = field(default_factory=dict)
 
     @classmethod
     def of(
@@ -74,22 +75,12 @@ class Vote:
         labeled: Domain | None = None,
     ) -> Self:
         """Score the candidates on the `places`, which have these `disputes`, and on the `labeled` frames."""
-
-        def score(names: Sequence[str], frames: Sequence[Place], known: Domain | None) -> dict[str, float]:
-            matrices = {name: ConfusionMatrix(len(class_pixels)) for name in names}
-            for place in spread_evenly(frames, config.scored_frames):
-                views = predict(place, False), predict(place, True)
-                for name, matrix in matrices.items():
-                    whole, zoomed = (class_ids(view.probabilities[name], size) for view in views)
-                    reference = whole
-                    if known is not None:
-                        reference = torch.tensor(known.label_of(*place))
-                        matrix.update(whole, reference)
-                    matrix.update(zoomed, torch.from_numpy(zoomed_labels(reference.numpy())))
-            return _mious(matrices, class_pixels)
-
+        scorers = [Scorer(spread_evenly(places, config.scored_frames), size, class_pixels)]
+        if labeled is not None:
+            known = spread_evenly(labeled_places(labeled), config.scored_frames)
+            scorers.append(Scorer(known, size, class_pixels, labeled))
         scored_as = {name: TEACHER if CANDIDATES[name].follows_teacher else name for name in config.candidates}
-        consistency = score([*scored_as.values()], places, None)
+        consistency = scorers[0](predict, [*scored_as.values()])
         regions = disputes.region_scores(config.min_likeness, [k for k, count in enumerate(class_pixels) if count])
         factors = {
             name: {"scale_consistency": consistency[other], "region_score": regions[name]}
@@ -97,14 +88,16 @@ class Vote:
         }
         scores = {name: math.prod(each.values()) for name, each in factors.items()}
         if labeled is not None:
-            accuracy = score(config.candidates, labeled_places(labeled), labeled)
+            accuracy = scorers[1](predict, config.candidates)
             scores = {name: (scores[name] + accuracy[name]) / 2 for name in scores}
         kept: dict[str, list[Dispute]] = {}
         for each in disputes.regions:
             if (each.belief(config.sure_likeness) or 0) > 0.5:
                 video, k = places[each.frame]
                 kept.setdefault(video.frames[k].image, []).append(each)
-        return cls(config, scores, class_pixels, size, labeled, factors, kept)
+        students = [name for name in config.candidates if not CANDIDATES[name].follows_teacher]
+        powers = {name: best_power(predict, name, config.prior_powers, scorers) for name in students}
+        return cls(config, scores, class_pixels, size, labeled, factors, kept, powers)
 
     @property
     def weights(self) -> dict[str, float]:
@@ -171,6 +164,8 @@ class Vote:
             "The pseudo-labels are a vote. The candidates are scored by their scale consistency and by how much their "
             f"regions resemble the classes{how}: {listed}."
         ]
+        if biased := [CANDIDATES[name].title for name in self.weights if self.powers.get(name)]:
+            notes.append(f"The vote corrects a bias toward rare classes in {' and '.join(biased)}.")
         if decided < MIN_DECIDED:
             notes.append(
                 f"The candidates dispute {1 - decided:.0%} of the pixels, which stay unlabeled, so adapting can learn "
@@ -185,15 +180,19 @@ class Vote:
     def _ballots(self, prediction: Prediction, place: Place) -> Tensor:
         """Return the votes (2 K, h, w) of all candidates, followed by those that do not follow the teacher."""
         grid = grid_of(self.size)
+
+        def cast(name: str) -> Tensor:
+            return calibrated(prediction.resized(name, grid), self.class_pixels, self.powers.get(name, 0.0))
+
         votes, alone = ballots = torch.zeros(2, len(self.class_pixels), *grid)
         for name, weight in self.weights.items():
-            (votes if CANDIDATES[name].follows_teacher else ballots).add_(weight * prediction.resized(name, grid))
+            (votes if CANDIDATES[name].follows_teacher else ballots).add_(weight * cast(name))
         if regions := self.kept.get(place[0].frames[place[1]].image):
             masks, found, finders = prediction.masks(grid), torch.zeros_like(votes), torch.zeros(grid)
             for name in dict.fromkeys(each.candidate for each in regions):
                 own = [each.mask(masks[name]) for each in regions if each.candidate == name]
                 finders += (inside := torch.from_numpy(np.any(own, 0)))
-                found += inside * prediction.resized(name, grid)
+                found += inside * cast(name)
             votes, alone = torch.where(finders > 0, found / finders, votes), alone * (finders == 0)
         return torch.cat([votes, alone])
 
@@ -205,10 +204,3 @@ class Vote:
         if prediction.answered is not None:
             decided = decided.maximum(upsample(prediction.answered.cpu()[None, None], grid)[0, 0])
         return votes.lerp(taught, decided), alone * (1 - decided)
-
-
-def _mious(matrices: Mapping[str, ConfusionMatrix], class_pixels: Sequence[int]) -> dict[str, float]:
-    """A class of the source that any candidate finds counts for all, so that finding nothing is not consistent."""
-    ious = torch.stack([matrix.iou() for matrix in matrices.values()])
-    counted = ~ious.isnan().all(0) & (torch.tensor(class_pixels) > 0)
-    return dict(zip(matrices, ious[:, counted].nan_to_num().mean(1).nan_to_num().tolist(), strict=True))

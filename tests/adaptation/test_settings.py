@@ -123,4 +123,5 @@ def test_with_a_source_the_minutes_scale_both_trainings_and_a_gpu_trains_a_large
     ]
     found = [(each.steps, each.pretraining.training.steps, each.source.frames) for each in map(resolve, given)]
     assert found == [(80, 80, 1000), (3840, 3840, 15_360), (4000, 4000, 64_000)]
-    assert [resolved_network(each.detail.network).get("trained_blocks") for each in given] == [None, None, 6]
+    encoders = [resolved_network(each.detail.network)["encoder"] for each in given[1:]]
+    assert encoders == ["vit_small_patch14_dinov2", "vit_base_patch14_dinov2"]

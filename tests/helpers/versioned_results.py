@@ -267,7 +267,7 @@ MEASURES: dict[str, tuple[Callable[[Path], np.ndarray], float]] = {
     "NAMING of clutter": (clutter, 0.01),
     "NAMING of outlines": (outlines, 0.01),
     "VOTING": (voting, 0.0),
-    "VOTING by its options": (lambda _: np.array([*VoteConfig().model_dump(exclude={"candidates"}).values()]), 0.0),
+    "VOTING by its options": (lambda _: np.array([each for _, each in VoteConfig() if np.isscalar(each)]), 0.0),
     "CORRECTION": (correction, 0.01),
 }
 """Name of a number, and of a part that it covers → what gives a result, and by how much a value may differ."""

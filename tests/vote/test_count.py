@@ -17,7 +17,7 @@ from crossfade.teachers.config import VoteConfig
 from crossfade.vote import CANDIDATES
 from crossfade.vote.count import Vote
 from crossfade.vote.disputes import Disputes
-from crossfade.vote.predictions import Predictor, StoredPredictions
+from crossfade.vote.predictions import Prediction, Predictor, StoredPredictions
 from crossfade.vote.student import Student
 
 RED, GREEN, BLUE, NEVER = range(4)
@@ -181,3 +181,19 @@ def test_what_a_student_sees_in_one_frame_leaves_no_gap_in_the_next(domain):
     vote, places = Vote(CONFIG, {PRETRAINED: 0.9}, PIXELS, domain.size), [(domain.videos[0], k) for k in range(3)]
     labels = vote.label_all(predictor(flickering, right, domain).predict, domain, places)
     assert [ids[27, 41] for ids in labels] == [IGNORE, GREEN, GREEN]
+
+
+@pytest.mark.parametrize(("powers", "is_steady", "expected"), [([0, 1], 0, GREEN), ([0, 1], 1, BLUE), ([0], 0, BLUE)])
+def test_what_a_student_is_unsure_of_stays_only_if_it_shows_at_both_scales(domain, powers, is_steady, expected):
+    def predict(place, zoomed=False):
+        ids = scene(place[1])
+        ids[24:, 36:] = BLUE if is_steady or not zoomed else GREEN
+        unsure = sure(right(place[1], zoomed)).lerp(sure(zoomed_labels(ids) if zoomed else ids), 0.65)
+        return Prediction({TAUGHT: sure(blind(place[1], zoomed)), PRETRAINED: unsure})
+
+    config = VoteConfig(candidates=NAMES[::2], dispute=1.0, prior_powers=powers)
+    places, agreed = [(domain.videos[0], k) for k in range(2)], Disputes(areas=dict.fromkeys(NAMES[::2], PIXELS))
+    vote = Vote.of(config, predict, places, agreed, PIXELS, domain.size)
+    labels = vote.labels(predict(places[0]), places[0])
+    assert (labels[27, 41], labels[20, 8]) == (expected, BLUE)
+    assert [*vote.powers] == [PRETRAINED]
