@@ -62,7 +62,8 @@ ALLOWED = {
     "vote": {*_METHODS, "training"},
     "evaluation": _METHODS,
     "report": {*_METHODS, "config.published", "evaluation"},
-    "config.schema": {*_METHODS, *_CONFIG_FILES, "training", "evaluation", "vote"},
+    "config.method_keys": {"errors", "methods", "config.presets", "config.students"},
+    "config.schema": {*_METHODS, *_CONFIG_FILES, "config.method_keys", "training", "evaluation", "vote"},
     "config.project": {"errors", "io", "config.experiments"},
     "config": set(),
     "pipeline": {*_USES, *_CONFIG_FILES, "config.schema"},
@@ -75,7 +76,7 @@ ALLOWED = {
     "legacy.kept": {*_PIPELINE, "renderer", "adaptation", "api"},
 }
 """From the bottom to the top: each package or module of crossfade, and what it may import besides itself. Modules of
-`config` count each for itself, because only its schema knows other packages. `labels.pictures` lies below `data`,
+`config` count each for itself, because only two of them know other packages. `labels.pictures` lies below `data`,
 whose readers of frames use it. "" is crossfade/__init__.py. Nothing imports `legacy.kept`: it is loaded when an earlier
 program asks for it."""
 

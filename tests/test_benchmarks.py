@@ -55,7 +55,7 @@ def test_the_table_of_a_gpu_has_the_recipes_of_its_budget(tmp_path):
     domain, cpu = gpu.rendered_domain(tmp_path, "plain", gpu.TOY), gpu.choose_device("cpu")
     assert [name for name, _ in gpu.recipe_rows(None, gpu.FULL, cpu) if "fastest" in name] == [
         "base_detail_stcl, fastest, 8 + 8 crops of 448x448",
-        "tuned_mean_teacher, fastest, 8 + 8 crops of 192x192",
+        "base_mean_teacher, fastest, 8 + 8 crops of 192x192",
     ]
     for name, measure in gpu.recipe_rows(gpu.Domains(domain, domain), gpu.TOY, cpu):
         if "fp32" in name:
@@ -103,7 +103,8 @@ def test_each_way_to_retrain_a_result_gives_another_model(tmp_path, monkeypatch)
     write_source(tmp_path / "sim", size)
     write_source(tmp_path / "few", size, count=1, width=4)
     monkeypatch.setattr("crossfade.vote.count.Vote.weights", {"teacher": 1.0})  # untrained students find nothing
-    cf.adapt(tmp_path / "pan.mp4", out=result, classes=CLASSES, source=tmp_path / "sim", size=size, steps=4)
+    options = {"classes": CLASSES, "source": tmp_path / "sim", "size": size, "steps": 4, "student": "dinov2-detail"}
+    cf.adapt(tmp_path / "pan.mp4", out=result, **options)
     train_supervised(result, rows / "control", 0)
     train_supervised(result, rows / "tuned", 0, tmp_path / "few")
     for way in OVER_TIME:

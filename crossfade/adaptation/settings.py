@@ -24,7 +24,7 @@ from crossfade.adaptation.params import START
 from crossfade.adaptation.source_plan import fitted_to_source, two_trainings
 from crossfade.adaptation.start import is_default_model
 from crossfade.config.paths import NO_SOURCE as NO_SOURCE
-from crossfade.config.presets import KEY, merged, preset, read_presets, resolved_network
+from crossfade.config.presets import KEY, beyond, merged, preset, read_presets, resolved_network
 from crossfade.config.schema import Continued
 from crossfade.config.students import DISTILLED, FROZEN, MEMORY_RECIPE, SMALL_NETWORK, STUDENTS
 from crossfade.data.dataset import fitted_size, rows_to_store, shrinking_note
@@ -146,6 +146,9 @@ def _distilled(config: AdaptConfig, given: Given, recipe: Values, factor: float)
     offline["frames"] = round(offline["frames"] * max(1.0, factor))
     training["steps"] = max(1, round(training["steps"] * factor))
     training["crop"] = [*map(min, training["crop"], (height, width))]
+    # It would inherit what the student's training sets and its own does not, such as a constant learning rate.
+    meant = TrainingConfig(**training).model_dump(mode="json")
+    recipe["training"] = merged(training, beyond(meant, merged(config.training.model_dump(mode="json"), training)))
     return Continued(name=DISTILLED, start=config.recipe, network=SMALL_NETWORK, size=(height, width), **recipe)
 
 

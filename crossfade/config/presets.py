@@ -1,6 +1,6 @@
 """Named settings of networks, teachers and recipes, which an entry of params.yaml takes with `preset: NAME`."""
 
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Mapping
 from pathlib import Path
 from typing import Any
 
@@ -51,16 +51,19 @@ def resolved_network(entry: Mapping[str, Any]) -> dict[str, Any]:
 
 def shortened(entry: Mapping[str, Any], section: str, name: str, kept: Collection[str]) -> dict[str, Any]:
     """Write an entry as the preset that it extends, with the values that differ and those whose keys are `kept`."""
+    return {KEY: name, **beyond(entry, preset(section, name), kept)}
 
-    def beyond(own: Mapping[str, Any], base: Mapping[str, Any]) -> Iterator[tuple[str, Any]]:
-        for key, value in own.items():
-            if isinstance(value, Mapping) and isinstance(base.get(key), Mapping):
-                if inner := dict(beyond(value, base[key])):
-                    yield key, inner
-            elif key in kept or key not in base or value != base[key]:
-                yield key, value
 
-    return {KEY: name, **dict(beyond(entry, preset(section, name)))}
+def beyond(own: Mapping[str, Any], base: Mapping[str, Any], kept: Collection[str] = ()) -> dict[str, Any]:
+    """Return the values of `own` that differ from those of `base`, at any depth, and those whose keys are `kept`."""
+    found: dict[str, Any] = {}
+    for key, value in own.items():
+        if isinstance(value, Mapping) and isinstance(base.get(key), Mapping):
+            if inner := beyond(value, base[key], kept):
+                found[key] = inner
+        elif key in kept or key not in base or value != base[key]:
+            found[key] = value
+    return found
 
 
 def uses_presets(raw: Any) -> bool:

@@ -24,6 +24,7 @@ from crossfade.config.copies import with_originals
 from crossfade.config.extensions import import_extensions
 from crossfade.config.load import FILE as FILE
 from crossfade.config.load import parse, read_text
+from crossfade.config.method_keys import with_fitting_methods
 from crossfade.config.paths import FILE as PATHS
 from crossfade.config.paths import NO_SOURCE as NO_SOURCE
 from crossfade.config.paths import Paths, read_paths, with_path
@@ -36,7 +37,6 @@ from crossfade.datasets import DATASETS, check_places, data_set_spec
 from crossfade.errors import UserError, error_context, unknown_key, unknown_name
 from crossfade.evaluation.config import EvaluationConfig
 from crossfade.labels.classes.class_list import ClassList, find_label_space
-from crossfade.legacy.method_keys import with_fitting_methods
 from crossfade.legacy.renamed import present_params
 from crossfade.methods import METHODS, MethodConfig, reads_too_much, trains_no_key_frames
 from crossfade.methods.frozen_head import FrozenHeadConfig

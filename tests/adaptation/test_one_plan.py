@@ -95,7 +95,7 @@ def plan_of_adapt(monkeypatch, *words):
         ("stills", "background wire", "", False),
         ("stills", "road tree", "--budget gpu", True),
         ("stills", "background wire", "--labels few", True),
-        ("video", "background wire", "", True),
+        ("video", "background wire", "--distill", True),
         ("video", "road tree", "--labels few", False),
         ("video", "background wire", "--budget gpu", False),
         ("frames", "soil tree weed", "", True),

@@ -61,7 +61,7 @@ def test_from_folders_to_a_pair(here, capsys):
     assert pair.classes == ("ground", "vegetation", "sky")
     for domain in (pair.source, pair.evaluation):
         clip = ClipDataset(domain, labels=True)[0]
-        assert clip.labels_now[0, 8, 100::200].tolist() == [0, 1, 2, 255]
+        assert clip.labels_now[0, 8, domain.size[1] // 8 :: domain.size[1] // 4].tolist() == [0, 1, 2, 255]
     assert all(frame.label is None for video in pair.target.videos for frame in video.frames)
 
 
@@ -188,7 +188,7 @@ def test_a_target_of_videos(here):
     (here / "videos").mkdir()
     drive(here / "videos/a.mp4", [(30, 2)])
     assert main(["init", "mine", "--source", "sim", "--target", "videos", "--classes", "classes.txt"]) == 0
-    assert read_params(here / "mine/params.yaml").pairs["own"].size == (480, 640)
+    assert read_params(here / "mine/params.yaml").pairs["own"].size == (272, 368)  # the least, for frames so small
 
 
 def test_what_does_not_fit_is_refused_before_anything_is_written(here, capsys):
