@@ -133,7 +133,7 @@ class VoteConfig(Section):
         time_decay: In a video, the votes of the next labeled frame count by this factor where optical flow tracks a
             pixel there, those of the one after it by its square, and so on in both directions; 0: they do not.
         prior_powers: A student overstates rare classes. So its probabilities are multiplied by the classes' shares of
-            the source, to that one of these powers which makes it most consistent across scales.
+            the source, to one of these powers: the most consistent one, up to that which gives it those shares.
     """
 
     candidates: tuple[str, ...] = Field(

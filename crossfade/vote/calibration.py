@@ -1,24 +1,30 @@
 """Take back a student's bias toward rare classes, as far as the target calls for it.
 
 A student sees rare classes far more often than they occur, so it takes whatever it is unsure of for one of them. On the
-source, it is seldom unsure. On the target, such mistakes can outnumber the true objects, and they change with the
-scale, while true objects stay. So its probabilities are multiplied by the classes' shares of the source (logit
-adjustment, Menon et al., ICLR 2021), to the power with which it contradicts itself least.
+source, it is seldom unsure. On the target, such mistakes can outnumber the true objects. So its probabilities are
+multiplied by the classes' shares of the source, to some power (logit adjustment, Menon et al., ICLR 2021).
+
+Two signs of the bias must agree, because each can mislead. The student finds more of rare classes than the source has,
+but the target may really have more. What it finds changes with the scale, but so do faint objects that are true.
 """
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from statistics import fmean
 
+import torch
 import torch.nn.functional as F
 from torch import Tensor
 
 from crossfade.data.dataset import Place
+from crossfade.data.spacing import spread_evenly
 from crossfade.losses.cross_entropy import balanced_weights
 from crossfade.vote.consistency import Scorer
 from crossfade.vote.predictions import Predict, Prediction
 
 RAREST = 1e-3
 """A class with a smaller share of the source counts as if it had this one."""
+COUNTED_FRAMES = 40
+"""The most frames in which the shares of a student's classes are counted."""
 
 
 def calibrated(probabilities: Tensor, class_pixels: Sequence[int], power: float) -> Tensor:
@@ -28,15 +34,30 @@ def calibrated(probabilities: Tensor, class_pixels: Sequence[int], power: float)
     return F.normalize(probabilities * balanced_weights(class_pixels, -power, RAREST)[:, None, None], 1, 0)
 
 
-def best_power(predict: Predict, name: str, powers: Sequence[float], scorers: Sequence[Scorer]) -> float:
-    """Choose the power with which a candidate has the best mean score; of equal ones, the first."""
+def best_power(
+    predict: Predict, name: str, powers: Sequence[float], places: Sequence[Place], scorers: Sequence[Scorer]
+) -> float:
+    """Choose the power with a candidate's best mean score, up to the one that gives it the source's class shares."""
+    powers, pixels = sorted(powers), scorers[0].class_pixels
+    if len(powers) > 1:
+        frames = (predict(place, False).probabilities[name] for place in spread_evenly(places, COUNTED_FRAMES))
+        powers = powers[: _nearest_to_source(frames, pixels, powers) + 1]
     if len(powers) == 1:
         return powers[0]
     variants = {str(power): power for power in powers}
 
     def varied(place: Place, zoomed: bool) -> Prediction:
-        own, pixels = predict(place, zoomed).probabilities[name], scorers[0].class_pixels
+        own = predict(place, zoomed).probabilities[name]
         return Prediction({key: calibrated(own, pixels, power) for key, power in variants.items()})
 
     scores = [score(varied, [*variants]) for score in scorers]
     return variants[max(variants, key=lambda key: fmean(each[key] for each in scores))]
+
+
+def _nearest_to_source(frames: Iterable[Tensor], class_pixels: Sequence[int], powers: Sequence[float]) -> int:
+    """Find the position of the first power whose class shares have the least cross-entropy with the source's."""
+    counts = torch.ones(len(powers), len(class_pixels), dtype=torch.int64)
+    for probabilities in frames:
+        for row, power in zip(counts, powers, strict=True):
+            row += calibrated(probabilities, class_pixels, power).max(0).indices.flatten().bincount(minlength=len(row))
+    return int((counts.double().log() @ torch.tensor(class_pixels).double()).argmax())

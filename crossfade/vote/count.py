@@ -96,7 +96,7 @@ class Vote:
                 video, k = places[each.frame]
                 kept.setdefault(video.frames[k].image, []).append(each)
         students = [name for name in config.candidates if not CANDIDATES[name].follows_teacher]
-        powers = {name: best_power(predict, name, config.prior_powers, scorers) for name in students}
+        powers = {name: best_power(predict, name, config.prior_powers, places, scorers) for name in students}
         return cls(config, scores, class_pixels, size, labeled, factors, kept, powers)
 
     @property

@@ -183,17 +183,22 @@ def test_what_a_student_sees_in_one_frame_leaves_no_gap_in_the_next(domain):
     assert [ids[27, 41] for ids in labels] == [IGNORE, GREEN, GREEN]
 
 
-@pytest.mark.parametrize(("powers", "is_steady", "expected"), [([0, 1], 0, GREEN), ([0, 1], 1, BLUE), ([0], 0, BLUE)])
-def test_what_a_student_is_unsure_of_stays_only_if_it_shows_at_both_scales(domain, powers, is_steady, expected):
+@pytest.mark.parametrize(
+    ("powers", "is_steady", "in_source", "expected"),
+    [([1, 0], False, 20, GREEN), ([0], False, 20, BLUE), ([0, 1], True, 20, BLUE), ([0, 1], False, 300, BLUE)],
+)
+def test_a_doubtful_find_goes_if_it_is_unsteady_and_more_than_in_the_source(
+    domain, powers, is_steady, in_source, expected
+):
     def predict(place, zoomed=False):
         ids = scene(place[1])
         ids[24:, 36:] = BLUE if is_steady or not zoomed else GREEN
         unsure = sure(right(place[1], zoomed)).lerp(sure(zoomed_labels(ids) if zoomed else ids), 0.65)
         return Prediction({TAUGHT: sure(blind(place[1], zoomed)), PRETRAINED: unsure})
 
-    config = VoteConfig(candidates=NAMES[::2], dispute=1.0, prior_powers=powers)
+    config, pixels = VoteConfig(candidates=NAMES[::2], dispute=1.0, prior_powers=powers), (700, 700, in_source, 0)
     places, agreed = [(domain.videos[0], k) for k in range(2)], Disputes(areas=dict.fromkeys(NAMES[::2], PIXELS))
-    vote = Vote.of(config, predict, places, agreed, PIXELS, domain.size)
+    vote = Vote.of(config, predict, places, agreed, pixels, domain.size)
     labels = vote.labels(predict(places[0]), places[0])
     assert (labels[27, 41], labels[20, 8]) == (expected, BLUE)
-    assert [*vote.powers] == [PRETRAINED]
+    assert ("a bias toward rare classes in the source model" in vote.notes(1.0)[-1]) == (expected == GREEN)
