@@ -2,7 +2,7 @@
 
     python -m benchmarks.ablations.referee --domains PATH --camvid PATH --carla PATH --car-parts PATH --work FOLDER
 
-It reads the probabilities in the results that `benchmarks.accuracy` has left in the work folder, and runs no network.
+It reads the probabilities in the results that `benchmarks.accuracy` has left in the work folder, and trains nothing.
 The column "left out" has that of the `WAYS` which is best on the other pairs. For "answered", the truth answers the
 questions about what the vote leaves in doubt, five at most; the teacher does not learn from them here.
 """
@@ -27,6 +27,7 @@ from crossfade.adaptation.footage import thumbnail_of
 from crossfade.adaptation.layout import WORK, ResultWorkspace
 from crossfade.adaptation.params import NETWORK, PAIR, TEACHER
 from crossfade.cli.command import run
+from crossfade.config.presets import read_presets
 from crossfade.config.schema import FILE, read_params
 from crossfade.config.students import STUDENTS
 from crossfade.data.clip import IGNORE
@@ -44,6 +45,7 @@ from crossfade.vote.count import Vote
 from crossfade.vote.disputes import Disputes
 from crossfade.vote.doubts import open_doubts
 
+CALIBRATED = {"prior_powers": read_presets()["adapt"]["tuned_student"]["teacher"]["vote"]["prior_powers"]}
 UNCALIBRATED = {"prior_powers": (0.0,)}
 ALONE = UNCALIBRATED | {"sure_likeness": math.inf, "time_decay": 0.0}
 WAYS = {
@@ -51,9 +53,9 @@ WAYS = {
     "and regions": ALONE,
     "and kept regions": UNCALIBRATED | {"time_decay": 0.0},
     "and time": UNCALIBRATED,
-    "and calibration": {},
-    "likeness 0.55": {"min_likeness": 0.55},
-    "likeness 0.75": {"min_likeness": 0.75},
+    "and calibration": CALIBRATED,
+    "likeness 0.55": CALIBRATED | {"min_likeness": 0.55},
+    "likeness 0.75": CALIBRATED | {"min_likeness": 0.75},
 }
 """What each way changes in the vote's options. The first ignores the regions; "and calibration" is the default."""
 
@@ -85,7 +87,7 @@ def scores(result: Path, frames: LabeledSet) -> dict[str, float]:
     doubts, answered = open_doubts(disputes, plain.credible), found["and calibration"]
     true_ids = ((each, int(truth[each.frame][pixel_at(each.point, pair.target.size)])) for each in doubts)
     if answers := [LabeledPoint(places[each.frame], *each.point, k) for each, k in true_ids if k != IGNORE]:
-        answered = miou(vote_with({}, find_disputes(labeling, Runtime(device="cpu"), answers)))
+        answered = miou(vote_with(CALIBRATED, find_disputes(labeling, Runtime(device="cpu"), answers)))
     return found | {"answered": answered, "doubts": len(doubts)}
 
 
