@@ -189,10 +189,11 @@ class Vote:
             (votes if CANDIDATES[name].follows_teacher else ballots).add_(weight * cast(name))
         if regions := self.kept.get(place[0].frames[place[1]].image):
             masks, found, finders = prediction.masks(grid), torch.zeros_like(votes), torch.zeros(grid)
-            for name in dict.fromkeys(each.candidate for each in regions):
-                own = [each.mask(masks[name]) for each in regions if each.candidate == name]
+            for name, answer in dict.fromkeys((each.candidate, each.answer) for each in regions):
+                own = [each.mask(masks[name]) for each in regions if (each.candidate, each.answer) == (name, answer)]
                 finders += (inside := torch.from_numpy(np.any(own, 0)))
-                found += inside * cast(name)
+                # Calibration must not remove what a person has confirmed.
+                found += inside * (prediction.resized(name, grid) if answer else cast(name))
             votes, alone = torch.where(finders > 0, found / finders, votes), alone * (finders == 0)
         return torch.cat([votes, alone])
 

@@ -16,7 +16,7 @@ from crossfade.models.frame.detailed_vit import find_detailed
 from crossfade.teachers.config import VoteConfig
 from crossfade.vote import CANDIDATES
 from crossfade.vote.count import Vote
-from crossfade.vote.disputes import Disputes
+from crossfade.vote.disputes import Dispute, Disputes
 from crossfade.vote.predictions import Prediction, Predictor, StoredPredictions
 from crossfade.vote.student import Student
 
@@ -202,3 +202,13 @@ def test_a_doubtful_find_goes_if_it_is_unsteady_and_more_than_in_the_source(
     labels = vote.labels(predict(places[0]), places[0])
     assert (labels[27, 41], labels[20, 8]) == (expected, BLUE)
     assert ("a bias toward rare classes in the source model" in vote.notes(1.0)[-1]) == (expected == GREEN)
+
+
+@pytest.mark.parametrize(("answer", "expected"), [(None, GREEN), (True, BLUE)])
+def test_calibration_spares_a_region_that_a_person_has_confirmed(domain, answer, expected):
+    place, unsure = (domain.videos[0], 0), sure(blind(0)).lerp(sure(right(0)), 0.65)
+    where = {"frame": 0, "point": (8 / 48, 20 / 32), "label": BLUE, "area": 30}
+    region = Dispute(candidate=PRETRAINED, missed_by=[TAUGHT], likeness=1.0, answer=answer, **where)
+    kept = {place[0].frames[0].image: [region]}
+    vote = Vote(CONFIG, {PRETRAINED: 0.8}, PIXELS, domain.size, kept=kept, powers={PRETRAINED: 1.0})
+    assert vote.labels(Prediction({TAUGHT: sure(blind(0)), PRETRAINED: unsure}), place)[20, 8] == expected
