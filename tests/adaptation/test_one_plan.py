@@ -112,7 +112,8 @@ def test_the_plans_are_equal(kind, classes, words, lean, monkeypatch):
     adapted, control = map(project.training_of, ("detail_stcl", project.recipes["detail_stcl"].control))
     assert control.steps == result.pretraining.training.steps + adapted.steps
     assert (control.batch, control.crop, control.seed_offset) == (adapted.batch, adapted.crop, 1000)
-    assert ([*project.recipes] == ["detail_stcl", "detail_source"]) == (len(project.networks) == 1) == lean
+    networks = project.networks.keys() - {"small"}
+    assert ([*project.recipes] == ["detail_stcl", "detail_source"]) == (len(networks) == 1) == lean
 
 
 @pytest.mark.parametrize("kind", ["stills", "video", "frames", "splits"])

@@ -130,7 +130,7 @@ def test_a_training_that_diverges_stops_and_its_last_checkpoint_resumes_exactly(
     domains = Domains(domain, replace(domain, taught=True), (9, 9, 1, 0))
     whole, diverging, resumed = (built(teacher=TEACHER, anchor=0.1, recolor=0.5, whole_frames=share) for _ in range(3))
     trainer.fit(whole, domains)
-    step, broken = diverging.step, (clip(frames=torch.full((1, 1, 3, 32, 32), torch.nan)),) * TRAINING.batch
+    step, broken = diverging.step, clip(frames=torch.full((1, 1, 3, 32, 32), torch.nan)).uncropped * TRAINING.batch
     diverging.step = lambda k, total, source, target, draw: step(
         k, total, source if k < 3 else replace(source, uncropped=broken), target
     )
