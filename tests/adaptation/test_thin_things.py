@@ -27,7 +27,7 @@ def test_faint_lines_are_found_at_least_as_well_as_by_the_control(tmp_path, monk
         write_png(tmp_path / f"real/{k}.png", draw_lines(10 + k, SIZE, **FAINT)[0])
     options = {"classes": CLASSES, "source": tmp_path / "sim", "size": SIZE, "steps": 60, "device": "cpu"}
     adapted, control = [], []
-    for seed in range(2):  # the control varies by more than 20 points
+    for seed in range(3):  # the control varies by more than 20 points
         adapted.append(iou(cf.adapt(tmp_path / "real", out=tmp_path / f"out{seed}", seed=seed, **options).model))
         train_supervised(tmp_path / f"out{seed}", tmp_path / f"control{seed}", seed)
         control.append(iou(cf.load_model(tmp_path / f"control{seed}")))
