@@ -4,7 +4,7 @@ from crossfade.config.schema import read_params
 from crossfade.pipeline.label import label
 from crossfade.pipeline.teach import are_learned
 from crossfade.pipeline.workspace import Workspace
-from stages import arguments, load, run, runtime
+from stages import arguments, load, restore_outputs, run, runtime
 from stages.needs import check_needs
 
 
@@ -13,6 +13,7 @@ def main() -> None:
     options = arguments(__doc__ or "", "pair", "teacher", "network", "seed")
     params = load(options)
     place = Workspace()
+    restore_outputs(options.device)  # only labels that are stored apart may have changed
     check_needs(place.pseudo_labels(options.pair, options.teacher, options.network, options.seed), options.device)
     names = options.teacher, options.network
     shown = are_learned(read_params(), *names)  # the recipes decide only what is printed, so they are no dependency

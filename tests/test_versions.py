@@ -26,8 +26,8 @@ PRESET_HASHES = {
         "dinov2_tuned": "bcfcd4c4",
         "dinov2_base_tuned": "b1964c6d",
         "tuned_source": "e678ed31",
-        "tuned_mean_teacher": "67292308",
-        "base_mean_teacher": "04b3e365",
+        "tuned_mean_teacher": "d8d86797",
+        "base_mean_teacher": "e0fcc3f9",
     }
 }
 """The hash of each resolved preset, for the present value of PRESETS. A new preset needs no new number."""

@@ -7,11 +7,14 @@ from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
 
+import numpy as np
+
 from benchmarks.pairs import Pair
 from benchmarks.rows.distilling import VARIANTS, train_variant
 from benchmarks.rows.forgetting import PARTS, train_without
 from benchmarks.rows.persons import answer_until, true_labels
 from benchmarks.rows.retraining import OVER_TIME, train_over_time, train_supervised
+from benchmarks.rows.strokes import strokes
 from benchmarks.rows.trial import Result, Trial
 from benchmarks.rows.unet import UNet
 from benchmarks.rows.zero_shot import read_names
@@ -90,13 +93,15 @@ def _clicks(trial: Trial, row: str) -> Result:
     return trial.adapt(row)
 
 
-def _with_labels(trial: Trial, row: str, count: int, picked: bool = False) -> Result:
+def _with_labels(trial: Trial, row: str, count: int, picked: bool = False, brushed: bool = False) -> Result:
     folder, pairs = trial.folder("labels", row), trial.target.first_half.pairs
     if picked:
         images = {sorted(clip.iterdir())[k].resolve() for clip, k in pick_frames(_finished(trial), count)}
         pairs = [pair for pair in pairs if pair[0].resolve() in images]
+    generator = np.random.default_rng(trial.seed)
     for image, label in spread_evenly(sorted(pairs), count):
-        write_png(folder / image.parent.name / label.name, trial.target.read_ids(label))
+        ids = trial.target.read_ids(label)
+        write_png(folder / image.parent.name / label.name, strokes(ids, generator) if brushed else ids)
     if trial.pair.is_street:
         (folder / "classes.txt").write_text("".join(f"{k} {name}\n" for k, name in enumerate(MEANINGS)))
     _copy_of_adapted(trial, row)
@@ -175,6 +180,7 @@ ROWS = {
     "clicks": Row(_clicks, _has_names),
     "labels1": Row(partial(_with_labels, count=1)),
     "labels4": Row(partial(_with_labels, count=4)),
+    "strokes4": Row(partial(_with_labels, count=4, brushed=True)),
     "picked4": Row(partial(_with_labels, count=4, picked=True)),
     "tuned1": Row(partial(_fine_tuned, count=1), _has_source),
     "tuned4": Row(partial(_fine_tuned, count=4), _has_source),

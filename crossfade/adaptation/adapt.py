@@ -57,6 +57,7 @@ from crossfade.config.students import BUDGETS
 from crossfade.data.dataset import fitted_size
 from crossfade.data.flips import describe_flips
 from crossfade.data.folders import is_hidden
+from crossfade.data.labels_apart import labeled_elsewhere
 from crossfade.data.video.addresses import is_address
 from crossfade.data.video.sizes import usual_shape
 from crossfade.datasets.footage.files import open_videos
@@ -246,6 +247,7 @@ def adapt_footage(
         config = work.config = with_final_steps(work.config, steps or work.steps_within(minutes))
 
         answered = [point.place for point in points.values()]
+        answered += labeled_elsewhere(target.manifest.root, work.pair.evaluation.videos)
         keeps_model = "model" in values or (has_model and started_from_default(out))
         is_pretrained = config.pretraining is not None and not keeps_model
         judging = None if is_pretrained else fitted
@@ -278,8 +280,9 @@ def adapt_footage(
             write_settings(new / SETTINGS, config)
             shutil.copyfile(work.place.root / PARAMS, new / PARAMS)
             report = write_result(
-                out, new, findings, predictions, shown, title, footage, taught, force, pseudo_labels, used
-            )
+                out, new, findings, predictions, shown, title, footage, taught, force, pseudo_labels, used,
+                has_labels=train_labels is not None,
+            )  # fmt: skip
             write_history(out, new, as_inputs(points.values()))
             keep_previous(out, new)
             mark_taught(out / ANSWERS, used)  # before the exchange, after which nothing may fail

@@ -86,7 +86,7 @@ def compare(
     """Compare two models with the teacher in the folder `fitted`; also return their predictions, for a review.
 
     `fitted` is None if `before` was trained here.
-    Clips with a frame among `taught`, on which the teacher has learned from answers, are used only if no other is left.
+    Clips with a frame among `taught`, whose labels or answers were learned, are used only if no other is left.
     A memory of key frames buys speed, which the findings do not weigh, so only the review sees what it predicts.
     """
     whole, device = [after] if before is None else [before, after], work.runtime.device

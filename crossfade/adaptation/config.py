@@ -53,6 +53,7 @@ class AdaptConfig:
         flip: as in `Pair`.
         reasons: sentences on how the source's labels have chosen the size.
         distilled: the entry of `continued` that distills the student into a small network, if that is asked for.
+        fine_tuning: as in `Recipe`. Without it, the teacher and the student read the labeled frames from the start.
     """
 
     label_space: LabelSpace
@@ -73,6 +74,7 @@ class AdaptConfig:
     flip: bool | None = None
     reasons: Sequence[str] = ()
     distilled: Continued | None = None
+    fine_tuning: float = 0.0
 
     @classmethod
     def of_recipe(cls, videos: Sequence[str]) -> Self:
@@ -100,8 +102,8 @@ class AdaptConfig:
         return replace(self, training=updated(self.training, steps=steps), pretraining=first)
 
     def with_frames(self, labeled: int, is_video: bool) -> Self:
-        """Let the teacher learn from the target's `labeled` frames, and keep the memory only for video."""
-        teacher = updated(self.teacher, train_labels=labeled) if labeled else self.teacher
+        """Give the teacher the `labeled` frames, unless they are for fine-tuning; keep the memory only for video."""
+        teacher = updated(self.teacher, train_labels=labeled) if labeled and not self.fine_tuning else self.teacher
         return replace(self, teacher=teacher, memory=self.memory if is_video else None)
 
     def check_teachable(self, has_model: bool = True) -> None:

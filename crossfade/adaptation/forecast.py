@@ -25,7 +25,7 @@ from crossfade.frozen.precision import Precision
 from crossfade.methods.frozen_head import FrozenHeadConfig
 from crossfade.methods.mean_teacher import MeanTeacherConfig
 from crossfade.models.video_network import VideoNetwork
-from crossfade.pipeline.run import Run
+from crossfade.pipeline.run import FINE_TUNING, Run
 from crossfade.teachers.foundation_options import FoundationOptions
 
 _log = logging.getLogger(__name__)
@@ -36,6 +36,7 @@ STEPS = {
     "pretrain": "pretrain the student on the source",
     "label": "write pseudo-labels",
     "adapt": "train the student",
+    FINE_TUNING: "fine-tune it on the labeled frames",
     "distill": "distill it into a small network",
     "compare": "check the result and write the report",
 }
@@ -84,6 +85,7 @@ class Forecast:
         elif config.pretraining is not None:  # the frozen encoder has no backward pass, and reads half of the crops
             fit, passes = training.steps * crops * PASSES_PER_FROZEN_CROP * forward, 1
             pretrain, candidate = {"pretrain": 2 / 3 * fit}, 2 / 3 * fit
+        tuning = {FINE_TUNING: config.fine_tuning * fit} if config.footage.labels_apart else {}
         if config.memory is not None:
             fit += (
                 min(2 * config.memory.clips, kept / 2) * forward / _speedup(Precision.fastest(device))
@@ -105,6 +107,7 @@ class Forecast:
                 + (written - labeled) * (encode + helped)
                 + candidate,
                 "adapt": fit,
+                **tuning,
                 **distill,
                 "compare": PASSES_TO_COMPARE * forward / (1 if config.memory is None else 2),
             }
@@ -115,9 +118,9 @@ class Forecast:
         step = "label" if step == "candidates" else step  # the two stages are one step for the user
         if step in self.announced or step not in self.seconds:
             return
-        self.announced.add(step)
         steps = [*self.seconds]
         number = steps.index(step)
+        self.announced.update([step, "adapt"] if step == FINE_TUNING else [step])  # the memory follows it unannounced
         left = 10 * math.ceil(sum(self.seconds[later] for later in steps[number:]) / 10)
         _log.warning(
             "step %d of %d: %s (about %d:%02d left in all)", number + 1, len(steps), STEPS[step], *divmod(left, 60)

@@ -112,7 +112,7 @@ def plan_experiment(
     shown, found = {"source": known, **parts}, parts["target"]
     said = [line for name, each in shown.items() for line in describe_domain(name, each, checked)]
     if trained := len(parts["--labels"].labels) if target.train_labels else 0:
-        said.append("  the teacher and detail_stcl learn from these labels, which are never scored")
+        said.append("  detail_stcl is fine-tuned on these labels, which are never scored")
     labels = read_classes_at_full_size(known.labels, LabelReader(known.labels, known.reader.table), space)
     folder, opened = _target_folder(target, found, on_gpu)
     shapes = [each.size for each in opened] or found.sizes
@@ -180,6 +180,7 @@ def _target_folder(target: Side, found: DomainSummary, on_gpu: bool) -> tuple[Ow
 
 def _planned_target(config: AdaptConfig, folder: OwnFolderConfig) -> OwnFolderConfig:
     clips = config.footage.model_dump(include={"clip_frames", "validation", "height"}) if folder.clip_frames else {}
+    clips |= {"labels_apart": True} if folder.train_labels else {}
     return updated(folder, frames=folder.frames or config.footage.clips * config.footage.clip_frames, **clips)
 
 

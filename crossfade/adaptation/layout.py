@@ -12,6 +12,8 @@ WORK = ".work"
 """The folder of the intermediate results."""
 UNCORRECTED = "uncorrected_teacher"
 """The folder in `WORK` with the teacher as it was before it learned from answers."""
+STUDENT = "student"
+"""The folder in `WORK` with the trained student, before it gets a memory."""
 HISTORY = "history.json"
 """The file in `WORK` with the videos and answers of the result's model, which outlast an interrupted adaptation."""
 MODELS = "models"
@@ -79,7 +81,11 @@ class ResultWorkspace(Workspace):
 
     def model(self, pair: str, recipe: str, seed: int) -> Path:
         """See Workspace."""
-        return self.root / {MEMORY_RECIPE: "memory", DISTILLED: DISTILLED}.get(recipe, "student")
+        return self.root / {MEMORY_RECIPE: "memory", DISTILLED: DISTILLED}.get(recipe, STUDENT)
+
+    def without_labels(self, pair: str, recipe: str, seed: int) -> Path:
+        """See Workspace."""
+        return self.root / f"{STUDENT}_without_labels"
 
 
 def teacher_inputs(teacher: Path) -> dict[str, Any]:

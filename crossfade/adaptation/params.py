@@ -55,6 +55,7 @@ def write_settings(file: Path, config: AdaptConfig) -> None:
     if isinstance(config.method, FrozenHeadConfig):  # which has its own steps and learning rate
         del parts["training"]
     shown = {"recipe": config.recipe, "presets": [*config.presets], "size": [*config.size], **parts}
+    shown |= {"fine_tuning": config.fine_tuning} if config.fine_tuning else {}
     _write(file, f"The values of {FILE}, with all defaults", shown)
 
 
@@ -99,6 +100,7 @@ def sections_of(config: AdaptConfig, seed: int, network: str = NETWORK, target: 
     method["teacher"] = {**method["teacher"], "name": TEACHER}
     labels = {"train_labels": config.teacher.train_labels} if config.teacher.train_labels else {}
     recipe = {"network": network, "method": method, "steady": True, **labels}
+    recipe |= {"fine_tuning": config.fine_tuning} if config.fine_tuning else {}
     data_sets = ({SOURCE: _given(config.source)} if config.source else {}) | {target: _given(config.footage)}
     untrained = {"method": {"name": "supervised"}, "training": {"steps": 0}}
     memory = preset("recipes", MEMORY_RECIPE) | {"name": MEMORY_RECIPE, "start": config.recipe, "network": network}

@@ -20,13 +20,14 @@ from numpy.typing import NDArray
 
 from crossfade.adaptation.coverage import FramePatches, most_covering
 from crossfade.adaptation.footage import FOOTAGE, recorded_videos, thumbnail_of, video_number
-from crossfade.adaptation.layout import WORK, teacher_inputs
+from crossfade.adaptation.layout import STUDENT, WORK, teacher_inputs
 from crossfade.adaptation.without_checksums import data_set_seems_whole, labels_seem_whole, teacher_seems_whole
 from crossfade.config.schema import read_params
 from crossfade.data.dataset import Domain, Place, frame_to_tensor
 from crossfade.data.folders import is_hidden
 from crossfade.data.images import is_photo, split_ref
 from crossfade.data.label_space import IGNORE, OWN, LabelSpace, label_space_names, load_label_space, usual_colors
+from crossfade.data.labels_apart import labeled_elsewhere
 from crossfade.data.manifest import Manifest, Video
 from crossfade.data.manifest_io import read_about
 from crossfade.data.spacing import spread_evenly
@@ -41,14 +42,16 @@ from crossfade.datasets.footage.files import open_videos
 from crossfade.datasets.footage.labels import is_near
 from crossfade.device import choose_device
 from crossfade.errors import UserError
+from crossfade.inference.averaging import ONCE
 from crossfade.io.results import creating, locked, recover, replacing
 from crossfade.io.steps import find_damage, inputs_of
 from crossfade.labels.classes.synonyms import with_synonyms
 from crossfade.labels.exports.tasks import IMAGES, write_tasks
-from crossfade.models.checkpoint_io import is_whole
+from crossfade.models.checkpoint_io import is_whole, load_model
 from crossfade.models.shipped import shipped_models
 from crossfade.pipeline.domain_pair import indexed_pair
 from crossfade.pipeline.named_models import load_named_model
+from crossfade.pipeline.run import FINE_TUNING
 from crossfade.pipeline.teach import are_learned, teacher_context
 from crossfade.pipeline.workspace import TARGET, Workspace
 from crossfade.progress import ProgressBar
@@ -57,6 +60,7 @@ from crossfade.teachers.label import read_pseudo_labels
 from crossfade.teachers.model import ModelOptions, ModelTeacher
 from crossfade.teachers.select import varied_frames
 from crossfade.teachers.teach import SOURCE_MODEL_AVERAGING, fitted_options, load_fitted, teacher_code
+from crossfade.tracking.provenance import read_run
 from crossfade.training.config import Runtime
 
 MAX_CANDIDATES = 120
@@ -184,7 +188,8 @@ def _of_result(result: Path, device: str | None) -> "_Adaptation":
     ]
     context = TeacherContext(space, Path(), work / "cache", choose_device(device))
     teacher, seen = _load_teacher(result, inputs["version"], context), inputs["teacher"]["frames"]
-    return _Adaptation(target, manifest.split("train"), teacher, seen, work / "labels", videos, rate)
+    tuned = _fine_tuned([work / STUDENT], context)
+    return _Adaptation(target, manifest.split("train"), teacher, seen, work / "labels", videos, rate, tuned=tuned)
 
 
 def _of_project(workspace: Workspace, device: str | None) -> "_Adaptation":
@@ -208,14 +213,21 @@ def _of_project(workspace: Workspace, device: str | None) -> "_Adaptation":
     ):
         raise UserError(f"the pseudo-labels are missing, damaged or out of date: {advice}")
     domains = indexed_pair(workspace, params, pair)
-    if (teacher := load_fitted(fitted, teacher_context(domains, Runtime(device=device)))) is None:
+    if (teacher := load_fitted(fitted, context := teacher_context(domains, Runtime(device=device)))) is None:
         raise UserError(f"the teacher could not be downloaded: {advice}")
     print(f"picking for the pair {pair}, with the teacher {name} of seed {seed}")
     footage = footage_of(data, find_files(data)) if isinstance(data, OwnFolderConfig) else data
     videos = [path.absolute() for path in open_videos(footage.patterns)[0]] if footage else []
-    clips, seen = domains.labeled_target.videos, params.teachers[name].frames
+    clips, seen = domains.target_with_labels.videos, params.teachers[name].frames
     scored = domains.evaluation.videos if footage else ()
-    return _Adaptation(domains.target, clips, teacher, seen, labels, videos, data.rate, scored)
+    tuned = _fine_tuned([workspace.model(pair, recipe, seed) for recipe in params.recipes], context)
+    return _Adaptation(domains.target, clips, teacher, seen, labels, videos, data.rate, scored, tuned)
+
+
+def _fine_tuned(folders: Sequence[Path], context: TeacherContext) -> Teacher | None:
+    """Load the first model that was fine-tuned on labels, which its teacher and its pseudo-labels know nothing of."""
+    folder = next((each for each in folders if FINE_TUNING in read_run(each).get("parameters", {})), None)
+    return None if folder is None else ModelTeacher(load_model(folder).network.to(context.device), ONCE)
 
 
 @final
@@ -228,6 +240,7 @@ class _Adaptation:
         seen: how many frames the teacher has read.
         videos: what the clips were cut from, at `rate` frames a second.
         scored: the clips of these videos that are scored.
+        tuned: the model that has learned earlier labels, whose uncertainty and masks then count.
     """
 
     target: Domain
@@ -238,6 +251,7 @@ class _Adaptation:
     videos: Sequence[Path]
     rate: float
     scored: Sequence[Video] = ()
+    tuned: Teacher | None = None
     _uncertainty: dict[Place, float] = field(default_factory=dict)
 
     def choose(self, count: int) -> list[Place]:
@@ -246,14 +260,16 @@ class _Adaptation:
         pairs = list(zip((clip for clip in self.target.videos if clip.split in splits), self.clips, strict=True))
         labeled = [(clip, k) for clip, own in pairs for k, frame in enumerate(own.frames) if frame.label is not None]
         free = tuple(clip for clip, own in pairs if all(frame.label is None for frame in own.frames))
-        available = [(clip, k) for clip in free for k in range(len(clip.frames))]
+        labeled += labeled_elsewhere(self.target.manifest.root, free)
+        known = labeled_elsewhere(self.target.manifest.root, self.target.manifest.videos)
+        available = [(clip, k) for clip in free for k in range(len(clip.frames)) if not self._repeats((clip, k), known)]
         if not 1 <= count <= len(available):
             raise UserError(
                 f"{count} frames cannot be picked: the adaptation trained on {len(available)} unlabeled ones"
             )
         apart = [*filter(self._is_apart, available)]
         places = [each for each in varied_frames(self.target, self.seen) if each[0] in free and self._is_apart(each)]
-        places = spread_evenly(places, MAX_CANDIDATES)
+        places = spread_evenly([each for each in places if not self._repeats(each, known)], MAX_CANDIDATES)
         if len(places) < 2 * count:
             places = spread_evenly(apart if len(apart) >= count else available, 2 * count)
         patches = []
@@ -265,10 +281,12 @@ class _Adaptation:
         return [places[k] for k in most_covering(patches[: len(places)], count, patches[len(places) :])]
 
     def mask(self, place: Place) -> NDArray[np.uint8]:
-        """Return the pseudo-labels of a frame, completed by the teacher's prediction where there are none."""
+        """Return the `tuned` model's mask of a frame, or else its pseudo-labels, whose gaps the teacher fills."""
+        predicted = (self.tuned or self.teacher).predict(self.target, place).argmax(0).to("cpu", torch.uint8).numpy()
+        if self.tuned is not None:
+            return predicted
         pseudo_labeled = read_pseudo_labels(self.target, self.pseudo_labels)
         clip, k = pseudo_labeled.videos[self.target.videos.index(place[0])], place[1]
-        predicted = self.teacher.predict(self.target, place).argmax(0).to("cpu", torch.uint8).numpy()
         known = predicted if clip.frames[k].label is None else pseudo_labeled.label_of(clip, k)
         return np.where(known == IGNORE, predicted, known)
 
@@ -290,6 +308,13 @@ class _Adaptation:
                 name = _name(path, source, index, self.videos)
                 yield place, PickedFrame(path, index, name, self._uncertainty[place]), image
 
+    def _repeats(self, place: Place, others: Sequence[Place]) -> bool:
+        """Tell whether a frame is one of some others, or shows nearly the same moment of their video."""
+        clip, k = place
+        is_cut = bool(self.videos) and len(clip.frames) > 1
+        own = ((each, j) for each, j in others if each == clip or (is_cut and video_number(each) == video_number(clip)))
+        return is_near(clip.frames[k].time, (each.frames[j].time for each, j in own))
+
     def _is_apart(self, place: Place) -> bool:
         clip, k = place
         own = (each for each in self.scored if len(each.frames) > 1 and video_number(each) == video_number(clip))
@@ -297,7 +322,7 @@ class _Adaptation:
 
     @torch.no_grad()
     def _patches(self, place: Place) -> FramePatches:
-        probabilities = self.teacher.predict(self.target, place).cpu()
+        probabilities = (self.tuned or self.teacher).predict(self.target, place).cpu()
         features = self.teacher.embed(self.target, place)
         if features is None:  # patches then resemble each other by their classes and their color
             _, frame = frame_to_tensor(self.target.image(*place), self.target.size)

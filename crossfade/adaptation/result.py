@@ -67,18 +67,19 @@ def write_result(
     force: bool,
     labels: PseudoLabels,
     learned: Collection[Answer],
+    has_labels: bool = False,
 ) -> Report:
     """Choose one of the two models in `new`, which will replace the result in `out`, and add the report and the page.
 
     Answers that were given about the same predictions before still count, unless the teacher has `learned` from them.
     `footage` and `taught` are sentences for the page, which also shows the pseudo-`labels`. `force` keeps the adapted
-    model whatever the verdict is.
+    model whatever the verdict is. `has_labels` says that it has learned from labeled frames.
     """
     predictions = continued(predictions, out)
     predictions.save(new / PREDICTIONS)
     estimate, force = Review(predictions, out).estimate(learned), force or not findings.has_source_model
     # What a person has labeled or taught outweighs a loss of scale consistency.
-    is_corrected = labels.summary.get("train_labels") or any(answer.review is None for answer in learned)
+    is_corrected = has_labels or any(answer.review is None for answer in learned)
     favored: Choice = "adapted" if findings.pretrained and is_corrected else findings.favored
     flicker = {"flicker": shown.flicker and Scores.of(shown.flicker), "smoothed": shown.smoothed}
     report = Report(
@@ -189,7 +190,7 @@ def _section(out: Path, report: Report) -> Markup:
         ]
     if not report.findings.unseen:
         advice.append(
-            "The teacher has learned from answers about every held-out clip, so these frames may flatter the adapted "
+            "Every held-out clip has labels or answers that were learned, so these frames may flatter the adapted "
             f"model. `{command} VIDEO` compares the two models on other footage."
         )
     return result_section(report.summary, [*report.findings.warnings(out), *advice], report.table())

@@ -25,6 +25,7 @@ def two_trainings(student: Student) -> dict[str, Any]:
         "recipe": student.recipe,
         "method": method_config(recipe["method"]),
         "training": TrainingConfig(**recipe["training"]),
+        "fine_tuning": recipe.get("fine_tuning", 0.0),
     }
 
 
@@ -34,6 +35,8 @@ def fitted_to_source(config: AdaptConfig, given: Given, usual: tuple[int, int]) 
     drawn = 2 * config.steps * config.training.batch  # indexing more frames than the trainings draw would be in vain
     source = updated(config.source, frames=max(drawn, config.source.frames or 0), sequences=False)
     config = replace(config, source=source)
+    if config.fine_tuning and given.labels is not None:
+        config = replace(config, footage=updated(config.footage, labels_apart=True))
     return _sized(config, given, usual) if given.source_labels else config
 
 

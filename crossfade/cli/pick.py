@@ -25,9 +25,12 @@ def main(options: argparse.Namespace) -> int:
     print(f"The picked frames are in {out / IMAGES}, and the most useful one is listed first:")
     for line in columns([("picture", "from", "frame", "teacher's uncertainty"), *rows]):
         print(f"  {line}")
-    command = (
-        "`crossfade init` command for a new folder," if is_project(options.result) else "`crossfade adapt` command"
-    )
+    then = "repeat your `crossfade adapt` command with --labels and the exported file"
+    if is_project(options.result):
+        then = (
+            "save the export in one folder with those of earlier rounds, and run `dvc repro`.\nThe target's entry of "
+            "`data_sets` in params.yaml has to name that folder: `train_labels: /PATH, labels_apart: true`"
+        )
     print(f"""\
 To correct the teacher's masks in CVAT:
   1. Create a task from the pictures, and paste {out / CVAT / "labels.json"} into the tab "Raw" of its labels.
@@ -42,5 +45,5 @@ To correct them in Label Studio:
 {out / LABEL_STUDIO / "tasks.json"}.
   3. Under Settings > Cloud Storage, add {out.absolute() / IMAGES} as local files, without syncing.
   4. Correct the masks, submit each task, and export the project as JSON.
-Then repeat your {command} with --labels and the exported file.""")
+Then {then}.""")
     return 0

@@ -158,6 +158,7 @@ recipes:               # params.yaml adds the `network`
   tuned_mean_teacher:  # `dinov2_tuned` goes on from the best student of the vote, and renews the students' share of it
     preset: tuned_source
     method: {teacher: {kind: pseudo_labels, name: dinov2}, recolor: 0.5, whole_frames: 0.6}
+    fine_tuning: 0.5   # the share of its steps that follows on a few labeled frames, if there are any
     training:
       steps: 240
       optimizer: {head_schedule: constant}   # the head has much to learn from the whole frames at the end

@@ -246,6 +246,8 @@ class Recipe(_Section):
         steady: whether the model uses temporal smoothing by default, also in evaluation; training is unaffected.
         control: the recipe of the same network over which its gain is taken; training is unaffected. None: that of
             the recipe that it continues, `source_only`, or the first one that learns from the source alone.
+        fine_tuning: if the target has `labels_apart`, a second training on these follows, with this share of the steps.
+            They take the place of the pseudo-labels, or join the source if the method has no stored ones.
     """
 
     network: str
@@ -255,6 +257,7 @@ class Recipe(_Section):
     training: dict[str, Any] = Field(default_factory=dict)
     steady: bool = False
     control: str | None = Field(default=None, repr=False, exclude=True)  # a recipe's dump identifies its training
+    fine_tuning: float = Field(default=0.0, ge=0.0, repr=False, exclude=True)
 
 
 class Continued(Recipe):

@@ -6,6 +6,7 @@ rendering process.
 """
 
 import os
+import shutil
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
@@ -16,6 +17,7 @@ from crossfade.data.acquire import FolderConfig, acquire
 from crossfade.data.acquire.extract import index_path
 from crossfade.data.files import FileState, file_states, note_files
 from crossfade.data.folders import real_path
+from crossfade.data.labels_apart import APART
 from crossfade.data.manifest import Manifest
 from crossfade.data.packing import pack
 from crossfade.data.video.tracks import file_of
@@ -84,6 +86,7 @@ def prepare_data_set(section: Mapping[str, Any] | BaseModel, folder: Path, worke
         else:
             spec.check_available(config, folder.name)
         before = input_states(config)
+        shutil.rmtree(folder / APART, ignore_errors=True)  # the labels of an earlier round
         manifest = spec.prepare(config, folder, workers)
         note_files(folder, before, input_states(config))
         return pack(manifest, folder, workers) if isinstance(config, FolderConfig) and config.pack else manifest

@@ -86,8 +86,9 @@ class Labeling:
 
     @cached_property
     def few_labels(self) -> Domain | None:
-        """The target with the true labels that the teacher may read."""
-        return self.pair.few_labels(self.config.train_labels) if self.config.train_labels else None
+        """The target with the true labels that the teacher may read, unless these are of frames that lie apart."""
+        count = self.config.train_labels
+        return self.pair.few_labels(count) if count and not self.pair.labels_apart else None
 
     @cached_property
     def frames(self) -> tuple[list[Place], list[Place]]:

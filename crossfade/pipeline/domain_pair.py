@@ -10,6 +10,7 @@ from crossfade.config.experiments import DEFAULT, experiment_text
 from crossfade.config.schema import FILE, Pair, Params, check_params, read_params
 from crossfade.data.dataset import Domain
 from crossfade.data.label_space import LabelSpace
+from crossfade.data.labels_apart import APART
 from crossfade.data.manifest import Frame, Manifest
 from crossfade.data.shards import shards_folder
 from crossfade.data.spacing import evenly_spaced
@@ -89,13 +90,30 @@ class DomainPair:
         return replace(domain, manifest=domain.manifest.with_labels_of(()))
 
     @cached_property
-    def labeled_target(self) -> Domain:
+    def target_with_labels(self) -> Domain:
         """Return the target's adaptation splits with their labels, except for the evaluation split.
 
         They are used to train the supervised upper bound (the oracle) and to diagnose pseudo-labels.
         """
         splits = tuple(split for split in self.config.adapt_on if split != self.config.evaluate_on)
         return self._domain(TARGET, splits)
+
+    @property
+    def labels_apart(self) -> str | None:
+        """Return the hash of the labeled frames that the target stores apart, or None if it has none."""
+        known: str | None = self._index(TARGET).get(APART)
+        return known
+
+    @cached_property
+    def labeled_target(self) -> Domain:
+        """Return the labels that a training may read: those that are stored apart, or else `target_with_labels`.
+
+        They serve for fine-tuning and for `train_labels`.
+        """
+        if self.labels_apart is None:
+            return self.target_with_labels
+        manifest = Manifest.load(self.workspace.root / self._index(TARGET)["data"] / APART)
+        return replace(self.target, manifest=manifest, optical_flow=None, splits=("train",), shards=None)
 
     def few_labels(self, count: int) -> Domain:
         """Return the target's adaptation splits, keeping the labels of only `count` evenly spaced labeled frames.
@@ -143,10 +161,13 @@ class DomainPair:
             )
         return tuple(counts.values())
 
-    def facts(self, *sides: str) -> dict[str, dict[str, Any]]:
-        """Return the data set name and the hashes of data and optical flow of each given domain, for provenance."""
-        keys = ("data_set", "data_hash", "optical_flow_hash", "estimator")
-        return {side: {key: self._index(side)[key] for key in keys} for side in sides}
+    def facts(self, *sides: str, reads_labels: bool = False) -> dict[str, dict[str, Any]]:
+        """Return the data set name and the hashes of data and optical flow of each given domain, for provenance.
+
+        The hash of `labels_apart` is among them only for a run that `reads_labels`.
+        """
+        keys = ("data_set", "data_hash", "optical_flow_hash", "estimator", *([APART] if reads_labels else []))
+        return {side: {key: self._index(side)[key] for key in keys if key in self._index(side)} for side in sides}
 
     def indexed(self, side: str) -> Domain:
         """Return all indexed splits of the domain "source" or "target", read from the data set, not resized copies."""

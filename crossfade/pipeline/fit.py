@@ -77,7 +77,7 @@ def _write_run(folder: Path, run: Run, method: Method, trainer: Trainer, name: s
 def _scored_frames_seen(run: Run, method: Method) -> list[str]:
     """List the scored frames whose labels a model has learned, as the oracle or from a recipe that it continues."""
     pair, needs = run.pair, method.target_needs
-    if needs and needs.labels and not pair.labeled_target.labeled_frames:
+    if needs and needs.labels and not pair.target_with_labels.labeled_frames:
         return labeled_checksums(oracle_target(pair))
     start = run.parameters.get("recipe", {}).get("start")
     return [*read_description(pair.workspace.model(pair.name, start, run.seed)).get(SEEN, ())] if start else []

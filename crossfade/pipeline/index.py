@@ -4,11 +4,13 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import Any
 
+from crossfade.config.presets import with_presets
 from crossfade.config.schema import Pair
 from crossfade.data.checks import check_files, check_hashes, check_optical_flow, check_videos, count_classes
 from crossfade.data.dataset import Domain
 from crossfade.data.flips import describe_flips
 from crossfade.data.label_space import OWN
+from crossfade.data.labels_apart import APART
 from crossfade.data.manifest import UNLABELED, Manifest
 from crossfade.data.manifest_io import read_about
 from crossfade.datasets.own_lists import describe_other_list
@@ -42,7 +44,11 @@ def index_pair(workspace: Workspace, name: str, pair: Pair, check_frames: bool =
     lines += [f"{name}: {line}" for line in describe_flips(space.classes, pair.flip, "`flip: true` in the pair")]
     for manifest in (domain.manifest for domain in domains if domain.manifest.labels == OWN):
         lines += describe_other_list(manifest.data_set, manifest.bases.values(), space)
-    _warn_of_unused_labels(workspace, pair, domains[-1])
+    labeled = replace(domains[-1], splits=tuple({*pair.adapt_on} - {pair.evaluate_on}))
+    if (apart := workspace.data(pair.target) / APART).is_dir():
+        labeled = replace(labeled, manifest=Manifest.load(apart), splits=("train",))
+        count_classes(labeled.manifest, labeled.splits, space)  # raises an error for an unknown id
+    _warn_of_unused_labels(workspace, pair.target, labeled)
     if target.labels != UNLABELED:
         space.table(target.labels)  # raises an error if the label space does not map these ids
     source_record, target_record = _records(workspace, pair, domains)
@@ -79,15 +85,20 @@ def _check(workspace: Workspace, domain: Domain) -> None:
     check_optical_flow(manifest, domain.splits, workspace.optical_flow(manifest.data_set))
 
 
-def _warn_of_unused_labels(workspace: Workspace, pair: Pair, target: Domain) -> None:
-    """Warn of the teachers and recipes that learn from fewer labels than the target has for training."""
-    if not workspace.written("data_sets").get(pair.target, {}).get("train_labels"):
+def _warn_of_unused_labels(workspace: Workspace, name: str, labeled: Domain) -> None:
+    """Warn if a target's labels for training are not read, or by some teacher or recipe only in part."""
+    data_set = workspace.written("data_sets").get(name, {})
+    if not data_set.get("train_labels"):
         return
-    count = len(replace(target, splits=tuple({*pair.adapt_on} - {pair.evaluate_on})).labeled_frames)
-    for section in ("teachers", "recipes", "continued"):
-        for name, entry in workspace.written(section).items():
-            if isinstance(used := entry.get("train_labels"), int) and used < count:
-                print(f"warning: {name} learns from {used} of {count} labeled frames: raise its train_labels")
+    sections = with_presets({key: workspace.written(key) for key in ("teachers", "recipes", "continued")})
+    entries, count = [each for section in sections.values() for each in section.items()], len(labeled.labeled_frames)
+    for reader, entry in entries:
+        if isinstance(used := entry.get("train_labels"), int) and used < count:
+            print(f"warning: {reader} learns from {used} of {count} labeled frames: raise its train_labels")
+    tunes = any(entry.get("fine_tuning") for _, entry in entries)
+    if not any(entry.get("train_labels") for _, entry in entries) and not (tunes and data_set.get(APART)):
+        remedy = f"add `{APART}: true` beside them" if tunes else f"give a recipe `train_labels: {count}`"
+        print(f"warning: no recipe learns from data_sets.{name}.train_labels: {remedy}")
 
 
 def _check_no_leakage(pair: Pair, domains: Sequence[Domain]) -> None:
@@ -137,4 +148,7 @@ def _records(workspace: Workspace, pair: Pair, domains: Sequence[Domain]) -> lis
         records.append(record | ({} if INDEX == 1 else {"version": INDEX}))
     # Not for the source, whose record is all that pretraining depends on.
     records[-1] |= adaptation_versions(workspace, pair.space)
+    if (apart := workspace.data(pair.target) / APART).is_dir():
+        about = read_about(apart)
+        records[-1][APART] = f"{about['content']} {table_version(pair.space, about['labels'])}"
     return records

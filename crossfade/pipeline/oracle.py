@@ -18,7 +18,7 @@ AnyDomain = TypeVar("AnyDomain", bound=Domain)
 
 def oracle_target(pair: DomainPair) -> Domain:
     """Return the labeled target or, if `score_all` has left it no label, the first part of the scored ones."""
-    target = pair.labeled_target
+    target = pair.target_with_labels
     if target.labeled_frames or not pair.workspace.written("data_sets").get(pair.config.target, {}).get("score_all"):
         return target
     scored = replace(target, splits=(pair.config.evaluate_on,))

@@ -42,6 +42,8 @@ from crossfade.versions import TRAINED_BY, VOTING, options_of, up_to_date
 from crossfade.vote.base import SOURCE_MODEL, CandidateTraining
 
 RENDERED_LICENSE, OTHER_LICENSE = "rendered by crossfade, Apache-2.0", "see the terms of this data set"
+FINE_TUNING = "fine_tuning"
+"""The key among the parameters of a run on the labeled frames, with its "steps" and the number of these "frames"."""
 
 
 @dataclass(frozen=True)
@@ -60,7 +62,7 @@ class Run:
         teacher: a separate teacher model or its pseudo-labels; None if the student or its EMA is the teacher.
         steady: whether the resulting model uses temporal smoothing by default.
         size: (H, W) at which its network reads frames, if not at the pair's.
-        place: the model folder of a candidate.
+        place: the model folder, if it is not the stage's usual one, as for a candidate.
     """
 
     stage: Literal["pretrain", "candidates", "adapt"]
@@ -210,7 +212,12 @@ class Run:
     @property
     def prefix(self) -> str:
         """Return what tells the run from a recipe of the same name, such as "pretrain "."""
-        return {"pretrain": "pretrain ", "candidates": "candidate ", "adapt": ""}[self.stage]
+        return {"pretrain": "pretrain ", "candidates": "candidate ", FINE_TUNING: "fine-tune ", "adapt": ""}[self.step]
+
+    @property
+    def step(self) -> str:
+        """Return the stage, or `FINE_TUNING` for the second run of one."""
+        return FINE_TUNING if FINE_TUNING in self.parameters else self.stage
 
     @property
     def checkpoints(self) -> Path:
@@ -235,7 +242,7 @@ class Run:
         facts |= {
             "network": self.network,
             "seed": self.seed,
-            "data": self.pair.facts(*self.sides),
+            "data": self._data,
             "parameters": {"pair": options_of(self.pair.config), **self.parameters},
             **self._own_classes,
         }
@@ -246,7 +253,7 @@ class Run:
         known = {
             "pair": options_of(self.pair.config),
             "network": options_of(self.model),
-            "data": self.pair.facts(*self.sides),
+            "data": self._data,
             **self._own_classes,
         }
         if self.pretrained is not None:
@@ -254,8 +261,13 @@ class Run:
             known |= {key: self.pretrained[key] for key in ("teacher",) if key in self.pretrained}
         if self.stage == "candidates":
             known["candidate"] = self.parameters
+        known |= {key: self.parameters[key] for key in (FINE_TUNING,) if key in self.parameters}
         known |= {} if self.size is None else {"size": [*self.size]}
         return known if self.train_labels is None else known | {"train_labels": self.train_labels}
+
+    @property
+    def _data(self) -> dict[str, dict[str, Any]]:
+        return self.pair.facts(*self.sides, reads_labels=self.train_labels is not None or self.step == FINE_TUNING)
 
     @property
     def _own_classes(self) -> dict[str, Any]:
@@ -295,6 +307,13 @@ class Run:
         target = self.pair.config.target
         if self.train_labels is not None:
             return {"target": f"{target}, with the labels of {self.train_labels} frames"}
+        if tuned := self.parameters.get(FINE_TUNING):
+            first = f"{self.parameters['training']['steps']} steps without labels"
+            return {"target": f"{target}, with the labels of {tuned['frames']} frames", "adaptation": first}
+        if start := self.parameters.get("recipe", {}).get("start"):
+            before = read_run(self.pair.workspace.model(self.pair.name, start, self.seed)).get("parameters", {})
+            if tuned := before.get(FINE_TUNING):
+                return {"target": f"{target}, after {start} was fine-tuned with the labels of {tuned['frames']} frames"}
         if self.teacher is not None and self.teacher.train_labels is not None:
             return {"target": f"{target}, whose teacher has read the labels of {self.teacher.train_labels} frames"}
         if method.target_needs is not None and method.target_needs.labels:

@@ -67,7 +67,8 @@ def teach(
     tags = {"stage": "teach", "pair": pair_name, "teacher": teacher, "seed": seed}
     parameters = {"pair": options_of(pair.config), "teacher": options_of(config)}
     del parameters["teacher"]["vote"]  # it comes after the fit
-    facts = tags | {"data": pair.facts(*pair.sides), "parameters": parameters}
+    sides = pair.facts(*pair.sides, reads_labels=config.train_labels is not None)
+    facts = tags | {"data": sides, "parameters": parameters}
     versions = {"teacher": teacher_version(config, workspace), "label_space": label_space_version(pair.label_space)}
     inputs = facts | {"versions": versions}
 
@@ -78,7 +79,7 @@ def teach(
         asked = None if model is None else ModelTeacher(model.network.to(context.device), ONCE, model.size)
         name = f"teach {teacher} seed-{seed}"
         with tracked_run(workspace.experiment(pair_name), name, runtime.track, tags, parameters) as run:
-            log_data(run.tracker, pair, pair.facts(*pair.sides))
+            log_data(run.tracker, pair, sides)
             fit_teacher(
                 config, pair.source, pair.target, few, context, place, seed, run.tracker.metrics, [*known],
                 source_model=asked, has_stand_in=has_stand_in,

@@ -2,6 +2,7 @@
 
 import logging
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -20,6 +21,7 @@ from crossfade.methods.base import Method
 from crossfade.pipeline.budget import warn_of_laptop_budget
 from crossfade.pipeline.candidates import store_candidates
 from crossfade.pipeline.domain_pair import DomainPair, indexed_pair
+from crossfade.pipeline.fine_tuning import fine_tune
 from crossfade.pipeline.fit import train as train
 from crossfade.pipeline.label import label
 from crossfade.pipeline.offline import offline_teacher, teacher_without_stages
@@ -144,9 +146,12 @@ def adapt(
     diagnose = is_on("CROSSFADE_DIAGNOSE", default=False)  # read first, so that an invalid value fails early
     pair = indexed_pair(workspace, params, pair_name)
     if diagnose:
-        runtime = replace(runtime, monitor=PseudoLabelMonitor(pair.labeled_target))
+        runtime = replace(runtime, monitor=PseudoLabelMonitor(pair.target_with_labels))
     try:
-        return train_run(Run.adaptation(pair, params, recipe_name, seed), runtime, keep)
+        run, share = Run.adaptation(pair, params, recipe_name, seed), params.recipe(recipe_name).fine_tuning
+        if share and pair.labels_apart:
+            return fine_tune(run, share, partial(train_run, runtime=runtime, keep=keep), keep, runtime.device)
+        return train_run(run, runtime, keep)
     except (LeftOutError, NoVideoError) as reason:
         return _leave_out(workspace.model(pair_name, recipe_name, seed), str(reason), runtime)
 
@@ -166,7 +171,7 @@ def train_run(run: Run, runtime: Runtime, keep: bool = False) -> Path:
     """
     if keep and run.is_done():
         return run.folder
-    runtime.announce(run.stage)
+    runtime.announce(run.step)
     trainer = Trainer(run.training, runtime)
     return train(run, trainer, *method_and_domains(run, trainer))
 
@@ -199,6 +204,9 @@ def _teacher(run: Run, method: Method, trainer: Trainer, train_labels: int | Non
     with accelerator.local_main_process_first():  # the other processes reuse its pseudo-labels
         teacher = offline_teacher(teacher, method.network, run.pair.target, config, folder, title, device)
         if train_labels is None:
+            return teacher
+        if run.pair.labels_apart:
+            _log.warning("%s gets labels that are stored apart only through its teacher: remove train_labels", run.name)
             return teacher
         return replace(teacher, target=overrule_labels(run.pair.target, run.pair.few_labels(train_labels), folder))
 
@@ -235,7 +243,7 @@ def _labeled_domains(pair: DomainPair, method: Method, train_labels: int | None)
         return Domains(WithFewLabels(pair.source, few), pair.target, pair.class_pixels)
     target = few or oracle_target(pair)
     if not target.labeled_frames:
-        splits = "+".join(pair.labeled_target.splits) or "a split apart from evaluation"
+        splits = "+".join(pair.target_with_labels.splits) or "a split apart from evaluation"
         is_scored = bool(pair.evaluation.labeled_frames)
         advice = "; all are scored, unless its `splits` (of footage: `for_oracle`) set some aside" if is_scored else ""
         raise LeftOutError(f"{pair.config.target} has no labels in {splits}{advice}")

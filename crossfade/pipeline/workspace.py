@@ -108,6 +108,10 @@ class Workspace:
         """Return the folder of an adapted model."""
         return self.artifacts / "models" / pair / recipe / f"seed-{seed}"
 
+    def without_labels(self, pair: str, recipe: str, seed: int) -> Path:
+        """Return the folder in the cache that keeps an adapted model as it was before its fine-tuning."""
+        return self.predictions / "without_labels" / pair / recipe / f"seed-{seed}"
+
     def pair_metrics(self, pair: str) -> Path:
         """Return the folder of all metrics files of a domain pair."""
         return self.artifacts / "metrics" / pair

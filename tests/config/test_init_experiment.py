@@ -13,6 +13,8 @@ from crossfade.cli.main import main
 from crossfade.config.load import parse
 from crossfade.config.schema import read_params
 from crossfade.data.dataset import ClipDataset
+from crossfade.data.labels_apart import APART
+from crossfade.data.manifest import Manifest
 from crossfade.datasets import prepare_data_set
 from crossfade.datasets.street.towns import TOWNS
 from crossfade.io.files import write_png
@@ -225,12 +227,11 @@ def test_a_few_labels_are_trained_on_and_never_scored(here, is_video, few, is_sc
             write_png(here / folder / name(k), np.full((72, 96), label, np.uint8))
     assert init("--labels", few, *["--target-labels", "scored"] * is_scored) == 0
     place, params = Workspace(here / "mine"), read_params(here / "mine/params.yaml")
-    assert {key: each.train_labels for key, each in params.recipes.items() if each.train_labels} == {"detail_stcl": 2}
-    assert params.teachers["dinov2"].train_labels == 2
+    assert [key for key, each in params.recipes.items() if each.train_labels or each.fine_tuning] == ["detail_stcl"]
     assert "oracle" not in params.recipes
-    clips = prepare_data_set(params.data_sets["target"], place.data("target"))
-    trained, scored = (
+    main = prepare_data_set(params.data_sets["target"], place.data("target"))
+    found = (
         [int(clips.label(frame.label).max()) for clip in clips.split(split) for frame in clip.frames if frame.label]
-        for split in ("train", "val")
+        for clips, split in ((Manifest.load(main.root / APART), "train"), (main, "train"), (main, "val"))
     )
-    assert (trained, scored) == ([7, 7], [2, 2] * is_scored)
+    assert [*found] == [[7, 7], [], [2, 2] * is_scored]

@@ -25,6 +25,8 @@ class OwnFolderConfig(FolderConfig):
             `root`; false: there are none.
         train_labels: like `labels`, for a few frames that are trained on. These are in the split "train", which then
             has no other labels, and are never scored.
+        labels_apart: whether copies of these frames are stored apart instead, for recipes with `fine_tuning`. The
+            splits are then the same as without these labels, so that new ones repeat only the fine-tuning.
         table: what the ids in the labels mean: "own" (those of the pair's `label_space`), a label mapping that
             `crossfade labels NAME` shows, or a file that lists classes.
         splits: {split: a list of images, a pattern of their paths, or a fraction of them}. By default, folders such as
@@ -64,6 +66,7 @@ class OwnFolderConfig(FolderConfig):
     folders: PositiveInt = Field(default=1, repr=False)
     clip_frames: int | None = Field(default=None, ge=3, repr=False)
     validation: float = Field(default=0.2, gt=0, lt=1, repr=False)
+    labels_apart: bool = Field(default=False, repr=False)
 
     @property
     def label_places(self) -> dict[str, Path]:

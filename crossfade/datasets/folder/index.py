@@ -1,13 +1,17 @@
 """Indexes a folder of images in place, with or without labels; a folder of videos is read as footage."""
 
+import filecmp
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 from itertools import groupby, pairwise
 from pathlib import Path
 
+import numpy as np
+
 from crossfade.data.folders import existing_folder, files_with_suffix, real_path
 from crossfade.data.images import image_size, read_image
+from crossfade.data.labels_apart import APART, save_apart
 from crossfade.data.manifest import Frame, Manifest, Reading, Video
 from crossfade.data.manifest_places import root_name
 from crossfade.data.video.folder import IMAGE_SUFFIXES, in_order
@@ -44,6 +48,7 @@ from crossfade.labels.classes.class_list import CLASS_LIST_NAMES
 from crossfade.labels.exports import EXPORTS
 from crossfade.labels.files.kinds import Sorted, label_pictures, sort_pictures
 from crossfade.labels.files.paths import Picture, describe, list_pictures, match
+from crossfade.labels.masks.reader import LabelReader
 from crossfade.labels.matches import Label, Matches, counted, label_count, left_out, places, range_notes
 from crossfade.labels.pictures.array_formats import ARRAY_SUFFIXES, HDF5_SUFFIXES
 from crossfade.labels.subset import describe_folders, describe_scored_labels, describe_subset
@@ -64,7 +69,8 @@ def prepare(config: OwnFolderConfig, folder: Path, workers: int = 1) -> Manifest
             if not files.images:  # images can still be read in place
                 raise
     root = files.root
-    files, found, usage = _select_images(config, files)
+    few = _train_files(config)
+    files, found, usage = _select_images(config, files, few)
     labels = read_labels(files.labels_of([image for _, images in found for image in images]), config, folder)
     for sentence in (*files.notes, *labels.notes, *usage):
         print(f"{folder.name}: {sentence}")
@@ -76,8 +82,30 @@ def prepare(config: OwnFolderConfig, folder: Path, workers: int = 1) -> Manifest
             frames.append(Frame(str(root / image.path), ref, round(k / config.rate, 6)))
         clips.append(Video(_clip_name(Path(images[0].path), roots), split, size, tuple(frames)))
     bases = roots | {key: (root / expanded(path)).resolve() for key, path in config.label_places.items()}
+    if few is not None and config.labels_apart:
+        _store_apart(config, few, clips, folder)
+        del bases["train_labels"]
     reading = Reading(labels="palette")
     return Manifest(folder.name, labels.table, folder, tuple(clips), reading=reading, bases=bases).save(folder)
+
+
+def _store_apart(config: OwnFolderConfig, few: Files, clips: Sequence[Video], folder: Path) -> None:
+    """Copy the labeled images of `few`; raises a UserError if one has a copy among the scored frames of `clips`."""
+    reader, copies = LabelReader([*few.matched.values()], id_table(config)), []
+    images = {few.root / image: label for image, label in few.labels.items()}
+    by_size = {image.stat().st_size: image for image in images}  # only these can be equal to a file of that size
+    for frame in (frame for clip in clips if clip.split != "train" for frame in clip.frames if frame.label):
+        if Path(frame.image).stat().st_size in by_size:
+            for image in (each for each in images if filecmp.cmp(each, frame.image, shallow=False)):
+                raise UserError(f"{image} has a label to train on, and its copy {frame.image} is scored: remove one")
+    for k, (file, label) in enumerate(images.items()):
+        image = read_image(file.parent, file.name)
+        ids = reader.read(label, (image.shape[0], image.shape[1]))
+        copies.append(footage.write_clip(folder / APART, "train", f"{k:06d}", [image], np.zeros(1), {0: ids}))
+    for sentence in (f"to train on: {label_count(few.matched.values())}", *reader.sentences()):
+        print(f"{folder.name}: {sentence}")
+    same = ((clip, k) for clip in clips for k, frame in enumerate(clip.frames) if Path(frame.image) in images)
+    save_apart(folder, reader.labels, copies, same)
 
 
 def _clip_name(first: Path, roots: Mapping[str, Path]) -> str:
@@ -98,7 +126,8 @@ def describe_use(config: OwnFolderConfig, has_oracle: bool = False) -> list[str]
     """Say how many of a target's frames `prepare` will use, and how many of its labels are scored."""
     files, oracle = find_files(config), [ORACLE_APART] if has_oracle else []
     if not (videos := footage_of(config, files)):
-        return _select_images(config, files)[2] + (oracle if is_split_by_labels(config, files) else [])
+        said = _select_images(config, files, _train_files(config))[2]
+        return said + (oracle if is_split_by_labels(config, files) else [])
     used = f"up to {videos.clips} clips{' or photos' if files.images else ''} without labels are used"
     if count := _count_if_all_scored(config, videos):
         return [used, describe_scored_labels(count, count), *oracle, *_describe_near(videos)]
@@ -131,15 +160,19 @@ def _count_if_all_scored(config: OwnFolderConfig, videos: FootageConfig) -> int:
     return sum(map(len, labels)) if free >= MIN_UNSCORED * total else 0
 
 
+def _train_files(config: OwnFolderConfig) -> Files | None:
+    return find_files(config.model_copy(update={"labels": config.train_labels})) if config.train_labels else None
+
+
 def _select_images(
-    config: OwnFolderConfig, files: Files
+    config: OwnFolderConfig, files: Files, few: Files | None
 ) -> tuple[Files, list[tuple[str, Sequence[Picture]]], list[str]]:
     """Return the files with the labels that are read, (split, images) of every clip, and sentences on what is used."""
-    if config.train_labels:
-        few = find_files(config.model_copy(update={"labels": config.train_labels}))
+    if few is not None:
         files = replace(
             files, labels={image: label for image, label in files.labels.items() if image not in few.labels}
         )
+    if few is not None and not config.labels_apart:
         kept, found = _with_train_labels(config, files, few)
     else:
         kept, found = files, find_videos(config, files)
@@ -270,8 +303,8 @@ def footage_of(config: OwnFolderConfig, files: Files) -> FootageConfig | None:
         return as_footage(config)
     if config.clip_frames is None or config.is_arranged or own_splits(files) is not None:
         return None
-    few = find_files(config.model_copy(update={"labels": config.train_labels})).labels if config.train_labels else {}
-    if files.labels.keys() - few.keys():  # they are scored at their own size, and without another compression
+    few = _train_files(config)
+    if files.labels.keys() - (few.labels if few else ()):  # they are scored at their own size, and not compressed again
         return None
     clips = _clips_of(config, [files.root], None)
     try:
@@ -302,7 +335,7 @@ def as_footage(config: OwnFolderConfig) -> FootageConfig:
     folder = root / expanded(config.labels) if config.labels else next(iter(inside), None)
     table = str(config.table_file or config.table)
     has_labels = folder is not None and config.labels is not False
-    trained = 1.0 if config.is_all_for_training else 0.0 if few else 1 - share
+    trained = 1.0 if config.is_all_for_training else 0.0 if few and not config.labels_apart else 1 - share
     labels = FootageLabels(folder=folder, table=table, for_oracle=trained) if folder and has_labels else None
     is_whole = config.clip_frames is not None and folder is None  # so the videos have the order of `crossfade adapt`
     return _clips_of(config, [root] if is_whole else {(root / video).parent for video in videos}, labels)
@@ -321,6 +354,7 @@ def _clips_of(config: OwnFolderConfig, folders: Iterable[Path], labels: FootageL
         validation_of_each=labels is None if config.validation_of_each is None else config.validation_of_each,
         labels=labels,
         train_labels=FootageLabels(folder=few, table=str(config.table_file or config.table)) if few else None,
+        labels_apart=config.labels_apart,
     )
 
 

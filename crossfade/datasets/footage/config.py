@@ -94,6 +94,8 @@ class FootageConfig(BaseModel):
             overlaps them.
         train_labels: label images for other frames, on which a recipe with `train_labels` trains. Clips around these
             are in split "train"; `for_oracle` has no effect here.
+        labels_apart: whether the clips around `train_labels` are stored apart, for recipes with `fine_tuning`. The
+            other clips are then the same as without these labels, so that new ones repeat only the fine-tuning.
         batches: for each video in order, the number of the batch that it came with, such as its week; videos beyond
             the list are a new batch. Each batch gets its own `clips`, and a teacher's `frames`. So new footage takes
             nothing from the old, and only its own frames are encoded.
@@ -118,6 +120,7 @@ class FootageConfig(BaseModel):
     train_labels: FootageLabels | None = None
     batches: tuple[NonNegativeInt, ...] = Field(default=(), repr=False)
     labels_root: Path | None = Field(default=None, repr=False)
+    labels_apart: bool = Field(default=False, repr=False)
 
     @model_validator(mode="after")
     def _check_same_mapping(self) -> Self:

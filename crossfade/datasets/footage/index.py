@@ -18,6 +18,7 @@ import cv2
 import numpy as np
 
 from crossfade.data.images import is_photo
+from crossfade.data.labels_apart import APART, save_apart
 from crossfade.data.manifest import UNLABELED, Frame, Manifest, Video
 from crossfade.data.spacing import evenly_spaced, spread_evenly
 from crossfade.data.video.reader import FrameSource
@@ -64,6 +65,7 @@ class Labeled:
 
     source: int
     video: Video
+    is_apart: bool = False
 
     def overlaps(self, stretch: Stretch, surveys: Sequence[Survey]) -> bool:
         """Return whether a candidate clip overlaps this clip in time."""
@@ -95,6 +97,7 @@ def prepare(config: FootageConfig, folder: Path, workers: int = 1, *, score_all:
     some = config.labels or config.train_labels
     if some is not None:
         labeled, ids = _write_labeled_clips(folder, config, read_table(some.table), footage, surveys, score_all)
+    apart, labeled = [clip for clip in labeled if clip.is_apart], [clip for clip in labeled if not clip.is_apart]
     least = 1 if any(clip.video.split == "val" for clip in labeled) else 2
     found = _find_unlabeled_clips(config, surveys, labeled, score_all)
     # A few seconds of video make a few short clips.
@@ -108,28 +111,41 @@ def prepare(config: FootageConfig, folder: Path, workers: int = 1, *, score_all:
     selected, splits = _select_batches(found, config, least - 1) if found else ([], [])
     splits = ["train"] * len(splits) if score_all else splits
     kept = [replace(clip.video, batch=config.batch_of(clip.source)) for clip in labeled]
+    same = []
     with ProgressBar(f"writing clips of {folder.name}", len(selected)) as bar:
         for v, source in enumerate(sources):
             wanted = [(s, split) for s, split in zip(selected, splits, strict=True) if s.video == v]
             for video in _write_stretches(source, surveys[v], wanted, config, folder):
                 kept.append(replace(video, batch=config.batch_of(v)))
+                same += _same_frames(video, [clip.video for clip in apart if clip.source == v], config.rate)
                 bar.advance()
-    known = sum(frame.label is not None for clip in labeled for frame in clip.video.frames)
+    if apart:
+        save_apart(folder, ids, [clip.video for clip in apart], same)
+        ids = ids if labeled else UNLABELED
+    every = [*labeled, *apart]
+    known = sum(frame.label is not None for clip in every for frame in clip.video.frames)
     summary = (
         f"{_describe_found(surveys, found, config.rate)}, kept {len(selected)} of them "
         f"({splits.count('val')} for validation)"
-        + (f", and {counted(len(labeled), 'clip')} around {counted(known, 'labeled frame')}" if labeled else "")
+        + (f", and {counted(len(every), 'clip')} around {counted(known, 'labeled frame')}" if every else "")
     )
-    used = {stretch.video for stretch in selected} | {clip.source for clip in labeled}
+    used = {stretch.video for stretch in selected} | {clip.source for clip in every}
     unused = _describe_unused([*footage], used, {stretch.video for stretch in found}, config)
     trained = {stretch.video for stretch, split in zip(selected, splits, strict=True) if split == "train"}
-    trained |= {clip.source for clip in labeled if clip.video.split == "train"}
+    trained |= {clip.source for clip in every if clip.video.split == "train"}
     if not config.validation_of_each and not score_all:
         unused += describe_held_out([path.name for v, path in enumerate(footage) if v in used - trained])
     for sentence in (summary, *unused):
         print(f"{folder.name}: {sentence}")
     write_json(folder / SELECTION, {"sentences": [summary, *unused, *sentences]})
     return Manifest(folder.name, ids, folder, tuple(kept)).save(folder)
+
+
+def _same_frames(clip: Video, labeled: Sequence[Video], rate: float) -> list[tuple[Video, int]]:
+    """Find the frames of a clip that are nearest in time to the labeled ones in other clips of its video."""
+    times = np.array([frame.time for frame in clip.frames])
+    distances = (np.abs(times - frame.time) for each in labeled for frame in each.frames if frame.label)
+    return [(clip, int(each.argmin())) for each in distances if each.min() < 0.75 / rate]
 
 
 def _describe_found(surveys: Sequence[Survey], found: Sequence[Stretch], rate: float) -> str:
@@ -320,7 +336,9 @@ def _write_labeled_clips(
                 for k, label in read_labels(plan, reader, source.size_of(indices[0])).items()
             }
             name, split = f"{v:03d}-labeled-{indices[0]:06d}", splits.get(id(plan), "train")
-            kept.append(Labeled(v, write_clip(folder, split, name, images, np.array(times), resized)))
+            is_apart = config.labels_apart and id(plan) not in splits
+            clip = write_clip(folder / APART if is_apart else folder, split, name, images, np.array(times), resized)
+            kept.append(Labeled(v, clip, is_apart))
     return kept, reader.labels
 
 
