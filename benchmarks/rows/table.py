@@ -14,11 +14,12 @@ from benchmarks.rows.distilling import VARIANTS, train_variant
 from benchmarks.rows.forgetting import PARTS, train_without
 from benchmarks.rows.persons import answer_until, true_labels
 from benchmarks.rows.retraining import OVER_TIME, train_over_time, train_supervised
-from benchmarks.rows.strokes import strokes
+from benchmarks.rows.strokes import fixes, strokes
 from benchmarks.rows.trial import Result, Trial
 from benchmarks.rows.unet import UNet
 from benchmarks.rows.zero_shot import read_names
 from benchmarks.tables import kept
+from crossfade import load_model, predict
 from crossfade.adaptation.layout import model_folder
 from crossfade.adaptation.pick import pick_frames
 from crossfade.adaptation.teaching import open_lesson
@@ -93,7 +94,7 @@ def _clicks(trial: Trial, row: str) -> Result:
     return trial.adapt(row)
 
 
-def _with_labels(trial: Trial, row: str, count: int, picked: bool = False, brushed: bool = False) -> Result:
+def _with_labels(trial: Trial, row: str, count: int, picked: bool = False) -> Result:
     folder, pairs = trial.folder("labels", row), trial.target.first_half.pairs
     if picked:
         images = {sorted(clip.iterdir())[k].resolve() for clip, k in pick_frames(_finished(trial), count)}
@@ -101,7 +102,12 @@ def _with_labels(trial: Trial, row: str, count: int, picked: bool = False, brush
     generator = np.random.default_rng(trial.seed)
     for image, label in spread_evenly(sorted(pairs), count):
         ids = trial.target.read_ids(label)
-        write_png(folder / image.parent.name / label.name, strokes(ids, generator) if brushed else ids)
+        if row == "strokes4":
+            ids = strokes(ids, generator)
+        if row == "fixes4":
+            (frame,) = predict(load_model(_finished(trial)), image)
+            ids = fixes(ids, frame.labels, generator)
+        write_png(folder / image.parent.name / label.name, ids)
     if trial.pair.is_street:
         (folder / "classes.txt").write_text("".join(f"{k} {name}\n" for k, name in enumerate(MEANINGS)))
     _copy_of_adapted(trial, row)
@@ -180,7 +186,7 @@ ROWS = {
     "clicks": Row(_clicks, _has_names),
     "labels1": Row(partial(_with_labels, count=1)),
     "labels4": Row(partial(_with_labels, count=4)),
-    "strokes4": Row(partial(_with_labels, count=4, brushed=True)),
+    **dict.fromkeys(("strokes4", "fixes4"), Row(partial(_with_labels, count=4), _has_source)),
     "picked4": Row(partial(_with_labels, count=4, picked=True)),
     "tuned1": Row(partial(_fine_tuned, count=1), _has_source),
     "tuned4": Row(partial(_fine_tuned, count=4), _has_source),

@@ -48,7 +48,7 @@ def _control(params: Params, recipe: Recipe) -> str | None:
 
 def _is_unadapted(recipe: Recipe) -> bool:
     """Return whether a recipe learns from the source alone."""
-    return recipe.method.is_source_only and recipe.train_labels is None
+    return recipe.method.is_source_only and recipe.train_labels is None and not recipe.fine_tuning
 
 
 def compare_pair(workspace: Workspace, params: Params, name: str) -> Path:

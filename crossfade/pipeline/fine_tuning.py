@@ -13,6 +13,7 @@ from crossfade.io.files import atomic_folder
 from crossfade.methods.mean_teacher import MeanTeacherConfig
 from crossfade.models.checkpoint_io import load_model
 from crossfade.pipeline.run import FINE_TUNING, Run
+from crossfade.teachers.strokes import with_completed_strokes
 from crossfade.training.distributed import make_accelerator
 
 
@@ -32,7 +33,13 @@ def fine_tune(first: Run, share: float, train: Callable[[Run], Path], keep: bool
             with atomic_folder(cached.folder) as temporary:
                 shutil.copytree(folder, temporary, dirs_exist_ok=True)
     processes.wait_for_everyone()
-    return train(replace(second, start=load_model(cached.folder, first.pair.label_space)))
+    second = replace(second, start=(start := load_model(cached.folder, first.pair.label_space)))
+    if second.teacher is not None and second.teacher.target is not None:
+        with processes.local_main_process_first():  # the other processes reuse its masks
+            network = start.network.to(processes.device)
+            masks = with_completed_strokes(second.teacher.target, network, second.offline_labels)
+        second = replace(second, teacher=replace(second.teacher, target=masks))
+    return train(second)
 
 
 def _second_run(first: Run, share: float) -> Run:

@@ -24,6 +24,7 @@ from crossfade.models.weight_files import module_hash
 from crossfade.pipeline.prepare import prepare_pair
 from crossfade.pipeline.train import train_recipe
 from crossfade.pipeline.workspace import Workspace
+from crossfade.teachers.overview import labeled_places
 from crossfade.tracking.provenance import read_run
 from crossfade.training.config import Runtime
 from crossfade.training.trainer import Trainer
@@ -98,6 +99,27 @@ def test_the_report_and_the_next_pick_know_the_labeled_frames(monkeypatch):
     frames = pick.write_picked(Path("result"), 8, Path("picked"), "cpu")
     assert np.abs(np.subtract.outer([each.index for each in frames], picked)).min() >= 5
     assert {module_hash(each.network) for each in asked} == {module_hash(cf.load_model("result/.work/student").network)}
+
+
+def test_strokes_are_completed_and_an_erased_part_of_a_mask_is_not(monkeypatch):
+    masks = {3: np.full(SHAPE, 255, np.uint8), 20: draw_lines(20, SHAPE, 6)[1]}
+    masks[3][:12, :12], masks[3][-4:], masks[20][:18] = 1, 0, 255
+    for k, ids in masks.items():
+        write_png(Path(f"few/a_{k}.png"), ids)
+    learned, fit = {}, Trainer.fit
+
+    def recording(trainer, method, domains, *given):
+        if trainer.runtime.title == ROUND[0]:
+            learned.update(
+                zip(masks, (domains.target.label_of(*each) for each in labeled_places(domains.target)), strict=True)
+            )
+        return fit(trainer, method, domains, *given)
+
+    monkeypatch.setattr(Trainer, "fit", recording)
+    adapt("--labels", "few")
+    assert (learned[3] != 255).all()
+    assert (learned[3][:4, :4] == 1).all()
+    assert (learned[20] == 255).mean() == pytest.approx(0.25, abs=0.02)
 
 
 def edit(change):
