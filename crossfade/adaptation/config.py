@@ -102,9 +102,10 @@ class AdaptConfig:
         return replace(self, training=updated(self.training, steps=steps), pretraining=first)
 
     def with_frames(self, labeled: int, is_video: bool) -> Self:
-        """Give the teacher the `labeled` frames, unless they are for fine-tuning; keep the memory only for video."""
+        """Count the `labeled` frames for those who read them from the start, and keep the memory only for video."""
         teacher = updated(self.teacher, train_labels=labeled) if labeled and not self.fine_tuning else self.teacher
-        return replace(self, teacher=teacher, memory=self.memory if is_video else None)
+        small = updated(self.distilled, train_labels=labeled) if labeled and self.distilled else self.distilled
+        return replace(self, teacher=teacher, distilled=small, memory=self.memory if is_video else None)
 
     def check_teachable(self, has_model: bool = True) -> None:
         """Say which classes only clicks can teach; raise a UserError if the teacher has nothing to start from."""

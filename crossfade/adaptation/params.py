@@ -54,8 +54,8 @@ def write_settings(file: Path, config: AdaptConfig) -> None:
     parts = {name: part.model_dump(mode="json") for name, part in vars(config).items() if isinstance(part, BaseModel)}
     if isinstance(config.method, FrozenHeadConfig):  # which has its own steps and learning rate
         del parts["training"]
-    shown = {"recipe": config.recipe, "presets": [*config.presets], "size": [*config.size], **parts}
-    shown |= {"fine_tuning": config.fine_tuning} if config.fine_tuning else {}
+    more = {"fine_tuning": config.fine_tuning} if config.fine_tuning else {}
+    shown = {"recipe": config.recipe, "presets": [*config.presets], "size": [*config.size], **parts, **more}
     _write(file, f"The values of {FILE}, with all defaults", shown)
 
 
@@ -107,7 +107,7 @@ def sections_of(config: AdaptConfig, seed: int, network: str = NETWORK, target: 
     continued = [memory | {"method": _given(config.memory)}] if config.memory else []
     networks = {network: dict(config.network)}
     if config.distilled is not None:
-        continued.append(_given(config.distilled) | labels)
+        continued.append(_given(config.distilled))
         own = {"pretraining": untrained} if config.source else {}  # without a source, no network is pretrained
         small = {"start": SMALL.for_streets} if all(street_classes(space)) else resolved_network(SMALL.network)
         networks[SMALL_NETWORK] = small | own

@@ -117,7 +117,7 @@ class Work:
         estimate_data_set(needed, config.optical_flow, place.optical_flow(FOOTAGE), self.workers)
         if not is_indexed(place, PAIR, self.params.pairs[PAIR]):
             index_pair(place, PAIR, self.params.pairs[PAIR], check_frames=False)
-        labeled = sum(frame.label is not None for clip in footage.split("train") for frame in clip.frames)
+        labeled = len(self.pair.labeled_target.labeled_frames)
         self.config = config.with_frames(labeled, any(len(clip.frames) > 1 for clip in footage.split("train")))
 
     def teach(self, points: Collection[LabeledPoint] = ()) -> Path:

@@ -4,17 +4,25 @@ The labels reach nothing before it, so a new round of them repeats this run alon
 the true labels in place of the pseudo-labels. The source stays mixed in, because a few frames seldom show all classes.
 """
 
+import logging
 import shutil
 from collections.abc import Callable
 from dataclasses import replace
+from itertools import compress
 from pathlib import Path
 
+from crossfade.data.dataset import ClipDataset, Domain
 from crossfade.io.files import atomic_folder
 from crossfade.methods.mean_teacher import MeanTeacherConfig
 from crossfade.models.checkpoint_io import load_model
 from crossfade.pipeline.run import FINE_TUNING, Run
 from crossfade.teachers.strokes import with_completed_strokes
 from crossfade.training.distributed import make_accelerator
+
+_log = logging.getLogger(__name__)
+
+MIN_SHOWN = 0.25
+"""A class gets a warning if its area in the labeled frames is below this share of that in the pseudo-labels."""
 
 
 def fine_tune(first: Run, share: float, train: Callable[[Run], Path], keep: bool, device: str | None) -> Path:
@@ -34,11 +42,15 @@ def fine_tune(first: Run, share: float, train: Callable[[Run], Path], keep: bool
                 shutil.copytree(folder, temporary, dirs_exist_ok=True)
     processes.wait_for_everyone()
     second = replace(second, start=(start := load_model(cached.folder, first.pair.label_space)))
-    if second.teacher is not None and second.teacher.target is not None:
+    if first.teacher is not None and first.teacher.target is not None:
+        labeled = replace(first.pair.labeled_target, taught=True)
         with processes.local_main_process_first():  # the other processes reuse its masks
             network = start.network.to(processes.device)
-            masks = with_completed_strokes(second.teacher.target, network, second.offline_labels)
-        second = replace(second, teacher=replace(second.teacher, target=masks))
+            masks = with_completed_strokes(labeled, network, second.offline_labels)
+        warnings = _hardly_shown(masks, first.teacher.target)
+        for warning in warnings if processes.is_main_process else ():
+            _log.warning("%s", warning)
+        second = replace(second, teacher=replace(first.teacher, target=masks, warnings=warnings))
     return train(second)
 
 
@@ -51,5 +63,13 @@ def _second_run(first: Run, share: float) -> Run:
     if first.teacher is None or first.teacher.target is None:
         return replace(second, train_labels=facts["frames"])
     if isinstance(first.method, MeanTeacherConfig):  # its average must not overrule a person
-        second = replace(second, method=first.method.model_copy(update={"anchor": 1.0}))
-    return replace(second, teacher=replace(first.teacher, target=replace(labeled, taught=True), warnings=()))
+        return replace(second, method=first.method.model_copy(update={"anchor": 1.0}))
+    return second
+
+
+def _hardly_shown(labeled: Domain, pseudo_labeled: Domain) -> tuple[str, ...]:
+    """Warn of the classes that the labeled frames show much less than the footage seems to."""
+    own, usual = (ClipDataset(each, labels=True).class_counts().mean(0) for each in (labeled, pseudo_labeled))
+    names = ", ".join(compress(labeled.label_space.classes, own < MIN_SHOWN * usual))
+    advice = "If the footage has more of that, label some, or the fine-tuning may unlearn it."
+    return (f"The labeled frames hardly show {names}. {advice}",) if names else ()

@@ -21,6 +21,7 @@ from crossfade.cli.main import main
 from crossfade.config.schema import read_params
 from crossfade.io.files import write_png
 from crossfade.models.weight_files import module_hash
+from crossfade.pipeline import label
 from crossfade.pipeline.prepare import prepare_pair
 from crossfade.pipeline.train import train_recipe
 from crossfade.pipeline.workspace import Workspace
@@ -122,6 +123,22 @@ def test_strokes_are_completed_and_an_erased_part_of_a_mask_is_not(monkeypatch):
     assert (learned[20] == 255).mean() == pytest.approx(0.25, abs=0.02)
 
 
+@pytest.mark.parametrize("has_wire", [False, True])
+def test_a_class_that_the_labels_lack_gets_a_warning(has_wire, monkeypatch):
+    write_png(Path("few/a_3.png"), draw_lines(3, SHAPE, 9)[1] * has_wire)
+    monkeypatch.setattr(label, "without_islands", lambda ids, *_: draw_lines(0, ids.shape, 3)[1])  # the pseudo-labels
+    init(monkeypatch, "--labels", "few")
+    warnings = read_run(train_in_project(monkeypatch, "detail_stcl")).get("warnings", [])
+    assert [each.partition(".")[0] for each in warnings] == ["The labeled frames hardly show wire"] * (not has_wire)
+
+
+def train_in_project(monkeypatch, recipe):
+    with monkeypatch.context() as patch:
+        patch.chdir("mine")
+        Path("dvc.yaml").unlink(missing_ok=True)  # so that DVC records nothing
+        return train_recipe(Workspace(), read_params(), "own", recipe, 0, Runtime(device="cpu", track=False)).absolute()
+
+
 def edit(change):
     raw = yaml.safe_load(Path("mine/params.yaml").read_text())
     change(raw)
@@ -163,13 +180,11 @@ def test_a_teacher_and_a_recipe_can_read_these_labels_too(monkeypatch, trained):
             each.update(train_labels=1) for each in (raw["teachers"]["dinov2"], raw["recipes"]["detail_source"])
         ]
     )
-    monkeypatch.chdir("mine")
-    Path("dvc.yaml").unlink()
-    teacher, seen = Workspace().teacher("own", "dinov2", 0), set()
+    teacher, seen = Workspace("mine").teacher("own", "dinov2", 0), set()
     for width in (6, 9):
-        write_png(Path("../few/a_3.png"), draw_lines(3, SHAPE, width)[1])
+        write_png(Path("few/a_3.png"), draw_lines(3, SHAPE, width)[1])
         for recipe in ("detail_stcl", "detail_source"):
-            folder = train_recipe(Workspace(), read_params(), "own", recipe, 0, Runtime(device="cpu", track=False))
+            folder = train_in_project(monkeypatch, recipe)
         seen |= {module_hash(cf.load_model(each).network) for each in (teacher, folder)}
     assert len(seen) == 4
 
@@ -197,8 +212,6 @@ def test_another_method_is_fine_tuned_too(method, monkeypatch, trained):
     init(monkeypatch, "--labels", "few")
     name = "detail_source" if "name" in method else "detail_stcl"
     edit(lambda raw: raw["recipes"][name].update(method=method, fine_tuning=0.5))
-    monkeypatch.chdir("mine")
-    Path("dvc.yaml").unlink()
-    folder = train_recipe(Workspace(), read_params(), "own", name, 0, Runtime(device="cpu", track=False))
+    folder = train_in_project(monkeypatch, name)
     assert trained[-2:] == [f"own {name} seed 0", f"fine-tune own {name} seed 0"]
     assert read_run(folder)["parameters"]["recipe"]["method"]["name"] == method.get("name", "stcl")

@@ -11,6 +11,7 @@ from helpers.quick_adaptation import make_quick, pan, write_video
 
 from crossfade.cli.main import main
 from crossfade.config.schema import read_params
+from crossfade.data.labels_apart import APART
 from crossfade.data.manifest import Manifest
 from crossfade.errors import UserError
 from crossfade.io.files import read_note, write_json, write_png
@@ -53,6 +54,7 @@ def adapt(week, words=""):
 
 def shown(manifest, params):
     """The class in the upper half of each label."""
+    manifest = Manifest.load(apart) if (apart := manifest.root / APART).is_dir() else manifest
     space, refs = params.pairs["own"].space, [f.label for clip in manifest.videos for f in clip.frames if f.label]
     names = dict(enumerate(space.classes))
     return sorted(names.get(space.map(manifest.label(ref), manifest.labels, ref)[0, 0], "ignored") for ref in refs)

@@ -4,7 +4,7 @@ import filecmp
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
-from itertools import groupby, pairwise
+from itertools import groupby, pairwise, product
 from pathlib import Path
 
 import numpy as np
@@ -93,11 +93,11 @@ def _store_apart(config: OwnFolderConfig, few: Files, clips: Sequence[Video], fo
     """Copy the labeled images of `few`; raises a UserError if one has a copy among the scored frames of `clips`."""
     reader, copies = LabelReader([*few.matched.values()], id_table(config)), []
     images = {few.root / image: label for image, label in few.labels.items()}
-    by_size = {image.stat().st_size: image for image in images}  # only these can be equal to a file of that size
-    for frame in (frame for clip in clips if clip.split != "train" for frame in clip.frames if frame.label):
-        if Path(frame.image).stat().st_size in by_size:
-            for image in (each for each in images if filecmp.cmp(each, frame.image, shallow=False)):
-                raise UserError(f"{image} has a label to train on, and its copy {frame.image} is scored: remove one")
+    sizes = {file.stat().st_size for file in images}
+    scored = (Path(frame.image) for clip in clips if clip.split != "train" for frame in clip.frames if frame.label)
+    for file, copy in product(images, (each for each in scored if each.stat().st_size in sizes)):
+        if filecmp.cmp(file, copy, shallow=False):
+            raise UserError(f"{file} has a label to train on, and its copy {copy} is scored: remove one of them")
     for k, (file, label) in enumerate(images.items()):
         image = read_image(file.parent, file.name)
         ids = reader.read(label, (image.shape[0], image.shape[1]))
