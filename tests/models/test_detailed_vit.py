@@ -40,9 +40,8 @@ def test_only_the_last_blocks_learn_and_the_head_keeps_its_statistics(blocks):
     assert frame.detail.fuse[1].running_mean.any()
 
 
-def test_more_blocks_than_there_are_are_refused():
-    with pytest.raises(UserError, match="lower trained_blocks"):
-        network(trained_blocks=99)
+def test_a_smaller_encoder_than_the_presets_learns_in_all_blocks():
+    assert all(each.requires_grad for each in network(trained_blocks=12).frame.coarse.encoder.blocks.parameters())
 
 
 def test_muon_is_for_the_branch_alone():

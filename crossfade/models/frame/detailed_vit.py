@@ -11,7 +11,6 @@ import torch.nn.functional as F
 from pydantic import Field, NonNegativeInt, PositiveInt
 from torch import Tensor, nn
 
-from crossfade.errors import UserError
 from crossfade.models.frame.base import Edits, FrameModel, FrameOutput
 from crossfade.models.frame.detail_branch import DetailBranch
 from crossfade.models.frame.frozen_vit import FrozenViT, FrozenViTConfig
@@ -24,7 +23,7 @@ class DetailedViTConfig(FrozenViTConfig):
     Attributes:
         shrink: the factor by which the sides of a frame are reduced for the transformer. It should leave about as many
             pixels as 480 by 640 on a CPU.
-        trained_blocks: how many of the transformer's last blocks learn; 0: it is frozen.
+        trained_blocks: how many of the transformer's last blocks learn, or all if it has fewer; 0: it is frozen.
         detail_channels: width of the detail branch at its finest level.
     """
 
@@ -45,9 +44,7 @@ class DetailedViT(FrameModel):
         self.coarse = FrozenViT(config, num_classes)
         self.detail = DetailBranch(num_classes, config.detail_channels)
         blocks = self.coarse.encoder.blocks
-        if config.trained_blocks > len(blocks):
-            raise UserError(f"{config.encoder} has {len(blocks)} blocks: lower trained_blocks to that number")
-        blocks[len(blocks) - config.trained_blocks :].requires_grad_(True)
+        blocks[max(0, len(blocks) - config.trained_blocks) :].requires_grad_(True)
         self.coarse.normalize.requires_grad_(False)  # the layer after it can learn the same, at half the cost
 
     @property
