@@ -6,6 +6,7 @@ from pathlib import Path
 
 import numpy as np
 import pytest
+import yaml
 from helpers.quick_adaptation import pan, write_video
 
 from crossfade.cli.main import main
@@ -41,6 +42,9 @@ def test_later_rounds_of_any_form_are_read_and_the_unused_are_named(target, tmp_
     assert main(["init", "mine", "--lean", "--source", "sim", "--target", "real", "--labels", "few"]) == 0
     for name, k in {"again.zip": 2, "second.zip": 4, "third.json": 6}.items():
         export(f"few/{name}", k)
+    raw = yaml.safe_load((file := Path("mine/params.yaml")).read_text())
+    raw["teachers"]["dinov2"]["train_labels"] = 1
+    file.write_text(yaml.safe_dump(raw))
     with chdir("mine"):
         prepare_pair(Workspace(), params := read_params(), "own")
         trained = DomainPair.open(Workspace(), "own", params).labeled_target
