@@ -125,7 +125,7 @@ def toy_run(place, config):
         sides=(),
         config=SimpleNamespace(model_dump=dict, source="toy", target="toy", size=(16, 16)),
         source=SimpleNamespace(manifest=SimpleNamespace(videos=[SimpleNamespace(truth=None)])),
-        facts=lambda: {},
+        facts=lambda reads_labels: {},
         class_pixels=(),
         label_space=LabelSpace("toy", ("a", "b", "c"), np.zeros((3, 3), np.uint8), {}),
     )

@@ -199,7 +199,7 @@ def test_labels_of_the_evaluation_split_are_never_read(tmp_path, monkeypatch):
     config = Pair(source="a", target="b", label_space="camvid11", size=(32, 48), adapt_on=("train", "val"))
     pair = DomainPair(Workspace(tmp_path), "pair", config)
     monkeypatch.setattr(DomainPair, "_domain", lambda _self, _side, splits: replace(domain, splits=splits))
-    monitor = PseudoLabelMonitor(pair.labeled_target)
+    monitor = PseudoLabelMonitor(pair.target_with_labels)
     read = []
     monkeypatch.setattr(Domain, "label", lambda _, ref: read.append(ref) or np.zeros((32, 48), np.uint8))
     pseudo_label_record = PseudoLabelRecord(
