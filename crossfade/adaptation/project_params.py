@@ -52,6 +52,8 @@ def project_text(
     if config.teacher.source_model:
         teacher["source_model"], kind = STUDENTS[LITE].for_streets, "dinov2"
     sections["teachers"][TEACHER] = shortened(teacher, "teachers", kind, SHOWN)
+    if data["target"].train_labels:  # so that `dvc exp run -S` finds these keys
+        sections["recipes"][ADAPTED]["train_labels"] = sections["teachers"][TEACHER]["train_labels"] = None
     others = _baselines(config)
     sections |= {key: others[key] for key in ("pretraining", "adaptation")}
     if not lean:

@@ -247,7 +247,8 @@ class Recipe(_Section):
         control: the recipe of the same network over which its gain is taken; training is unaffected. None: that of
             the recipe that it continues, `source_only`, or the first one that learns from the source alone.
         fine_tuning: if the target has `labels_apart`, a second training on these follows, with this share of the steps.
-            They take the place of the pseudo-labels, or join the source if the method has no stored ones.
+            They take the place of the pseudo-labels, or join the source if the method has no stored ones. Then
+            `train_labels` limits the frames of that training, and the first one reads none.
     """
 
     network: str

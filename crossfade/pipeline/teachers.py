@@ -3,7 +3,7 @@
 import hashlib
 import logging
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 
 from crossfade.data.dataset import Domain
@@ -37,6 +37,7 @@ class LoadedTeacher:
             pseudo-labels because an optional teacher was unavailable.
         train_labels: how many labeled frames of the target an entry of `teachers` was trained on.
         warnings: what the vote on the pseudo-labels has left in doubt.
+        rehearsed: frames of the target with masks that join the source's.
     """
 
     sha256: str
@@ -46,6 +47,7 @@ class LoadedTeacher:
     is_another: bool = True
     train_labels: int | None = None
     warnings: tuple[str, ...] = ()
+    rehearsed: Domain | None = field(default=None, repr=False)
 
 
 def load_teacher(pair: DomainPair, source: TeacherSource | None, model_folder: Path | None) -> LoadedTeacher | None:

@@ -217,6 +217,8 @@ def _taught(method: Method, domains: TrainingPair, teacher: LoadedTeacher) -> Tr
         assert teacher.network is not None
         method.set_teacher(teacher.network)
         return domains
+    if teacher.rehearsed is not None and isinstance(domains.source, Domain):
+        domains = Domains(WithFewLabels(domains.source, teacher.rehearsed), domains.target, domains.class_pixels)
     if method.config.has_pseudo_labels:
         return with_pseudo_labels(method, domains, teacher.target, teacher.is_another)
     return Domains(domains.source, teacher.target, domains.class_pixels)  # label images of another program

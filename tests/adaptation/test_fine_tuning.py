@@ -9,6 +9,7 @@ from pathlib import Path
 
 import numpy as np
 import pytest
+import torch
 import yaml
 from helpers.small_adaptation import TEACHER, make_small
 from helpers.toy_lines import CLASSES, draw_lines, write_pan, write_source
@@ -25,9 +26,11 @@ from crossfade.pipeline import label
 from crossfade.pipeline.prepare import prepare_pair
 from crossfade.pipeline.train import train_recipe
 from crossfade.pipeline.workspace import Workspace
+from crossfade.teachers import rehearsal
 from crossfade.teachers.overview import labeled_places
 from crossfade.tracking.provenance import read_run
 from crossfade.training.config import Runtime
+from crossfade.training.domains import WithFewLabels
 from crossfade.training.trainer import Trainer
 from tasks.warm import warm_python
 
@@ -124,12 +127,16 @@ def test_strokes_are_completed_and_an_erased_part_of_a_mask_is_not(monkeypatch):
 
 
 @pytest.mark.parametrize("has_wire", [False, True])
-def test_a_class_that_the_labels_lack_gets_a_warning(has_wire, monkeypatch):
+def test_a_class_that_the_labels_lack_is_rehearsed_with_a_warning(has_wire, monkeypatch):
     write_png(Path("few/a_3.png"), draw_lines(3, SHAPE, 9)[1] * has_wire)
     monkeypatch.setattr(label, "without_islands", lambda ids, *_: draw_lines(0, ids.shape, 3)[1])  # the pseudo-labels
+    monkeypatch.setattr(rehearsal, "probabilities", lambda _, domain, place: torch.ones(1, *domain.size))
+    sources, fit = [], Trainer.fit
+    monkeypatch.setattr(Trainer, "fit", lambda *given: sources.append(given[2].source) or fit(*given))
     init(monkeypatch, "--labels", "few")
     warnings = read_run(train_in_project(monkeypatch, "detail_stcl")).get("warnings", [])
     assert [each.partition(".")[0] for each in warnings] == ["The labeled frames hardly show wire"] * (not has_wire)
+    assert isinstance(sources[-1], WithFewLabels) != has_wire
 
 
 def train_in_project(monkeypatch, recipe):
@@ -170,6 +177,19 @@ def test_dvc_keeps_all_before_the_fine_tuning(monkeypatch):
             assert reproduce() == before
             assert read_run(place.without_labels(*names)) == first
             assert cf.load_model(model).description["trained_on"]["target"].endswith(f"labels of {count} frames")
+
+
+def test_a_count_of_labels_limits_the_fine_tuning_and_repeats_nothing_else(monkeypatch, trained):
+    for k in (3, 20, 40):
+        paint("few", k)
+    init(monkeypatch, "--labels", "few")
+    raw = yaml.safe_load(Path("mine/params.yaml").read_text())
+    assert raw["recipes"]["detail_stcl"]["train_labels"] is raw["teachers"]["dinov2"]["train_labels"] is None
+    assert read_run(train_in_project(monkeypatch, "detail_stcl"))["parameters"]["fine_tuning"]["frames"] == 3
+    trained.clear()
+    edit(lambda raw: raw["recipes"]["detail_stcl"].update(train_labels=2))
+    assert read_run(train_in_project(monkeypatch, "detail_stcl"))["parameters"]["fine_tuning"]["frames"] == 2
+    assert trained == ["fine-tune own detail_stcl seed 0"]
 
 
 def test_a_teacher_and_a_recipe_can_read_these_labels_too(monkeypatch, trained):
