@@ -203,6 +203,7 @@ adapt:
     teacher: {propagate: 0}
   tuned_student:       # it draws rare things too large, and more so if their rims are unlabeled
     teacher:
+      rules: {patch_weight: 1.0}   # where regions fail, the detail branch draws the outlines
       vote:
         candidates: [teacher, refined_teacher, source_model, recolored]
         prior_powers: [0.0, 0.25, 0.5, 0.75, 1.0]

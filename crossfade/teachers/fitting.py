@@ -97,13 +97,14 @@ class Fitting:
         labeled = self._labeled()
         self._check_room(labeled, reader, finder)
         patches = [network.patches(domain, places, name) for name, domain, places in labeled]
-        self.outlines = self._tested_outlines(finder, labeled)
+        self.outlines = self._useful(self._tested_outlines(finder, labeled))
+        self.outlines.find(self.data.target, self.data.frames, "target")
         if config.names is not None and (self.sources.extra is None or self.plan.named):
             counts = self._learn_by_names(labeled, patches, reader).counts
         else:
             self._self_train(patches)
             counts = self._mask(frozenset())
-        if finder is not None and config.rules.learn_outlines:
+        if self.outlines.finder is not None and config.rules.learn_outlines:
             self._learn_outlines(patches)
         network.forget([k for k in self.plan.named - self.plan.taught if not counts[k]])
         return self._learned_from(counts)
@@ -192,10 +193,9 @@ class Fitting:
         network.features.check_room("teacher", entries)
 
     def _tested_outlines(self, finder: RegionFinder | None, labeled: Sequence[Labeled]) -> Outlines:
-        """Find the target's regions, and test regions on the labels, or else on the source model's predictions."""
+        """Test regions on a few labeled frames, or else on the source model's predictions for some of the target."""
         target = self.data.target
         outlines = Outlines(self.network, finder, self.config.rules)
-        outlines.find(target, self.data.frames, "target")
         if labeled:
             last = labeled[-1]  # labeled frames of the target tell more than the source does
             outlines.find(last.domain, last.tested, last.name)
@@ -203,8 +203,16 @@ class Fitting:
         if (model := self.data.source_model) is None:
             return outlines
         places = spread_evenly(self.data.frames, MIN_TESTED)
+        outlines.find(target, places, "tested frames")
         predicted = (best_classes(model.predict(target, place)[None])[0].byte().cpu().numpy() for place in places)
         return outlines.tested_on(target, zip(places, predicted, strict=True))
+
+    def _useful(self, outlines: Outlines) -> Outlines:
+        """Drop regions that would draw no class, since finding them in the target is half of a teacher's time."""
+        if not outlines.parts or outlines.rules.patch_weight < 1 or self.plan.named - self.plan.taught:
+            return outlines
+        self.notes = ["Regions cannot draw the labeled objects, so the teacher does without them."]
+        return Outlines(self.network, None, outlines.rules)
 
     def _self_train(self, labeled: list[Patches]) -> None:
         """Train the head on the labeled patches, unless it knows every class already, and adapt it to the target."""
@@ -226,7 +234,7 @@ class Fitting:
         learned = self._first_predictions(patches)
         voting = Voting(self.data.target, self.data.frames, self.outlines, reader)
         first = voting.labels(learned, labeled, self._mask(self.plan.taught), self._mask(self.plan.named))
-        self.notes = first.notes
+        self.notes = [*self.notes, *first.notes]
         self.unclaimed = first.unclaimed
         if self._is_new:  # a head of an extra source goes on, because it knows far more frames than these
             for name, part in head.items():

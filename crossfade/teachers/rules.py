@@ -34,7 +34,8 @@ class Rules(Section):
         region_similarity: A patch that is less similar to all regions around it keeps its own probabilities.
         min_outline_iou: The mean IoU that labeled objects need with themselves after they have voted in regions.
             With less, they count as parts without an outline.
-        patch_weight: The weight of the patches against the regions for such classes.
+        patch_weight: The weight of the patches against the regions for such classes. With 1, the target's regions
+            are then not searched for, unless a class has no labels.
         learn_outlines: Train the head once more, on its own predictions as regions refine them.
         last_block: Let the first head read only the encoder's last block; textures differ most between the domains.
         clutter_similarity: A region is clutter if it is less similar to the labeled objects of its class than this

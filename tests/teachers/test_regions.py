@@ -167,6 +167,25 @@ def test_classes_that_regions_cannot_redraw_are_left_to_the_patches(label, teach
     assert (labels[scene(11) == 2] == 2).mean() > 0.6
 
 
+@pytest.mark.usefixtures("by_colors")
+@pytest.mark.parametrize(("can_draw", "patch_weight"), [(False, 1.0), (True, 1.0), (False, 0.75)])
+def test_the_target_is_not_searched_for_regions_that_would_draw_nothing(label, monkeypatch, can_draw, patch_weight):
+    searched, find = [], Outlines.regions
+
+    def regions(outlines, domain, place):
+        searched.extend([place[0].frames[place[1]].label is None] if outlines.finder else [])
+        return find(outlines, domain, place)
+
+    monkeypatch.setattr(Outlines, "regions", regions)
+    if not can_draw:
+        monkeypatch.setattr(ColorFinder, "groups", ((0, 1, 2),))
+    labels, notes = label("colors", rules={"region_similarity": -1, "patch_weight": patch_weight})
+    is_dropped = not can_draw and patch_weight == 1
+    assert set(searched) == ({False} if is_dropped else {False, True})
+    assert any("does without them" in note for note in notes) == is_dropped
+    assert (labels[scene(11) == 2] == 2).mean() > 0.6
+
+
 def test_an_optional_teacher_does_without_regions_that_cannot_be_downloaded(label, tmp_path, monkeypatch, caplog):
     def offline(*_, **__):
         raise LocalEntryNotFoundError("offline")
