@@ -12,7 +12,6 @@ from collections.abc import Iterable, Sequence
 from statistics import fmean
 
 import torch
-import torch.nn.functional as F
 from torch import Tensor
 
 from crossfade.data.dataset import Place
@@ -31,7 +30,8 @@ def calibrated(probabilities: Tensor, class_pixels: Sequence[int], power: float)
     """Weigh probabilities (K, h, w) by the classes' shares to a power."""
     if not power:
         return probabilities
-    return F.normalize(probabilities * balanced_weights(class_pixels, -power, RAREST)[:, None, None], 1, 0)
+    weighed = probabilities * balanced_weights(class_pixels, -power, RAREST)[:, None, None]
+    return weighed / weighed.sum(0)  # F.normalize is far slower across the first dimension
 
 
 def best_power(

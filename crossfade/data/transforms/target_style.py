@@ -63,9 +63,11 @@ def recolored(source: Clip, target: Clip, probability: float) -> Clip:
     if source.uncropped:
         pairs = zip(source.uncropped, target.uncropped, strict=True)
         return replace(source, uncropped=tuple(recolored(*both, probability) for both in pairs))
+    happens = torch.rand(len(source.now), 1, 1, 1, device=source.now.device) < probability
+    if happens.is_cpu and not happens.any():  # asking a GPU would make the host wait
+        return source
     (lit, mean, spread), (_, new_mean, new_spread) = _moments(source.now), _moments(target.now)
     changed = ((source.now - mean) * new_spread / spread.clamp(min=1 / LEVELS) + new_mean).clamp(0, 1)
-    happens = torch.rand(len(lit), 1, 1, 1, device=lit.device) < probability
     has_content = new_spread.amax(1, keepdim=True) > 1 / LEVELS  # a blank frame would erase the source's
     return replace(source, frames=torch.where(lit & happens & has_content, changed, source.now)[:, None])
 
