@@ -8,24 +8,22 @@ Of a work folder, only runs with the default settings count, averaged over the s
 
 import argparse
 import math
-import re
 import sys
 from collections.abc import Sequence
 from dataclasses import dataclass
-from html import escape
 from pathlib import Path
 from statistics import mean, median
 
 from benchmarks.pairs import PAIRS
+from benchmarks.svg import BLUE, GRAY, ORANGE, check_name, dot, line, picture, save, text
+from benchmarks.tables import read_columns
 from crossfade.cli.command import run
 from crossfade.errors import UserError
-from crossfade.io.files import atomic_path, read_json
+from crossfade.io.files import read_json
 
 COLUMNS = ("pair", "tuned here", "control", "adapted")
 REPEATED = {"camvid_clip"}
 """Pairs whose target is a part of another pair's, so that they are neither blind nor a result of their own."""
-GRAY, BLUE, ORANGE = "#747c86", "#2b7de0", "#cf5a16"
-"""Colors with a contrast of 4:1 to both white and nearly black pages."""
 WIDTH, LEFT, RIGHT, TOP, ROW = 690, 170, 620, 62, 21
 """In pixels: the picture's width, the edges of the plot within it, and the height of a row."""
 
@@ -63,11 +61,7 @@ def _scores_by_seed(folder: Path, prefix: str) -> dict[str, float]:
 
 def read_table(page: Path) -> list[Outcome]:
     """Read the first Markdown table that has the `COLUMNS`; UserError if a row lacks a score."""
-    for table in re.findall(r"(?:^\|.*\n?)+", page.read_text(encoding="utf-8"), re.MULTILINE):
-        header, *rows = ([cell.strip(" *") for cell in line.split("|")] for line in table.splitlines())
-        if set(COLUMNS) <= set(header):
-            return [_outcome(*(row[header.index(name)] for name in COLUMNS)) for row in rows[1:]]
-    return []
+    return [_outcome(*row) for row in read_columns(page, COLUMNS)]
 
 
 def _outcome(pair: str, tuned: str, control: str, adapted: str) -> Outcome:
@@ -92,31 +86,29 @@ def plot(outcomes: Sequence[Outcome]) -> str:
     def x(score: float) -> float:
         return round(LEFT + (RIGHT - LEFT) * (score - lowest) / (100 - lowest), 1)
 
-    parts = [f"<title>{summary(outcomes)}</title>", _text(LEFT, 14, summary(outcomes), bold=True), *_legend(TOP - 18)]
+    parts = [text(LEFT, 14, summary(outcomes), bold=True), *_legend(TOP - 18)]
     for tick in range(lowest, 101, 10):
-        parts += [_line(f"M{x(tick)} {TOP}V{bottom}"), _text(x(tick), bottom + 12, str(tick), "middle")]
-    parts.append(_text((LEFT + RIGHT) / 2, bottom + 32, "mIoU on the target, %", "middle"))
+        parts += [line(f"M{x(tick)} {TOP}V{bottom}"), text(x(tick), bottom + 12, str(tick), "middle")]
+    parts.append(text((LEFT + RIGHT) / 2, bottom + 32, "mIoU on the target, %", "middle"))
     for k, each in enumerate(sorted(outcomes, key=lambda each: (-each.gain, each.pair))):
         y, color = TOP + ROW * (k + 0.5), ORANGE if each.gain < 0 else BLUE
         parts += [
-            _text(LEFT - 10, y, f"{each.pair} (blind)" if each.is_blind else each.pair, "end", bold=each.is_blind),
-            _line(f"M{LEFT} {y}H{RIGHT}"),
-            _line(f"M{x(each.control)} {y}H{x(each.adapted)}", color, 3),
+            text(LEFT - 10, y, f"{each.pair} (blind)" if each.is_blind else each.pair, "end", bold=each.is_blind),
+            line(f"M{LEFT} {y}H{RIGHT}"),
+            line(f"M{x(each.control)} {y}H{x(each.adapted)}", color, 3),
             _control(x(each.control), y),
-            _adapted(x(each.adapted), y, color),
-            _text(WIDTH - 10, y, _signed(each.gain), "end", color, each.is_blind),
+            dot(x(each.adapted), y, color),
+            text(WIDTH - 10, y, _signed(each.gain), "end", color, each.is_blind),
         ]
-    size = f'width="{WIDTH}" height="{bottom + 46}" viewBox="0 0 {WIDTH} {bottom + 46}"'
-    font = 'font-family="Helvetica, Arial, sans-serif" font-size="14"'
-    return "\n".join([f'<svg xmlns="http://www.w3.org/2000/svg" {size} {font}>', *parts, "</svg>\n"])
+    return picture(WIDTH, bottom + 46, summary(outcomes), parts)
 
 
 def _legend(y: float) -> list[str]:
     return [
-        _control(LEFT + 2, y) + _text(LEFT + 12, y, "control (source only)"),
-        _adapted(LEFT + 185, y, BLUE) + _text(LEFT + 195, y, "adapted"),
-        _adapted(LEFT + 290, y, ORANGE) + _text(LEFT + 300, y, "adapted, and worse"),
-        _text(WIDTH - 10, y, "gain", "end"),
+        _control(LEFT + 2, y) + text(LEFT + 12, y, "control (source only)"),
+        dot(LEFT + 185, y, BLUE) + text(LEFT + 195, y, "adapted"),
+        dot(LEFT + 290, y, ORANGE) + text(LEFT + 300, y, "adapted, and worse"),
+        text(WIDTH - 10, y, "gain", "end"),
     ]
 
 
@@ -125,20 +117,7 @@ def _signed(value: float, decimals: int = 1) -> str:
 
 
 def _control(x: float, y: float) -> str:
-    return _line(f"M{x} {y - 8}v16", GRAY, 2)
-
-
-def _adapted(x: float, y: float, color: str) -> str:
-    return f'<circle cx="{x}" cy="{y}" r="4.5" fill="{color}"/>'
-
-
-def _line(path: str, color: str = GRAY, width: float = 0.25) -> str:
-    return f'<path d="{path}" stroke="{color}" stroke-width="{width}"/>'
-
-
-def _text(x: float, y: float, words: str, anchor: str = "start", color: str = GRAY, bold: bool = False) -> str:
-    weight = ' font-weight="bold"' if bold else ""
-    return f'<text x="{x}" y="{y + 5}" text-anchor="{anchor}" fill="{color}"{weight}>{escape(words)}</text>'
+    return line(f"M{x} {y - 8}v16", GRAY, 2)
 
 
 def main(words: Sequence[str] | None = None) -> None:
@@ -146,16 +125,14 @@ def main(words: Sequence[str] | None = None) -> None:
     parser.add_argument("results", type=Path, metavar="RESULTS", help="a work folder, or a Markdown page")
     parser.add_argument("out", type=Path, metavar="SVG", help="the plot to write")
     options = parser.parse_args(words)
-    if options.out.suffix != ".svg":
-        raise UserError(f"the plot is an SVG, which {options.out} is not: end its name with .svg")
+    check_name(options.out)
     outcomes = read_table(options.results) if options.results.is_file() else read_work(options.results)
     if not outcomes:
         raise UserError(
             f"{options.results} has no pair with both scores: give the --work of `benchmarks.accuracy --rows adapted "
             f"control`, or a page whose table has the columns {', '.join(COLUMNS)}"
         )
-    with atomic_path(options.out) as file:
-        file.write_text(plot(outcomes), encoding="utf-8")
+    save(options.out, plot(outcomes))
     print(summary(outcomes))
     if blind := [each for each in outcomes if each.is_blind]:
         print(f"Blind pairs only. {summary(blind)}")

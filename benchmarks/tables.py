@@ -1,5 +1,6 @@
-"""Keep results in files, and print them as Markdown tables."""
+"""Keep results in files, and print them as Markdown tables, and read those of the manual."""
 
+import re
 from collections.abc import Callable, Sequence
 from pathlib import Path
 from statistics import mean, stdev
@@ -25,3 +26,12 @@ def print_table(header: Sequence[str], rows: Sequence[Sequence[str]], names: int
     print(
         "\n".join([f"| {' | '.join(header)} |", f"|{'|'.join(rule)}|", *(f"| {' | '.join(row)} |" for row in rows), ""])
     )
+
+
+def read_columns(page: Path, columns: Sequence[str]) -> list[list[str]]:
+    """Read these columns from each row of the first Markdown table that has them all."""
+    for table in re.findall(r"(?:^\|.*\n?)+", page.read_text(encoding="utf-8"), re.MULTILINE):
+        header, *rows = ([cell.strip(" *") for cell in line.split("|")] for line in table.splitlines())
+        if set(columns) <= set(header):
+            return [[row[header.index(name)] for name in columns] for row in rows[1:]]
+    return []

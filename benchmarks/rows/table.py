@@ -17,6 +17,7 @@ from benchmarks.rows.retraining import OVER_TIME, train_over_time, train_supervi
 from benchmarks.rows.strokes import fixes, strokes
 from benchmarks.rows.trial import Result, Trial
 from benchmarks.rows.unet import UNet
+from benchmarks.rows.warping import REACH, warped
 from benchmarks.rows.zero_shot import read_names
 from benchmarks.tables import kept
 from crossfade import load_model, predict
@@ -108,10 +109,20 @@ def _with_labels(trial: Trial, row: str, count: int, picked: bool = False) -> Re
             (frame,) = predict(load_model(_finished(trial)), image)
             ids = fixes(ids, frame.labels, generator)
         write_png(folder / image.parent.name / label.name, ids)
+        if row == "carried1":
+            _write_warped(folder, [pair for pair in sorted(pairs) if pair[0].parent == image.parent], image, ids)
     if trial.pair.is_street:
         (folder / "classes.txt").write_text("".join(f"{k} {name}\n" for k, name in enumerate(MEANINGS)))
     _copy_of_adapted(trial, row)
     return trial.adapt(row, "--labels", folder)
+
+
+def _write_warped(folder: Path, clip: list[tuple[Path, Path]], image: Path, ids: np.ndarray) -> None:
+    k = [file for file, _ in clip].index(image)
+    for side in (clip[k + 1 :][:REACH], clip[:k][::-1][:REACH]):
+        first, *others = (read_image(file.parent, file.name) for file in (image, *(file for file, _ in side)))
+        for (file, label), labels in zip(side, warped(ids, first, others), strict=False):
+            write_png(folder / file.parent.name / label.name, labels)
 
 
 def _next_week(trial: Trial, row: str) -> Result:
@@ -187,6 +198,7 @@ ROWS = {
     "labels1": Row(partial(_with_labels, count=1)),
     "labels4": Row(partial(_with_labels, count=4)),
     **dict.fromkeys(("strokes4", "fixes4"), Row(partial(_with_labels, count=4), _has_source)),
+    "carried1": Row(partial(_with_labels, count=1), _has_source),
     "picked4": Row(partial(_with_labels, count=4, picked=True)),
     "tuned1": Row(partial(_fine_tuned, count=1), _has_source),
     "tuned4": Row(partial(_fine_tuned, count=4), _has_source),
