@@ -249,9 +249,12 @@ def test_truncated_video_is_refused_when_opened(tmp_path, share):
     assert re.search(r"a\.mp4 (is truncated|ends after \d+ of its 12 frames)$", whole.notes[0])
 
 
-def test_a_recording_whose_end_was_not_written_is_refused(tmp_path):
+@pytest.mark.parametrize("end", [b"moov", b"trak"])
+def test_a_recording_whose_end_was_not_written_is_refused(tmp_path, end):
+    whole = write_video(path := tmp_path / "a.mp4").read_bytes()
+    path.write_bytes(whole[: whole.rindex(end) - 4])  # before its index, or within it
     with pytest.raises(UserError, match=r"a\.mp4 holds no video that can be read: it is truncated"):
-        open_frames(truncate(write_video(tmp_path / "a.mp4"), 0.5))
+        open_frames(path)
 
 
 def test_sound_only_is_refused(tmp_path):

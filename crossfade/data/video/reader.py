@@ -191,12 +191,12 @@ class FileFrames(TimedFrames[VideoFrame]):
         except OSError as error:
             raise _unreadable_error(self._file, error) from error
         except av.FFmpegError as error:
-            raise UserError(
-                f"{self._file} holds no video that can be read: it is truncated, damaged or not a video file; copy it "
-                "again, or convert it to mp4 if it plays elsewhere"
-            ) from error
+            raise _damaged_error(self._file) from error
         if not container.streams.video:
+            has_audio = bool(container.streams.audio)
             container.close()
+            if not has_audio:  # a file that ends within its index opens without streams
+                raise _damaged_error(self._file)
             raise UserError(f"{self._file} contains only audio: give an mp4 or a folder of frames")
         return container
 
@@ -322,6 +322,13 @@ def _head(file: Path) -> bytes:
             return stream.read(512)
     except OSError as error:
         raise _unreadable_error(file, error) from error
+
+
+def _damaged_error(file: Path) -> UserError:
+    return UserError(
+        f"{file} holds no video that can be read: it is truncated, damaged or not a video file; copy it again, or "
+        "convert it to mp4 if it plays elsewhere"
+    )
 
 
 def _unreadable_error(file: Path, error: OSError) -> UserError:
