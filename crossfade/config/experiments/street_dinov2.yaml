@@ -53,6 +53,7 @@ teachers:              # they write pseudo-labels for the target before a recipe
       candidates: [teacher, refined_teacher, source_model, recolored]
       prior_powers: [0.0, 0.25, 0.5, 0.75, 1.0]
       dispute: 1.0
+    rules: {patch_weight: 1.0}
 
 pretraining:           # trains the source model on the augmented source; the report lists it as source_only
   method: {name: supervised, domain: source}
