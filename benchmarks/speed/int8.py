@@ -1,6 +1,6 @@
 """The frozen encoder with crossfade's int8 layers, beside those of torchao and ONNX Runtime.
 
-    pip install torchao
+    pip install -e '.[benchmarks]'
     python -m benchmarks.speed int8 PHOTO
 
 All quantize the linear layers alone, and need no calibration. The error is that of the features, relative to float32.
