@@ -208,7 +208,7 @@ class Fitting:
         return outlines.tested_on(target, zip(places, predicted, strict=True))
 
     def _useful(self, outlines: Outlines) -> Outlines:
-        """Drop regions that would draw no class, since finding them in the target is half of a teacher's time."""
+        """Drop regions that would draw no class, since finding them in the target is a third of a teacher's time."""
         if not outlines.parts or outlines.rules.patch_weight < 1 or self.plan.named - self.plan.taught:
             return outlines
         self.notes = ["Regions cannot draw the labeled objects, so the teacher does without them."]
