@@ -3,6 +3,8 @@
 Nearly all of the encoder's time goes into matrix products. Its linear layers are computed in 8-bit integers, and the
 attention in bfloat16. Activations get one scale for each token, because a few tokens of DINOv2 are many times as large
 as the others: with one scale for the whole tensor, the others would be rounded to zero.
+
+The first block is not quantized: in DINOv2 and SigLIP, it would cause more error than all other blocks together.
 """
 
 import copy
@@ -146,7 +148,7 @@ class FrozenInInt8(TorchFunctionMode):
     def __init__(self, network: nn.Module) -> None:
         super().__init__()
         precision = Precision.fastest(torch.device("cpu"))
-        frozen = [each for each in network.modules() if type(each) is nn.Linear and not each.weight.requires_grad]
+        frozen = [each for each in _later_layers(network) if not each.weight.requires_grad]
         self._layers = {id(each.weight): Int8Linear(each, precision.weight_bits) for each in frozen if precision.int8}
 
     def __torch_function__(self, func: Callable[..., Any], types: Any, args: Any = (), kwargs: Any = None) -> Any:
@@ -169,11 +171,18 @@ def in_int8(network: VideoNetwork) -> VideoNetwork:
 
 
 def reduce_linear_layers(module: nn.Module, precision: Precision) -> None:
-    """Replace the linear layers of a module by `Int8Linear`, if the precision has int8."""
-    for parent in list(module.modules()) if precision.int8 else ():
-        for name, layer in parent.named_children():
-            if type(layer) is nn.Linear:
-                setattr(parent, name, Int8Linear(layer, precision.weight_bits))
+    """Replace a transformer's linear layers after its first block by `Int8Linear`, if the precision has int8."""
+    for layer, name in _later_layers(module).items() if precision.int8 else ():
+        module.set_submodule(name, Int8Linear(layer, precision.weight_bits))
+
+
+def _later_layers(module: nn.Module) -> dict[nn.Linear, str]:
+    """Return the linear layers of a transformer with their names, without those of its first block."""
+    layers = {each: name for name, each in module.named_modules() if type(each) is nn.Linear}
+    stacks = (each for each in module.modules() if isinstance(each, nn.Sequential | nn.ModuleList))
+    blocks = ({*block.modules()} for stack in stacks for block in stack)
+    first = next((block for block in blocks if not block.isdisjoint(layers)), set())
+    return {layer: name for layer, name in layers.items() if layer not in first}
 
 
 @final

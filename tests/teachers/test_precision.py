@@ -13,6 +13,7 @@ from torch import nn
 from crossfade.frozen.features import FeatureCache
 from crossfade.frozen.precision import Int8Linear, Precision, ReducedEncoder
 from crossfade.models.frame.frozen_vit import FrozenViT, FrozenViTConfig
+from crossfade.models.frame.plain_vit import block_outputs
 from crossfade.models.weight_files import module_hash
 
 
@@ -71,3 +72,11 @@ def test_weights_have_seven_bits_where_products_of_eight_overflow():
     )
     limited = os.environ | {"ONEDNN_MAX_CPU_ISA": "AVX2"}
     assert subprocess.check_output([sys.executable, "-c", program], env=limited, text=True).split() == ["7", "True"]
+
+
+def test_the_first_block_is_not_quantized(model):
+    frame, precision = torch.rand(1, 3, 32, 48), Precision(True, False, 7)
+    exact, reduced = ReducedEncoder(model, Precision()).model, ReducedEncoder(model, precision).model
+    first, second = zip(*(block_outputs(each.encoder, frame, [0, 1]) for each in (exact, reduced)), strict=True)
+    assert torch.equal(*first)
+    assert not torch.equal(*second)
