@@ -6,21 +6,28 @@ from pathlib import Path
 
 from crossfade.config.schema import read_params
 from crossfade.data.room import MIN_ANNOUNCED, existing_parent
+from crossfade.io.files import read_note, write_json
 from crossfade.pipeline.needs import LIBRARIES, Needs, computes_on_cpu
 from crossfade.pipeline.workspace import Workspace
 
+LAST_NEEDS = Path(".dvc/tmp/needs.json")
+"""What the previous stage has found, so that not every stage of a run repeats it."""
+
 
 def check_needs(output: Path, device: str | None = None) -> None:
-    """Print the needs if they are large, and raise a UserError if they cannot fit; `output` is that of this stage.
+    """Print large needs if they have grown, and raise a UserError if they cannot fit; `output` is this stage's.
 
     It reads all of params.yaml, which changes no result. A stage that was started by hand checks nothing.
     """
     if "DVC_STAGE" not in os.environ or os.environ.get("RANK", "0") != "0":
         return
     needs = Needs.of(Workspace(), read_params(), folder_of_copies(), computes_on_cpu(device))
-    if max([needs.disk.total(), *(each - LIBRARIES for each in needs.memory.values())]) >= MIN_ANNOUNCED:
+    now = {"disk": needs.disk.total(), "memory": max(needs.memory.values(), default=LIBRARIES) - LIBRARIES}
+    before = read_note(LAST_NEEDS) or {}
+    if any(size >= MIN_ANNOUNCED and size > before.get(kind, 0) for kind, size in now.items()):
         print(needs, flush=True)
     needs.check(output, "CROSSFADE_JOB" in os.environ)  # on a cluster, each stage has memory of its own
+    write_json(LAST_NEEDS, now)
 
 
 def folder_of_copies() -> Path | None:

@@ -75,6 +75,15 @@ def test_the_first_long_stage_refuses_what_the_later_ones_cannot_write(project, 
     stage.check_needs(project.optical_flow("plain"))
 
 
+def test_needs_are_announced_again_only_if_they_have_grown(project, monkeypatch, capsys):
+    monkeypatch.setattr(stage, "MIN_ANNOUNCED", 0)
+    monkeypatch.setenv("DVC_STAGE", "optical_flow@plain")
+    for seeds, is_announced in (([0, 1], True), ([0, 1], False), ([0], False), ([0, 1], True)):
+        Path("params.yaml").write_text(yaml.safe_dump(RAW | {"seeds": seeds}))
+        stage.check_needs(project.optical_flow("plain"))
+        assert ("of disk" in capsys.readouterr().out) == is_announced
+
+
 def test_a_machine_needs_the_memory_of_every_stage_and_a_job_that_of_its_own(project, monkeypatch):
     monkeypatch.setattr(room, "memory_limit", lambda: 10**8)
     monkeypatch.setenv("DVC_STAGE", "optical_flow@plain")
